@@ -12,16 +12,16 @@ import { readSmallFileSync } from '../node/os/small-file.ts';
 import { CLI_ACCEPT } from '../node/rest/http-headers.ts';
 import { explainProxyError } from '../node/rest/proxy-errors.ts';
 import {
-  type AnswerOf,
   type AnyRequest,
-  type Asked,
   Encoded,
   encodeJson,
   type Method,
   type PathOf,
+  type RequestArgs,
+  type ResponseOf,
 } from './api-request.ts';
+import { inOwnWords } from './endpoint-hints.ts';
 import { CliError, EXIT, type ExitCode } from './exit-codes.ts';
-import { inOwnWords } from './own-words.ts';
 
 export const DEFAULT_API = 'http://127.0.0.1:8200';
 
@@ -37,7 +37,7 @@ export interface ApiOptions {
   /** The trace context to send with each request, if any. */
   readonly traceparent: string | null;
   /** Allows stale reads, and is called for the first response that may be seconds old. Default: no stale reads. */
-  readonly onOldAnswer?: (seconds: number) => void;
+  readonly onStaleResponse?: (seconds: number) => void;
   /** The response timeout. Null means no limit. @default null */
   readonly timeoutMs: number | null;
 }
@@ -68,7 +68,7 @@ async function readText(response: IncomingMessage, limit: number): Promise<strin
 }
 
 /** A rate-limited request was not executed, so it is safe to repeat after its Retry-After delay. */
-const MOST_WAITS = 3;
+const MAX_RATE_LIMIT_RETRIES = 3;
 const LONGEST_WAIT_MS = 10_000;
 
 function rateLimitWaitMs(response: IncomingMessage, failure: CliError): number | null {
@@ -88,14 +88,17 @@ class ApiFailure extends CliError {
 }
 
 /** Sends a request and returns the parsed response. Failures throw a `CliError` that tells the user what to do. */
-type Ask<M extends Method> = <P extends PathOf<M>>(path: P, ...asked: Asked<M, P>) => Promise<AnswerOf<M, P>>;
+type Requester<M extends Method> = <P extends PathOf<M>>(
+  path: P,
+  ...requestOptions: RequestArgs<M, P>
+) => Promise<ResponseOf<M, P>>;
 
 export class ApiClient {
-  readonly get: Ask<'get'> = this.#asks('get');
-  readonly put: Ask<'put'> = this.#asks('put');
-  readonly post: Ask<'post'> = this.#asks('post');
-  readonly patch: Ask<'patch'> = this.#asks('patch');
-  readonly delete: Ask<'delete'> = this.#asks('delete');
+  readonly get: Requester<'get'> = this.#requester('get');
+  readonly put: Requester<'put'> = this.#requester('put');
+  readonly post: Requester<'post'> = this.#requester('post');
+  readonly patch: Requester<'patch'> = this.#requester('patch');
+  readonly delete: Requester<'delete'> = this.#requester('delete');
   readonly #base: URL;
   readonly #token: (api: URL) => Promise<string | null>;
   readonly #ca: string | null;
@@ -113,7 +116,7 @@ export class ApiClient {
     this.#tenant = options.tenant;
     this.#traceparent = options.traceparent;
     this.#timeoutMs = options.timeoutMs;
-    this.#onOldAnswer = options.onOldAnswer ?? null;
+    this.#onOldAnswer = options.onStaleResponse ?? null;
     this.#allowsOld = this.#onOldAnswer !== null;
   }
 
@@ -126,9 +129,9 @@ export class ApiClient {
     return this.#base.href.replace(/\/$/, '');
   }
 
-  #asks<M extends Method>(method: M): Ask<M> {
-    return async (path, ...asked) => {
-      const whole = await this.#text(await this.open(method, path, ...asked));
+  #requester<M extends Method>(method: M): Requester<M> {
+    return async (path, ...requestOptions) => {
+      const whole = await this.#text(await this.open(method, path, ...requestOptions));
       try {
         return JSON.parse(whole);
       } catch (cause) {
@@ -138,8 +141,8 @@ export class ApiClient {
   }
 
   /** Like `get`, but returns the body as text. */
-  async text<P extends PathOf<'get'>>(path: P, ...asked: Asked<'get', P>): Promise<string> {
-    return this.#text(await this.open('get', path, ...asked));
+  async text<P extends PathOf<'get'>>(path: P, ...requestOptions: RequestArgs<'get', P>): Promise<string> {
+    return this.#text(await this.open('get', path, ...requestOptions));
   }
 
   async #text(response: IncomingMessage): Promise<string> {
@@ -154,17 +157,20 @@ export class ApiClient {
   async open<M extends Method, P extends PathOf<M>>(
     method: M,
     path: P,
-    ...[asked]: Asked<M, P>
+    ...[requestOptions]: RequestArgs<M, P>
   ): Promise<IncomingMessage> {
     for (let waits = 0; ; waits += 1) {
-      const response = await this.#send(method, path, asked);
+      const response = await this.#send(method, path, requestOptions);
       const status = response.statusCode ?? 0;
-      if ((status >= 200 && status < 300) || (asked as AnyRequest | undefined)?.accepts?.includes(status)) {
+      if (
+        (status >= 200 && status < 300) ||
+        (requestOptions as AnyRequest | undefined)?.accepts?.includes(status)
+      ) {
         this.#lookAtAge(Number(response.headers.age ?? 0));
         return response;
       }
       const failure = await this.#refusal(response, status);
-      const waitMs = waits < MOST_WAITS ? rateLimitWaitMs(response, failure) : null;
+      const waitMs = waits < MAX_RATE_LIMIT_RETRIES ? rateLimitWaitMs(response, failure) : null;
       if (waitMs === null) throw failure;
       await delay(waitMs);
     }
@@ -183,8 +189,8 @@ export class ApiClient {
     return toFailure(status, body, this.url);
   }
 
-  async #send(method: Method, path: string, asked: AnyRequest = {}): Promise<IncomingMessage> {
-    const { path: names = {}, query = {}, body, headers, signal } = asked;
+  async #send(method: Method, path: string, requestOptions: AnyRequest = {}): Promise<IncomingMessage> {
+    const { path: names = {}, query = {}, body, headers, signal } = requestOptions;
     const token = await this.#token(this.#base);
     const filled = path.replace(/\{(\w+)\}/g, (_, name) => encodeURIComponent(names[name] ?? ''));
     const url = new URL(this.url + filled);

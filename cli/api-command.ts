@@ -57,7 +57,7 @@ export const withStaleOption = (command: Command): Command =>
 /** The `Age` header of a response whose age is unknown. */
 const UNKNOWN_AGE = 2 ** 31;
 
-function tellAge(seconds: number): void {
+function noteAge(seconds: number): void {
   const age = seconds >= UNKNOWN_AGE ? 'of unknown age' : `${seconds} s old`;
   process.stderr.write(`(${age}: the cluster state may have changed)\n`);
 }
@@ -65,12 +65,12 @@ function tellAge(seconds: number): void {
 /** @param onOldAnswer see `ApiOptions`; passing it allows stale reads */
 export function makeClient(
   flags: ApiFlags,
-  onOldAnswer: ((seconds: number) => void) | null = flags.stale ? tellAge : null,
+  onStaleResponse: ((seconds: number) => void) | null = flags.stale ? noteAge : null,
 ): ApiClient {
   const known = knownCluster(flags.api, process.env);
   const file = flags.apiTokenFile || known?.apiTokenFile || null;
   return new ApiClient({
-    ...(onOldAnswer !== null && { onOldAnswer }),
+    ...(onStaleResponse !== null && { onStaleResponse }),
     api: known?.api ?? flags.api,
     token: (api) => findToken(api, { file, environment: process.env }),
     caFile: flags.caFile || known?.caFile || null,
@@ -175,7 +175,7 @@ export const needsOf = ({ memory, cpus }: NeedsFlags): Pick<Submission, 'memory_
 });
 
 /** The flags that control when and where a run executes. */
-export interface UrgencyFlags extends NeedsFlags {
+export interface SchedulingFlags extends NeedsFlags {
   readonly timeLimit?: string;
   readonly priority?: string;
   readonly startBy?: string;
@@ -203,7 +203,7 @@ export const withRecurringOptions = (command: Command): Command =>
     .option('--prefers <labels...>', 'prefer nodes with these labels, if one has capacity')
     .option('--spread', 'prefer the node with the fewest --spread runs of the function');
 
-export const withUrgencyOptions = (command: Command): Command =>
+export const withSchedulingOptions = (command: Command): Command =>
   withRecurringOptions(command)
     .option('--start-by <when>', 'start deadline, such as 10m or 2025-01-31T12:00:00Z')
     .option('--finish-by <when>', 'finish deadline, such as 1h or 2025-01-31T12:00:00Z')
@@ -212,7 +212,7 @@ export const withUrgencyOptions = (command: Command): Command =>
     .option('--after-outputs', 'stage the output files of the --after runs in ./after/0, ./after/1, …');
 
 /** Converts the flags to request fields. */
-export const urgencyOf = (flags: UrgencyFlags): Partial<Submission> => ({
+export const schedulingFieldsOf = (flags: SchedulingFlags): Partial<Submission> => ({
   after: flagOf('--after', flags.after, runIds),
   after_any_end: flags.afterAnyEnd,
   after_outputs: flags.afterOutputs,

@@ -4,7 +4,7 @@ import type { FschedClient, Paths, Upload } from '../client/index.ts';
 
 export type Method = 'get' | 'put' | 'post' | 'patch' | 'delete';
 export type PathOf<M extends Method> = ClientPathsWithMethod<FschedClient, M>;
-export type AnswerOf<M extends Method, P extends PathOf<M>> = MethodResponse<FschedClient, M, P>;
+export type ResponseOf<M extends Method, P extends PathOf<M>> = MethodResponse<FschedClient, M, P>;
 
 export type Headers = Readonly<Record<string, string>>;
 
@@ -32,7 +32,7 @@ type RequestFor<M extends Method, P extends keyof Paths> =
   Paths[P] extends Record<M, infer O> ? RequestOf<O> : never;
 
 /** The arguments after the path. The request is optional if it has no required part. */
-export type Asked<M extends Method, P extends PathOf<M>> =
+export type RequestArgs<M extends Method, P extends PathOf<M>> =
   object extends RequestFor<M, P> ? [asked?: RequestFor<M, P>] : [asked: RequestFor<M, P>];
 
 /** A body that is sent as it is. */

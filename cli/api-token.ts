@@ -27,7 +27,7 @@ export async function findToken(api: URL, { file, environment }: TokenSources): 
   const { FSCHED_API_TOKEN: given, FSCHED_API_TOKEN_FILE: named } = environment;
   if (given) return checkToken('FSCHED_API_TOKEN', given.trim());
   if (named) return readToken('FSCHED_API_TOKEN_FILE', named);
-  return isLoopback(api.hostname) ? tokenOfNodeHere(api, environment) : null;
+  return isLoopback(api.hostname) ? localNodeToken(api, environment) : null;
 }
 
 export function readToken(what: string, path: string): string {
@@ -49,7 +49,7 @@ function checkToken(what: string, token: string): string {
  * The token of a local node, if it is readable. While that node is down, any user can listen on its port, so the token
  * is sent only to a listener that runs as the token's owner or as root.
  */
-async function tokenOfNodeHere(api: URL, environment: Environment): Promise<string | null> {
+async function localNodeToken(api: URL, environment: Environment): Promise<string | null> {
   const dataDir = environment.FSCHED_DATA_DIR || defaultDataDir(environment, readHost());
   const file = join(dataDir, 'api-token');
   const found = orNull(() => statSync(file));
@@ -59,12 +59,12 @@ async function tokenOfNodeHere(api: URL, environment: Environment): Promise<stri
   // The user did not choose the default directory, and any other local port may belong to a different cluster.
   if (!environment.FSCHED_DATA_DIR && !(await nodeListensOn(dataDir, port))) return null;
   const listeners = await new SocketOwners().listenersOn(port).catch(() => null);
-  const stranger = listeners?.find((user) => user !== 0 && user !== found.uid);
+  const otherUser = listeners?.find((user) => user !== 0 && user !== found.uid);
   // Send nothing if there is no listener, since any user could bind the port next. A retry checks again.
   if (listeners?.length === 0) return null;
-  if (listeners === null || stranger !== undefined) {
+  if (listeners === null || otherUser !== undefined) {
     note(
-      `not sending the token in ${file} to ${api.host}: the server there runs as user ${stranger ?? 'unknown'}`,
+      `not sending the token in ${file} to ${api.host}: the server there runs as user ${otherUser ?? 'unknown'}`,
     );
     return null;
   }

@@ -9,7 +9,7 @@ import { drawCurve } from './plot.ts';
 
 const POLL_MS = 400;
 
-const isOver = (run: Run): boolean => run.finished_at !== null;
+const isFinished = (run: Run): boolean => run.finished_at !== null;
 
 export interface BenchmarkWatchOptions {
   readonly taskId: string;
@@ -76,7 +76,7 @@ export function describeProgress(runs: readonly Run[]): readonly string[] {
     seconds: mean(samples),
   }));
   const executions = [...seconds.values()].flat().length;
-  const at = runs.find((run) => !isOver(run))?.measure?.ways;
+  const at = runs.find((run) => !isFinished(run))?.measure?.ways;
   const now = at === undefined ? '' : `, now at ${plural(at, 'way')}`;
   const most = Math.max(1, ...points.map((point) => point.ways));
   return [

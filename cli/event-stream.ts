@@ -9,9 +9,9 @@ import { note } from './output.ts';
 
 const PAUSE = { firstMs: 100, longestMs: 2_000 };
 /** A node sends a heartbeat every 15 s, so this much silence means a dead connection. */
-const SILENT_MS = 45_000;
+const IDLE_TIMEOUT_MS = 45_000;
 /** Transient failures, such as a node that is restarting or at its stream limit. */
-const MENDS: ReadonlySet<number> = new Set([EXIT.UNREACHABLE, EXIT.NO_MASTER]);
+const TRANSIENT_EXIT_CODES: ReadonlySet<number> = new Set([EXIT.UNREACHABLE, EXIT.NO_MASTER]);
 
 /**
  * Yields events until `signal` aborts, and reports disconnections to the callback. Throws `CliError` if the node is
@@ -21,7 +21,7 @@ export async function* followEvents(
   client: ApiClient,
   query: Paths['/events']['get']['parameters']['query'],
   signal: AbortSignal,
-  tell: (clause: string) => void = note,
+  report: (clause: string) => void = note,
 ): AsyncGenerator<Event> {
   let lastId: string | null = null;
   /** Failed or ended connections since the last event. */
@@ -35,8 +35,8 @@ export async function* followEvents(
         response.destroy();
         throw noEvents(client);
       }
-      response.setTimeout(SILENT_MS, () => response.destroy(new Error('the event stream stalled')));
-      if (state === 'broken') tell(`reconnected to ${client.url}`);
+      response.setTimeout(IDLE_TIMEOUT_MS, () => response.destroy(new Error('the event stream stalled')));
+      if (state === 'broken') report(`reconnected to ${client.url}`);
       state = 'connected';
       for await (const { id, data } of readEventPieces(response)) {
         lastId = id ?? lastId;
@@ -49,8 +49,8 @@ export async function* followEvents(
       if (signal.aborted) return;
       if (cause instanceof NoEventsError) throw noEvents(client);
       const failure = cause instanceof CliError ? cause : client.explain(cause);
-      if (state === 'new' || !MENDS.has(failure.exitCode)) throw failure;
-      if (state === 'connected') tell(`${failure.message}; reconnecting, and resuming from the last event`);
+      if (state === 'new' || !TRANSIENT_EXIT_CODES.has(failure.exitCode)) throw failure;
+      if (state === 'connected') report(`${failure.message}; reconnecting, and resuming from the last event`);
       state = 'broken';
     }
     await delay(backOff(PAUSE, breaks++), null, { signal }).catch(() => null);

@@ -29,16 +29,18 @@ export function readableLine(line: string, stream: NodeJS.WritableStream = proce
   const [word, colour] = LEVELS[Number(fields.level)] ?? ['     ', 'dim'];
   const error = fields.err ?? fields.error;
   const stack = isRecord(error) && typeof error.stack === 'string' ? error.stack : null;
-  const told = Object.entries(fields).filter(([name]) => !PLACED.has(name));
-  if (error !== undefined && stack === null) told.push(['error', error]);
+  const extraFields = Object.entries(fields).filter(([name]) => !PLACED.has(name));
+  if (error !== undefined && stack === null) extraFields.push(['error', error]);
   // Module names have at most ten letters.
   const head = [
-    paint('dim', momentOf(fields.time)),
+    paint('dim', timeOfDay(fields.time)),
     paint(colour, word),
     printable(String(fields.room ?? '')).padEnd(10),
     printable(String(fields.msg ?? '')),
   ].join(' ');
-  const rest = told.map(([name, value]) => paint('dim', ` ${printable(name)}=${shown(value)}`)).join('');
+  const rest = extraFields
+    .map(([name, value]) => paint('dim', ` ${printable(name)}=${shown(value)}`))
+    .join('');
   const trace = stack === null ? '' : `${printableLines(stack).replace(/^/gm, '    ')}\n`;
   return `${head}${rest && ` ${rest}`}\n${trace}`;
 }
@@ -51,7 +53,7 @@ const shown = (value: unknown): string =>
   printable(typeof value === 'string' && /^[^\s"=]+$/.test(value) ? value : JSON.stringify(value));
 
 /** Formats the time of day in the local time zone. */
-function momentOf(time: unknown): string {
+function timeOfDay(time: unknown): string {
   const date = new Date(Number(time ?? Number.NaN));
   if (Number.isNaN(date.getTime())) return ' '.repeat(12);
   const two = (value: number) => String(value).padStart(2, '0');

@@ -27,8 +27,8 @@ export function makeLogStream(
     write(line) {
       const loss = `${JSON.stringify({ level: 40, lost, msg: 'log lines were dropped' })}\n`;
       // Start with a line break, in case the last line was only partly written.
-      const told = lost === 0 ? '' : `\n${present(loss)}`;
-      if (writeAll(told + present(line))) lost = 0;
+      const lossNotice = lost === 0 ? '' : `\n${present(loss)}`;
+      if (writeAll(lossNotice + present(line))) lost = 0;
       else lost += 1;
     },
   };

@@ -15,7 +15,7 @@ export async function nodeNames(client: ApiClient): Promise<(id: string) => stri
 }
 
 /** The API's maximum page size. */
-const MOST_AT_ONCE = 1000;
+const MAX_PAGE_SIZE = 1000;
 
 /** An empty prefix matches every id, so an unset shell variable would otherwise select the only object. */
 function refuseEmpty(what: string, wanted: string): void {
@@ -140,7 +140,7 @@ export async function findRun(client: ApiClient, wanted: string): Promise<RunDet
 }
 
 export async function listRuns(client: ApiClient, taskId?: string): Promise<readonly Run[]> {
-  return (await pageOfRuns(client, { task_id: taskId, limit: MOST_AT_ONCE })).runs;
+  return (await pageOfRuns(client, { task_id: taskId, limit: MAX_PAGE_SIZE })).runs;
 }
 
 type RunsWanted = NonNullable<Paths['/runs']['get']['parameters']['query']> & { readonly limit: number };
@@ -162,7 +162,7 @@ export async function firstOf<K extends string, P extends Page<K>>(
 ): Promise<P> {
   const items: unknown[] = [];
   for (let cursor: string | undefined; ; ) {
-    const page = await fetchPage({ limit: Math.min(limit - items.length, MOST_AT_ONCE), cursor });
+    const page = await fetchPage({ limit: Math.min(limit - items.length, MAX_PAGE_SIZE), cursor });
     items.push(...page[key]);
     // Stop at an empty page even if it has a cursor, to avoid an endless loop.
     if (!page.next || page[key].length === 0 || items.length >= limit) return { ...page, [key]: items };
@@ -171,5 +171,5 @@ export async function firstOf<K extends string, P extends Page<K>>(
 }
 
 /** The last line of a truncated list. */
-export const tellMore = (total: number, shown: number): readonly string[] =>
+export const truncationNote = (total: number, shown: number): readonly string[] =>
   total > shown ? [`… and ${total - shown} more: --limit ${total}`] : [];

@@ -69,18 +69,18 @@ export function drawInPlace(): (lines: readonly string[]) => void {
   };
 }
 
-const TELL_MS = 10_000;
+const PROGRESS_INTERVAL_MS = 10_000;
 
 /**
  * Shows the progress of a long operation. Without a terminal, it prints the first line periodically if that has
  * changed, so that the command does not appear to hang.
  */
-export function drawProgress(everyMs = TELL_MS): (lines: readonly string[]) => void {
+export function drawProgress(everyMs = PROGRESS_INTERVAL_MS): (lines: readonly string[]) => void {
   if (process.stderr.isTTY === true) return drawInPlace();
-  let told = { line: '', atMs: performance.now() };
+  let printed = { line: '', atMs: performance.now() };
   return ([line]) => {
-    if (line === undefined || line === told.line || performance.now() - told.atMs < everyMs) return;
-    told = { line, atMs: performance.now() };
+    if (line === undefined || line === printed.line || performance.now() - printed.atMs < everyMs) return;
+    printed = { line, atMs: performance.now() };
     note(line);
   };
 }
@@ -89,9 +89,9 @@ export function drawProgress(everyMs = TELL_MS): (lines: readonly string[]) => v
 export function showProgress(what: () => string): () => void {
   const draw = drawInPlace();
   const startedMs = performance.now();
-  const tell = () => draw([`${what()} … ${Math.floor((performance.now() - startedMs) / 1000)} s`]);
-  tell();
-  const timer = setInterval(tell, 1000);
+  const redraw = () => draw([`${what()} … ${Math.floor((performance.now() - startedMs) / 1000)} s`]);
+  redraw();
+  const timer = setInterval(redraw, 1000);
   return () => {
     clearInterval(timer);
     draw([]);

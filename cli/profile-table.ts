@@ -1,7 +1,7 @@
 /** Formats a task's profile for one input size: a plot, a table with a bar for each way count, and advice. */
 import type { Explanation, Profile } from '../client/index.ts';
+import { inOwnWords } from './endpoint-hints.ts';
 import { formatBytes, formatSeconds } from './format.ts';
-import { inOwnWords } from './own-words.ts';
 import { drawCurve } from './plot.ts';
 import { formatTable, wrap } from './table.ts';
 

@@ -4,7 +4,7 @@ import type { RunDetail } from '../client/index.ts';
 import { backOff } from '../node/lib/back-off.ts';
 import type { ApiClient } from './api-client.ts';
 import type { Headers } from './api-request.ts';
-import { MENDS } from './commands/logs.ts';
+import { TRANSIENT_EXIT_CODES } from './commands/logs.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 
 const POLL = { firstMs: 50, longestMs: 400 };
@@ -44,7 +44,8 @@ export async function awaitRun(client: ApiClient, id: string, deadlineMs: number
       const run = await client.get('/runs/{run_id}', { path: { run_id: id } });
       if (run.finished_at !== null || isLast) return run;
     } catch (error) {
-      if (isLast || !(error instanceof CliError) || !MENDS.has(error.exitCode)) failWithRun(id, error);
+      if (isLast || !(error instanceof CliError) || !TRANSIENT_EXIT_CODES.has(error.exitCode))
+        failWithRun(id, error);
     }
     await delay(backOff(POLL, polls));
   }

@@ -63,7 +63,7 @@ export function drawWays(
     });
   });
   const drawn = lines.map((line) => line.slice(NAME_WIDTH)).join('');
-  return [...lines, ...legend(nodes, numbers, drawn, style), ...unheld(nodes, width)];
+  return [...lines, ...legend(nodes, numbers, drawn, style), ...unenforcedNotes(nodes, width)];
 }
 
 function drawDomain(
@@ -159,7 +159,7 @@ function countBits(mask: number): number {
 }
 
 /** Lists the nodes whose partitions are not enforced. */
-function unheld(nodes: readonly DrawnNode[], width: number): readonly string[] {
+function unenforcedNotes(nodes: readonly DrawnNode[], width: number): readonly string[] {
   const reasons = [
     ['emulated', 'emulated, so ways are not enforced'],
     ['unenforced', 'no cache allocation, ways are only accounted'],

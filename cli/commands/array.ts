@@ -15,7 +15,7 @@ import { Session } from '../arrays/session.ts';
 import { awaitArray, cancelArray, describeCounts, findArray, summarize } from '../arrays/status.ts';
 import { EXIT } from '../exit-codes.ts';
 import { plural } from '../format.ts';
-import { firstOf, tellMore } from '../lookup.ts';
+import { firstOf, truncationNote } from '../lookup.ts';
 import { note, show } from '../output.ts';
 import { formatPairs, formatTable, withTenantColumn } from '../table.ts';
 
@@ -66,7 +66,7 @@ async function list(flags: ApiFlags & { readonly limit: string }): Promise<void>
   ]);
   show(flags, page, ({ arrays, total }) => [
     ...formatTable(arrays, columns),
-    ...tellMore(total, arrays.length),
+    ...truncationNote(total, arrays.length),
   ]);
 }
 

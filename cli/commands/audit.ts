@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { AuditTrail } from '../../client/index.ts';
 import { type ApiFlags, durationMs, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { formatMoment } from '../format.ts';
-import { firstOf, nodeNames, tellMore } from '../lookup.ts';
+import { firstOf, nodeNames, truncationNote } from '../lookup.ts';
 import { show } from '../output.ts';
 import { type Column, formatTable } from '../table.ts';
 
@@ -31,7 +31,7 @@ const columnsOf = (nameOf: (node: string) => string): readonly Column<Entry>[] =
 
 async function showAudit(flags: AuditFlags): Promise<void> {
   const limit = wholeNumber('--limit', flags.limit);
-  const since = flags.since && momentOf(flags.since);
+  const since = flags.since && timestampOf(flags.since);
   const client = makeClient(flags);
   const trail = await firstOf('entries', limit, (page) =>
     client.get('/audit', { query: { since, ...page } }),
@@ -40,10 +40,10 @@ async function showAudit(flags: AuditFlags): Promise<void> {
   show(flags, trail, ({ entries, total }) =>
     entries.length === 0
       ? ['nothing']
-      : [...formatTable(entries, columnsOf(nameOf)), ...tellMore(total, entries.length)],
+      : [...formatTable(entries, columnsOf(nameOf)), ...truncationNote(total, entries.length)],
   );
 }
 
 /** Converts an age to a timestamp. A timestamp is passed on for the node to validate. */
-const momentOf = (since: string): string =>
+const timestampOf = (since: string): string =>
   /^\d{4}-/.test(since) ? since : new Date(Date.now() - durationMs('--since', since)).toISOString();

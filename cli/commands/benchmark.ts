@@ -129,7 +129,7 @@ async function benchmark(wanted: string, size: string | undefined, flags: Benchm
   const { profiler, executions } = flags;
   const body = { ...(await executeBody(client, task, inputSize, flags)), profiler, executions };
   for (const event of events.length === 0 ? [undefined] : events) {
-    const answer = await carryOut(
+    const answer = await runBenchmark(
       client,
       inputSize,
       body,
@@ -170,7 +170,7 @@ async function recommendationFor(client: ApiClient, taskId: string, inputSize: n
 }
 
 /** Shows the curve as it is measured. An interrupt disconnects, which makes the node cancel the benchmark. */
-async function carryOut(
+async function runBenchmark(
   client: ApiClient,
   inputSize: number | undefined,
   request: BenchmarkRequest,

@@ -18,8 +18,8 @@ To enable completion in new shells:
 Names of functions, runs and nodes come from the node at $FSCHED_API or --api.`;
 
 /** The default timeout is short, because the user is waiting at the prompt. --timeout overrides it. */
-const PATIENCE_MS = 700;
-const MOST_RUNS = 50;
+const COMPLETION_TIMEOUT_MS = 700;
+const MAX_RUNS = 50;
 
 export function registerCompletion(
   program: Command,
@@ -76,7 +76,7 @@ const NAMES: Readonly<Record<string, (client: ApiClient) => Promise<readonly Sug
     return members.map(({ name, alive }) => ({ value: name, about: alive ? 'node' : 'node that is down' }));
   },
   run: async (client) => {
-    const { runs } = await client.get('/runs', { query: { limit: MOST_RUNS } });
+    const { runs } = await client.get('/runs', { query: { limit: MAX_RUNS } });
     return runs.map(({ run_id: id, function_name: name, state }) => ({
       value: id,
       about: `${name} ${state}`,
@@ -100,7 +100,8 @@ async function namesOf(value: string, words: readonly string[]): Promise<readonl
   if (list === undefined) return [];
   try {
     const flags = apiFlagsOf(words);
-    const patienceMs = flags.timeout === undefined ? PATIENCE_MS : durationMs('--timeout', flags.timeout);
+    const patienceMs =
+      flags.timeout === undefined ? COMPLETION_TIMEOUT_MS : durationMs('--timeout', flags.timeout);
     const late = new Promise<readonly Suggestion[]>((resolve) => setTimeout(resolve, patienceMs, []));
     const found = await Promise.race([list(makeClient(flags, () => undefined)), late]);
     return found.filter((each) => PLAIN.test(each.value));

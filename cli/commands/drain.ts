@@ -46,11 +46,11 @@ async function drain(wanted: string, flags: ApiFlags): Promise<void> {
   const obstacleNow = (cluster: Cluster): string | null => obstacleTo(cluster, id);
   const limitMs =
     flags.timeout === undefined ? Number.POSITIVE_INFINITY : durationMs('--timeout', flags.timeout);
-  let told: string | null = null;
+  let reported: string | null = null;
   const after = await pollCluster(client, limitMs, (cluster) => {
     const obstacle = obstacleNow(cluster);
-    if (obstacle !== told && obstacle !== null) note(`${name} ${obstacle}`);
-    told = obstacle;
+    if (obstacle !== reported && obstacle !== null) note(`${name} ${obstacle}`);
+    reported = obstacle;
     return obstacle === null;
   });
   const left = obstacleNow(after);
@@ -65,10 +65,10 @@ export function obstacleTo({ members, master, voters }: Cluster, id: string): st
   const member = members.find((each) => each.id === id);
   if (member === undefined) return null;
   if (member.runs > 0) return `still has ${member.runs} ${member.runs === 1 ? 'run' : 'runs'}`;
-  const hasHeir = members.some(
+  const hasSuccessor = members.some(
     (each) => voters.includes(each.id) && each.id !== id && each.alive && !each.drained,
   );
-  return master === id && hasHeir ? 'is still transferring leadership' : null;
+  return master === id && hasSuccessor ? 'is still transferring leadership' : null;
 }
 
 /** Says whether the cluster keeps its quorum without this member. */

@@ -24,7 +24,7 @@ export function registerJoinCommand(program: Command): void {
     )
     .option('--uses <n>', 'number of nodes that can join with the token', '1')
     .option('--ttl <time>', 'token lifetime, such as 10m or 24h', '1h')
-    .action(tellHowToJoin);
+    .action(printJoinCommand);
 }
 
 interface JoinCommandFlags extends ApiFlags {
@@ -33,7 +33,7 @@ interface JoinCommandFlags extends ApiFlags {
   readonly ttl: string;
 }
 
-async function tellHowToJoin(flags: JoinCommandFlags): Promise<void> {
+async function printJoinCommand(flags: JoinCommandFlags): Promise<void> {
   const client = makeClient(flags);
   const { members } = await client.get('/cluster');
   const through = addressesOf(members);
@@ -63,7 +63,7 @@ async function tellHowToJoin(flags: JoinCommandFlags): Promise<void> {
 }
 
 /** More addresses would lengthen the command without making it more reliable. */
-const MOST_MEMBERS = 3;
+const MAX_MEMBERS = 3;
 
 const isHere = (target: string): boolean => isLoopback(target.replace(/:\d+$/, ''));
 
@@ -80,7 +80,7 @@ function addressesOf(members: readonly Worker[]): readonly string[] {
   );
   const outward = best.filter((address) => !isLoopback(hostOf(address)));
   return (outward.length > 0 ? outward : best)
-    .slice(0, MOST_MEMBERS)
+    .slice(0, MAX_MEMBERS)
     .map((address) => formatHostPort({ host: hostOf(address), port: portOf(address) }));
 }
 

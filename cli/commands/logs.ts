@@ -15,7 +15,7 @@ import { type RangeFlags, withRangeOptions } from '../time-range.ts';
 /** Long enough for the next master to be elected. */
 const REATTACH_TRIES = 20;
 const REATTACH_PAUSE_MS = 250;
-export const MENDS: ReadonlySet<number> = new Set([EXIT.UNREACHABLE, EXIT.NO_MASTER]);
+export const TRANSIENT_EXIT_CODES: ReadonlySet<number> = new Set([EXIT.UNREACHABLE, EXIT.NO_MASTER]);
 
 const MORE = `
 When it follows a run to the end, it exits like "fsched run": with 1 if the
@@ -94,7 +94,7 @@ export async function copyOutput(
       return;
     } catch (cause) {
       const failure = cause instanceof CliError ? cause : client.explain(cause);
-      if (!MENDS.has(failure.exitCode)) throw failure;
+      if (!TRANSIENT_EXIT_CODES.has(failure.exitCode)) throw failure;
       failures += 1;
       if (failures > REATTACH_TRIES) {
         throw new CliError(

@@ -96,8 +96,8 @@ async function run(wanted: string, size: string | undefined, flags: RunFlags): P
   }
   const { result, mode } = answer;
   // The output of a followed run has already been printed.
-  const tell = isFollowed ? noteEnd : showResult;
-  if (!flags.json) tell(result, mode, nameOf);
+  const printResult = isFollowed ? noteEnd : showResult;
+  if (!flags.json) printResult(result, mode, nameOf);
   process.exitCode = exitCodeOfRun(result.state);
   await deliverProducts(client, result, flags);
 }

@@ -2,13 +2,13 @@ import type { Command } from 'commander';
 import type { Result, Run, RunDetail } from '../../client/index.ts';
 import { describeMode } from '../../node/ui/shared/mode-text.ts';
 import { timesOf } from '../../node/ui/shared/run-times.ts';
-import { describeReceipt } from '../../node/ui/shared/slowdown-text.ts';
+import { describeSlowdownEstimate } from '../../node/ui/shared/slowdown-text.ts';
 import { describeRace } from '../../node/ui/shared/speculation-text.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions, withStaleOption } from '../api-command.ts';
 import { describeAttempts } from '../attempts.ts';
 import { describeNeeds } from '../describe-needs.ts';
 import { formatAge, formatBytes, formatSeconds, plural } from '../format.ts';
-import { findRun, findTask, nodeNames, pageOfRuns, refuseOlderMaster, tellMore } from '../lookup.ts';
+import { findRun, findTask, nodeNames, pageOfRuns, refuseOlderMaster, truncationNote } from '../lookup.ts';
 import { note, show } from '../output.ts';
 import { describePhases } from '../run-phases.ts';
 import { describeChoice } from '../run-result.ts';
@@ -65,7 +65,7 @@ async function showRuns(wanted: string | undefined, flags: RunsFlags): Promise<v
   const nameOf = flags.json || page.runs.length === 0 ? String : await nodeNames(client);
   show(flags, page, ({ runs, total }) => {
     if (runs.length === 0) return ['no matching runs: start one with "fsched run TASK SIZE"'];
-    return [...formatTable(runs, columnsOf(nameOf)), ...tellMore(total, runs.length)];
+    return [...formatTable(runs, columnsOf(nameOf)), ...truncationNote(total, runs.length)];
   });
 }
 
@@ -115,7 +115,7 @@ function describe(run: RunDetail): readonly Pair[] {
   if (run.prefers?.length) pairs.push(['prefers', run.prefers.join(', ')]);
   if (run.spread) pairs.push(['spread', 'across nodes with free capacity']);
   if (run.ways_reason) pairs.push(['ways reason', run.ways_reason]);
-  const receipt = run.receipt && describeReceipt(run.receipt);
+  const receipt = run.receipt && describeSlowdownEstimate(run.receipt);
   if (receipt) pairs.push(['alone', receipt.alone], ['sharing cost', receipt.cost]);
   if (result?.enforcement_reason) pairs.push(['enforcement', result.enforcement_reason]);
   if (result?.cache_use) pairs.push(...describeCacheUse(result.cache_use));
@@ -156,9 +156,9 @@ function describeCacheUse(use: NonNullable<Result['cache_use']>): Pair[] {
   ] as const;
   return counters.map(([name, counter, per]) => {
     const show = (value: number) => formatBytes(value) + per;
-    const told =
+    const description =
       counter && `peak ${show(counter.peak)}, mean ${show(counter.mean)}, last ${show(counter.last)}`;
-    return [name, told ?? 'not measured on this node'] as const;
+    return [name, description ?? 'not measured on this node'] as const;
   });
 }
 

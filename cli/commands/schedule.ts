@@ -7,8 +7,8 @@ import {
   makeClient,
   maxSlowdownOption,
   raceOption,
-  type UrgencyFlags,
-  urgencyOf,
+  type SchedulingFlags,
+  schedulingFieldsOf,
   wholeNumber,
   withApiOptions,
   withRecurringOptions,
@@ -74,7 +74,7 @@ export function registerSchedule(program: Command): void {
     .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
 }
 
-interface AddFlags extends ApiFlags, UrgencyFlags {
+interface AddFlags extends ApiFlags, SchedulingFlags {
   readonly cron: string;
   readonly timezone?: string;
   readonly inputSize?: string;
@@ -93,7 +93,7 @@ async function add(name: string, functionName: string, flags: AddFlags): Promise
       '--input-size cannot be combined with --parameters: put it in the parameters, as {"input_size": 1000}',
     );
   const request: ScheduleRequest = {
-    ...urgencyOf(flags),
+    ...schedulingFieldsOf(flags),
     name,
     function_name: functionName,
     cron,

@@ -8,12 +8,12 @@ import { searchPathOf } from '../../node/os/search-path.ts';
 import { printableJson } from '../../protocols/schema/text.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { logsToJournal, withPriority } from '../journal.ts';
-import { endOnMistakes } from '../last-resort.ts';
 import { readableLine } from '../log-lines.ts';
 import { makeLogStream } from '../log-stream.ts';
 import { note } from '../output.ts';
 import { onInterrupt } from '../signals.ts';
 import { explainStartFailure } from '../start-failure.ts';
+import { exitOnUncaughtErrors } from '../uncaught-errors.ts';
 
 const MORE = `
 Each option can also be an environment variable (--data-dir: FSCHED_DATA_DIR) or
@@ -163,7 +163,7 @@ async function launchDaemon(config: NodeConfig, environment: Environment): Promi
   process.on('SIGUSR2', () => {
     logger.level = logger.level === 'debug' ? config.logLevel : 'debug';
   });
-  endOnMistakes(logger);
+  exitOnUncaughtErrors(logger);
   for (const { variable, meant } of unknownVariables(environment))
     logger.warn({ variable }, `unknown option ${variable}; did you mean ${meant}?`);
   try {

@@ -8,10 +8,10 @@ import {
   maxSlowdownOption,
   raceOption,
   repeatable,
-  type UrgencyFlags,
-  urgencyOf,
+  type SchedulingFlags,
+  schedulingFieldsOf,
   withApiOptions,
-  withUrgencyOptions,
+  withSchedulingOptions,
 } from '../api-command.ts';
 import { encodeJson } from '../api-request.ts';
 import { BATCH_FORMATS, type BatchFormat } from '../arrays/batch-text.ts';
@@ -45,7 +45,7 @@ id goes to standard error, and the run ids go to standard output as the queue
 takes the runs. See "fsched array --help".`;
 
 export function registerSubmit(program: Command): void {
-  withUrgencyOptions(
+  withSchedulingOptions(
     withApiOptions(withFileOptions(program.command('submit <function> [parameters]')), { patient: true }),
   )
     .description('queue a run of a function with JSON parameters; prints the run id')
@@ -68,7 +68,7 @@ export function registerSubmit(program: Command): void {
     .action(submit);
 }
 
-interface SubmitFlags extends ApiFlags, DeliveryFlags, FileFlags, SecretFlags, UrgencyFlags {
+interface SubmitFlags extends ApiFlags, DeliveryFlags, FileFlags, SecretFlags, SchedulingFlags {
   readonly maxSlowdown?: number;
   readonly race?: true;
   readonly batch?: string;
@@ -132,7 +132,7 @@ const requestOf = async (name: string, flags: SubmitFlags): Promise<Submission> 
   max_slowdown: flags.maxSlowdown,
   race: flags.race,
   secrets: await readSecrets(flags),
-  ...urgencyOf(flags),
+  ...schedulingFieldsOf(flags),
   ...(await filesOf(makeClient(flags), flags)),
 });
 

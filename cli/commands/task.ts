@@ -21,7 +21,7 @@ import { describeNeeds } from '../describe-needs.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatAge, formatBytes } from '../format.ts';
 import { describeFunction, settingsOf, UPLOAD_SETTINGS, withSettingsOptions } from '../function-settings.ts';
-import { findTask, firstTasks, refuseOlderMaster, tellMore } from '../lookup.ts';
+import { findTask, firstTasks, refuseOlderMaster, truncationNote } from '../lookup.ts';
 import { note, show, showProgress } from '../output.ts';
 import { describeProfile } from '../profile-table.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
@@ -102,7 +102,7 @@ async function list(flags: ApiFlags & { readonly limit: string }): Promise<void>
   show(flags, answer, ({ tasks, total }) =>
     tasks.length === 0
       ? ['no tasks yet: "fsched task upload FILE" creates one']
-      : [...formatTable(tasks, withTenantColumn(tasks, COLUMNS)), ...tellMore(total, tasks.length)],
+      : [...formatTable(tasks, withTenantColumn(tasks, COLUMNS)), ...truncationNote(total, tasks.length)],
   );
 }
 

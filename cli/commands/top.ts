@@ -21,14 +21,17 @@ interface TopFlags extends ApiFlags {
 }
 
 async function top(flags: TopFlags, colour: boolean): Promise<void> {
-  const asker = makeClient(flags);
-  const looker = makeClient(flags, () => {});
+  const masterClient = makeClient(flags);
+  const staleClient = makeClient(flags, () => {});
   // Imported on demand, because only this command needs it.
   const { hasScreen } = await import('../top/screen.ts');
   if (!flags.once && !flags.json && hasScreen()) {
     const { showLive } = await import('../top/live.ts');
     const { timeout: _, ...patient } = flags;
-    process.exitCode = await showLive({ looker, asker, follower: makeClient(patient) }, colour);
+    process.exitCode = await showLive(
+      { staleClient, masterClient, eventClient: makeClient(patient) },
+      colour,
+    );
     return;
   }
   const [{ readPicture }, { drawFrame }, { FIRST_VIEW }] = await Promise.all([
@@ -36,7 +39,7 @@ async function top(flags: TopFlags, colour: boolean): Promise<void> {
     import('../top/frame.ts'),
     import('../top/keys.ts'),
   ]);
-  const picture = await readPicture(looker, asker);
+  const picture = await readPicture(staleClient, masterClient);
   const scene = { picture, view: FIRST_VIEW, run: null, notice: null, nowMs: Date.now() };
   const size = { width: process.stdout.columns || 80, height: null, colour };
   show(flags, picture, () => drawFrame(scene, size).lines, { colour });

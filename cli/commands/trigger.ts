@@ -7,8 +7,8 @@ import {
   makeClient,
   maxSlowdownOption,
   raceOption,
-  type UrgencyFlags,
-  urgencyOf,
+  type SchedulingFlags,
+  schedulingFieldsOf,
   wholeNumber,
   withApiOptions,
   withRecurringOptions,
@@ -65,7 +65,7 @@ export function registerTrigger(program: Command): void {
     .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
 }
 
-interface AddFlags extends ApiFlags, UrgencyFlags {
+interface AddFlags extends ApiFlags, SchedulingFlags {
   readonly amqp: string;
   readonly queue: string;
   readonly prefetch?: string;
@@ -77,7 +77,7 @@ interface AddFlags extends ApiFlags, UrgencyFlags {
 
 async function add(name: string, functionName: string, flags: AddFlags): Promise<void> {
   const body: TriggerRequest = {
-    ...urgencyOf(flags),
+    ...schedulingFieldsOf(flags),
     name,
     function_name: functionName,
     url: flags.amqp,

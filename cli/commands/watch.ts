@@ -11,7 +11,7 @@ import { deliverProducts } from '../run-products.ts';
 import { exitCodeOfRun, noteEnd } from '../run-result.ts';
 import { failWithRun } from '../run-wait.ts';
 import { untilInterrupted } from '../signals.ts';
-import { copyOutput, MENDS } from './logs.ts';
+import { copyOutput, TRANSIENT_EXIT_CODES } from './logs.ts';
 import { describeWait } from './runs.ts';
 
 const POLL_MS = 400;
@@ -59,7 +59,7 @@ export async function followRun(
           { to: stream === 'stdout' ? stdout : process.stderr, signal: failed.signal },
         ),
       );
-  const followed = Promise.all([tellStates(client, id), ...copied]);
+  const followed = Promise.all([reportStates(client, id), ...copied]);
   // If the run's state can no longer be fetched, stop waiting for its output too.
   followed.catch(() => failed.abort());
   const [run] = await untilInterrupted(followed, async () => id).catch((cause) => failWithRun(id, cause));
@@ -67,18 +67,18 @@ export async function followRun(
 }
 
 /** Prints each state once and returns the finished run. It keeps polling while there is no master. */
-async function tellStates(client: ApiClient, id: string): Promise<RunDetail> {
-  for (let told = ''; ; await delay(POLL_MS)) {
+async function reportStates(client: ApiClient, id: string): Promise<RunDetail> {
+  for (let reported = ''; ; await delay(POLL_MS)) {
     try {
       const run = await client.get('/runs/{run_id}', { path: { run_id: id } });
       if (run.finished_at !== null) return run;
       const state = await describeState(run, client);
-      if (state !== told) note(state);
-      told = state;
+      if (state !== reported) note(state);
+      reported = state;
     } catch (error) {
-      if (!(error instanceof CliError) || !MENDS.has(error.exitCode)) throw error;
-      if (error.message !== told) note(error.message);
-      told = error.message;
+      if (!(error instanceof CliError) || !TRANSIENT_EXIT_CODES.has(error.exitCode)) throw error;
+      if (error.message !== reported) note(error.message);
+      reported = error.message;
     }
   }
 }

@@ -9,13 +9,13 @@ import type { ApiClient } from '../api-client.ts';
 import { messageOf } from '../exit-codes.ts';
 import { DemoNode } from './demo-node.ts';
 
-const PATIENCE_MS = 30_000;
+const WAIT_TIMEOUT_MS = 30_000;
 const FIRST = 'alpha';
 const POLL_MS = 10;
 
 /** Repeats `attempt` until it returns a value. Errors are retried until the deadline. */
 export async function waitFor<T>(what: string, attempt: () => Promise<T | null>): Promise<T> {
-  const deadline = performance.now() + PATIENCE_MS;
+  const deadline = performance.now() + WAIT_TIMEOUT_MS;
   let lastError: unknown = null;
   while (performance.now() < deadline) {
     try {
@@ -27,7 +27,7 @@ export async function waitFor<T>(what: string, attempt: () => Promise<T | null>)
     await delay(POLL_MS);
   }
   const why = lastError === null ? '' : ` (${messageOf(lastError)})`;
-  throw new Error(`timed out after ${PATIENCE_MS / 1000} s waiting for ${what}${why}`);
+  throw new Error(`timed out after ${WAIT_TIMEOUT_MS / 1000} s waiting for ${what}${why}`);
 }
 
 export class DemoCluster implements AsyncDisposable {
@@ -74,9 +74,9 @@ export class DemoCluster implements AsyncDisposable {
   /** Waits until every node that is up names the same master of the same term, and that master is one of them. */
   async agreedMaster(): Promise<{ readonly master: DemoNode; readonly term: number }> {
     return waitFor('one master that every node agrees on', async () => {
-      const told = await Promise.all(this.up.map((node) => node.client(2000).get('/healthz')));
+      const responses = await Promise.all(this.up.map((node) => node.client(2000).get('/healthz')));
       // Only unauthenticated callers get the brief form.
-      const views = told.filter((health) => 'master' in health);
+      const views = responses.filter((health) => 'master' in health);
       const [view] = views;
       if (
         view === undefined ||

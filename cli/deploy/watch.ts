@@ -25,7 +25,7 @@ const isDeclined = (error: CliError): boolean =>
   error.exitCode === EXIT.FAILED && codeOf(error) === undefined;
 
 /** Whether no change to the files would get past this failure of the first deployment. */
-const isHopeless = (error: CliError): boolean =>
+const isFatal = (error: CliError): boolean =>
   error.exitCode === EXIT.UNREACHABLE || ['UNAUTHORIZED', 'FORBIDDEN'].includes(String(codeOf(error)));
 
 export async function watchAndDeploy(
@@ -54,7 +54,7 @@ export async function watchAndDeploy(
       logs.follow(deployed);
       await versions.add(deployed);
     } catch (error) {
-      if (!(error instanceof CliError) || isDeclined(error) || (isFirst && isHopeless(error))) throw error;
+      if (!(error instanceof CliError) || isDeclined(error) || (isFirst && isFatal(error))) throw error;
       noteLines(error.message);
       if (TRANSIENT.includes(error.exitCode)) {
         await delay(RETRY_MS);

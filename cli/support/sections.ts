@@ -52,17 +52,17 @@ export async function sectionsOf(subject: Subject): Promise<Sections> {
 }
 
 /** The client allows stale reads, because there may be no master. */
-function clientOf(config: NodeConfig, told: string | null): ApiClient {
+function clientOf(config: NodeConfig, advertisedUrl: string | null): ApiClient {
   const { rest, tlsCert, apiTokenFile, dataDir } = config;
   const own = `${tlsCert === null ? 'http' : 'https'}://${formatHostPort(rest)}`;
   return new ApiClient({
-    api: (told ?? own).replace('//0.0.0.0:', '//127.0.0.1:').replace('//[::]:', '//[::1]:'),
+    api: (advertisedUrl ?? own).replace('//0.0.0.0:', '//127.0.0.1:').replace('//[::]:', '//[::1]:'),
     token: async () => readToken('the API token', apiTokenFile ?? join(dataDir, 'api-token')),
     caFile: tlsCert,
     tenant: null,
     traceparent: null,
     timeoutMs: ANSWER_LIMIT_MS,
-    onOldAnswer: () => {},
+    onStaleResponse: () => {},
   });
 }
 

@@ -35,13 +35,13 @@ export interface Frame extends Listed {
   readonly marked: number | null;
 }
 
-const MOST_RUNS_AT_ONCE = 20;
-const MOST_FUNCTIONS_AT_ONCE = 20;
+const MAX_RUN_ROWS = 20;
+const MAX_FUNCTION_ROWS = 20;
 /** The share of the screen's lines for functions. */
 const FUNCTIONS_SHARE = 0.2;
-const MOST_TENANTS = 3;
+const MAX_TENANT_ROWS = 3;
 /** The minimum height of the run list, including its header. */
-const LEAST_RUNS = 5;
+const MIN_RUN_ROWS = 5;
 const HINT = 'q quit  ↑↓ move  Enter details  / filter  c cancel  f functions  ? help';
 
 export function drawFrame(scene: Scene, size: Size): Frame {
@@ -51,38 +51,40 @@ export function drawFrame(scene: Scene, size: Size): Frame {
   const active = new Set(runs.filter((run) => !isTerminal(run)).map((run) => run.run_id));
   const head = headOf(scene, size).slice(0, Math.max(1, (size.height ?? Number.POSITIVE_INFINITY) - 2));
   const foot = size.height === null ? [] : [footOf(scene, size)];
-  const room = size.height === null ? null : Math.max(1, size.height - head.length - foot.length);
-  const base = { ids, active, page: room ?? ids.length, below: 0, marked: null };
+  const availableLines = size.height === null ? null : Math.max(1, size.height - head.length - foot.length);
+  const base = { ids, active, page: availableLines ?? ids.length, below: 0, marked: null };
   if (view.screen !== 'list') {
     const text = textOf(scene, size);
-    const below = Math.max(0, text.length - (room ?? text.length));
-    const shown = text.slice(Math.min(view.scrolled, below)).slice(0, room ?? text.length);
-    return { ...base, below, lines: [...head, ...fill(shown, room), ...foot] };
+    const below = Math.max(0, text.length - (availableLines ?? text.length));
+    const shown = text.slice(Math.min(view.scrolled, below)).slice(0, availableLines ?? text.length);
+    return { ...base, below, lines: [...head, ...fill(shown, availableLines), ...foot] };
   }
   const letters = new Map<string, number>();
   const tenants = tenantsOf(picture, size);
-  const forFunctions = room === null ? MOST_FUNCTIONS_AT_ONCE : Math.round(room * FUNCTIONS_SHARE);
+  const forFunctions =
+    availableLines === null ? MAX_FUNCTION_ROWS : Math.round(availableLines * FUNCTIONS_SHARE);
   const functions = callTable(picture.calls, size.width, forFunctions);
-  const forRuns = Math.min(LEAST_RUNS, runs.length + 1);
-  const forNodes = room === null ? null : room - functions.length - tenants.length - forRuns;
+  const forRuns = Math.min(MIN_RUN_ROWS, runs.length + 1);
+  const forNodes =
+    availableLines === null ? null : availableLines - functions.length - tenants.length - forRuns;
   const above = [...functions, ...nodesOf(scene, size, forNodes, letters), ...tenants];
-  const rows = room === null ? MOST_RUNS_AT_ONCE : Math.max(1, room - above.length - 1);
+  const rows = availableLines === null ? MAX_RUN_ROWS : Math.max(1, availableLines - above.length - 1);
   const at = ids.indexOf(selectedOf(view, ids) ?? '');
   const from = Math.max(0, Math.min(at - Math.floor(rows / 2), runs.length - rows));
   const shown = runs.slice(from, from + rows);
   const table = formatTable(shown, runColumns(scene, letters), size.width);
   const line = above.length + 1 + at - from;
-  const marked = room === null || at === -1 || line >= room ? null : head.length + line;
+  const marked = availableLines === null || at === -1 || line >= availableLines ? null : head.length + line;
   const body = [...above, ...(runs.length === 0 ? [noRuns(view)] : table)];
-  return { ...base, page: rows, marked, lines: [...head, ...fill(body, room), ...foot] };
+  return { ...base, page: rows, marked, lines: [...head, ...fill(body, availableLines), ...foot] };
 }
 
 const noRuns = ({ filter }: View): string =>
   filter === '' ? 'no runs: "fsched run TASK SIZE" starts one' : 'no run matches the filter; Esc clears it';
 
 /** Pads or cuts to the exact height, so that the footer stays in place. */
-const fill = (lines: readonly string[], room: number | null): readonly string[] =>
-  room === null ? lines : Array.from({ length: room }, (_, index) => lines[index] ?? '');
+const fill = (lines: readonly string[], availableLines: number | null): readonly string[] =>
+  availableLines === null ? lines : Array.from({ length: availableLines }, (_, index) => lines[index] ?? '');
 
 const nameOf = ({ cluster }: Picture, id: string | null): string =>
   id === null ? '' : (cluster.members.find((member) => member.id === id)?.name ?? `…${id.slice(-6)}`);
@@ -116,8 +118,8 @@ function headOf({ picture, notice, nowMs }: Scene, { width }: Size): readonly st
 
 function footOf({ view }: Scene, { width }: Size): string {
   const text =
-    view.doomed !== null
-      ? `cancel run ${view.doomed}? y or n`
+    view.pendingCancel !== null
+      ? `cancel run ${view.pendingCancel}? y or n`
       : view.isTyping
         ? `/${view.filter}▏ Enter applies, Esc clears`
         : view.filter === ''
@@ -157,7 +159,7 @@ const LEFT_WIDTH = 34;
 function nodesOf(
   { picture }: Scene,
   { width, colour }: Size,
-  room: number | null,
+  availableLines: number | null,
   letters: Map<string, number>,
 ): readonly string[] {
   const { members } = picture.cluster;
@@ -170,7 +172,7 @@ function nodesOf(
     ),
   );
   // Reserve two lines for the header and the blank line.
-  const most = room === null ? lines.length : Math.max(1, room - 2);
+  const most = availableLines === null ? lines.length : Math.max(1, availableLines - 2);
   const rest = lines.length - most;
   return [
     `${pad(titles)}CACHE WAYS BY RUN, FREE`,
@@ -205,7 +207,7 @@ function barsOf(
 function tenantsOf({ tenants }: Picture, { width }: Size): readonly string[] {
   if (tenants.length < 2) return [];
   const busiest = tenants.toSorted((left, right) => right.ways - left.ways || right.queued - left.queued);
-  return [...formatTable(busiest.slice(0, MOST_TENANTS), TENANT_COLUMNS, width), ''];
+  return [...formatTable(busiest.slice(0, MAX_TENANT_ROWS), TENANT_COLUMNS, width), ''];
 }
 
 const runColumns = (

@@ -10,7 +10,7 @@ export interface View {
   readonly filter: string;
   readonly isTyping: boolean;
   /** The run whose cancellation awaits confirmation. */
-  readonly doomed: string | null;
+  readonly pendingCancel: string | null;
 }
 
 export const FIRST_VIEW: View = {
@@ -19,17 +19,17 @@ export const FIRST_VIEW: View = {
   scrolled: 0,
   filter: '',
   isTyping: false,
-  doomed: null,
+  pendingCancel: null,
 };
 
 /** A side effect that a key requests, beyond changing the view. */
-export type Wish =
+export type Action =
   | { readonly type: 'quit' | 'interrupt' }
   | { readonly type: 'cancel'; readonly run: string };
 
 interface Step {
   readonly view: View;
-  readonly wish: Wish | null;
+  readonly action: Action | null;
 }
 
 export interface Listed {
@@ -54,20 +54,20 @@ export const KEYS: readonly (readonly [keys: string, what: string])[] = [
 ];
 
 export function press(view: View, character: string | undefined, key: Key, listed: Listed): Step {
-  const stay = (changes: Partial<View> = {}): Step => ({ view: { ...view, ...changes }, wish: null });
-  if (key.ctrl && key.name === 'c') return { view, wish: { type: 'interrupt' } };
-  if (view.doomed !== null) {
+  const stay = (changes: Partial<View> = {}): Step => ({ view: { ...view, ...changes }, action: null });
+  if (key.ctrl && key.name === 'c') return { view, action: { type: 'interrupt' } };
+  if (view.pendingCancel !== null) {
     const isMeant = character === 'y' || character === 'Y';
     return {
-      view: { ...view, doomed: null },
-      wish: isMeant ? { type: 'cancel', run: view.doomed } : null,
+      view: { ...view, pendingCancel: null },
+      action: isMeant ? { type: 'cancel', run: view.pendingCancel } : null,
     };
   }
   if (view.isTyping) return stay(type(view, character, key));
   const selected = selectedOf(view, listed.ids);
   switch (key.name ?? character) {
     case 'q':
-      return view.screen === 'list' ? { view, wish: { type: 'quit' } } : stay({ screen: 'list' });
+      return view.screen === 'list' ? { view, action: { type: 'quit' } } : stay({ screen: 'list' });
     case 'escape':
       return stay(view.screen === 'list' ? { filter: '' } : { screen: 'list' });
     case 'return':
@@ -82,7 +82,7 @@ export function press(view: View, character: string | undefined, key: Key, liste
     case 'c':
       return stay(
         selected !== null && (view.screen === 'list' || view.screen === 'run') && listed.active.has(selected)
-          ? { doomed: selected }
+          ? { pendingCancel: selected }
           : {},
       );
   }

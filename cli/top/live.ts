@@ -9,7 +9,7 @@ import { followEvents } from '../event-stream.ts';
 import { CliError, EXIT, type ExitCode, messageOf } from '../exit-codes.ts';
 import { onInterrupt } from '../signals.ts';
 import { drawFrame, type Frame } from './frame.ts';
-import { FIRST_VIEW, press, selectedOf, type View, type Wish } from './keys.ts';
+import { type Action, FIRST_VIEW, press, selectedOf, type View } from './keys.ts';
 import { type Picture, readPicture } from './picture.ts';
 import { Screen } from './screen.ts';
 
@@ -21,15 +21,15 @@ const NOTICE_MS = 4_000;
 
 export interface Clients {
   /** A client that allows stale reads. */
-  readonly looker: ApiClient;
-  readonly asker: ApiClient;
+  readonly staleClient: ApiClient;
+  readonly masterClient: ApiClient;
   /** A client without a timeout, for the event stream. */
-  readonly follower: ApiClient;
+  readonly eventClient: ApiClient;
 }
 
 /** Runs until the user quits, and returns the exit code. Throws if the first refresh fails. */
 export async function showLive(clients: Clients, colour: boolean): Promise<ExitCode> {
-  const first = await readPicture(clients.looker, clients.asker);
+  const first = await readPicture(clients.staleClient, clients.masterClient);
   const top = new Top(clients, colour, first);
   return top.run();
 }
@@ -45,7 +45,7 @@ class Top {
   #frame: Frame | null = null;
   #notice: string | null = null;
   /** The error to show while the node is unreachable. */
-  #trouble: string | null = null;
+  #error: string | null = null;
   #exitCode: ExitCode = EXIT.OK;
   /** Triggers the next refresh immediately. */
   #wake = (): void => {};
@@ -56,14 +56,14 @@ class Top {
     this.#picture = picture;
     this.#screen = new Screen({
       onKey: (character, key) => {
-        const { view, wish } = press(this.#view, character, key, this.#frame ?? this.#draw());
+        const { view, action } = press(this.#view, character, key, this.#frame ?? this.#draw());
         const isOther = view.screen !== this.#view.screen;
         this.#view = view;
         if (isOther) {
           this.#run = null;
           this.#wake();
         }
-        if (wish !== null) this.#fulfil(wish);
+        if (action !== null) this.#fulfil(action);
         this.#draw();
       },
       onResize: () => this.#draw(),
@@ -79,7 +79,7 @@ class Top {
     });
     try {
       this.#draw();
-      await Promise.all([this.#follow(), this.#look()]);
+      await Promise.all([this.#follow(), this.#refresh()]);
     } finally {
       this.#over.abort();
       forget();
@@ -93,7 +93,7 @@ class Top {
         picture: this.#picture,
         view: this.#view,
         run: this.#run,
-        notice: this.#trouble ?? this.#notice,
+        notice: this.#error ?? this.#notice,
         nowMs: Date.now(),
       },
       { ...this.#screen.size, colour: this.#colour },
@@ -103,52 +103,52 @@ class Top {
     return frame;
   }
 
-  #fulfil(wish: Wish): void {
+  #fulfil(wish: Action): void {
     if (wish.type === 'cancel') return void this.#cancel(wish.run);
     if (wish.type === 'interrupt') this.#exitCode = EXIT.INTERRUPTED;
     this.#over.abort();
   }
 
   async #cancel(id: string): Promise<void> {
-    const said = await this.#clients.asker
+    const message = await this.#clients.masterClient
       .delete('/runs/{run_id}', { path: { run_id: id } })
       .then(({ state }) => `run ${id} is ${state}`, messageOf);
-    this.#notice = said;
+    this.#notice = message;
     this.#wake();
     this.#draw();
     await delay(NOTICE_MS, null, { signal: this.#over.signal }).catch(() => null);
-    if (this.#notice === said) this.#notice = null;
+    if (this.#notice === message) this.#notice = null;
   }
 
   /** Refreshes on each event. If the stream fails, the periodic refresh continues. */
   async #follow(): Promise<void> {
     const { signal } = this.#over;
-    const tell = (): void => this.#wake();
+    const wake = (): void => this.#wake();
     try {
-      for await (const _event of followEvents(this.#clients.follower, {}, signal, tell)) this.#wake();
+      for await (const _event of followEvents(this.#clients.eventClient, {}, signal, wake)) this.#wake();
     } catch {
       // The next refresh reports the problem.
     }
   }
 
-  async #look(): Promise<void> {
+  async #refresh(): Promise<void> {
     const { signal } = this.#over;
-    const { looker, asker } = this.#clients;
+    const { staleClient, masterClient } = this.#clients;
     while (!signal.aborted) {
       const woken = new AbortController();
       this.#wake = () => woken.abort();
       try {
         const id = this.#view.screen === 'run' ? selectedOf(this.#view, this.#frame?.ids ?? []) : null;
         const [picture, run] = await Promise.all([
-          readPicture(looker, asker, this.#picture),
-          id === null ? null : looker.get('/runs/{run_id}', { path: { run_id: id } }).catch(() => null),
+          readPicture(staleClient, masterClient, this.#picture),
+          id === null ? null : staleClient.get('/runs/{run_id}', { path: { run_id: id } }).catch(() => null),
         ]);
         this.#picture = picture;
         this.#run = run ?? this.#run;
-        this.#trouble = null;
+        this.#error = null;
       } catch (error) {
         if (!(error instanceof CliError)) throw error;
-        this.#trouble = error.message;
+        this.#error = error.message;
       }
       if (signal.aborted) return;
       this.#draw();

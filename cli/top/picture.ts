@@ -13,7 +13,7 @@ export interface Picture {
 }
 
 /** The limit for each group of runs. */
-const MOST_RUNS = 200;
+const MAX_RUNS = 200;
 /** A short timeout, so that an election does not delay the rest of the screen. */
 const TENANTS_WITHIN_MS = 1_000;
 
@@ -22,17 +22,17 @@ const TENANTS_WITHIN_MS = 1_000;
  * that need the master.
  */
 export async function readPicture(
-  looker: ApiClient,
-  asker: ApiClient,
+  staleClient: ApiClient,
+  masterClient: ApiClient,
   before: Pick<Picture, 'tenants'> = { tenants: [] },
 ): Promise<Picture> {
   const signal = AbortSignal.timeout(TENANTS_WITHIN_MS);
-  const asked = asker.get('/tenants', { signal });
-  const list = (state?: Run['state']) => looker.get('/runs', { query: { state, limit: MOST_RUNS } });
+  const asked = masterClient.get('/tenants', { signal });
+  const list = (state?: Run['state']) => staleClient.get('/runs', { query: { state, limit: MAX_RUNS } });
   const [cluster, tenants, calls, ...lists] = await Promise.all([
-    looker.get('/cluster'),
+    staleClient.get('/cluster'),
     asked.catch(() => before),
-    looker.get('/calls').catch(() => null),
+    staleClient.get('/calls').catch(() => null),
     list('running'),
     list('queued'),
     list(),

@@ -30,7 +30,7 @@
 import { isMember, isVoter } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
 import type { Message, MessageOf } from './messages.ts';
-import type { Objection } from './protocol-violations.ts';
+import type { ViolationKind } from './protocol-violations.ts';
 import type { Configuration, NodeId } from './types.ts';
 
 /** A configuration's voters and log position. Positions are ordered by term, then by index. */
@@ -63,7 +63,7 @@ type LeaderMessage =
   | MessageOf<'timeout-now'>;
 
 /** Why `message` must be dropped; null if it is admissible. Its term must be at least this node's. */
-export function violationOf(s: CoreState, from: NodeId, message: Message): Objection | null {
+export function violationOf(s: CoreState, from: NodeId, message: Message): ViolationKind | null {
   switch (message.type) {
     case 'vote-request':
     case 'transfer-vote-request':
@@ -81,7 +81,7 @@ export function violationOf(s: CoreState, from: NodeId, message: Message): Objec
   }
 }
 
-function leaderViolationOf(s: CoreState, from: NodeId, message: LeaderMessage): Objection | null {
+function leaderViolationOf(s: CoreState, from: NodeId, message: LeaderMessage): ViolationKind | null {
   if (!isTrusted(s, from)) return 'not-a-voter';
   const isSecondLeader = message.term === s.term && s.leader !== null && s.leader !== from;
   if (isSecondLeader) return 'second-leader';

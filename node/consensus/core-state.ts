@@ -10,7 +10,7 @@ import { entryBytes, RaftLog } from './log.ts';
 import type { LostLog } from './lost-log.ts';
 import type { Behind, Effects, Message, MessageBody, Outgoing, Persist, Proposed } from './messages.ts';
 import type { Progress } from './progress.ts';
-import type { DroppedMessage, Objection } from './protocol-violations.ts';
+import type { DroppedMessage, ViolationKind } from './protocol-violations.ts';
 import type { Transfer } from './transfer.ts';
 import type { Checkpoint, Entry, HardState, NodeId } from './types.ts';
 
@@ -186,7 +186,7 @@ export class CoreState {
   }
 
   /** Records that the current message is dropped as a protocol violation. */
-  recordViolation(peer: NodeId, violation: Objection): void {
+  recordViolation(peer: NodeId, violation: ViolationKind): void {
     this.#refused = { peer, violation };
   }
 

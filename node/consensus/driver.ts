@@ -16,7 +16,12 @@ import type { Behind, Input, Persist, Proposed } from './messages.ts';
 import { type ConsensusOptions, planTicks, type TickPlan } from './options.ts';
 import { PendingTransfers } from './pending-transfers.ts';
 import { PendingCommands, ProposalLedger, type ProposalOutcome } from './proposal-ledger.ts';
-import { type Objection, type PeerViolation, ProtocolViolations, VIOLATIONS } from './protocol-violations.ts';
+import {
+  type PeerViolation,
+  ProtocolViolations,
+  VIOLATIONS,
+  type ViolationKind,
+} from './protocol-violations.ts';
 import { ReadIndexQueue } from './read-index-queue.ts';
 import { Replica } from './replica.ts';
 import { type FetchChunk, type SnapshotChunk, Snapshotter } from './snapshotter.ts';
@@ -236,7 +241,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     }
   }
 
-  #recordViolation(peer: NodeId, violation: Objection, detail?: string): void {
+  #recordViolation(peer: NodeId, violation: ViolationKind, detail?: string): void {
     const count = this.#violations.record(peer, violation, this.#deps.clock.monotonicMs());
     if (count === null) return;
     const { severity, says } = VIOLATIONS[violation];

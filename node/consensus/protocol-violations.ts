@@ -32,12 +32,12 @@ export const VIOLATIONS = {
   },
   'absurd-term': { severity: 'error', says: 'claims an implausibly high term' },
 } as const;
-export type Objection = keyof typeof VIOLATIONS;
+export type ViolationKind = keyof typeof VIOLATIONS;
 
 /** A dropped message. */
 export interface DroppedMessage {
   readonly peer: NodeId;
-  readonly violation: Objection;
+  readonly violation: ViolationKind;
 }
 
 export interface PeerViolation extends DroppedMessage {
@@ -60,7 +60,7 @@ export class ProtocolViolations {
   readonly #records = new Map<string, ViolationRecord>();
 
   /** Counts a violation. Returns the total for this peer and kind if it is due to be reported; otherwise null. */
-  record(peer: NodeId, violation: Objection, nowMs: number): number | null {
+  record(peer: NodeId, violation: ViolationKind, nowMs: number): number | null {
     const key = `${violation} ${peer}`;
     const before = this.#records.get(key);
     if (before === undefined && this.#records.size >= MAX_RECORDS) return null;

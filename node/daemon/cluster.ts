@@ -44,7 +44,7 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
   const check = new StateCheck({}, { stateStore, lastDigest });
   startServices(check);
   const caughtUp = (): boolean => isMaster() || digests.isCaughtUp();
-  const door = new JoinAuthenticator({ token }, { stateStore, caughtUp, clock });
+  const authenticator = new JoinAuthenticator({ token }, { stateStore, caughtUp, clock });
   const mesh = stack.use(
     await openMesh(
       {
@@ -55,7 +55,7 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
         allowDial: config.allowDial,
         trustedTargets: config.join,
       },
-      { ...ports, logger: log('mesh'), shelf, door },
+      { ...ports, logger: log('mesh'), shelf, authenticator },
     ),
   );
   const tracing = await openTracing(config, { node: mesh.id, logger: log('tracing') });

@@ -18,7 +18,7 @@ import { loadToken } from '../membership/token.ts';
 import { systemClock, systemRandom } from '../os/adapters.ts';
 import { BlobStore } from '../store/blobs/blob-store.ts';
 import { openLevelLogStore } from '../store/level-log-store.ts';
-import { openPatientLogStore, type PatientLogStore } from '../store/patient-log-store.ts';
+import { openPatientLogStore, type RetryingLogStore } from '../store/retrying-log-store.ts';
 import { canMeasure } from '../worker/quota/disk-usage.ts';
 import { DiskWatch } from '../worker/quota/disk-watch.ts';
 import { loadApiToken, makeDirectory, StartError, warnIfOpen } from './preflight.ts';
@@ -49,7 +49,7 @@ export async function openDisk(
 }
 
 interface DataDirectory {
-  readonly store: PatientLogStore;
+  readonly store: RetryingLogStore;
   /** The join token, which only a node that is not yet a member needs. Null if there is none. */
   readonly token: string | null;
   /** The `apiTokenHash` of this node's own API token. */
@@ -106,7 +106,7 @@ function refuseToFound({ join: targets, dataDir }: NodeConfig): void {
  */
 async function readJoinToken(
   { join: targets, tokenFile, dataDir }: NodeConfig,
-  store: PatientLogStore,
+  store: RetryingLogStore,
   logger: Logger,
 ): Promise<string | null> {
   const identity = await loadIdentity(store);

@@ -38,16 +38,16 @@ export class DaemonLog implements Logger {
   }
 
   error(fields: object, message: string): void {
-    if (this.#tells('error')) this.#sink.error(this.#traced(fields), message);
+    if (this.#isEnabled('error')) this.#sink.error(this.#traced(fields), message);
   }
   warn(fields: object, message: string): void {
-    if (this.#tells('warn')) this.#sink.warn(this.#traced(fields), message);
+    if (this.#isEnabled('warn')) this.#sink.warn(this.#traced(fields), message);
   }
   info(fields: object, message: string): void {
-    if (this.#tells('info')) this.#sink.info(this.#traced(fields), message);
+    if (this.#isEnabled('info')) this.#sink.info(this.#traced(fields), message);
   }
   debug(fields: object, message: string): void {
-    if (this.#tells('debug')) this.#sink.debug(this.#traced(fields), message);
+    if (this.#isEnabled('debug')) this.#sink.debug(this.#traced(fields), message);
   }
 
   child(fields: object): DaemonLog {
@@ -60,7 +60,7 @@ export class DaemonLog implements Logger {
     return trace === null ? fields : { ...fields, trace_id: trace };
   }
 
-  #tells(level: LogLevel): boolean {
+  #isEnabled(level: LogLevel): boolean {
     return LOG_LEVELS.indexOf(level) <= LOG_LEVELS.indexOf(this.#shared.level);
   }
 }

@@ -1,7 +1,7 @@
 /** Startup checks. Each error tells the operator what to do. */
 import { mkdir, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { tokenFault } from '../../protocols/schema/token.ts';
+import { tokenProblem } from '../../protocols/schema/token.ts';
 import type { Logger, Random } from '../lib/ports.ts';
 import { writeDurably } from '../os/durable-file.ts';
 import { newToken } from '../os/new-token.ts';
@@ -47,7 +47,7 @@ export async function loadApiToken(file: string, isOwn: boolean, random: Random)
       cause,
     );
   }
-  const fault = tokenFault('api', token);
+  const fault = tokenProblem('api', token);
   if (fault === null) return token;
   throw new StartError(
     'API_TOKEN',

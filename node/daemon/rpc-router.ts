@@ -32,7 +32,7 @@ export interface RpcRouterDependencies {
 }
 
 /** A new master's request can arrive before its first heartbeat. Wait this long for consensus to confirm it. */
-const UNHEARD_MS = 2_000;
+const MASTER_CONFIRMATION_MS = 2_000;
 
 const OK: ControlResponse = { type: 'ok' };
 const NOT_MASTER = {
@@ -148,11 +148,11 @@ export class RpcRouter {
       return mayCome ? null : false;
     };
     if (verdict() === null) {
-      const heard = new AbortController();
+      const decided = new AbortController();
       const stop = consensus.onChange(() => {
-        if (verdict() !== null) heard.abort();
+        if (verdict() !== null) decided.abort();
       });
-      await pause(clock, UNHEARD_MS, heard.signal);
+      await pause(clock, MASTER_CONFIRMATION_MS, decided.signal);
       stop();
     }
     return verdict() === true;

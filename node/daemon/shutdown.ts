@@ -10,7 +10,7 @@ import { type LeaderTransferDependencies, successorTo } from '../master/cluster/
 import type { Worker } from '../worker/worker.ts';
 
 /** The time limit for notifying the master of returned runs. If it expires, the master detects them by itself. */
-const TELL_MS = 2_000;
+const NOTIFY_TIMEOUT_MS = 2_000;
 
 export interface GracefulShutdownOptions {
   /** How long to wait for runs, in milliseconds. */
@@ -29,7 +29,7 @@ export class GracefulShutdown {
   readonly #options: GracefulShutdownOptions;
   readonly #deps: GracefulShutdownDependencies;
   readonly #drains: ((signal: AbortSignal) => Promise<void>)[] = [];
-  #isSaid = false;
+  #isStopping = false;
 
   constructor(options: GracefulShutdownOptions, dependencies: GracefulShutdownDependencies) {
     this.#options = options;
@@ -38,7 +38,7 @@ export class GracefulShutdown {
 
   /** The health warning during a shutdown, otherwise null. */
   get trouble(): string | null {
-    return this.#isSaid ? 'it is being stopped and takes no runs' : null;
+    return this.#isStopping ? 'it is being stopped and takes no runs' : null;
   }
 
   /** Registers work that a shutdown waits for in addition to the runs. The signal aborts when the wait ends. */
@@ -49,7 +49,7 @@ export class GracefulShutdown {
   /** Resolves when the node can stop without disruption. When `hurry` aborts, it stops waiting for runs. */
   async say(hurry: AbortSignal): Promise<void> {
     const { worker, announce } = this.#deps;
-    this.#isSaid = true;
+    this.#isStopping = true;
     worker.leave();
     announce();
     await this.#handOver();
@@ -87,7 +87,7 @@ export class GracefulShutdown {
     const rest = await worker.giveBack();
     if (rest.length === 0) return;
     logger.warn({ runs: rest.length }, 'runs returned to the queue');
-    await atMost(clock, TELL_MS, Promise.all(rest.map(deliverGivenBack)));
+    await atMost(clock, NOTIFY_TIMEOUT_MS, Promise.all(rest.map(deliverGivenBack)));
   }
 }
 

@@ -25,7 +25,7 @@ export class Ballast {
   readonly #bytes: number;
   readonly #deps: BallastDependencies;
   #making: Promise<void> | null = null;
-  #isThere = false;
+  #exists = false;
 
   constructor(
     options: { readonly path: string; readonly bytes?: number },
@@ -39,7 +39,7 @@ export class Ballast {
   /** Deletes the ballast if the disk is nearly full, because the node must write a few files to start. */
   async start(): Promise<void> {
     const found = await stat(this.#path).catch(() => null);
-    this.#isThere = found !== null && found.blocks * BLOCK_BYTES >= this.#bytes;
+    this.#exists = found !== null && found.blocks * BLOCK_BYTES >= this.#bytes;
     const space = await this.#deps.readSpace(dirname(this.#path));
     if (space !== null && space.freeBytes < this.#bytes) await this.giveUp();
   }
@@ -51,7 +51,7 @@ export class Ballast {
       () => true,
       () => false,
     );
-    this.#isThere = false;
+    this.#exists = false;
     if (gone)
       this.#deps.logger.warn({ path: this.#path }, 'ballast file removed to free disk space for the log');
     return gone;
@@ -59,7 +59,7 @@ export class Ballast {
 
   /** Recreates a missing ballast if it fits in addition to the reserve. */
   keep(room: Room | null): void {
-    if (this.#isThere || this.#making !== null || room === null || room.isLow) return;
+    if (this.#exists || this.#making !== null || room === null || room.isLow) return;
     if (room.freeBytes < room.reserveBytes + this.#bytes) return;
     this.#making = this.#make().finally(() => {
       this.#making = null;
@@ -68,7 +68,7 @@ export class Ballast {
 
   /** Prevents further writes, and waits for one in progress. */
   async stop(): Promise<void> {
-    this.#isThere = true;
+    this.#exists = true;
     await this.#making;
   }
 
@@ -81,7 +81,7 @@ export class Ballast {
       for (let left = this.#bytes; left > 0; left -= step.length) {
         await file.write(step, 0, Math.min(left, step.length));
       }
-      this.#isThere = true;
+      this.#exists = true;
     } catch (error) {
       await rm(this.#path, { force: true }).catch(() => undefined);
       this.#deps.logger.debug({ err: error }, 'ballast file could not be created');

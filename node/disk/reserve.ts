@@ -35,7 +35,7 @@ const PERIOD_MS = 1_000;
 /** Inodes are reserved too, because the log creates files. */
 const RESERVED_FILES = 1_024;
 /** Hysteresis: a low disk recovers only at this multiple of the reserve, so that the status does not flap. */
-const RELIEF = 1.1;
+const HYSTERESIS = 1.1;
 
 export class DiskReserve {
   readonly #size: ReserveSize;
@@ -109,19 +109,19 @@ export class DiskReserve {
   }
 
   #judge(directory: string, space: DiskSpace): Room {
-    return { directory, ...judgeRoom(space, this.#size, this.#room?.isLow === true ? RELIEF : 1) };
+    return { directory, ...assessDisk(space, this.#size, this.#room?.isLow === true ? HYSTERESIS : 1) };
   }
 }
 
 /** @param relief the multiple of the reserve that must be free. @default 1 */
-export function judgeRoom(
+export function assessDisk(
   { sizeBytes, freeBytes, files, freeFiles }: DiskSpace,
   size: ReserveSize,
-  relief = 1,
+  factor = 1,
 ): Omit<Room, 'directory'> {
   const reserveBytes = Math.max(size.bytes, Math.floor(size.share * sizeBytes));
-  const lacksFiles = files > 0 && freeFiles < RESERVED_FILES * relief;
-  return { freeBytes, reserveBytes, isLow: freeBytes < reserveBytes * relief || lacksFiles };
+  const lacksFiles = files > 0 && freeFiles < RESERVED_FILES * factor;
+  return { freeBytes, reserveBytes, isLow: freeBytes < reserveBytes * factor || lacksFiles };
 }
 
 const spare = ({ freeBytes, reserveBytes }: Room): number => freeBytes - reserveBytes;

@@ -1,7 +1,7 @@
 /** Checks the hardening steps of docs/security.md that are visible in the machine and the configuration. */
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { tokenFault } from '../../protocols/schema/token.ts';
+import { tokenProblem } from '../../protocols/schema/token.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { formatDuration } from '../config/values.ts';
 import type { Clock } from '../lib/ports.ts';
@@ -57,7 +57,7 @@ async function checkToken(
       : finding(what, 'failed', `${file} does not exist: create it, or choose another file with ${flag}`);
   }
   try {
-    const fault = tokenFault(kind, (await readSmallFile(file)).trim());
+    const fault = tokenProblem(kind, (await readSmallFile(file)).trim());
     if (fault !== null) return finding(what, 'failed', `${file} contains ${fault}`);
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
@@ -80,11 +80,11 @@ async function checkRest({ rest, tlsCert, tlsKey }: NodeConfig, clock: Clock): P
   const what = 'REST over HTTPS';
   if (tlsCert !== null && tlsKey !== null) {
     try {
-      const trouble = certificateTrouble(
+      const warning = certificateTrouble(
         await loadTls({ certFile: tlsCert, keyFile: tlsKey }),
         clock.nowMs(),
       );
-      return trouble === null ? finding(what, 'ok', tlsCert) : finding(what, 'missing', trouble.message);
+      return warning === null ? finding(what, 'ok', tlsCert) : finding(what, 'missing', warning.message);
     } catch (error) {
       if (!(error instanceof TlsError)) throw error;
       return finding(what, 'failed', error.message);

@@ -17,7 +17,7 @@ import { type Finding, finding } from './finding.ts';
 import { listenersOf, nodeIn } from './listeners.ts';
 
 /** The maximum number of members to query. */
-const MOST_ASKED = 3;
+const MAX_QUERIED_MEMBERS = 3;
 
 export interface MemberAnswer {
   readonly view: Inspection;
@@ -56,7 +56,7 @@ async function credentialOf({ dataDir, tokenFile }: NodeConfig): Promise<Credent
 }
 
 /** Inspects other members: the join targets, or the peers that the local node knows. */
-async function askOthers(
+async function inspectOtherMembers(
   config: NodeConfig,
   own: MemberAnswer | null,
   clock: Clock,
@@ -67,7 +67,7 @@ async function askOthers(
   const known = (own?.view.peers ?? []).flatMap(({ addresses }) =>
     addresses.slice(0, 1).map((address) => configuredCandidate(address)),
   );
-  const candidates = [...known, ...(await discovery.find())].slice(0, MOST_ASKED);
+  const candidates = [...known, ...(await discovery.find())].slice(0, MAX_QUERIED_MEMBERS);
   const answers = await Promise.all(candidates.map(({ target }) => ask(target, credential, clock)));
   const self = own?.view.node.id;
   return answers.filter((answer) => answer !== null).filter(({ view }) => view.node.id !== self);
@@ -78,16 +78,16 @@ export async function checkMembers(
   own: MemberAnswer | null,
   clock: Clock,
 ): Promise<readonly Finding[]> {
-  const others = await askOthers(config, own, clock);
-  const reached = own === null ? [] : [judgeWayBack(own.view, others)];
-  return [judgeClock(others), ...reached.filter((found) => found !== null)];
+  const others = await inspectOtherMembers(config, own, clock);
+  const reached = own === null ? [] : [checkInboundConnections(own.view, others)];
+  return [checkClockSkew(others), ...reached.filter((found) => found !== null)];
 }
 
 /** Compares the clock with the members' median, because one of them may be wrong itself. */
-export function judgeClock(others: readonly MemberAnswer[]): Finding {
+export function checkClockSkew(others: readonly MemberAnswer[]): Finding {
   const what = 'clock';
-  const told = others.flatMap(({ view, aheadMs }) => (aheadMs === null ? [] : [{ view, aheadMs }]));
-  const sorted = told.toSorted((left, right) => left.aheadMs - right.aheadMs);
+  const reported = others.flatMap(({ view, aheadMs }) => (aheadMs === null ? [] : [{ view, aheadMs }]));
+  const sorted = reported.toSorted((left, right) => left.aheadMs - right.aheadMs);
   const usual = sorted[Math.floor((sorted.length - 1) / 2)];
   if (usual === undefined)
     return finding(what, 'ok', 'not checked, because no other member is reachable: specify one with --join');
@@ -100,15 +100,20 @@ export function judgeClock(others: readonly MemberAnswer[]): Finding {
 }
 
 /** Checks that the queried members are connected to this machine's node. */
-export function judgeWayBack({ node }: Inspection, others: readonly MemberAnswer[]): Finding | null {
+export function checkInboundConnections(
+  { node }: Inspection,
+  others: readonly MemberAnswer[],
+): Finding | null {
   if (others.length === 0) return null;
   const cutOff = others.filter(
     ({ view }) => view.peers.find(({ id }) => id === node.id)?.connected === false,
   );
-  const told = node.mesh.map((address) => formatHostPort({ host: hostOf(address), port: portOf(address) }));
+  const reported = node.mesh.map((address) =>
+    formatHostPort({ host: hostOf(address), port: portOf(address) }),
+  );
   if (cutOff.length === 0)
     return finding('inbound access', 'ok', `other members are connected to ${node.name}`);
   const names = cutOff.map(({ view }) => view.node.name).join(', ');
-  const message = `${names} cannot connect to ${told.join(', ')}: open that port in the firewall, or advertise a reachable address with --announce HOST:PORT`;
+  const message = `${names} cannot connect to ${reported.join(', ')}: open that port in the firewall, or advertise a reachable address with --announce HOST:PORT`;
   return finding('inbound access', 'missing', message);
 }

@@ -4,7 +4,7 @@ import { access, open, realpath, rm, stat } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import type { NodeConfig } from '../config/config.ts';
-import { judgeRoom } from '../disk/reserve.ts';
+import { assessDisk } from '../disk/reserve.ts';
 import { mebibytes, readSpace } from '../disk/space.ts';
 import { explainUnreachable, localHosts, locationsOf } from '../membership/reachability.ts';
 import {
@@ -51,11 +51,11 @@ export async function checkDataDirectory(config: NodeConfig): Promise<Finding> {
 export async function checkRoom({ dataDir, diskReserve }: NodeConfig): Promise<Finding> {
   const space = await readSpace(await findExisting(join(dataDir, 'log')));
   if (space === null) return finding('disk', 'missing', `cannot determine the free space in ${dataDir}`);
-  const { reserveBytes, isLow } = judgeRoom(space, diskReserve);
-  const told = `${mebibytes(space.freeBytes)} free, of which the node reserves ${mebibytes(reserveBytes)} for its log`;
+  const { reserveBytes, isLow } = assessDisk(space, diskReserve);
+  const summary = `${mebibytes(space.freeBytes)} free, of which the node reserves ${mebibytes(reserveBytes)} for its log`;
   return isLow
-    ? finding('disk', 'missing', `too little space to accept runs and uploads: ${told}`)
-    : finding('disk', 'ok', told);
+    ? finding('disk', 'missing', `too little space to accept runs and uploads: ${summary}`)
+    : finding('disk', 'ok', summary);
 }
 
 /** Checks that the work directory is not on a noexec mount. */
@@ -69,12 +69,12 @@ export async function checkExecutable({ dataDir }: NodeConfig): Promise<Finding>
 
 /** Checks that other machines could reach the node. */
 export async function checkReach({ listen, announce, join: targets }: NodeConfig): Promise<Finding> {
-  const told = announce.length > 0 ? announce : listen;
-  const cutOff = explainUnreachable(told, await locationsOf(targets), localHosts);
+  const advertised = announce.length > 0 ? announce : listen;
+  const cutOff = explainUnreachable(advertised, await locationsOf(targets), localHosts);
   if (cutOff !== null) return finding('reach', 'missing', cutOff);
-  const outward = told.filter((address) => !isLoopback(hostOf(address)));
+  const outward = advertised.filter((address) => !isLoopback(hostOf(address)));
   if (outward.length > 0) return finding('reach', 'ok', `other machines can reach ${outward.join(', ')}`);
-  const message = `only this machine can reach ${told.join(', ')}: for a multi-node cluster use --listen 0.0.0.0:${DEFAULT_MESH_PORT}`;
+  const message = `only this machine can reach ${advertised.join(', ')}: for a multi-node cluster use --listen 0.0.0.0:${DEFAULT_MESH_PORT}`;
   return finding('reach', 'missing', message);
 }
 
@@ -111,10 +111,10 @@ export async function checkLatency({ dataDir }: NodeConfig): Promise<Finding> {
     return finding(what, 'missing', `cannot write to ${place}: ${String(error)}`);
   }
   const usualMs = times.toSorted((left, right) => left - right)[Math.floor(PROBES / 2)] ?? 0;
-  const told = `a small synced write takes ${usualMs.toFixed(1)} ms`;
+  const summary = `a small synced write takes ${usualMs.toFixed(1)} ms`;
   return usualMs < SLOW_MS
-    ? finding(what, 'ok', told)
-    : finding(what, 'missing', `${told}, which delays every commit: choose a faster disk with --data-dir`);
+    ? finding(what, 'ok', summary)
+    : finding(what, 'missing', `${summary}, which delays every commit: choose a faster disk with --data-dir`);
 }
 
 async function findExisting(path: string): Promise<string> {

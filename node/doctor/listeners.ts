@@ -21,10 +21,10 @@ const LISTENING = '0A';
 
 /** The listening sockets in a process's network namespace. @default this process */
 async function listeners(pid: number | 'self' = 'self'): Promise<readonly Listener[]> {
-  const stateStore = ['tcp', 'tcp6'].map((name) =>
+  const tables = ['tcp', 'tcp6'].map((name) =>
     readFile(`/proc/${pid}/net/${name}`, 'latin1').catch(() => ''),
   );
-  const rows = (await Promise.all(stateStore)).flatMap((table) => table.split('\n').slice(1));
+  const rows = (await Promise.all(tables)).flatMap((table) => table.split('\n').slice(1));
   return rows.flatMap((row) => {
     const [, local = '', , state, , , , , , inode = ''] = row.trim().split(/\s+/);
     const [address = '', port = ''] = local.split(':');

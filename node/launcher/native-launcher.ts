@@ -21,30 +21,30 @@ import {
   terminateFrame,
   VERSION,
 } from './frames.ts';
-import { KeptOutput } from './kept-output.ts';
+import { OutputBuffer } from './output-buffer.ts';
 
 /** The launcher's descriptor for the socket to the daemon. */
 const CHANNEL = 3;
 
 /** A message that concerns one program. */
-type OfProgram = Exclude<Answer, { kind: 'version' | 'unstaged' }>;
+type ProgramMessage = Exclude<Answer, { kind: 'version' | 'unstaged' }>;
 
 /** A handle for a program that the launcher starts. */
 export class NativeProgram {
-  readonly stdout = new KeptOutput();
-  readonly stderr = new KeptOutput();
+  readonly stdout = new OutputBuffer();
+  readonly stderr = new OutputBuffer();
   readonly #ready = Promise.withResolvers<Outcome<number, Refusal>>();
   readonly #begun = Promise.withResolvers<Outcome<void, Refusal>>();
   readonly #warmed = Promise.withResolvers<boolean>();
   readonly #ended = Promise.withResolvers<Ending | null>();
   readonly #id: number;
-  readonly #say: (frame: Buffer) => void;
+  readonly #send: (frame: Buffer) => void;
   readonly #onPipes: ProgramOrder['onPipes'];
 
-  constructor(id: number, say: (frame: Buffer) => void, onPipes?: ProgramOrder['onPipes']) {
+  constructor(id: number, send: (frame: Buffer) => void, onPipes?: ProgramOrder['onPipes']) {
     this.#onPipes = onPipes;
     this.#id = id;
-    this.#say = say;
+    this.#send = send;
   }
 
   /** Resolves with the pid once only the exec remains. */
@@ -69,50 +69,50 @@ export class NativeProgram {
 
   /** Lets a held program exec. */
   go(): void {
-    this.#say(goFrame(this.#id));
+    this.#send(goFrame(this.#id));
   }
 
   /** Resumes a warm program with its request. */
-  ask(request: string, input: string | null): void {
-    this.#say(askFrames(this.#id, request, input));
+  resume(request: string, input: string | null): void {
+    this.#send(askFrames(this.#id, request, input));
   }
 
   /** Kills the program and its descendants. If it has not started yet, the start fails. */
   kill(): void {
-    this.#say(killFrame(this.#id));
+    this.#send(killFrame(this.#id));
   }
 
   /** Sends SIGTERM to every process in its sandbox, or to its process group if it has no sandbox. */
   terminate(): void {
-    this.#say(terminateFrame(this.#id));
+    this.#send(terminateFrame(this.#id));
   }
 
-  hear(answer: OfProgram): void {
-    if (answer.kind === 'ready') this.#ready.resolve(succeed(answer.pid));
-    else if (answer.kind === 'begun') this.#begun.resolve(succeed(undefined));
-    else if (answer.kind === 'warm') this.#warmed.resolve(true);
-    else if (answer.kind === 'refused') this.#refuse(answer.refusal);
-    else if (answer.kind === 'ended') this.#end(answer.ending);
-    else if (answer.kind === 'pipes') {
-      this.#onPipes?.(answer.descriptors.map((fd) => `/proc/${answer.pid}/fd/${fd}`));
-      this.#say(closeFrame(answer.descriptors));
-    } else this[answer.kind].append(answer.bytes);
+  receive(message: ProgramMessage): void {
+    if (message.kind === 'ready') this.#ready.resolve(succeed(message.pid));
+    else if (message.kind === 'begun') this.#begun.resolve(succeed(undefined));
+    else if (message.kind === 'warm') this.#warmed.resolve(true);
+    else if (message.kind === 'refused') this.#failStart(message.refusal);
+    else if (message.kind === 'ended') this.#end(message.ending);
+    else if (message.kind === 'pipes') {
+      this.#onPipes?.(message.descriptors.map((fd) => `/proc/${message.pid}/fd/${fd}`));
+      this.#send(closeFrame(message.descriptors));
+    } else this[message.kind].append(message.bytes);
   }
 
   /** Called when the launcher has exited. */
-  lose(): void {
+  onLauncherExit(): void {
     this.#end(null);
   }
 
   /** A program ends without having started if its init process was killed. That counts as a failed start. */
   #end(ending: Ending | null): void {
-    this.#refuse({ step: 'fork', errno: 0 });
+    this.#failStart({ step: 'fork', errno: 0 });
     this.#ended.resolve(ending);
   }
 
-  #refuse(refusal: Refusal): void {
-    this.#ready.resolve(fail(refusal));
-    this.#begun.resolve(fail(refusal));
+  #failStart(failure: Refusal): void {
+    this.#ready.resolve(fail(failure));
+    this.#begun.resolve(fail(failure));
     this.#warmed.resolve(false);
   }
 }
@@ -121,10 +121,10 @@ export class NativeLauncher implements AsyncDisposable {
   readonly path: string;
   readonly #logger: Logger;
   readonly #programs = new Map<number, NativeProgram>();
-  #helper: Promise<Outcome<Duplex, string>> | null = null;
+  #connection: Promise<Outcome<Duplex, string>> | null = null;
   #child: ChildProcess | null = null;
-  #last = 0;
-  #trouble: string | null = null;
+  #lastId = 0;
+  #healthWarning: string | null = null;
   #slowness: string | null = null;
 
   /** @param path the launcher's executable */
@@ -135,7 +135,7 @@ export class NativeLauncher implements AsyncDisposable {
 
   /** Why no program can be started, or null if no problem is known. */
   get trouble(): string | null {
-    return this.#trouble;
+    return this.#healthWarning;
   }
 
   /** Why sandboxes are slow to build. Null if they are not, or if none has been built yet. */
@@ -145,25 +145,25 @@ export class NativeLauncher implements AsyncDisposable {
 
   /** Starts the launcher unless it is running. A failure gives the reason. */
   async open(): Promise<Outcome<void, string>> {
-    const helper = await this.#connect();
-    return helper.ok ? succeed(undefined) : helper;
+    const connection = await this.#connect();
+    return connection.ok ? succeed(undefined) : connection;
   }
 
-  async start(order: ProgramOrder): Promise<Outcome<NativeProgram, string>> {
-    const helper = await this.#connect();
-    if (!helper.ok) return helper;
-    const channel = helper.value;
-    this.#last = (this.#last + 1) % 2 ** 32;
-    const id = this.#last;
+  async start(spec: ProgramOrder): Promise<Outcome<NativeProgram, string>> {
+    const connection = await this.#connect();
+    if (!connection.ok) return connection;
+    const channel = connection.value;
+    this.#lastId = (this.#lastId + 1) % 2 ** 32;
+    const id = this.#lastId;
     const program = new NativeProgram(
       id,
       (frame) => {
         if (channel.writable) channel.write(frame);
       },
-      order.onPipes,
+      spec.onPipes,
     );
     this.#programs.set(id, program);
-    channel.write(startFrames(id, order));
+    channel.write(startFrames(id, spec));
     return succeed(program);
   }
 
@@ -171,7 +171,7 @@ export class NativeLauncher implements AsyncDisposable {
    * Runs a test program without input or output, and succeeds if it exits with 0. The error is null if it exited
    * otherwise or the launcher is gone.
    */
-  async tries(
+  async probe(
     isolated: Pick<ProgramOrder, 'words' | 'directory' | 'user' | 'cpus' | 'limits' | 'view' | 'filter'>,
     environment: ProgramOrder['environment'],
     groupFile: string | null = null,
@@ -196,24 +196,24 @@ export class NativeLauncher implements AsyncDisposable {
 
   /** Stops the launcher and all its programs. */
   async [Symbol.asyncDispose](): Promise<void> {
-    const helper = await this.#helper;
+    const connection = await this.#connection;
     const child = this.#child;
-    if (helper?.ok !== true || child === null) return;
+    if (connection?.ok !== true || child === null) return;
     const exited = child.exitCode === null && child.signalCode === null ? once(child, 'exit') : null;
-    helper.value.end();
+    connection.value.end();
     await exited;
   }
 
   #connect(): Promise<Outcome<Duplex, string>> {
-    this.#helper ??= this.#begin().then((helper) => {
-      if (!helper.ok) this.#helper = null;
-      this.#trouble = helper.ok ? null : `no program can be started: ${helper.error}`;
-      return helper;
+    this.#connection ??= this.#spawn().then((connection) => {
+      if (!connection.ok) this.#connection = null;
+      this.#healthWarning = connection.ok ? null : `no program can be started: ${connection.error}`;
+      return connection;
     });
-    return this.#helper;
+    return this.#connection;
   }
 
-  async #begin(): Promise<Outcome<Duplex, string>> {
+  async #spawn(): Promise<Outcome<Duplex, string>> {
     // Use a new session, so that Ctrl-C in the daemon's terminal does not reach the programs.
     const options = {
       cwd: '/',
@@ -229,16 +229,16 @@ export class NativeLauncher implements AsyncDisposable {
     const reader = new AnswerReader();
     channel.on('error', () => undefined);
     channel.on('data', (chunk: Buffer) => {
-      for (const answer of reader.read(chunk)) {
-        if (answer.kind === 'version') greeting.resolve(answer.version);
-        else if (answer.kind === 'unstaged') this.#slowDown(answer.errno);
-        else this.#hear(answer);
+      for (const message of reader.read(chunk)) {
+        if (message.kind === 'version') greeting.resolve(message.version);
+        else if (message.kind === 'unstaged') this.#warnNoTemplate(message.errno);
+        else this.#receive(message);
       }
     });
     // `close` follows the last message, whereas the child's `exit` may precede it.
     channel.once('close', () => {
       greeting.resolve(null);
-      this.#lose(child);
+      this.#onExit(child);
     });
     const version = await greeting.promise;
     if (version === VERSION) {
@@ -250,26 +250,26 @@ export class NativeLauncher implements AsyncDisposable {
   }
 
   /** Warns only once, although the launcher keeps retrying the template. */
-  #slowDown(errno: number): void {
+  #warnNoTemplate(errno: number): void {
     if (this.#slowness !== null) return;
     this.#slowness = `each sandbox is built from scratch, which takes a few milliseconds, because the shared mount template is unavailable (${getSystemErrorMessage(-errno)})`;
     this.#logger.warn({}, this.#slowness);
   }
 
-  #hear(answer: OfProgram): void {
-    const program = this.#programs.get(answer.id);
-    if (answer.kind === 'refused' || answer.kind === 'ended') this.#programs.delete(answer.id);
-    program?.hear(answer);
+  #receive(message: ProgramMessage): void {
+    const program = this.#programs.get(message.id);
+    if (message.kind === 'refused' || message.kind === 'ended') this.#programs.delete(message.id);
+    program?.receive(message);
   }
 
-  #lose(child: ChildProcess): void {
+  #onExit(child: ChildProcess): void {
     if (this.#child !== child) return;
-    this.#helper = null;
+    this.#connection = null;
     this.#child = null;
     const lost = [...this.#programs.values()];
     this.#programs.clear();
     if (lost.length > 0)
       this.#logger.error({ programs: lost.length }, 'the launcher exited, which stopped its programs');
-    for (const program of lost) program.lose();
+    for (const program of lost) program.onLauncherExit();
   }
 }

@@ -26,13 +26,13 @@ export async function openLauncher(
   { folder, shipped = SHIPPED, compiler = 'cc' }: LauncherPlaces,
   logger: Logger,
 ): Promise<Outcome<NativeLauncher, string>> {
-  const brought = join(shipped, `launcher-${process.arch}`);
-  const first = (await isExecutable(brought))
-    ? await open(brought, logger)
+  const packaged = join(shipped, `launcher-${process.arch}`);
+  const first = (await isExecutable(packaged))
+    ? await open(packaged, logger)
     : fail(`the package has no launcher that can be executed on this machine (${process.arch})`);
   if (first.ok) return first;
-  const made = await make(folder, compiler);
-  const second = made.ok ? await open(made.value, logger) : made;
+  const compiled = await compile(folder, compiler);
+  const second = compiled.ok ? await open(compiled.value, logger) : compiled;
   return second.ok ? second : fail(`${first.error}, and none can be compiled here: ${second.error}`);
 }
 
@@ -43,13 +43,13 @@ async function open(path: string, logger: Logger): Promise<Outcome<NativeLaunche
 }
 
 /** Returns the path of a launcher compiled from the sources, reusing one from an earlier start. */
-async function make(folder: string, compiler: string): Promise<Outcome<string, string>> {
+async function compile(folder: string, compiler: string): Promise<Outcome<string, string>> {
   try {
-    const made = join(folder, `launcher-${await digestOfSources()}`);
-    if (await isExecutable(made)) return succeed(made);
+    const compiled = join(folder, `launcher-${await digestOfSources()}`);
+    if (await isExecutable(compiled)) return succeed(compiled);
     await mkdir(folder, { recursive: true, mode: 0o700 });
-    await compileLauncher(compiler, SOURCE_FOLDER, made);
-    return succeed(made);
+    await compileLauncher(compiler, SOURCE_FOLDER, compiled);
+    return succeed(compiled);
   } catch (error) {
     return fail(explain(error, compiler));
   }

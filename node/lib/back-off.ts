@@ -12,6 +12,6 @@ export function backOff({ firstMs, longestMs }: BackOffRange, failures: number):
 }
 
 /** Adds jitter: returns between half and all of the delay, so that many nodes do not retry at the same moment. */
-export function spread(delayMs: number, random: Random): number {
+export function withJitter(delayMs: number, random: Random): number {
   return delayMs * (0.5 + random.next() / 2);
 }

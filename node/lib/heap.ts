@@ -1,10 +1,10 @@
 /** A binary min-heap. Adding an item and removing any item take O(log n). */
-export interface Heaped {
+export interface HeapItem {
   /** The item's index, which only the heap may change. -1 if it is in no heap. */
   place: number;
 }
 
-export class Heap<T extends Heaped> {
+export class Heap<T extends HeapItem> {
   readonly #items: T[] = [];
   readonly #isBefore: (left: T, right: T) => boolean;
 
@@ -21,20 +21,20 @@ export class Heap<T extends Heaped> {
   }
 
   add(item: T): void {
-    this.#rise(item, this.#items.length);
+    this.#siftUp(item, this.#items.length);
   }
 
   remove(item: T): void {
     if (this.#items[item.place] !== item) return;
     const last = this.#items.pop();
     if (last !== undefined && last !== item) {
-      this.#rise(last, item.place);
-      this.#sink(last);
+      this.#siftUp(last, item.place);
+      this.#siftDown(last);
     }
     item.place = -1;
   }
 
-  #rise(item: T, from: number): void {
+  #siftUp(item: T, from: number): void {
     let place = from;
     while (place > 0) {
       const above = this.#items[(place - 1) >> 1];
@@ -45,7 +45,7 @@ export class Heap<T extends Heaped> {
     this.#put(item, place);
   }
 
-  #sink(item: T): void {
+  #siftDown(item: T): void {
     let { place } = item;
     for (;;) {
       const [left, right] = [this.#items[2 * place + 1], this.#items[2 * place + 2]];

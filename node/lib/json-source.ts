@@ -57,9 +57,10 @@ function skipSpace(text: string, from: number): number {
 const isSpace = (code: number): boolean => code === 0x20 || (code >= 0x09 && code <= 0x0d);
 
 /** Skips white space, after which the expected character must follow. */
-function skipTo(text: string, from: number, sign: string): number {
+function skipTo(text: string, from: number, character: string): number {
   const at = skipSpace(text, from);
-  if (text[at] !== sign) throw new Error(`no ${sign} at ${at}: this is not the JSON that was checked`);
+  if (text[at] !== character)
+    throw new Error(`no ${character} at ${at}: this is not the JSON that was checked`);
   return at;
 }
 

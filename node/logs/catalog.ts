@@ -66,7 +66,7 @@ export class Catalog {
   }
 
   /** Must be called when a snapshot has replaced the state. */
-  doubt(): void {
+  invalidate(): void {
     for (const files of this.#confirmed.values()) this.#unconfirmed.add(files);
     this.#confirmed.clear();
     this.confirm();

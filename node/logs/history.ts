@@ -86,7 +86,7 @@ export class FunctionHistory implements CallHistory {
       stateStore.onApplied(({ type }) => {
         if (changesFunctions(type)) this.#catalog.follow();
       }),
-      stateStore.onReplaced(() => this.#catalog.doubt()),
+      stateStore.onReplaced(() => this.#catalog.invalidate()),
       clock.every(INTERVAL_MS, () => {
         this.#catalog.confirm();
         this.#saveStats();

@@ -40,7 +40,7 @@ export class Writer {
   readonly #dirty = new Set<FunctionFiles>();
   #queuedBytes = 0;
   #timer: Cancel | null = null;
-  #trouble: string | null = null;
+  #failure: string | null = null;
   #isStopped = false;
 
   constructor(retention: LogRetention, dependencies: WriterDependencies) {
@@ -56,7 +56,7 @@ export class Writer {
     if (before < limit) series.append(lineOf(at, fields));
     else {
       series.drop(at);
-      this.dropped[this.#trouble === null ? 'overload' : 'disk'] += 1;
+      this.dropped[this.#failure === null ? 'overload' : 'disk'] += 1;
     }
     this.#queuedBytes += series.queuedBytes - before;
     this.touch(files);
@@ -66,7 +66,7 @@ export class Writer {
   touch(files: FunctionFiles): void {
     this.#dirty.add(files);
     if (this.#timer !== null || this.#isStopped) return;
-    this.#timer = this.#deps.clock.after(this.#trouble === null ? DELAY_MS : RETRY_MS, async () => {
+    this.#timer = this.#deps.clock.after(this.#failure === null ? DELAY_MS : RETRY_MS, async () => {
       await this.flush();
       this.#timer = null;
       const [next] = this.#dirty;
@@ -79,17 +79,17 @@ export class Writer {
     return this.#mutex.take(async () => {
       const due = [...this.#dirty];
       this.#dirty.clear();
-      let trouble: string | null = null;
+      let failure: string | null = null;
       for (const files of due) {
         const problem = await this.#write(files);
         if (problem !== null || (!files.isDeleted && files.series.some(({ queuedBytes }) => queuedBytes > 0)))
           this.#dirty.add(files);
-        trouble ??= problem;
+        failure ??= problem;
       }
       await this.#trim(new Set(due.map(({ tenant }) => tenant)));
       this.#queuedBytes = 0;
       for (const { logs, stats } of this.#dirty) this.#queuedBytes += logs.queuedBytes + stats.queuedBytes;
-      if (due.length > 0) this.#report(trouble);
+      if (due.length > 0) this.#report(failure);
     });
   }
 
@@ -148,11 +148,11 @@ export class Writer {
     this.touch(files);
   }
 
-  #report(trouble: string | null): void {
+  #report(failure: string | null): void {
     const { logger } = this.#deps;
-    if (trouble !== null && this.#trouble === null)
-      logger.warn({ reason: trouble }, 'function logs cannot be written');
-    if (trouble === null && this.#trouble !== null) logger.info({}, 'function logs are written again');
-    this.#trouble = trouble;
+    if (failure !== null && this.#failure === null)
+      logger.warn({ reason: failure }, 'function logs cannot be written');
+    if (failure === null && this.#failure !== null) logger.info({}, 'function logs are written again');
+    this.#failure = failure;
   }
 }

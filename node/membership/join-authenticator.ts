@@ -1,7 +1,7 @@
 /**
  * Decides which join tokens this node accepts: those in the replicated state or, until there are any, its own token.
  */
-import type { Known, TokenCredential } from '../../protocols/proof/index.ts';
+import type { KnownCredential, TokenCredential } from '../../protocols/proof/index.ts';
 import { joinCredential, joinKey } from '../../protocols/proof/token-keys.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
 import type { NodeId } from '../consensus/types.ts';
@@ -23,7 +23,7 @@ export interface JoinAuthenticatorDependencies {
 
 export class JoinAuthenticator {
   readonly #credential: TokenCredential | null;
-  readonly #own: Known | null;
+  readonly #own: KnownCredential | null;
   readonly #deps: JoinAuthenticatorDependencies;
 
   constructor({ token }: JoinAuthenticatorOptions, dependencies: JoinAuthenticatorDependencies) {
@@ -44,7 +44,7 @@ export class JoinAuthenticator {
   }
 
   /** @param bearer the peer that presents the token */
-  known(id: TokenId, bearer: NodeId): Known | null | 'not-ready' {
+  known(id: TokenId, bearer: NodeId): KnownCredential | null | 'not-ready' {
     const { stateStore, caughtUp, clock } = this.#deps;
     const token = stateStore.tokens.join(id);
     if (!token) {

@@ -3,7 +3,7 @@ import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import type { KnownPeer, NewMember } from '../../protocols/schema/member.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { NodeId } from '../consensus/types.ts';
-import { type BackOffRange, backOff, spread } from '../lib/back-off.ts';
+import { type BackOffRange, backOff, withJitter } from '../lib/back-off.ts';
 import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import { isTokenFault } from '../lib/token-advice.ts';
 import type { Mesh } from '../mesh/types.ts';
@@ -54,7 +54,7 @@ export class JoinLoop {
   /** Tries each candidate once. If none admits this node, schedules a retry, or fails if the refusal is permanent. */
   async once(failures = 0): Promise<Outcome<void, MembershipFailure>> {
     const { mesh, self, candidates, logger, random, onAdmitted } = this.#deps;
-    const delayMs = spread(backOff(RETRY, failures), random);
+    const delayMs = withJitter(backOff(RETRY, failures), random);
     let lastFailure: MembershipFailure | null = null;
     const found = await candidates();
     if (found.length === 0) logger.warn({ retryInMs: delayMs }, 'no member to join through was found');

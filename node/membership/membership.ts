@@ -8,7 +8,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isValid } from '../../protocols/schema/check.ts';
 import { advertisedLevel, SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
-import { MAX_TOLD_ADDRESSES, PeerId } from '../../protocols/schema/fields.ts';
+import { MAX_ADVERTISED_ADDRESSES, PeerId } from '../../protocols/schema/fields.ts';
 import type { KnownPeer, Member, NewMember } from '../../protocols/schema/member.ts';
 import type { JoinRequest, JoinResponse, ShownProof } from '../../protocols/schema/messages.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
@@ -216,7 +216,7 @@ export class Membership {
   /** This node's row for the members table. */
   self(): NewMember {
     const { mesh } = this.#deps;
-    const addresses = mesh.addresses().slice(0, MAX_TOLD_ADDRESSES);
+    const addresses = mesh.addresses().slice(0, MAX_ADVERTISED_ADDRESSES);
     const { name, apiToken } = this.#options;
     return { id: mesh.id, name, addresses, apiToken };
   }

@@ -3,7 +3,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import { tokenFault } from '../../protocols/schema/token.ts';
+import { tokenProblem } from '../../protocols/schema/token.ts';
 import { writeDurably } from '../os/durable-file.ts';
 import { readSmallFile } from '../os/small-file.ts';
 
@@ -34,7 +34,7 @@ export async function loadToken(file: string, create: boolean): Promise<Outcome<
           },
     );
   }
-  const fault = tokenFault('join', text);
+  const fault = tokenProblem('join', text);
   if (fault !== null)
     return fail({ code: 'TOO_SHORT', message: `the join token file ${file} holds ${fault}` });
   return succeed(text);

@@ -6,9 +6,9 @@ import {
   capacityTopic,
   digestTopic,
   type GossipVerdict,
-  judgeDigest,
-  judgeNotice,
   MAX_MESSAGE_BYTES,
+  validateDigest,
+  validateNotice,
 } from '../../protocols/gossip/index.ts';
 import { CapacityNotice, ClusterDigest } from '../../protocols/schema/capacity.ts';
 import type { Value } from '../../protocols/schema/fields.ts';
@@ -48,8 +48,8 @@ export class GossipPlane {
     this.#clusterId = clusterId;
     allowTopics(gossip, clusterId === null ? [] : [capacityTopic(clusterId), digestTopic(clusterId)]);
     if (clusterId === null) return;
-    this.#listen(capacityTopic(clusterId), judgeNotice, (notice) => handlers.onCapacity(notice));
-    this.#listen(digestTopic(clusterId), judgeDigest, (digest) => handlers.onDigest(digest));
+    this.#listen(capacityTopic(clusterId), validateNotice, (notice) => handlers.onCapacity(notice));
+    this.#listen(digestTopic(clusterId), validateDigest, (digest) => handlers.onDigest(digest));
   }
 
   publishCapacity(notice: CapacityNotice): void {

@@ -39,7 +39,7 @@ export interface Libp2pMeshDependencies {
   readonly random: Random;
   readonly logger: Logger;
   readonly shelf: BlobShelf;
-  readonly door: MeshDoor;
+  readonly authenticator: MeshDoor;
 }
 
 /** Creates a mesh with the key in `options.keyFile`, without starting it. @throws MeshError KEY_FILE */
@@ -263,12 +263,12 @@ export class Libp2pMesh implements Mesh {
 
   readonly join: Mesh['join'] = async (target, request) => {
     if (this.#running === null) return fail({ code: 'UNREACHABLE', message: STOPPED.message });
-    if (request.type === 'join' && this.#deps.door.credential === null) return fail(NO_TOKEN);
+    if (request.type === 'join' && this.#deps.authenticator.credential === null) return fail(NO_TOKEN);
     const { host } = this.#running;
     const { clock } = this.#deps;
     const onBegin = (connection: Connection) => this.#beginJoining(connection);
     const rules = this.#rulesFor(target);
-    return joinThrough(target, request, this.#deps.door, { host, clock, rules, onBegin });
+    return joinThrough(target, request, this.#deps.authenticator, { host, clock, rules, onBegin });
   };
 
   async reach(target: string): Promise<boolean> {

@@ -58,7 +58,7 @@ export interface ProtocolServerDependencies {
   readonly watch: ConnectionWatch;
   readonly duplicates: Pick<DuplicatePeerDetector, 'admits' | 'isBlocked'>;
   readonly handlers: MeshHandlers;
-  readonly door: MeshDoor;
+  readonly authenticator: MeshDoor;
   /**
    * Called when a non-member has proved a token and requests to join. Returns a function to call after the response.
    */
@@ -201,7 +201,7 @@ export class ProtocolServer {
   }
 
   async #join(stream: Stream, peer: NodeId, connection: Connection): Promise<void> {
-    const { clock: timers, door, handlers, logger, onAuthenticated } = this.#deps;
+    const { clock: timers, authenticator, handlers, logger, onAuthenticated } = this.#deps;
     let end = (): void => {};
     const checkProof = (isCorrect: boolean) => {
       if (isCorrect) end = onAuthenticated(connection);
@@ -216,8 +216,8 @@ export class ProtocolServer {
       const options = {
         self,
         peer,
-        credential: door.credential,
-        lookUp: tokensOnly(door, peer),
+        credential: authenticator.credential,
+        lookUp: tokensOnly(authenticator, peer),
       };
       await serveJoin(stream, options, { timers, judge: checkProof, onRequest });
     } finally {
@@ -236,8 +236,8 @@ export class ProtocolServer {
 
   /** Looks up an inspect client's credential: a join token, or the key of a member or of this node itself. */
   #inspector({ type, id }: Bearer, peer: NodeId): ReturnType<LookUp> {
-    const { table, door } = this.#deps;
-    if (type === 'token') return door.known(id, peer);
+    const { table, authenticator } = this.#deps;
+    if (type === 'token') return authenticator.known(id, peer);
     if (id !== this.#options.self && !table.isMember(id)) return null;
     const key = peerIdFromString(id).publicKey?.raw;
     return key === undefined ? null : { key, refusal: null };

@@ -8,7 +8,7 @@ import type { Multiaddr } from '@multiformats/multiaddr';
 import { hostOf, isLoopback } from './addresses.ts';
 
 /** Ranges that can never contain a member. */
-const NO_MEMBERS: readonly string[] = [
+const FORBIDDEN_RANGES: readonly string[] = [
   // "This host", which Linux treats as loopback.
   '0.0.0.0/8',
   // Link-local. Cloud metadata services hand out credentials at 169.254.169.254.
@@ -42,7 +42,7 @@ const NO_MEMBERS: readonly string[] = [
 ];
 
 /** Private ranges. Members may be in them, but external endpoints such as webhooks may not. */
-const INSIDE: readonly string[] = [
+const PRIVATE_RANGES: readonly string[] = [
   '10.0.0.0/8',
   '100.64.0.0/10',
   '172.16.0.0/12',
@@ -144,5 +144,5 @@ export function networks(texts: readonly string[]): BlockList {
 }
 
 const LOOPBACK = networks(['127.0.0.0/8', '::1']);
-const FORBIDDEN = networks(NO_MEMBERS);
-const PRIVATE = networks(INSIDE);
+const FORBIDDEN = networks(FORBIDDEN_RANGES);
+const PRIVATE = networks(PRIVATE_RANGES);

@@ -59,13 +59,13 @@ export class DirectoryFlock implements AsyncDisposable {
   async acquire(): Promise<void> {
     const { directory, timeoutMs } = this.#options;
     if (this.#helper === null || this.#helper.hasEnded) this.#helper = await Helper.start(this.#options);
-    const answer = await this.#helper.ask('lock');
-    if (answer === 'locked') return;
-    if (answer === 'timeout') {
+    const response = await this.#helper.ask('lock');
+    if (response === 'locked') return;
+    if (response === 'timeout') {
       const message = `another program has held the lock of ${directory} for ${timeoutMs} ms`;
       throw new FlockError('FLOCK_TIMEOUT', `${message}: find it with "fuser -v ${directory}" or lslocks`);
     }
-    throw new FlockError('FLOCK_FAILED', `${directory} can't be locked: ${answer.replace(/^failed /, '')}`);
+    throw new FlockError('FLOCK_FAILED', `${directory} can't be locked: ${response.replace(/^failed /, '')}`);
   }
 
   /** @throws FlockError if the lock was lost while it was held */
@@ -86,7 +86,7 @@ export class DirectoryFlock implements AsyncDisposable {
 class Helper {
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #lines: Interface;
-  readonly #waiting: ((answer: string) => void)[] = [];
+  readonly #waiting: ((response: string) => void)[] = [];
   readonly #ended: Promise<void>;
   hasEnded = false;
 
@@ -99,7 +99,7 @@ class Helper {
     this.#ended = new Promise((resolve) => {
       const end = (why: string) => {
         this.hasEnded = true;
-        for (const answer of this.#waiting.splice(0)) answer(why);
+        for (const response of this.#waiting.splice(0)) response(why);
         resolve();
       };
       this.#child.on('error', (error) => end(`failed ${error.message}`));
@@ -113,7 +113,7 @@ class Helper {
     const options = { cwd: '/', env: { PATH: searchPath, LC_ALL: 'C' }, detached: true };
     const started = await startProcess(() => spawn('sh', ['-c', SCRIPT, 'sh', directory, seconds], options));
     const helper = started.ok ? new Helper(started.value) : null;
-    const greeting = helper === null ? '' : await helper.#answer();
+    const greeting = helper === null ? '' : await helper.#nextResponse();
     if (helper !== null && greeting === 'ready') return helper;
     await helper?.stop();
     const why = started.ok ? greeting.replace(/^failed /, '') : started.error.message;
@@ -125,9 +125,9 @@ class Helper {
   }
 
   ask(request: 'lock' | 'unlock'): Promise<string> {
-    const answer = this.#answer();
+    const response = this.#nextResponse();
     this.#child.stdin.write(`${request}\n`);
-    return answer;
+    return response;
   }
 
   /** Signals the helper's process group, which also ends a waiting `flock`. */
@@ -144,7 +144,7 @@ class Helper {
     this.#lines.close();
   }
 
-  #answer(): Promise<string> {
+  #nextResponse(): Promise<string> {
     return new Promise((resolve) => {
       if (this.hasEnded) resolve(ENDED);
       else this.#waiting.push(resolve);

@@ -10,8 +10,8 @@ import { readText } from '../../protocols/input/text.ts';
 /** Enough for a certificate chain, the largest of these files. */
 const MAX_BYTES = 256 * 1024;
 /** How long the writer of a FIFO may take, for example a command that queries a secret store. */
-const PATIENCE_MS = 10_000;
-const LOOK_AGAIN_MS = 20;
+const TIMEOUT_MS = 10_000;
+const POLL_MS = 20;
 
 export interface SmallFileOptions {
   /** @default 10000 */
@@ -22,9 +22,9 @@ export interface SmallFileOptions {
 
 /** @throws a system error, or an Error that says what is wrong with the file */
 export async function readSmallBytes(path: string, options: SmallFileOptions = {}): Promise<Buffer> {
-  using reading = new Reading(path, options);
-  while (!reading.step()) await delay(LOOK_AGAIN_MS);
-  return reading.bytes;
+  using reader = new FileReader(path, options);
+  while (!reader.step()) await delay(POLL_MS);
+  return reader.bytes;
 }
 
 /** Like `readSmallBytes`, decoded as text. */
@@ -34,10 +34,10 @@ export async function readSmallFile(path: string, options: SmallFileOptions = {}
 
 /** Like `readSmallFile`, but it blocks the event loop. */
 export function readSmallFileSync(path: string, options: SmallFileOptions = {}): string {
-  using reading = new Reading(path, options);
+  using reader = new FileReader(path, options);
   const never = new Int32Array(new SharedArrayBuffer(4));
-  while (!reading.step()) Atomics.wait(never, 0, 0, LOOK_AGAIN_MS);
-  return decode(path, reading.bytes);
+  while (!reader.step()) Atomics.wait(never, 0, 0, POLL_MS);
+  return decode(path, reader.bytes);
 }
 
 function decode(path: string, bytes: Buffer): string {
@@ -48,7 +48,7 @@ function decode(path: string, bytes: Buffer): string {
   throw new Error(`${path} ${text.error}`);
 }
 
-class Reading implements Disposable {
+class FileReader implements Disposable {
   readonly #path: string;
   readonly #file: number;
   readonly #deadlineMs: number;
@@ -56,7 +56,7 @@ class Reading implements Disposable {
   readonly #pieces: Buffer[] = [];
   #size = 0;
 
-  constructor(path: string, { patienceMs = PATIENCE_MS, maxBytes = MAX_BYTES }: SmallFileOptions) {
+  constructor(path: string, { patienceMs = TIMEOUT_MS, maxBytes = MAX_BYTES }: SmallFileOptions) {
     this.#maxBytes = maxBytes;
     this.#path = path;
     // Without O_NONBLOCK, opening a FIFO would wait for a writer, and that wait cannot be cancelled.

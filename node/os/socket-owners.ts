@@ -17,7 +17,7 @@ const LISTENING = '0A';
 /** Enough for about 400,000 sockets. The owners of sockets beyond that are unknown, so their clients need a token. */
 const MAX_TABLE_BYTES = 64 * 1024 ** 2;
 /** How often the table is read. One read can miss a row if other sockets open or close meanwhile. */
-const LOOKS = 2;
+const MAX_SCANS = 2;
 
 interface OwnedSocket {
   readonly uid: number;
@@ -32,13 +32,13 @@ interface Search {
 }
 
 export class SocketOwners {
-  readonly #stateStore: { readonly ipv4: string; readonly ipv6: string };
+  readonly #tablePaths: { readonly ipv4: string; readonly ipv6: string };
   #waiting: Search[] = [];
-  #looking = false;
+  #isScanning = false;
 
   /** The paths of the socket tables can be overridden for tests. */
-  constructor(stateStore: { readonly ipv4: string; readonly ipv6: string } = TABLES) {
-    this.#stateStore = stateStore;
+  constructor(tablePaths: { readonly ipv4: string; readonly ipv6: string } = TABLES) {
+    this.#tablePaths = tablePaths;
   }
 
   /**
@@ -58,7 +58,7 @@ export class SocketOwners {
     const keys = { ipv4, ipv6: `${theirs.ipv6} ${ours.ipv6}` };
     const search: Search = { keys, owner: null, done: resolve };
     this.#waiting.push(search);
-    if (!this.#looking) void this.#look();
+    if (!this.#isScanning) void this.#scan();
     await promise;
     return search.owner;
   }
@@ -67,7 +67,7 @@ export class SocketOwners {
   async listenersOn(port: number): Promise<readonly number[]> {
     const owners: number[] = [];
     const suffix = `:${toHex(port, 4)}`;
-    for (const path of Object.values(this.#stateStore)) {
+    for (const path of Object.values(this.#tablePaths)) {
       await eachRow(path, (row) => {
         const [, local, , state] = row.trim().split(/\s+/);
         if (state === LISTENING && local?.endsWith(suffix)) owners.push(Number(row.trim().split(/\s+/)[7]));
@@ -77,18 +77,18 @@ export class SocketOwners {
     return owners;
   }
 
-  async #look(): Promise<void> {
-    this.#looking = true;
+  async #scan(): Promise<void> {
+    this.#isScanning = true;
     while (this.#waiting.length > 0) {
       // Later callers wait for the next scan, because their connections may appear after this one has passed the row.
       const batch = this.#waiting.splice(0);
-      for (let look = 0; look < LOOKS && batch.some(({ owner }) => owner === null); look++) {
+      for (let scan = 0; scan < MAX_SCANS && batch.some(({ owner }) => owner === null); scan++) {
         await this.#search(batch, 'ipv4').catch(() => {});
         await this.#search(batch, 'ipv6').catch(() => {});
       }
       for (const { done } of batch) done();
     }
-    this.#looking = false;
+    this.#isScanning = false;
   }
 
   async #search(batch: readonly Search[], family: 'ipv4' | 'ipv6'): Promise<void> {
@@ -99,7 +99,7 @@ export class SocketOwners {
     }
     const [first] = wanted.keys();
     if (first === undefined) return;
-    await eachRow(this.#stateStore[family], (row) => {
+    await eachRow(this.#tablePaths[family], (row) => {
       const start = row.indexOf(':') + 2;
       const key = row.slice(start, start + first.length);
       const search = wanted.get(key);

@@ -10,9 +10,9 @@ import type { App, RouteContext } from './routes/context.ts';
 /** Throws if a route omits its scope or audit subject, which would leave it unprotected or unaudited. */
 export function checkConfig({ method, url, config: { scope, subject } = {} }: RouteOptions): void {
   if (scope === undefined) throw new Error(`${method} ${url} does not declare a scope`);
-  const isTold = (scope === 'operate' || scope === 'admin') && !isRead(String(method));
-  if (isTold !== (subject !== undefined))
-    throw new Error(`${method} ${url} ${isTold ? 'must' : 'must not'} declare an audit subject`);
+  const isAudited = (scope === 'operate' || scope === 'admin') && !isRead(String(method));
+  if (isAudited !== (subject !== undefined))
+    throw new Error(`${method} ${url} ${isAudited ? 'must' : 'must not'} declare an audit subject`);
 }
 
 /** Adds the audit hook. It runs on the master after validation, and refuses a request that cannot be recorded. */
@@ -24,11 +24,11 @@ export function recordDeeds(
     const { principal, routeOptions } = request;
     const subject = routeOptions.config.subject?.(request);
     if (subject === undefined || principal === null) return;
-    unwrap(await backend.record(deedOf(request, principal, subject, { backend, senderOf })));
+    unwrap(await backend.record(auditEventOf(request, principal, subject, { backend, senderOf })));
   });
 }
 
-export const deedOf = (
+export const auditEventOf = (
   request: FastifyRequest,
   { who, tokenId }: Principal,
   subject: string,

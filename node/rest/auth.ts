@@ -46,14 +46,14 @@ export async function identify(
   // The mesh has authenticated the member, which vouches for the requests that it forwards without a token.
   if (sender !== null) return backend.nodePrincipal(sender);
   checkNotBrowserAttack(headers, options);
-  if (isCarried(headers, options)) return null;
+  if (cameThroughProxy(headers, options)) return null;
   const user = await localUser(raw.socket);
   const node = user === null ? null : backend.nodePrincipal(null);
   return user === null || node === null ? null : { ...node, who: user };
 }
 
 /** Authenticates again, because a token may be revoked or a member removed during a long response. */
-export async function isStillKnown(
+export async function isStillAuthenticated(
   request: FastifyRequest,
   options: Pick<RestOptions, 'allowedHosts' | 'tls'>,
   dependencies: DoorDependencies,
@@ -111,16 +111,16 @@ export function checkScope({ scope, who, tokenId }: Principal, needed: Scope): v
  * Whether the request came through a reverse proxy: it has a proxy header or uses one of the allowed host names. A
  * local proxy acts for remote clients, so the user that runs it must not be trusted.
  */
-function isCarried(
+function cameThroughProxy(
   headers: IncomingHttpHeaders,
   { allowedHosts }: Pick<RestOptions, 'allowedHosts'>,
 ): boolean {
   const { host = '', origin = '' } = headers;
   const names = [nameIn(host), URL.canParse(origin) ? new URL(origin).hostname : ''];
-  const signs = ['forwarded', 'via', 'x-real-ip'];
+  const proxyHeaders = ['forwarded', 'via', 'x-real-ip'];
   return (
     names.some((name) => isOneOf(name, allowedHosts)) ||
-    Object.keys(headers).some((name) => signs.includes(name) || name.startsWith('x-forwarded-'))
+    Object.keys(headers).some((name) => proxyHeaders.includes(name) || name.startsWith('x-forwarded-'))
   );
 }
 

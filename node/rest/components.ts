@@ -8,7 +8,7 @@ const isObject = (value: Json | undefined): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** Keywords that describe one use of a schema, so they stay beside the `$ref`. */
-const OF_PLACE = ['description', 'examples', 'default'];
+const PER_USE_KEYWORDS = ['description', 'examples', 'default'];
 
 /** @throws if two different schemas have the same title */
 export function withComponents<T extends object>(document: T): T {
@@ -16,12 +16,12 @@ export function withComponents<T extends object>(document: T): T {
 
   const refer = (title: string, named: JsonObject): JsonObject => {
     const entries = Object.entries(named);
-    const shape = Object.fromEntries(entries.filter(([key]) => !OF_PLACE.includes(key)));
+    const shape = Object.fromEntries(entries.filter(([key]) => !PER_USE_KEYWORDS.includes(key)));
     if (JSON.stringify(schemas[title] ?? shape) !== JSON.stringify(shape))
       throw new Error(`two schemas are called ${title}`);
     schemas[title] = shape;
-    const ofPlace = entries.filter(([key]) => OF_PLACE.includes(key));
-    return { $ref: `#/components/schemas/${title}`, ...Object.fromEntries(ofPlace) };
+    const perUse = entries.filter(([key]) => PER_USE_KEYWORDS.includes(key));
+    return { $ref: `#/components/schemas/${title}`, ...Object.fromEntries(perUse) };
   };
   const walk = (value: Json): Json => {
     if (Array.isArray(value)) return value.map(walk);

@@ -27,20 +27,20 @@ export interface EventStreamLimits {
 const SHARE = 4;
 
 export class EventStreams {
-  readonly #most: number;
+  readonly #maxStreams: number;
   readonly #byCaller = new Map<string, number>();
   #open = 0;
 
   constructor({ maxEventStreams }: EventStreamLimits) {
-    this.#most = maxEventStreams;
+    this.#maxStreams = maxEventStreams;
   }
 
   /** Takes a stream slot and returns the function that releases it. @throws ApiError UNAVAILABLE */
   enter({ tokenId, who }: Principal): Cancel {
     const caller = tokenId ?? who;
     const own = this.#byCaller.get(caller) ?? 0;
-    if (own >= Math.ceil(this.#most / SHARE)) throw tooMany(`${own} of them are yours`);
-    if (this.#open >= this.#most) throw tooMany(`${this.#open} are open`);
+    if (own >= Math.ceil(this.#maxStreams / SHARE)) throw tooMany(`${own} of them are yours`);
+    if (this.#open >= this.#maxStreams) throw tooMany(`${this.#open} are open`);
     this.#open += 1;
     this.#byCaller.set(caller, own + 1);
     return () => {
@@ -63,42 +63,43 @@ export interface EventStreamDependencies {
   readonly feed: EventFeed;
   readonly staleMs: RestBackend['staleMs'];
   /** Why this running node will produce no more events. Null in normal operation. */
-  readonly whyOver: () => string | null;
+  readonly endReason: () => string | null;
   /** Whether the client is still authorized. It is checked before each batch. */
-  readonly mayStay: () => Promise<boolean>;
+  readonly isAuthorized: () => Promise<boolean>;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
 
 /** Yields events until `signal` aborts, the client loses access or the feed ends. A null `after` starts now. */
-export async function* tellEvents(
+export async function* streamEvents(
   { after, filter }: { readonly after: EventId | null; readonly filter: EventFilter },
-  { feed, staleMs, whyOver, mayStay, clock, signal }: EventStreamDependencies,
+  { feed, staleMs, endReason, isAuthorized, clock, signal }: EventStreamDependencies,
 ): AsyncGenerator<string> {
   let at = after ?? feed.last;
   yield `retry: ${RETRY_MS}\n${position(at)}`;
-  let toldAtMs = clock.monotonicMs();
-  while (!signal.aborted && (await mayStay())) {
+  let sentAtMs = clock.monotonicMs();
+  while (!signal.aborted && (await isAuthorized())) {
     const { events, upTo } = feed.read(at, filter);
     at = upTo;
-    const isQuiet = clock.monotonicMs() - toldAtMs >= HEARTBEAT_MS;
+    const isQuiet = clock.monotonicMs() - sentAtMs >= HEARTBEAT_MS;
     if (isQuiet && at > feed.last && (staleMs() ?? HEARTBEAT_MS) < HEARTBEAT_MS) {
       // This node is up to date but never reached that id, so it is from another log, such as one before a restore.
       const asked = at;
       at = feed.last;
       yield frame({ type: 'events-missed', id: at, atMs: null, after: asked });
-      toldAtMs = clock.monotonicMs();
+      sentAtMs = clock.monotonicMs();
     } else if (events.length > 0 || isQuiet) {
       yield events.length > 0 ? events.map(frame).join('') : `:\n${position(at)}`;
-      toldAtMs = clock.monotonicMs();
+      sentAtMs = clock.monotonicMs();
     }
-    const reason = at >= feed.last ? whyOver() : null;
+    const reason = at >= feed.last ? endReason() : null;
     if (reason !== null) {
       yield `retry: ${LATE_RETRY_MS}\n${frame({ type: 'events-ended', id: at, atMs: null, reason })}`;
       return;
     }
     await pause(clock, GATHER_MS, signal);
-    if (at >= feed.last) await news(feed, clock, toldAtMs + HEARTBEAT_MS - clock.monotonicMs(), signal);
+    if (at >= feed.last)
+      await waitForEvents(feed, clock, sentAtMs + HEARTBEAT_MS - clock.monotonicMs(), signal);
   }
 }
 
@@ -109,7 +110,7 @@ const position = (id: EventId): string => `id: ${id}\n\n`;
 const frame = (event: ClusterEvent): string => `id: ${event.id}\ndata: ${JSON.stringify(toJson(event))}\n\n`;
 
 /** Resolves when the feed has new events, or after `withinMs`. */
-function news(feed: EventFeed, clock: Clock, withinMs: number, signal: AbortSignal): Promise<void> {
+function waitForEvents(feed: EventFeed, clock: Clock, withinMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const done = (): void => {
       for (const cancel of cancels) cancel();

@@ -33,7 +33,7 @@ export interface ForwarderDependencies {
 }
 
 /** A request that is being forwarded. */
-interface Passage {
+interface ForwardedRequest {
   readonly request: FastifyRequest;
   readonly reply: FastifyReply;
   /** A buffer can be resent, but a stream cannot. */
@@ -61,18 +61,18 @@ export class Forwarder {
     reply: FastifyReply,
     payload: Readable,
   ): Promise<Readable | undefined> {
-    const passage = await this.#prepare(request, reply, payload);
+    const forwarded = await this.#prepare(request, reply, payload);
     const { clock } = this.#deps;
     const hungUp = clientSignal(reply);
     let deadline = clock.monotonicMs() + this.#options.masterWaitMs;
     for (;;) {
       const begunAtMs = clock.monotonicMs();
       const authority = this.#deps.backend.authority();
-      if (authority.kind === 'self') return this.#serveHere(passage, payload);
+      if (authority.kind === 'self') return this.#serveHere(forwarded, payload);
       if (authority.kind === 'none' && this.#isPast(deadline))
         throw noMaster(authority.reason, authority.retryAfterSeconds);
       if (authority.kind === 'other') {
-        const failure = await this.#attempt(authority, passage, hungUp);
+        const failure = await this.#attempt(authority, forwarded, hungUp);
         if (failure === null) return undefined;
         // The request may have waited long for a run before the master was lost, so restart the deadline.
         const lastedMs = clock.monotonicMs() - begunAtMs;
@@ -81,7 +81,7 @@ export class Forwarder {
         if (!failure.repeatable || this.#isPast(deadline)) throw unreachable(authority);
       }
       await this.#deps.nextMaster.untilOther(authority, this.#options.masterRetryMs, hungUp);
-      if (reply.raw.destroyed) return this.#giveUp(passage);
+      if (reply.raw.destroyed) return this.#giveUp(forwarded);
     }
   }
 
@@ -105,7 +105,7 @@ export class Forwarder {
     );
   }
 
-  async #prepare(request: FastifyRequest, reply: FastifyReply, payload: Readable): Promise<Passage> {
+  async #prepare(request: FastifyRequest, reply: FastifyReply, payload: Readable): Promise<ForwardedRequest> {
     const config = request.routeOptions.config;
     const base = { request, reply };
     if (!hasBody(request.raw)) {
@@ -120,10 +120,10 @@ export class Forwarder {
   /** Returns null if the request is finished, and otherwise whether it may be resent. */
   async #attempt(
     master: Other,
-    passage: Passage,
+    forwarded: ForwardedRequest,
     hungUp: AbortSignal,
   ): Promise<{ readonly repeatable: boolean } | null> {
-    const { request, reply } = passage;
+    const { request, reply } = forwarded;
     const { stream: opening, unwatch } = this.#open(master, hungUp);
     let outdated = null as ApiError | null;
     try {
@@ -136,9 +136,9 @@ export class Forwarder {
       const outcome = await relay(stream, {
         request: request.raw,
         response: reply.raw,
-        body: passage.body,
+        body: forwarded.body,
         extraHeaders: {
-          ...(passage.key !== null && { 'idempotency-key': passage.key }),
+          ...(forwarded.key !== null && { 'idempotency-key': forwarded.key }),
           ...traceOf(request),
           ...waitLimitHeader(request, this.#deps.clock),
         },
@@ -155,24 +155,28 @@ export class Forwarder {
       });
       this.#deps.onAttempt(outcome);
       if (outdated !== null) throw outdated;
-      return this.#conclude(outcome, master, passage);
+      return this.#conclude(outcome, master, forwarded);
     } finally {
       unwatch();
     }
   }
 
-  #conclude(outcome: RelayOutcome, master: Other, passage: Passage): { readonly repeatable: boolean } | null {
+  #conclude(
+    outcome: RelayOutcome,
+    master: Other,
+    forwarded: ForwardedRequest,
+  ): { readonly repeatable: boolean } | null {
     if (outcome === 'answered') {
-      drainRest(passage.request.raw, this.#deps.clock, this.#options.lingerMs);
+      drainRest(forwarded.request.raw, this.#deps.clock, this.#options.lingerMs);
       return null;
     }
     if (outcome === 'gone') {
-      this.#giveUp(passage);
+      this.#giveUp(forwarded);
       return null;
     }
-    const url = loggable(passage.request.url);
+    const url = loggable(forwarded.request.url);
     this.#deps.logger.debug({ master: master.master, url, outcome }, 'forward failed');
-    return { repeatable: passage.repeatable };
+    return { repeatable: forwarded.repeatable };
   }
 
   /** Opens a stream and destroys it when the master changes, because a dead machine does not close connections. */
@@ -200,13 +204,13 @@ export class Forwarder {
     };
   }
 
-  #serveHere(passage: Passage, payload: Readable): Readable {
-    if (!Buffer.isBuffer(passage.body)) return payload;
-    if (passage.key !== null) passage.request.raw.headers['idempotency-key'] = passage.key;
-    return ReadableStream.from([passage.body], { objectMode: false });
+  #serveHere(forwarded: ForwardedRequest, payload: Readable): Readable {
+    if (!Buffer.isBuffer(forwarded.body)) return payload;
+    if (forwarded.key !== null) forwarded.request.raw.headers['idempotency-key'] = forwarded.key;
+    return ReadableStream.from([forwarded.body], { objectMode: false });
   }
 
-  #giveUp({ reply }: Passage): undefined {
+  #giveUp({ reply }: ForwardedRequest): undefined {
     reply.hijack();
     reply.raw.destroy();
   }

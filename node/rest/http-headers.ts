@@ -29,7 +29,7 @@ export const hasBody = (message: IncomingMessage): boolean =>
 
 export const isRead = (method: string): boolean => method === 'GET' || method === 'HEAD';
 
-const TELLING = ['token', 'secret', 'authorization'];
+const SENSITIVE_WORDS = ['token', 'secret', 'authorization'];
 
 /**
  * Redacts everything that looks like a token, so that the URL can be logged. The input is untrusted, so this must run
@@ -45,5 +45,5 @@ export function loggable(url: string): string {
 function withoutSecret(parameter: string): string {
   const value = parameter.indexOf('=') + 1;
   const name = parameter.slice(0, value).toLowerCase();
-  return TELLING.some((word) => name.includes(word)) ? `${parameter.slice(0, value)}…` : parameter;
+  return SENSITIVE_WORDS.some((word) => name.includes(word)) ? `${parameter.slice(0, value)}…` : parameter;
 }

@@ -9,8 +9,8 @@ import { nullable } from '../../protocols/schema/fields.ts';
 type Snake<S extends string> = S extends `${infer Head}${infer Tail}`
   ? `${Head extends Lowercase<Head> ? Head : `_${Lowercase<Head>}`}${Snake<Tail>}`
   : S;
-type MomentKey = `${string}AtMs` | 'atMs' | 'sinceMs';
-type JsonKey<K> = K extends MomentKey
+type TimestampKey = `${string}AtMs` | 'atMs' | 'sinceMs';
+type JsonKey<K> = K extends TimestampKey
   ? K extends `${infer Name}Ms`
     ? Snake<Name>
     : never
@@ -23,18 +23,18 @@ export type Json<T> = T extends readonly (infer E)[]
   : T extends object
     ? { -readonly [K in keyof T as JsonKey<K>]: JsonField<K, T[K]> }
     : T;
-type JsonField<K, T> = K extends MomentKey ? Exclude<T, number> | string : Json<T>;
+type JsonField<K, T> = K extends TimestampKey ? Exclude<T, number> | string : Json<T>;
 type JsonProperties<P extends TProperties> = {
   [K in keyof P as JsonKey<K>]: TUnsafe<JsonField<K, Static<P[K]>>>;
 };
 
-const isMoment = (key: string): boolean => /(^at|^since|.At)Ms$/.test(key);
+const isTimestampKey = (key: string): boolean => /(^at|^since|.At)Ms$/.test(key);
 /** Caches converted keys, because long lists repeat the same few keys. */
 const jsonKeys = new Map<string, string>();
 function jsonKey(key: string): string {
   const known = jsonKeys.get(key);
   if (known !== undefined) return known;
-  const name = isMoment(key) ? key.slice(0, -2) : key;
+  const name = isTimestampKey(key) ? key.slice(0, -2) : key;
   const json = name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
   jsonKeys.set(key, json);
   return json;
@@ -48,7 +48,7 @@ export function toJson<T>(value: T): Json<T> {
   if (typeof value !== 'object' || value === null) return value as Json<T>;
   const json: Record<string, unknown> = {};
   for (const [key, part] of Object.entries(value)) {
-    json[jsonKey(key)] = typeof part === 'number' && isMoment(key) ? timestamp(part) : toJson(part);
+    json[jsonKey(key)] = typeof part === 'number' && isTimestampKey(key) ? timestamp(part) : toJson(part);
   }
   return json as Json<T>;
 }
@@ -79,31 +79,31 @@ interface Described {
 const KEPT = ['type', 'enum', 'const', 'required', 'description'];
 
 function describe(schema: Described): TSchema {
-  const told: Record<string, unknown> = {};
-  for (const [key, value] of Object.entries(schema)) if (KEPT.includes(key)) told[key] = value;
-  if (schema.items) told.items = describe(schema.items);
-  if (schema.anyOf) told.anyOf = schema.anyOf.map(describe);
+  const result: Record<string, unknown> = {};
+  for (const [key, value] of Object.entries(schema)) if (KEPT.includes(key)) result[key] = value;
+  if (schema.items) result.items = describe(schema.items);
+  if (schema.anyOf) result.anyOf = schema.anyOf.map(describe);
   if (schema.properties) {
-    told.properties = describeProperties(schema.properties);
-    told.required = (told.required as readonly string[] | undefined)?.map(jsonKey) ?? [];
+    result.properties = describeProperties(schema.properties);
+    result.required = (result.required as readonly string[] | undefined)?.map(jsonKey) ?? [];
   }
-  return told as TSchema;
+  return result as TSchema;
 }
 
 const describeProperties = (properties: Readonly<Record<string, Described>>): Record<string, TSchema> =>
   Object.fromEntries(
     Object.entries(properties).map(([key, property]) => [
       jsonKey(key),
-      isMoment(key) ? describeMoment(property) : describe(property),
+      isTimestampKey(key) ? describeTimestamp(property) : describe(property),
     ]),
   );
 
-function describeMoment({ anyOf, ...property }: Described): TSchema {
+function describeTimestamp({ anyOf, ...property }: Described): TSchema {
   const { description } = property as { readonly description?: string };
-  const told = {
+  const result = {
     type: 'string',
     format: 'date-time',
     ...(description === undefined ? {} : { description }),
   };
-  return (anyOf === undefined ? told : { anyOf: [told, { type: 'null' }] }) as TSchema;
+  return (anyOf === undefined ? result : { anyOf: [result, { type: 'null' }] }) as TSchema;
 }

@@ -6,7 +6,7 @@ import type { SocketOwners } from '../os/socket-owners.ts';
 
 const ROOT = 0;
 /** The overflow uid, which the kernel reports for users unmapped in the daemon's namespace (user_namespaces(7)). */
-const NOBODY_IN_PARTICULAR = 65_534;
+const OVERFLOW_UID = 65_534;
 
 /**
  * Root and the daemon's user can read the daemon's token, so requiring it of them would prove nothing.
@@ -14,7 +14,7 @@ const NOBODY_IN_PARTICULAR = 65_534;
  */
 export function trustedUsers(own: number, programsSpeakAsDaemon: boolean): ReadonlySet<number> {
   const users = new Set([ROOT, own]);
-  if (programsSpeakAsDaemon || own === NOBODY_IN_PARTICULAR) users.delete(own);
+  if (programsSpeakAsDaemon || own === OVERFLOW_UID) users.delete(own);
   return users;
 }
 
@@ -39,16 +39,16 @@ export class LocalCallers {
 
   /** Returns the name of the trusted user at the other end, or null for an untrusted or remote caller. */
   async trusted(socket: Socket): Promise<string | null> {
-    let asking = this.#known.get(socket);
-    if (asking === undefined) {
+    let lookup = this.#known.get(socket);
+    if (lookup === undefined) {
       const { localAddress, localPort, remoteAddress, remotePort } = socket;
-      asking = this.#owners.ownerOf(
+      lookup = this.#owners.ownerOf(
         { address: localAddress, port: localPort },
         { address: remoteAddress, port: remotePort },
       );
-      this.#known.set(socket, asking);
+      this.#known.set(socket, lookup);
     }
-    const owner = await asking;
+    const owner = await lookup;
     return owner !== null && this.#options.trusted().has(owner) ? nameOf(owner) : null;
   }
 }

@@ -27,12 +27,12 @@ export class NextMaster {
 
   /** Starts tracking the master. Returns a function that stops it. */
   watch(): Cancel {
-    const look = (): void => {
+    const check = (): void => {
       const isNone = this.#deps.backend.authority().kind === 'none';
       this.#noneSinceMs = isNone ? (this.#noneSinceMs ?? this.#deps.clock.monotonicMs()) : null;
     };
-    look();
-    return this.#deps.backend.onAuthority(look);
+    check();
+    return this.#deps.backend.onAuthority(check);
   }
 
   /** Returns the current authority. It returns `none` only after the grace period, or if the client disconnects. */
@@ -59,11 +59,11 @@ export class NextMaster {
   /** Calls `listener` when the authority differs from `asked`, immediately if it already does. */
   onOther(asked: Authority, listener: () => void): Cancel {
     const { backend } = this.#deps;
-    const look = (): void => {
+    const check = (): void => {
       if (!isSame(backend.authority(), asked)) listener();
     };
-    const unwatch = backend.onAuthority(look);
-    look();
+    const unwatch = backend.onAuthority(check);
+    check();
     return unwatch;
   }
 }

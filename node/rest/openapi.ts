@@ -28,8 +28,8 @@ export function registerOpenApi(app: App, version: string): void {
         ...describeScope(route.config?.scope),
       },
     }),
-    transformObject: (told) =>
-      'openapiObject' in told ? withComponents(told.openapiObject) : told.swaggerObject,
+    transformObject: (document) =>
+      'openapiObject' in document ? withComponents(document.openapiObject) : document.swaggerObject,
     openapi: {
       openapi: '3.1.0',
       info: {

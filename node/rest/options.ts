@@ -31,8 +31,8 @@ export interface RestOptions {
   /** Maximum open event streams. @default 128 */
   readonly maxEventStreams: number;
   /** The windows over which request and response bodies must average `slowestBytesPerSecond`. @default 10000, 30000 */
-  readonly bodyPatienceMs: number;
-  readonly answerPatienceMs: number;
+  readonly requestRateWindowMs: number;
+  readonly responseRateWindowMs: number;
   /** The minimum transfer rate, which is well below that of any usable link. @default 500 */
   readonly slowestBytesPerSecond: number;
   /** A client's time to send its headers. @default 15000 */
@@ -72,8 +72,8 @@ export const restDefaults: RestOptions = {
   maxConnections: 2048,
   maxConnectionsPerAddress: 512,
   maxEventStreams: 128,
-  bodyPatienceMs: 10_000,
-  answerPatienceMs: 30_000,
+  requestRateWindowMs: 10_000,
+  responseRateWindowMs: 30_000,
   slowestBytesPerSecond: 500,
   headersTimeoutMs: 15_000,
   requestTimeoutMs: 900_000,

@@ -6,11 +6,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Cancel, Clock } from '../lib/ports.ts';
 
-export interface PaceOptions {
+export interface SlowClientOptions {
   /** The window over which a request body must average `slowestBytesPerSecond`. */
-  readonly bodyPatienceMs: number;
+  readonly requestRateWindowMs: number;
   /** The window for responses. It is longer, because a user may pause the terminal that displays the output. */
-  readonly answerPatienceMs: number;
+  readonly responseRateWindowMs: number;
   readonly slowestBytesPerSecond: number;
 }
 
@@ -28,14 +28,14 @@ interface Exchange {
 }
 
 export class Pace {
-  readonly #options: PaceOptions;
+  readonly #options: SlowClientOptions;
   readonly #clock: Clock;
   readonly #onSlow: (exchange: Pick<Exchange, 'request' | 'response'>, what: 'body' | 'answer') => void;
   readonly #exchanges = new Set<Exchange>();
   #cancel: Cancel = () => {};
 
   constructor(
-    options: PaceOptions,
+    options: SlowClientOptions,
     dependencies: {
       readonly clock: Clock;
       /** Called to abort an exchange that is too slow. */
@@ -48,8 +48,10 @@ export class Pace {
   }
 
   start(): void {
-    const { bodyPatienceMs, answerPatienceMs } = this.#options;
-    this.#cancel = this.#clock.every(Math.min(bodyPatienceMs, answerPatienceMs) / 4, () => this.#look());
+    const { requestRateWindowMs, responseRateWindowMs } = this.#options;
+    this.#cancel = this.#clock.every(Math.min(requestRateWindowMs, responseRateWindowMs) / 4, () =>
+      this.#check(),
+    );
   }
 
   /** Returns a function that stops watching. Requests that are not on a socket have no byte counts and are ignored. */
@@ -72,31 +74,31 @@ export class Pace {
     this.#exchanges.clear();
   }
 
-  #look(): void {
-    const { bodyPatienceMs, answerPatienceMs } = this.#options;
+  #check(): void {
+    const { requestRateWindowMs, responseRateWindowMs } = this.#options;
     for (const exchange of this.#exchanges) {
       const { request, response } = exchange;
       const { socket } = request;
       // Buffered bytes mean that the server is the slow side, not the client.
       const reads = !request.complete && request.readableLength === 0;
-      exchange.read = this.#move(exchange.read, socket.bytesRead, reads, bodyPatienceMs, () =>
+      exchange.read = this.#move(exchange.read, socket.bytesRead, reads, requestRateWindowMs, () =>
         this.#onSlow(exchange, 'body'),
       );
       // `bytesWritten` includes bytes that are still buffered.
       const gone = socket.bytesWritten - socket.writableLength;
       const takes = response.headersSent && socket.writableLength > 0;
-      exchange.taken = this.#move(exchange.taken, gone, takes, answerPatienceMs, () =>
+      exchange.taken = this.#move(exchange.taken, gone, takes, responseRateWindowMs, () =>
         this.#onSlow(exchange, 'answer'),
       );
     }
   }
 
   /** Calls `slow` if a window has ended below the minimum rate. Returns the start of the current window. */
-  #move(mark: Mark, bytes: number, counts: boolean, patienceMs: number, slow: () => void): Mark {
+  #move(mark: Mark, bytes: number, counts: boolean, windowMs: number, slow: () => void): Mark {
     const atMs = this.#clock.monotonicMs();
     if (!counts) return { bytes, atMs };
     const passedMs = atMs - mark.atMs;
-    if (passedMs < patienceMs) return mark;
+    if (passedMs < windowMs) return mark;
     if (bytes - mark.bytes < (this.#options.slowestBytesPerSecond * passedMs) / 1000) slow();
     return { bytes, atMs };
   }

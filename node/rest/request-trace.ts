@@ -37,7 +37,7 @@ export function traceRequest(
   reply.raw.once('close', () => {
     const { statusCode, writableFinished } = reply.raw;
     const route = request.routeOptions.url ?? 'unknown';
-    tracing.tell({
+    tracing.record({
       ...{ at, cause, fromMs, toMs: fromMs + clock.monotonicMs() - begunMs },
       name: `${request.method} ${route}`,
       side: 'server',

@@ -10,7 +10,7 @@ import { isRead } from './http-headers.ts';
 const UNKNOWN_AGE = 2 ** 31;
 
 /** The maximum staleness that the request accepts, or null if it accepts none. */
-function mostStaleMs({ method, headers }: FastifyRequest): number | null {
+function maxStaleMs({ method, headers }: FastifyRequest): number | null {
   if (!isRead(method)) return null;
   for (const directive of headers['cache-control']?.split(',') ?? []) {
     const [, seconds] = /^\s*max-stale(?:="?(\d+)"?)?\s*$/i.exec(directive) ?? [null, null];
@@ -25,7 +25,7 @@ export function mayBeOld(
   reply: FastifyReply,
   backend: Pick<RestBackend, 'staleMs'>,
 ): boolean {
-  const allowedMs = mostStaleMs(request);
+  const allowedMs = maxStaleMs(request);
   if (allowedMs === null) return false;
   const staleMs = backend.staleMs();
   if ((staleMs ?? Number.POSITIVE_INFINITY) > allowedMs) return false;

@@ -6,7 +6,7 @@
 import { MAX_WAYS } from '../../protocols/schema/fields.ts';
 import type { Run, RunSpec } from '../../protocols/schema/run.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
-import { Heap, type Heaped } from '../lib/heap.ts';
+import { Heap, type HeapItem } from '../lib/heap.ts';
 import type { Placement } from '../state/lent-ways.ts';
 import { Offers } from './capacity/offer-index.ts';
 import { type DomainOffer, leastWays } from './capacity/offers.ts';
@@ -53,7 +53,7 @@ export interface Replay {
   readonly waysInUse: number;
 }
 
-interface Ending extends Heaped {
+interface Ending extends HeapItem {
   readonly atMs: number;
   readonly past: PastRun;
   readonly placement: Placement;

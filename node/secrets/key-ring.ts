@@ -53,7 +53,7 @@ export class KeyRing {
   }
 
   /** Stores a key and resolves once it is on disk. @param isOld sorts it before the others, so it can be pruned */
-  keep(key: Uint8Array, { isOld = false } = {}): Promise<void> {
+  add(key: Uint8Array, { isOld = false } = {}): Promise<void> {
     const id = keyIdOf(key);
     return this.#change((keys) => {
       if (keys.has(id)) return keys;

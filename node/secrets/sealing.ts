@@ -31,7 +31,7 @@ export function seal(key: Uint8Array, owner: Owner, { name, value }: Secret): Se
   const keyId = keyIdOf(key);
   const nonce = randomBytes(NONCE_BYTES);
   const cipher = createCipheriv(CIPHER, key, nonce, { authTagLength: TAG_BYTES });
-  cipher.setAAD(bound(owner, name, keyId));
+  cipher.setAAD(associatedData(owner, name, keyId));
   const hidden = Buffer.concat([cipher.update(value), cipher.final()]);
   const box = Buffer.concat([nonce, cipher.getAuthTag(), hidden]).toString('base64');
   return { name, size: value.length, sealed: { keyId, box } };
@@ -43,7 +43,7 @@ export function open(key: Uint8Array, owner: Owner, { name, size, sealed }: Seal
   const box = Buffer.from(sealed.box, 'base64');
   if (box.length !== NONCE_BYTES + TAG_BYTES + size) return null;
   const decipher = createDecipheriv(CIPHER, key, box.subarray(0, NONCE_BYTES), { authTagLength: TAG_BYTES });
-  decipher.setAAD(bound(owner, name, sealed.keyId));
+  decipher.setAAD(associatedData(owner, name, sealed.keyId));
   decipher.setAuthTag(box.subarray(NONCE_BYTES, NONCE_BYTES + TAG_BYTES));
   try {
     const hidden = box.subarray(NONCE_BYTES + TAG_BYTES);
@@ -54,5 +54,5 @@ export function open(key: Uint8Array, owner: Owner, { name, size, sealed }: Seal
 }
 
 /** The associated data. No field contains a NUL, so the encoding is unambiguous. */
-const bound = (owner: Owner, name: string, keyId: KeyId): Buffer =>
+const associatedData = (owner: Owner, name: string, keyId: KeyId): Buffer =>
   Buffer.from(['fsched secret 1', owner, name, keyId].join('\0'));

@@ -3,12 +3,12 @@
  * incrementally, so that the cost of a run does not grow with the number of runs.
  */
 import { isPlaced, type Run } from '../../protocols/schema/run.ts';
-import { holderOf, LentWays } from './lent-ways.ts';
+import { AllocatedWays, holderOf } from './lent-ways.ts';
 
 export class ActiveRuns {
   /** Oldest first. */
   readonly #runs = new Map<string, Run>();
-  readonly #lent = new LentWays();
+  readonly #lent = new AllocatedWays();
   #waiting = 0;
 
   get size(): number {
@@ -19,7 +19,7 @@ export class ActiveRuns {
     return this.#waiting;
   }
 
-  get lent(): Pick<LentWays, 'on' | 'runsOn'> {
+  get lent(): Pick<AllocatedWays, 'on' | 'runsOn'> {
     return this.#lent;
   }
 
@@ -46,11 +46,11 @@ export class ActiveRuns {
     this.#waiting = 0;
   }
 
-  #count(run: Run | undefined, isThere: boolean): void {
+  #count(run: Run | undefined, isAdded: boolean): void {
     if (run === undefined) return;
-    if (!isPlaced(run)) this.#waiting += isThere ? 1 : -1;
+    if (!isPlaced(run)) this.#waiting += isAdded ? 1 : -1;
     else if (run.assignment === null) return;
-    else if (isThere) this.#lent.add(holderOf(run.spec, run.assignment));
+    else if (isAdded) this.#lent.add(holderOf(run.spec, run.assignment));
     else this.#lent.remove(holderOf(run.spec, run.assignment));
   }
 }

@@ -2,7 +2,7 @@
 import type { InstanceRecord } from '../../protocols/schema/instance.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { Row, RowOf } from './image.ts';
-import { holderOf, LentWays } from './lent-ways.ts';
+import { AllocatedWays, holderOf } from './lent-ways.ts';
 import type { Table } from './table.ts';
 
 type Index = Map<string, Map<string, InstanceRecord>>;
@@ -12,9 +12,9 @@ export class InstanceTable implements Table {
   readonly #records = new Map<string, InstanceRecord>();
   readonly #byTask: Index = new Map();
   readonly #byNode: Index = new Map();
-  readonly #allocated = new LentWays();
+  readonly #allocated = new AllocatedWays();
 
-  get allocated(): Pick<LentWays, 'on'> {
+  get allocated(): Pick<AllocatedWays, 'on'> {
     return this.#allocated;
   }
 

@@ -68,9 +68,9 @@ export const NOTHING_ALLOCATED: Allocated = {
   yieldingWays: 0,
   alone: 0,
 };
-const NOWHERE: ReadonlyMap<number, Allocated> = new Map();
+const NO_DOMAINS: ReadonlyMap<number, Allocated> = new Map();
 
-export class LentWays {
+export class AllocatedWays {
   readonly #byNode = new Map<NodeId, Map<number, Allocated>>();
   readonly #laneSizes = new Map<string, number>();
 
@@ -93,7 +93,7 @@ export class LentWays {
 
   /** The allocations by domain. Domains without a run are omitted. */
   on(node: NodeId): ReadonlyMap<number, Allocated> {
-    return this.#byNode.get(node) ?? NOWHERE;
+    return this.#byNode.get(node) ?? NO_DOMAINS;
   }
 
   /** How many runs a node has, on all of its domains. */
@@ -115,7 +115,7 @@ export class LentWays {
     const shares = isSharing(holder);
     const domains = this.#byNode.get(node) ?? new Map<number, Allocated>();
     const known = domains.get(domain) ?? NOTHING_ALLOCATED;
-    const lent = {
+    const allocated = {
       runs: known.runs + by,
       cpus: roundCpus(known.cpus + by * cpus),
       ways: known.ways + (shares ? 0 : by * ways),
@@ -124,7 +124,7 @@ export class LentWays {
       yieldingWays: known.yieldingWays + (yields === true ? by * ways : 0),
       alone: known.alone + (alone === true ? by : 0),
     };
-    if (lent.runs > 0) domains.set(domain, lent);
+    if (allocated.runs > 0) domains.set(domain, allocated);
     else domains.delete(domain);
     if (domains.size > 0) this.#byNode.set(node, domains);
     else this.#byNode.delete(node);

@@ -75,11 +75,11 @@ export function retryAfterMs(
 ): number | null {
   const { retry } = spec;
   if (retry === undefined || retried >= retry.times) return null;
-  const isMeant =
+  const isRetryable =
     state === 'timed_out'
       ? retry.timeouts
       : state === 'failed' && result !== null && (retry.exits?.includes(result.exitStatus) ?? true);
-  return isMeant ? retry.backoffMs * 2 ** retried : null;
+  return isRetryable ? retry.backoffMs * 2 ** retried : null;
 }
 
 function retryRun(run: Run, { state, result, atMs }: Step<'run-finish'>, waitMs: number): Run {
@@ -107,8 +107,8 @@ export function requeueRun(run: Run, step: Step<'run-requeue'>): Run | null {
     ...(deaths !== undefined && { deaths }),
   };
   // Benchmarks and speculative attempts get one attempt. A benchmark's points are comparable only on one domain.
-  const hasOne = run.spec.purpose === 'benchmark' || run.spec.rivalOf !== undefined;
-  if (run.attempts - excused - (run.retried ?? 0) >= MAX_ATTEMPTS || hasOne) {
+  const hasSingleAttempt = run.spec.purpose === 'benchmark' || run.spec.rivalOf !== undefined;
+  if (run.attempts - excused - (run.retried ?? 0) >= MAX_ATTEMPTS || hasSingleAttempt) {
     return {
       ...counted,
       state: 'lost',
@@ -125,9 +125,9 @@ export function cancelRun(run: Run, step: Step<'run-cancel'>): Run | null {
 }
 
 /** Records the late result of a cancelled run. The run stays cancelled. */
-export function tellCancelled(run: Run, { term, attempt, result }: Step<'run-result'>): Run | null {
-  const isTheirs = run.assignment?.attempt === attempt && run.assignment.term === term;
-  if (run.state !== 'cancelled' || run.result !== null || !isTheirs) return null;
+export function attachCancelledResult(run: Run, { term, attempt, result }: Step<'run-result'>): Run | null {
+  const isSameAttempt = run.assignment?.attempt === attempt && run.assignment.term === term;
+  if (run.state !== 'cancelled' || run.result !== null || !isSameAttempt) return null;
   return { ...run, startedAtMs: result.startedAtMs, result };
 }
 

@@ -4,7 +4,7 @@
  */
 
 import type { CallTimes } from '../../protocols/schema/call-times.ts';
-import { type Change, changeOf, changeRule, joinChanges } from '../../protocols/schema/change.ts';
+import { type Change, changeOf, changeRule, mergeChanges } from '../../protocols/schema/change.ts';
 import type { Llc, Run, RunResult, RunTime } from '../../protocols/schema/run.ts';
 import type { RowOf } from './image.ts';
 import type { Table } from './table.ts';
@@ -135,7 +135,7 @@ const PAGE_BYTES = 4096;
 /** Below this size, the reported peak memory may be that of the process that launched the program. */
 const HUGE_FROM_BYTES = 16 * 1024 * 1024;
 /** With normal pages, peak memory including mapped files is at most this multiple of the faulted pages. */
-const MOST_MAPPED = 4;
+const MAX_MAPPED_FACTOR = 4;
 
 /**
  * The pages that a program faulted in. Undefined if they were not counted, or were huge pages, whose count says
@@ -144,7 +144,7 @@ const MOST_MAPPED = 4;
 export function pagesOf(result: Pick<RunResult, 'usage'> | null): number | undefined {
   const { minorFaults = 0, peakMemoryBytes = 0 } = result?.usage ?? {};
   const isHuge =
-    peakMemoryBytes > HUGE_FROM_BYTES && peakMemoryBytes > MOST_MAPPED * minorFaults * PAGE_BYTES;
+    peakMemoryBytes > HUGE_FROM_BYTES && peakMemoryBytes > MAX_MAPPED_FACTOR * minorFaults * PAGE_BYTES;
   return minorFaults === 0 || isHuge ? undefined : minorFaults;
 }
 
@@ -184,7 +184,7 @@ function changeAfter(known: Change | null, times: readonly RunTime[]): Change | 
   );
   if (series.length < changeRule(held).recent) return known;
   const change = changeOf({ ways: newest.ways, held, times: series });
-  return change === null ? known : joinChanges(known, change);
+  return change === null ? known : mergeChanges(known, change);
 }
 
 const sameMachine = (left: Llc, right: Llc): boolean =>

@@ -3,7 +3,7 @@
  */
 
 import type { Command } from '../../protocols/schema/command.ts';
-import { dueOfKey, type Schedule, type ScheduleState } from '../../protocols/schema/schedule.ts';
+import { parseOccurrenceKey, type Schedule, type ScheduleState } from '../../protocols/schema/schedule.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { RowOf } from './image.ts';
 import type { Table } from './table.ts';
@@ -57,8 +57,8 @@ export class ScheduleTable implements Table {
   }
 
   /** Settles a due time if the new run's idempotency key names one. Clients' keys are ignored. */
-  ran(key: string, runId: string): void {
-    const due = dueOfKey(key);
+  recordRun(key: string, runId: string): void {
+    const due = parseOccurrenceKey(key);
     const state = due && this.#states.get(due.scheduleId);
     if (!state) return;
     const { dueAtMs } = due;

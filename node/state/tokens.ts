@@ -9,7 +9,7 @@ import type { Table } from './table.ts';
 import type { TokenFault } from './types.ts';
 
 /** Beyond this many tokens of one kind, the oldest invalid ones are deleted. The rest stay for inspection. */
-const KEPT_DEAD = 1_000;
+const KEPT_TOKENS = 1_000;
 const KEPT_REMOVED = 10_000;
 
 interface Removal {
@@ -24,7 +24,7 @@ export class TokenTable implements Table {
   readonly #api = new Map<TokenId, ApiToken>();
   /** The sequence number of each join token, starting at 1. */
   readonly #numbers = new Map<TokenId, number>();
-  #made = 0;
+  #createdCount = 0;
   /** The first join token, which the cluster's founder holds. */
   #founding: TokenId | null = null;
   /** Oldest first. */
@@ -46,7 +46,7 @@ export class TokenTable implements Table {
   }
   /** Whether no token exists except the founding one. */
   get hasOnlyFounding(): boolean {
-    return this.#made <= 1 && this.#api.size === 0;
+    return this.#createdCount <= 1 && this.#api.size === 0;
   }
   /** Null if the node was never removed, or has rejoined. */
   removedAt(id: NodeId): number | null {
@@ -57,11 +57,11 @@ export class TokenTable implements Table {
   putJoin({ token, replaces }: Extract<Command, { type: 'join-token-put' }>): boolean {
     if (this.#join.has(token.id)) return false;
     this.#join.set(token.id, token);
-    this.#made += 1;
-    this.#numbers.set(token.id, this.#made);
+    this.#createdCount += 1;
+    this.#numbers.set(token.id, this.#createdCount);
     this.#founding ??= token.id;
     if (replaces !== null) this.revoke(replaces, token.createdAtMs);
-    forgetDead(this.#join, token.createdAtMs);
+    evictInvalid(this.#join, token.createdAtMs);
     for (const id of this.#numbers.keys()) if (!this.#join.has(id)) this.#numbers.delete(id);
     return true;
   }
@@ -71,7 +71,7 @@ export class TokenTable implements Table {
     if (this.#api.has(token.id)) return false;
     this.#api.set(token.id, token);
     if (replaces !== null) this.revoke(replaces, token.createdAtMs);
-    forgetDead(this.#api, token.createdAtMs);
+    evictInvalid(this.#api, token.createdAtMs);
     return true;
   }
 
@@ -109,19 +109,19 @@ export class TokenTable implements Table {
     this.#removed.delete(member.id);
     // A format 1 removal barred no node, and later entries of that log may admit the same node without a token.
     if (atMs === 0) return;
-    this.#removed.set(member.id, { atMs, tokens: this.#made });
+    this.#removed.set(member.id, { atMs, tokens: this.#createdCount });
     for (const id of this.#removed.keys()) {
       if (this.#removed.size <= KEPT_REMOVED) break;
       this.#removed.delete(id);
     }
-    const known = member.joinedBy ?? this.#founding;
-    if (known !== null) this.revoke(known, atMs);
+    const tokenId = member.joinedBy ?? this.#founding;
+    if (tokenId !== null) this.revoke(tokenId, atMs);
   }
 
   rows(): Row[] {
     const numberOf = (id: TokenId): number => this.#numbers.get(id) ?? 0;
     return [
-      { type: 'tokens', made: this.#made, founding: this.#founding },
+      { type: 'tokens', made: this.#createdCount, founding: this.#founding },
       ...this.joinTokens().map((token): Row => ({ type: 'join-token', token, number: numberOf(token.id) })),
       ...this.apiTokens().map((token): Row => ({ type: 'api-token', token })),
       ...[...this.#removed].map(([id, removal]): Row => ({ type: 'removal', id, ...removal })),
@@ -131,7 +131,7 @@ export class TokenTable implements Table {
   restore(row: RowOf<'tokens' | 'join-token' | 'api-token' | 'removal'>): void {
     switch (row.type) {
       case 'tokens':
-        this.#made = row.made;
+        this.#createdCount = row.made;
         this.#founding = row.founding;
         break;
       case 'join-token':
@@ -151,7 +151,7 @@ export class TokenTable implements Table {
     this.#join.clear();
     this.#api.clear();
     this.#numbers.clear();
-    this.#made = 0;
+    this.#createdCount = 0;
     this.#founding = null;
     this.#removed.clear();
   }
@@ -166,7 +166,7 @@ export class TokenTable implements Table {
       [...this.#api.values()],
       [...this.#removed],
       [...this.#numbers],
-      this.#made,
+      this.#createdCount,
       this.#founding,
     ];
   }
@@ -180,11 +180,11 @@ export function faultOf(token: JoinToken | ApiToken, atMs: number): TokenFault |
   return null;
 }
 
-function forgetDead(tokens: Map<TokenId, JoinToken | ApiToken>, atMs: number): void {
-  if (tokens.size <= KEPT_DEAD) return;
+function evictInvalid(tokens: Map<TokenId, JoinToken | ApiToken>, atMs: number): void {
+  if (tokens.size <= KEPT_TOKENS) return;
   for (const [id, token] of tokens) {
     if (faultOf(token, atMs) === null) continue;
     tokens.delete(id);
-    if (tokens.size <= KEPT_DEAD) return;
+    if (tokens.size <= KEPT_TOKENS) return;
   }
 }

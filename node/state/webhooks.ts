@@ -10,9 +10,9 @@ import type { RowOf } from './image.ts';
 import type { Table } from './table.ts';
 
 /** The pending events change with every finished run, so they are mutated in place. */
-type Kept = Omit<WebhookState, 'pending'> & { readonly pending: Map<string, number> };
+type Entry = Omit<WebhookState, 'pending'> & { readonly pending: Map<string, number> };
 
-const toState = ({ pending, ...state }: Kept): WebhookState => ({
+const toState = ({ pending, ...state }: Entry): WebhookState => ({
   ...state,
   pending: Array.from(pending, ([runId, endedAtMs]) => ({ runId, endedAtMs })),
 });
@@ -26,53 +26,53 @@ function receives(webhook: Webhook, tenant: string, functionName: string | undef
 export class WebhookTable implements Table {
   readonly rowTypes = ['webhook', 'webhook-events'] as const;
   /** By id, oldest first. */
-  readonly #kept = new Map<string, Kept>();
+  readonly #entries = new Map<string, Entry>();
 
   get isEmpty(): boolean {
-    return this.#kept.size === 0;
+    return this.#entries.size === 0;
   }
   /** Oldest first. */
   all(): readonly WebhookState[] {
-    return Array.from(this.#kept.values(), toState);
+    return Array.from(this.#entries.values(), toState);
   }
   /** Without the pending events, which are expensive to copy. */
   get(id: string): Omit<WebhookState, 'pending'> | undefined {
-    return this.#kept.get(id);
+    return this.#entries.get(id);
   }
   isPending(id: string, runId: string): boolean {
-    return this.#kept.get(id)?.pending.has(runId) === true;
+    return this.#entries.get(id)?.pending.has(runId) === true;
   }
   secrets(): readonly SealedSecret[] {
-    return [...this.#kept.values()].flatMap(({ webhook }) => webhook.secrets);
+    return [...this.#entries.values()].flatMap(({ webhook }) => webhook.secrets);
   }
 
   /** Returns false if its id is taken, or if its name is taken in its tenant. */
   put(webhook: Webhook): boolean {
-    const isTaken = [...this.#kept.values()].some(
-      (kept) =>
-        (kept.webhook.name === webhook.name && tenantOf(kept.webhook) === tenantOf(webhook)) ||
-        kept.webhook.id === webhook.id,
+    const isTaken = [...this.#entries.values()].some(
+      (entry) =>
+        (entry.webhook.name === webhook.name && tenantOf(entry.webhook) === tenantOf(webhook)) ||
+        entry.webhook.id === webhook.id,
     );
     if (!isTaken)
-      this.#kept.set(webhook.id, { webhook, pending: new Map(), lastSentAtMs: null, lastGivenUp: null });
+      this.#entries.set(webhook.id, { webhook, pending: new Map(), lastSentAtMs: null, lastGivenUp: null });
     return !isTaken;
   }
 
   /** Replaces the secrets with copies that are sealed under the current key. Returns false for an unknown id. */
   seal(id: string, secrets: readonly SealedSecret[]): boolean {
-    const kept = this.#kept.get(id);
-    if (kept) this.#kept.set(id, { ...kept, webhook: { ...kept.webhook, secrets } });
-    return kept !== undefined;
+    const entry = this.#entries.get(id);
+    if (entry) this.#entries.set(id, { ...entry, webhook: { ...entry.webhook, secrets } });
+    return entry !== undefined;
   }
 
   delete(id: string): boolean {
-    return this.#kept.delete(id);
+    return this.#entries.delete(id);
   }
 
   /** Queues the event for a finished run. Benchmarks, builds and speculative attempts produce no event. */
-  ended({ spec, finishedAtMs }: Run, functionName: string | undefined, keepsAll: boolean): void {
+  onRunFinished({ spec, finishedAtMs }: Run, functionName: string | undefined, keepsAll: boolean): void {
     if (spec.purpose !== 'run' || spec.rivalOf !== undefined) return;
-    for (const { webhook, pending } of this.#kept.values()) {
+    for (const { webhook, pending } of this.#entries.values()) {
       if (!receives(webhook, tenantOf(spec), functionName)) continue;
       pending.set(spec.id, finishedAtMs ?? 0);
       if (keepsAll) continue;
@@ -83,11 +83,11 @@ export class WebhookTable implements Table {
 
   /** Removes an event that was delivered or dropped. Returns false if it is not pending. */
   settle({ id, runId, atMs, failure }: Extract<Command, { type: 'webhook-settle' }>): boolean {
-    const kept = this.#kept.get(id);
-    if (!kept?.pending.delete(runId)) return false;
-    const news =
+    const entry = this.#entries.get(id);
+    if (!entry?.pending.delete(runId)) return false;
+    const changes =
       failure === null ? { lastSentAtMs: atMs } : { lastGivenUp: { runId, atMs, reason: failure } };
-    this.#kept.set(id, { ...kept, ...news });
+    this.#entries.set(id, { ...entry, ...changes });
     return true;
   }
 
@@ -106,13 +106,13 @@ export class WebhookTable implements Table {
   }
 
   restore(row: RowOf<'webhook' | 'webhook-events'>): void {
-    if (row.type === 'webhook') this.#kept.set(row.state.webhook.id, { ...row.state, pending: new Map() });
+    if (row.type === 'webhook') this.#entries.set(row.state.webhook.id, { ...row.state, pending: new Map() });
     const { id, pending } = row.type === 'webhook' ? { ...row.state, id: row.state.webhook.id } : row;
-    for (const { runId, endedAtMs } of pending) this.#kept.get(id)?.pending.set(runId, endedAtMs);
+    for (const { runId, endedAtMs } of pending) this.#entries.get(id)?.pending.set(runId, endedAtMs);
   }
 
   clear(): void {
-    this.#kept.clear();
+    this.#entries.clear();
   }
 
   toJSON(): unknown {

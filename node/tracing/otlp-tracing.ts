@@ -21,7 +21,7 @@ export interface OtlpOptions {
 }
 
 /** How long a stopping node waits to flush its last spans. */
-const FAREWELL_MS = 1_000;
+const FLUSH_TIMEOUT_MS = 1_000;
 
 const KINDS = { client: SpanKind.CLIENT, server: SpanKind.SERVER } as const;
 
@@ -53,7 +53,7 @@ export class OtlpTracing implements Tracing, AsyncDisposable {
   readonly #provider: TracerProvider;
   readonly #tracer: Tracer;
   /** A trace is sampled if the first 32 bits of its id are below this value. */
-  readonly #toldBelow: number;
+  readonly #sampledBelow: number;
   #next: TraceParent | null = null;
 
   constructor(
@@ -61,7 +61,7 @@ export class OtlpTracing implements Tracing, AsyncDisposable {
     dependencies: { readonly clock: Clock; readonly random: Random; readonly logger: Logger },
   ) {
     this.#deps = dependencies;
-    this.#toldBelow = shareOf(process.env) * 2 ** 32;
+    this.#sampledBelow = shareOf(process.env) * 2 ** 32;
     const url =
       endpoint === process.env.OTEL_EXPORTER_OTLP_TRACES_ENDPOINT
         ? endpoint
@@ -94,9 +94,9 @@ export class OtlpTracing implements Tracing, AsyncDisposable {
 
   /** Deterministic, so nodes with the same sampling ratio make the same decision. */
   #flagsOf = (trace: string): string =>
-    Number.parseInt(trace.slice(0, 8), 16) < this.#toldBelow ? '01' : '00';
+    Number.parseInt(trace.slice(0, 8), 16) < this.#sampledBelow ? '01' : '00';
 
-  tell({ at, cause, name, side, fromMs, toMs, attributes = {}, error = null }: Span): void {
+  record({ at, cause, name, side, fromMs, toMs, attributes = {}, error = null }: Span): void {
     if (!isSampled(at)) return;
     this.#next = at;
     const parent =
@@ -115,8 +115,8 @@ export class OtlpTracing implements Tracing, AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const told = this.#provider.shutdown().catch(() => undefined);
-    await Promise.race([told, pause(this.#deps.clock, FAREWELL_MS)]);
+    const flushed = this.#provider.shutdown().catch(() => undefined);
+    await Promise.race([flushed, pause(this.#deps.clock, FLUSH_TIMEOUT_MS)]);
   }
 }
 

@@ -24,7 +24,7 @@ export interface Tracing {
   within(cause: TraceParent | null): TraceParent;
   /** The context of a run's span, which every node can derive. Null if the run id has the wrong form. */
   ofRun(spec: Pick<RunSpec, 'id' | 'traceparent'>): TraceParent | null;
-  tell(span: Span): void;
+  record(span: Span): void;
 }
 
 export interface Step {
@@ -46,14 +46,14 @@ export async function traced<T>(
   const at = tracing.within(cause);
   const fromMs = clock.nowMs();
   const begunMs = clock.monotonicMs();
-  const tell = (error: string | null): void =>
-    tracing.tell({ ...step, at, cause, fromMs, toMs: fromMs + clock.monotonicMs() - begunMs, error });
+  const record = (error: string | null): void =>
+    tracing.record({ ...step, at, cause, fromMs, toMs: fromMs + clock.monotonicMs() - begunMs, error });
   try {
     const outcome = await work(at);
-    tell(errorOf(outcome));
+    record(errorOf(outcome));
     return outcome;
   } catch (error) {
-    tell(String(error));
+    record(String(error));
     throw error;
   }
 }

@@ -75,20 +75,20 @@ async function sendOnce(request: Request): Promise<Response> {
   }
   noteDate(response.headers.get('date'));
   if (response.ok) return response;
-  const said: Partial<Refusal> | null = await response.json().catch(() => null);
-  const ofProxy = said === null ? explainProxyError(response.status, location.origin) : null;
+  const errorBody: Partial<Refusal> | null = await response.json().catch(() => null);
+  const ofProxy = errorBody === null ? explainProxyError(response.status, location.origin) : null;
   if (ofProxy !== null) throw new ApiFailure(response.status === 413 ? 'TOO_LARGE' : 'UNREACHABLE', ofProxy);
   throw new ApiFailure(
-    said?.code ?? 'INTERNAL',
-    said?.message ?? `The request failed with HTTP status ${response.status}`,
-    { headers: response.headers, body: said },
+    errorBody?.code ?? 'INTERNAL',
+    errorBody?.message ?? `The request failed with HTTP status ${response.status}`,
+    { headers: response.headers, body: errorBody },
   );
 }
 
 export type Call<T> = Promise<{ readonly data?: T; readonly response: Response }>;
 
 /** Returns the response body of a call. @throws ApiFailure */
-export async function told<T>(call: Call<T>): Promise<T> {
+export async function bodyOf<T>(call: Call<T>): Promise<T> {
   return (await call).data as T;
 }
 
@@ -104,4 +104,4 @@ function noteDate(date: string | null): void {
 /** The current time by the cluster's clock, in milliseconds since the epoch. */
 export const clusterNow = (): number => Date.now() + skewMs;
 
-export const wordsOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

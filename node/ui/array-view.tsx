@@ -3,16 +3,16 @@ import { useState } from 'preact/hooks';
 import type { ArrayItem, ArrayStatus } from '../../client/index.ts';
 import { formatSeconds } from '../lib/format.ts';
 import { elementSources, memberSource } from '../lib/json-source.ts';
-import { fsched, told } from './api.ts';
+import { bodyOf, fsched } from './api.ts';
 import { failedItems, Progress } from './arrays-view.tsx';
-import { AskButton } from './ask-button.tsx';
 import { Download } from './download.tsx';
 import { taskLabel } from './function-names.ts';
 import { StateWord } from './marks.tsx';
 import { QueueNotice } from './queue-notice.tsx';
+import { RequestButton } from './request-button.tsx';
 import { addressOf } from './route.ts';
 import { maySubmit, now } from './state.ts';
-import { POLL_MS, useTold } from './use-told.ts';
+import { POLL_MS, useApi } from './use-api.ts';
 import { ErrorText, Facts, formatCount, Loading, Pager, Section, Table } from './widgets.tsx';
 
 /** One line per item, copied as text so that large integers keep their digits. */
@@ -20,7 +20,7 @@ async function loadResults(array_id: string): Promise<Blob> {
   const pages: Blob[] = [];
   for (let offset: number | null = 0; offset !== null; ) {
     const params = { path: { array_id }, query: { offset, limit: 1000 } };
-    const text: string = await told(fsched.GET('/arrays/{array_id}/results', { params, parseAs: 'text' }));
+    const text: string = await bodyOf(fsched.GET('/arrays/{array_id}/results', { params, parseAs: 'text' }));
     const results = elementSources(memberSource(text, 'results') ?? '[]');
     pages.push(new Blob(results.map((result) => `${result.replace(/[\r\n]/g, ' ')}\n`)));
     offset = JSON.parse(memberSource(text, 'next') ?? 'null');
@@ -30,12 +30,12 @@ async function loadResults(array_id: string): Promise<Blob> {
 
 export function ArrayView({ id }: { readonly id: string }) {
   const params = { path: { array_id: id } };
-  const { value: array, trouble } = useTold(
+  const { value: array, error } = useApi(
     (signal) => fsched.GET('/arrays/{array_id}', { params, signal }),
     [id],
     POLL_MS,
   );
-  if (array === null) return <Loading error={trouble} />;
+  if (array === null) return <Loading error={error} />;
   const { counts, task_id, finished_at } = array;
   const elapsedMs =
     (finished_at === null ? now.value : Date.parse(finished_at)) - Date.parse(array.created_at);
@@ -56,17 +56,17 @@ export function ArrayView({ id }: { readonly id: string }) {
             load={() => loadResults(id)}
           />
           {maySubmit.value && failedItems(array) > 0 && (
-            <AskButton
+            <RequestButton
               label="Retry failed"
               ask={() => fsched.POST('/arrays/{array_id}/retry-failed', { params, body: {} })}
             />
           )}
           {maySubmit.value && finished_at === null && (
-            <AskButton label="Cancel" ask={() => fsched.POST('/arrays/{array_id}/cancel', { params })} />
+            <RequestButton label="Cancel" ask={() => fsched.POST('/arrays/{array_id}/cancel', { params })} />
           )}
         </div>
       </div>
-      <ErrorText error={trouble ?? array.error} />
+      <ErrorText error={error ?? array.error} />
       <Progress array={array} />
       <Facts
         look="tiles"
@@ -91,12 +91,12 @@ function Items({ array: { array_id, counts } }: { readonly array: ArrayStatus })
   const [state, setState] = useState<ArrayItem['state']>();
   const [offsets, setOffsets] = useState<readonly number[]>([]);
   const params = { path: { array_id }, query: { state, offset: offsets.at(-1), limit: 50 } };
-  const { value: page, trouble } = useTold(
+  const { value: page, error } = useApi(
     (signal) => fsched.GET('/arrays/{array_id}/items', { params, signal }),
     [state, offsets],
     POLL_MS,
   );
-  if (page === null) return <Loading error={trouble} />;
+  if (page === null) return <Loading error={error} />;
   const select = (value: string): void => {
     setState((value || undefined) as typeof state);
     setOffsets([]);

@@ -7,7 +7,7 @@ import { taskLabel } from './function-names.ts';
 import { QueueNotice } from './queue-notice.tsx';
 import { addressOf } from './route.ts';
 import { now } from './state.ts';
-import { POLL_MS, useTold } from './use-told.ts';
+import { POLL_MS, useApi } from './use-api.ts';
 import { ErrorText, formatCount, Loading, Pager, Table } from './widgets.tsx';
 
 export const failedItems = ({ counts }: ArrayStatus): number =>
@@ -41,16 +41,16 @@ export function Progress({ array }: { readonly array: ArrayStatus }) {
 export function ArraysView() {
   const [cursors, setCursors] = useState<readonly string[]>([]);
   const query = { cursor: cursors.at(-1) };
-  const { value: page, trouble } = useTold(
+  const { value: page, error } = useApi(
     (signal) => fsched.GET('/arrays', { params: { query }, signal }),
     [query.cursor],
     POLL_MS,
   );
-  if (page === null) return <Loading error={trouble} />;
+  if (page === null) return <Loading error={error} />;
   return (
     <>
       <h1>Arrays</h1>
-      <ErrorText error={trouble} />
+      <ErrorText error={error} />
       <QueueNotice />
       <Table
         rows={page.arrays}

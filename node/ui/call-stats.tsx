@@ -10,7 +10,7 @@ import { describeCache, describeGuarantee, formatRate } from './shared/call-text
 import { describeMode } from './shared/mode-text.ts';
 import { now } from './state.ts';
 import { type Series, TimeChart } from './time-chart.tsx';
-import { POLL_MS, useTold, type Wanted } from './use-told.ts';
+import { type Loaded, POLL_MS, useApi } from './use-api.ts';
 import { ErrorText, Facts, formatCount, Loading, Section, Table } from './widgets.tsx';
 
 /** Cumulative, so that the bars appear stacked. */
@@ -36,21 +36,21 @@ export const RejectionAdvice = () => (
 );
 
 /** Covers all versions. It stays null for a plain program. */
-export function useStats(task: Task): Wanted<FunctionStats> {
+export function useStats(task: Task): Loaded<FunctionStats> {
   // A bare name would fail if the newest version is a plain program.
   const params = { path: { name: task.task_id } };
   const ask = (signal: AbortSignal) =>
     fsched.GET('/functions/{name}/stats', { params, headers: headersFor(task), signal });
-  return useTold(task.deployment?.handler ? ask : null, [], POLL_MS);
+  return useApi(task.deployment?.handler ? ask : null, [], POLL_MS);
 }
 
-export function CallStats({ value: stats, trouble }: Wanted<FunctionStats>) {
-  if (stats === null) return <Loading error={trouble} />;
+export function CallStats({ value: stats, error }: Loaded<FunctionStats>) {
+  if (stats === null) return <Loading error={error} />;
   const { total, intervals, unreachable } = stats;
   const slots = slotsOf(intervals, now.value);
   return (
     <Section title="Direct calls" tools={<span class="soft">All versions, last 15 minutes</span>}>
-      <ErrorText error={trouble} />
+      <ErrorText error={error} />
       {unreachable.length > 0 && (
         <p class="mend">Statistics and logs are incomplete: {unreachable.join(', ')} did not respond.</p>
       )}

@@ -10,20 +10,20 @@ import { addressOf } from './route.ts';
 import { describeGuarantee, describeRejections, type FunctionCalls, formatRate } from './shared/call-text.ts';
 import { now } from './state.ts';
 import { TimeChart } from './time-chart.tsx';
-import { POLL_MS, useTold } from './use-told.ts';
+import { POLL_MS, useApi } from './use-api.ts';
 import { ErrorText, Facts, formatCount, Loading, Section, Table } from './widgets.tsx';
 
 const FIRST_ROWS = 8;
 
 export function CallsOverview() {
-  const { value, trouble } = useTold((signal) => fsched.GET('/calls', { signal }), [], POLL_MS);
+  const { value, error } = useApi((signal) => fsched.GET('/calls', { signal }), [], POLL_MS);
   const [showsAll, setShowsAll] = useState(false);
-  if (value === null) return <Loading error={trouble} />;
+  if (value === null) return <Loading error={error} />;
   const { total, intervals, functions, unreachable } = value;
   const rejections = describeRejections(total, now.value);
   return (
     <Section title="Direct calls" tools={<span class="soft">Last 15 minutes</span>}>
-      <ErrorText error={trouble} />
+      <ErrorText error={error} />
       {unreachable.length > 0 && (
         <p class="mend notice">
           Calls are missing from {unreachable.join(', ')}: no response, or an older version.

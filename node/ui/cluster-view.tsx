@@ -3,12 +3,12 @@
 import type { Worker } from '../../client/index.ts';
 import { formatBytes, plural } from '../lib/format.ts';
 import { fsched } from './api.ts';
-import { AskButton } from './ask-button.tsx';
 import { CallsOverview } from './calls-overview.tsx';
 import { EventList } from './event-list.tsx';
 import { QueueNotice } from './queue-notice.tsx';
+import { RequestButton } from './request-button.tsx';
 import { addressOf } from './route.ts';
-import { lendable } from './segments.ts';
+import { wayAllocation } from './segments.ts';
 import { cpuUsage } from './shared/cpu-usage.ts';
 import { cluster, mayOperate, runs } from './state.ts';
 import { Timeline } from './timeline.tsx';
@@ -46,12 +46,12 @@ export function ClusterView() {
 function Figures() {
   const { members = [], queued = 0, running = 0 } = cluster.value ?? {};
   const up = members.filter(({ alive }) => alive);
-  const ways = lendable(up.flatMap(({ llc }) => llc));
+  const ways = wayAllocation(up.flatMap(({ llc }) => llc));
   const cpus = cpuUsage(members);
   const figures = [
     [up.length, `of ${plural(members.length, 'node')} up`],
     ...(cpus === null ? [] : [[cpus.reserved, `of ${plural(cpus.total, 'CPU')} reserved`] as const]),
-    [ways.lent, `of ${plural(ways.inAll, 'cache way')} allocated`],
+    [ways.allocated, `of ${plural(ways.inAll, 'cache way')} allocated`],
     [running, 'running'],
     [queued, 'queued'],
   ] as const;
@@ -81,13 +81,13 @@ export function NodeActions({ member }: { readonly member: Worker }) {
   return (
     <p class="buttons">
       {alive && !drained && role === 'voter' && (
-        <AskButton
+        <RequestButton
           label="Make master"
           title={`Make master: ${name}`}
           ask={() => fsched.POST('/cluster/master/transfer', { body: { to: id } })}
         />
       )}
-      <AskButton
+      <RequestButton
         label={drained ? 'Undrain' : 'Drain'}
         title={drained ? `Undrain ${name}` : `Drain ${name}`}
         ask={() =>

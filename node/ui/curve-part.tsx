@@ -7,7 +7,7 @@ import { drawCurve } from './curve.ts';
 import { describeMode } from './shared/mode-text.ts';
 import { runs } from './state.ts';
 import { dark } from './theme.tsx';
-import { useTold } from './use-told.ts';
+import { useApi } from './use-api.ts';
 import { Section } from './widgets.tsx';
 
 export interface CurvePartProps {
@@ -19,16 +19,16 @@ export interface CurvePartProps {
 
 export function CurvePart({ task, sizes, size, onSize }: CurvePartProps) {
   // Reload when a run finishes, because it may have changed the prediction.
-  const told = runs.value.find(
+  const lastFinished = runs.value.find(
     ({ task_id, finished_at }) => task_id === task.task_id && finished_at !== null,
   );
   const ask = (input_size: number) => (signal: AbortSignal) =>
     fsched.GET('/predictor/explain', { params: { query: { task_id: task.task_id, input_size } }, signal });
-  const { value, trouble } = useTold(size === null ? null : ask(size), [
+  const { value, error } = useApi(size === null ? null : ask(size), [
     task.task_id,
     size,
     task.profiles.length,
-    told?.run_id,
+    lastFinished?.run_id,
   ]);
   const shown = size === null || sizes.includes(size) ? sizes : [...sizes, size];
   if (size === null)
@@ -53,7 +53,7 @@ export function CurvePart({ task, sizes, size, onSize }: CurvePartProps) {
           ))}
         </fieldset>
       </div>
-      {trouble !== null && <p class="refusal">{trouble}</p>}
+      {error !== null && <p class="refusal">{error}</p>}
       {value !== null && <Explained explained={value} />}
     </section>
   );

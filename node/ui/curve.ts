@@ -7,7 +7,7 @@ import { measuredDots } from '../../predictor/measured-dots.ts';
 
 const HEIGHT = 280;
 /** The minimum top of the slowdown axis, so that a flat curve looks flat. */
-const LEAST_TOP = 1.2;
+const MIN_AXIS_TOP = 1.2;
 
 /** Draws into an empty element. Returns a function that removes the chart. */
 export function drawCurve(place: HTMLElement, explained: Explanation): () => void {
@@ -19,7 +19,7 @@ export function drawCurve(place: HTMLElement, explained: Explanation): () => voi
   const low = quantileCurve({ slowdown, quantiles }, 0.05);
   const high = quantileCurve({ slowdown, quantiles }, 0.95);
   const dots = dotsOf(explained);
-  const top = Math.max(LEAST_TOP, ...slowdown, ...high, ...dots.map((dot) => dot.slowdown));
+  const top = Math.max(MIN_AXIS_TOP, ...slowdown, ...high, ...dots.map((dot) => dot.slowdown));
   const font = `12px ${style.fontFamily}`;
   const axis = { stroke: colour('--soft'), font, ticks: { show: false } };
   const times = (value: number) => `${value.toFixed(top < 2 ? 2 : 1)}×`;

@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Deployment, DeployProgress, DeployRequest } from '../../client/index.ts';
-import { type Call, fsched, told } from './api.ts';
+import { bodyOf, type Call, fsched } from './api.ts';
 import { Action } from './forms.tsx';
 import { headersFor, ownTenant, versionedName } from './function-names.ts';
 import { Output } from './output.tsx';
@@ -39,7 +39,7 @@ export function DeployAction({ title, button, begin, children }: DeployActionPro
   const deploy = async (form: FormData, signal: AbortSignal): Promise<ComponentChildren> => {
     const send = await begin(form, signal);
     const headers = { 'idempotency-key': newKey(), prefer: 'respond-async, wait=1' };
-    const poll = () => told(send(headers, signal));
+    const poll = () => bodyOf(send(headers, signal));
     let answer = await poll();
     for (; 'stage' in answer; answer = await poll()) setProgress(answer);
     if (answer.created && answer.warnings.length === 0) go('functions', answer.task_id);
@@ -69,7 +69,7 @@ export function DeployAction({ title, button, begin, children }: DeployActionPro
 async function upload(form: FormData, signal: AbortSignal): Promise<Send> {
   const file = form.get('file') as File;
   const tenant = headersFor({ tenant: String(form.get('tenant') ?? ownTenant.value) });
-  const { sha256 } = await told(fsched.POST('/files', { body: file, headers: tenant, signal }));
+  const { sha256 } = await bodyOf(fsched.POST('/files', { body: file, headers: tenant, signal }));
   const field = (name: string): string | undefined => String(form.get(name)).trim() || undefined;
   const body: DeployRequest = {
     sha256,

@@ -1,6 +1,6 @@
 /** Downloads go through the API client, because a plain link would not send the token. */
 import { printable } from '../../protocols/schema/text.ts';
-import { AskButton } from './ask-button.tsx';
+import { RequestButton } from './request-button.tsx';
 
 /** The browser needs the object URL until it has started the download. */
 const REVOKE_AFTER_MS = 60_000;
@@ -19,7 +19,7 @@ export function Download({ name, label = 'Download', load }: DownloadProps) {
     link.click();
     setTimeout(() => URL.revokeObjectURL(link.href), REVOKE_AFTER_MS);
   };
-  return <AskButton label={label} title={`Download ${printable(name)}`} ask={save} />;
+  return <RequestButton label={label} title={`Download ${printable(name)}`} ask={save} />;
 }
 
 /** For a call with `parseAs: 'stream'`. Unlike the client's own parser, it also handles an empty body. */

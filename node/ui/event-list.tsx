@@ -11,12 +11,12 @@ import { events } from './state.ts';
 import { formatClock } from './widgets.tsx';
 
 /** The number of events shown. Queue and start events are omitted, because the run's end has its own line. */
-const TOLD = 32;
+const SHOWN_EVENTS = 32;
 
 export function EventList() {
   const shown = events.value
     .filter(({ type }) => type !== 'run-queued' && type !== 'run-started')
-    .slice(0, TOLD);
+    .slice(0, SHOWN_EVENTS);
   return (
     <section class="rail" aria-labelledby="events-title">
       <h2 id="events-title">Events</h2>

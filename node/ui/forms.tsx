@@ -10,7 +10,7 @@ import type {
   TaskDetail,
   Upload,
 } from '../../client/index.ts';
-import { fsched, told, wordsOf } from './api.ts';
+import { bodyOf, fsched, messageOf } from './api.ts';
 import { headersFor, versionedName } from './function-names.ts';
 import { go } from './route.ts';
 
@@ -25,9 +25,10 @@ interface ActionProps {
 }
 
 export function Action({ title, button, waiting, act, children }: ActionProps) {
-  const [said, setSaid] = useState<{ readonly isRefusal: boolean; readonly text: ComponentChildren } | null>(
-    null,
-  );
+  const [outcome, setOutcome] = useState<{
+    readonly isRefusal: boolean;
+    readonly text: ComponentChildren;
+  } | null>(null);
   const [isBusy, setBusy] = useState(false);
   const going = useRef<AbortController | null>(null);
   // Abort the request on unmount, which also cancels a benchmark.
@@ -37,13 +38,16 @@ export function Action({ title, button, waiting, act, children }: ActionProps) {
     going.current = new AbortController();
     const { signal } = going.current;
     setBusy(true);
-    setSaid(null);
+    setOutcome(null);
     try {
-      setSaid({ isRefusal: false, text: await act(new FormData(event.target as HTMLFormElement), signal) });
+      setOutcome({
+        isRefusal: false,
+        text: await act(new FormData(event.target as HTMLFormElement), signal),
+      });
     } catch (error) {
-      setSaid({
+      setOutcome({
         isRefusal: !signal.aborted,
-        text: signal.aborted ? 'Stopped waiting. Work that has started may still finish.' : wordsOf(error),
+        text: signal.aborted ? 'Stopped waiting. Work that has started may still finish.' : messageOf(error),
       });
     }
     setBusy(false);
@@ -62,8 +66,8 @@ export function Action({ title, button, waiting, act, children }: ActionProps) {
           </button>
         )}
       </div>
-      <p class={said?.isRefusal ? 'refusal' : 'soft'} role="status">
-        {isBusy ? waiting : said?.text}
+      <p class={outcome?.isRefusal ? 'refusal' : 'soft'} role="status">
+        {isBusy ? waiting : outcome?.text}
       </p>
     </form>
   );
@@ -105,7 +109,7 @@ export function readEvent(form: FormData): string | null {
   try {
     JSON.parse(text);
   } catch (cause) {
-    throw new Error(`The event is not valid JSON: ${wordsOf(cause)}`, { cause });
+    throw new Error(`The event is not valid JSON: ${messageOf(cause)}`, { cause });
   }
   return text;
 }
@@ -117,7 +121,7 @@ export function RunForm({ task, size }: TaskFormProps) {
       parameters: { input_size: Number(form.get('size')) },
       max_slowdown: 1 + Number(form.get('slower')) / 100,
     };
-    const { run_id } = await told(fsched.POST('/submit', { body, headers: headersFor(task) }));
+    const { run_id } = await bodyOf(fsched.POST('/submit', { body, headers: headersFor(task) }));
     go('runs', run_id);
     return '';
   };
@@ -147,7 +151,7 @@ export function BenchmarkForm({ task, size }: TaskFormProps) {
     const text = isHandler ? `{"parameters":${readEvent(form) ?? '{}'},${json.slice(1)}` : json;
     const headers: Record<string, string> = { ...headersFor(task), prefer: 'respond-async, wait=20' };
     for (;;) {
-      const answer = (await told(
+      const answer = (await bodyOf(
         fsched.POST('/controller/task/benchmark', { body, bodySerializer: () => text, headers, signal }),
       )) as Benchmark | BenchmarkProgress;
       if ('exec_time' in answer) return await describeBenchmark(task, answer, signal);
@@ -189,7 +193,7 @@ async function describeBenchmark(
   const done = `${message}; ${time} with the whole cache.`;
   const query = { task_id, input_size };
   try {
-    const { recommendation } = await told(fsched.GET('/predictor/explain', { params: { query }, signal }));
+    const { recommendation } = await bodyOf(fsched.GET('/predictor/explain', { params: { query }, signal }));
     if (recommendation === undefined) return done;
     return (
       <>
@@ -198,7 +202,7 @@ async function describeBenchmark(
       </>
     );
   } catch (error) {
-    return `${done} There is no recommendation: ${wordsOf(error)}`;
+    return `${done} There is no recommendation: ${messageOf(error)}`;
   }
 }
 
@@ -208,7 +212,7 @@ export function UploadForm() {
     const textOf = (name: string): string | undefined => String(form.get(name)) || undefined;
     const file = form.get('file') as File;
     const body: Upload = { file, name: textOf('name'), command: textOf('command') };
-    const { task_id } = await told(fsched.POST('/controller/task/new', { body }));
+    const { task_id } = await bodyOf(fsched.POST('/controller/task/new', { body }));
     go('functions', task_id);
     return 'Uploaded.';
   };

@@ -2,10 +2,10 @@
 import { useState } from 'preact/hooks';
 import type { Alias, AliasRequest, Task } from '../../client/index.ts';
 import { formatAge } from '../lib/format.ts';
-import { fsched, told } from './api.ts';
-import { AskButton } from './ask-button.tsx';
+import { bodyOf, fsched } from './api.ts';
 import { Action } from './forms.tsx';
 import { functionKey, headersFor, versions } from './function-names.ts';
+import { RequestButton } from './request-button.tsx';
 import { describeSplit } from './shared/alias-text.ts';
 import { mayManage, now } from './state.ts';
 import { Section, Table } from './widgets.tsx';
@@ -25,7 +25,7 @@ export function Aliases({ task, aliases, onChange }: AliasesProps) {
   const headers = headersFor(task);
   const pathOf = (alias: string) => ({ name: task.name, alias });
   const put = (alias: string, body: AliasRequest) =>
-    told(fsched.PUT(ENDPOINT, { params: { path: pathOf(alias) }, body, headers })).finally(onChange);
+    bodyOf(fsched.PUT(ENDPOINT, { params: { path: pathOf(alias) }, body, headers })).finally(onChange);
   const remove = ({ name, revision }: Alias) =>
     fsched
       .DELETE(ENDPOINT, { params: { path: pathOf(name), query: { if_revision: revision } }, headers })
@@ -37,12 +37,12 @@ export function Aliases({ task, aliases, onChange }: AliasesProps) {
       <span class="buttons row-actions">
         {canary !== null && (
           <>
-            <AskButton
+            <RequestButton
               label="Promote"
               title={`Promote the canary of ${name}`}
               ask={() => put(name, { version: canary.version, if_revision })}
             />
-            <AskButton
+            <RequestButton
               label="End canary"
               title={`End canary of ${name}`}
               ask={() => put(name, { canary: null, if_revision })}
@@ -94,7 +94,9 @@ export function Aliases({ task, aliases, onChange }: AliasesProps) {
           <button type="button" onClick={() => setEdited(null)}>
             Close
           </button>
-          {edited !== 'new' && <AskButton label={`Delete ${edited.reference}`} ask={() => remove(edited)} />}
+          {edited !== 'new' && (
+            <RequestButton label={`Delete ${edited.reference}`} ask={() => remove(edited)} />
+          )}
         </p>
       )}
     </Section>

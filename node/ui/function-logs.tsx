@@ -2,11 +2,11 @@
 import { useRef, useState } from 'preact/hooks';
 import type { FunctionLog, Task } from '../../client/index.ts';
 import { printableLines } from '../../protocols/schema/text.ts';
-import { fsched, told } from './api.ts';
+import { bodyOf, fsched } from './api.ts';
 import { Download } from './download.tsx';
 import { headersFor } from './function-names.ts';
 import { describeGap } from './shared/gap-text.ts';
-import { POLL_MS, useTold } from './use-told.ts';
+import { POLL_MS, useApi } from './use-api.ts';
 import { ErrorText, formatClock, Section } from './widgets.tsx';
 
 const KEPT_ENTRIES = 2_000;
@@ -30,7 +30,7 @@ function useLog(task: Task) {
   const loadNewer = async (signal: AbortSignal) => {
     const params = { path: { name: task.task_id }, query: { cursor: log.cursor } };
     const call = fsched.GET('/functions/{name}/logs', { params, headers: headersFor(task), signal });
-    const { cursor, entries, gaps, unreachable } = await told(call);
+    const { cursor, entries, gaps, unreachable } = await bodyOf(call);
     for (const gap of gaps) log.gaps.set(`${gap.node} ${gap.reason}`, describeGap(gap, 'logs'));
     const missing = [
       ...unreachable.map((node) => `node ${node} did not respond, so its logs are missing`),
@@ -40,14 +40,14 @@ function useLog(task: Task) {
     log.entries = trim([...log.entries, ...entries.map((entry) => ({ ...entry, key: log.count++ }))]);
     return { data: { entries: log.entries, missing }, response: (await call).response };
   };
-  return useTold(loadNewer, [], POLL_MS);
+  return useApi(loadNewer, [], POLL_MS);
 }
 
 const lineOf = ({ at, node, request_id, stream, text }: Entry): string =>
   `${at} ${node} ${request_id ?? '-'} ${stream} ${text.trimEnd()}\n`;
 
 export function FunctionLogs({ task }: { readonly task: Task }) {
-  const { value, trouble } = useLog(task);
+  const { value, error } = useLog(task);
   const [filter, setFilter] = useState('');
   const [errorsOnly, setErrorsOnly] = useState(false);
   const wanted = filter.trim().toLowerCase();
@@ -78,7 +78,7 @@ export function FunctionLogs({ task }: { readonly task: Task }) {
   );
   return (
     <Section title="Logs" tools={tools}>
-      <ErrorText error={trouble} />
+      <ErrorText error={error} />
       {value?.missing.map((text) => (
         <p key={text} class="soft">
           {text}

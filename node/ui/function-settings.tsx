@@ -7,7 +7,7 @@ import { DeployAction } from './deploy-form.tsx';
 import { configOf, patchOf } from './function-config.ts';
 import { functionKey, headersFor, versions } from './function-names.ts';
 import { maySubmit } from './state.ts';
-import { POLL_MS, useTold } from './use-told.ts';
+import { POLL_MS, useApi } from './use-api.ts';
 import { type Fact, Facts, Section, Table } from './widgets.tsx';
 
 const names = (list: readonly string[] = []): string | null => (list.length === 0 ? null : list.join(', '));
@@ -106,7 +106,7 @@ function RollbackForm({ task }: { readonly task: Task }) {
 
 /** The routes to any version or alias of the function. Most functions have none. */
 export function Routes({ task }: { readonly task: Task }) {
-  const { value } = useTold(
+  const { value } = useApi(
     (signal) => fsched.GET('/routes', { headers: headersFor(task), signal }),
     [],
     5 * POLL_MS,

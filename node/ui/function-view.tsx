@@ -19,30 +19,30 @@ import { RunTable } from './run-table.tsx';
 import { showRunsOf } from './runs-view.tsx';
 import { timesOf } from './shared/run-times.ts';
 import { maySubmit, now, tasks } from './state.ts';
-import { POLL_MS, useTold } from './use-told.ts';
+import { POLL_MS, useApi } from './use-api.ts';
 import { Facts, formatCount, Loading, Section } from './widgets.tsx';
 
 const SAMPLED_RUNS = 100;
 const LISTED_RUNS = 10;
 
 export function FunctionView({ id }: { readonly id: string }) {
-  const { value: task, trouble } = useTold(
+  const { value: task, error } = useApi(
     (signal) => fsched.GET('/tasks/{task_id}', { params: { path: { task_id: id } }, signal }),
     [id, tasks.value],
   );
-  return task === null ? <Loading error={trouble} /> : <Details task={task} />;
+  return task === null ? <Loading error={error} /> : <Details task={task} />;
 }
 
 function Details({ task }: { readonly task: TaskDetail }) {
   const query = { function_name: task.name, limit: SAMPLED_RUNS };
-  const { value: page, trouble } = useTold(
+  const { value: page, error } = useApi(
     (signal) => fsched.GET('/runs', { params: { query }, headers: headersFor(task), signal }),
     [],
     POLL_MS,
   );
   const stats = useStats(task);
   const [aliasChanges, setAliasChanges] = useState(0);
-  const listed = useTold(
+  const listed = useApi(
     (signal) =>
       fsched.GET('/aliases', {
         params: { query: { function_name: task.name } },
@@ -76,7 +76,7 @@ function Details({ task }: { readonly task: TaskDetail }) {
         {maySubmit.value && (isHandler ? <InvokeForm task={task} /> : <RunForm task={task} size={size} />)}
         {isHandler && <FunctionLogs task={task} />}
       </div>
-      {page === null ? <Loading error={trouble} /> : <DurableRuns task={task} page={page} />}
+      {page === null ? <Loading error={error} /> : <DurableRuns task={task} page={page} />}
       <CurvePart task={task} sizes={sizes} size={size} onSize={setSize} />
       {maySubmit.value && <BenchmarkForm task={task} size={size} />}
     </div>
@@ -87,7 +87,7 @@ function Heading({ task }: { readonly task: Task }) {
   const all = versions.value.get(functionKey(task)) ?? [task];
   const handler = task.deployment?.handler;
   const limit = task.settings?.time_limit_seconds;
-  const { value: listed } = useTold(
+  const { value: listed } = useApi(
     (signal) => fsched.GET('/projects', { headers: headersFor(task), signal }),
     [tasks.value],
   );

@@ -1,7 +1,7 @@
 /** Keyboard shortcuts and their help dialog. */
 import { useEffect, useRef } from 'preact/hooks';
 import { addressOf, go, route } from './route.ts';
-import { toggleHold } from './state.ts';
+import { togglePause } from './state.ts';
 import { toggleTheme } from './theme.tsx';
 
 interface KeyView {
@@ -22,7 +22,7 @@ export function useKeys(views: readonly KeyView[]) {
       const view = views.find(({ key }) => key === event.key);
       if (view !== undefined) location.hash = view.part === '' ? addressOf() : addressOf(view.part);
       else if (event.key === '?') dialog.current?.showModal();
-      else if (event.key === 'h') toggleHold();
+      else if (event.key === 'h') togglePause();
       else if (event.key === 'd') toggleTheme();
       else if (event.key === 'Escape' && route.value.length > 1) go(...route.value.slice(0, -1));
       else if (event.key === '/') document.querySelector<HTMLElement>('main input, main select')?.focus();

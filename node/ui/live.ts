@@ -5,53 +5,53 @@
 import { batch } from '@preact/signals';
 import type { Event } from '../../client/index.ts';
 import { backOff } from '../lib/back-off.ts';
-import { ApiFailure, clusterNow, fsched, told, useToken, wordsOf } from './api.ts';
+import { ApiFailure, bodyOf, clusterNow, fsched, messageOf, useToken } from './api.ts';
 import { Refresher } from './refresher.ts';
 import { readEventPieces } from './shared/sse-reader.ts';
 import {
   caller,
   cluster,
   events,
-  isHeld,
+  isPaused,
   link,
   now,
   refusal,
   runs,
-  runsInAll,
   tasks,
   tenants,
+  totalRuns,
 } from './state.ts';
 
-const LOOK_MS = 2_000;
+const POLL_MS = 2_000;
 const TICK_MS = 1_000;
 const PAUSE = { firstMs: 250, longestMs: 4_000 };
 /** A node sends a heartbeat every 15 s, so this much silence means a dead connection. */
-const SILENT_MS = 45_000;
+const IDLE_TIMEOUT_MS = 45_000;
 /** The event stream starts this many log entries in the past. */
 const EARLIER_ENTRIES = 400;
-const MOST_EVENTS = 300;
-const MOST_RUNS = 400;
-const MOST_TASKS = 1_000;
+const MAX_EVENTS = 300;
+const MAX_RUNS = 400;
+const MAX_TASKS = 1_000;
 
 const refreshers = {
   cluster: new Refresher(async () => {
     const asked = fsched.GET('/cluster');
-    cluster.value = await told(asked);
+    cluster.value = await bodyOf(asked);
     const ageSeconds = Number((await asked).response.headers.get('age'));
     link.value = ageSeconds === 0 ? { state: 'live' } : { state: 'old', ageSeconds };
   }, onFailure),
   runs: new Refresher(async () => {
-    const value = await told(fsched.GET('/runs', { params: { query: { limit: MOST_RUNS } } }));
+    const value = await bodyOf(fsched.GET('/runs', { params: { query: { limit: MAX_RUNS } } }));
     batch(() => {
       runs.value = value.runs;
-      runsInAll.value = value.total;
+      totalRuns.value = value.total;
     });
   }, onFailure),
   tasks: new Refresher(async () => {
-    tasks.value = (await told(fsched.GET('/tasks', { params: { query: { limit: MOST_TASKS } } }))).tasks;
+    tasks.value = (await bodyOf(fsched.GET('/tasks', { params: { query: { limit: MAX_TASKS } } }))).tasks;
   }, onFailure),
   tenants: new Refresher(async () => {
-    tenants.value = (await told(fsched.GET('/tenants'))).tenants;
+    tenants.value = (await bodyOf(fsched.GET('/tenants'))).tenants;
   }, onFailure),
 };
 
@@ -61,15 +61,15 @@ const refreshAll = (): void => {
 
 function onFailure(error: unknown): void {
   const code = error instanceof ApiFailure ? error.code : 'BROKEN_OFF';
-  if (code === 'UNAUTHORIZED') leave(wordsOf(error));
-  else if (code !== 'RATE_LIMITED') link.value = { state: 'lost', message: wordsOf(error) };
+  if (code === 'UNAUTHORIZED') signOut(messageOf(error));
+  else if (code !== 'RATE_LIMITED') link.value = { state: 'lost', message: messageOf(error) };
 }
 
 /** Signs in with the token, or without one if it is null. @throws ApiFailure if it is rejected */
-export async function enter(token: string | null): Promise<void> {
+export async function signIn(token: string | null): Promise<void> {
   useToken(token);
   try {
-    caller.value = await told(fsched.GET('/whoami'));
+    caller.value = await bodyOf(fsched.GET('/whoami'));
     refusal.value = null;
   } catch (error) {
     if (error instanceof ApiFailure && error.code === 'UNAUTHORIZED') useToken(null);
@@ -79,7 +79,7 @@ export async function enter(token: string | null): Promise<void> {
 }
 
 /** Signs out. @param why the reason to show if the user did not request it */
-export function leave(why: string | null = null): void {
+export function signOut(why: string | null = null): void {
   useToken(null);
   batch(() => {
     refusal.value = why;
@@ -90,21 +90,21 @@ export function leave(why: string | null = null): void {
 /** Starts the timers and the event stream, which run until the page is closed. */
 export function startLive(): void {
   setInterval(() => {
-    if (!document.hidden && !isHeld.value) now.value = clusterNow();
+    if (!document.hidden && !isPaused.value) now.value = clusterNow();
   }, TICK_MS);
   setInterval(() => {
     if (!isSeen()) return;
     refreshers.cluster.ask();
     if (runs.value.some(({ finished_at }) => finished_at === null)) refreshers.tenants.ask();
-  }, LOOK_MS);
+  }, POLL_MS);
   document.addEventListener('visibilitychange', () => {
     if (!isSeen()) return;
-    events.value = heard;
+    events.value = received;
     refreshAll();
   });
-  isHeld.subscribe((held) => {
+  isPaused.subscribe((held) => {
     if (held || !caller.value) return;
-    events.value = heard;
+    events.value = received;
     refreshAll();
   });
   void follow();
@@ -118,11 +118,11 @@ async function follow(): Promise<never> {
         for await (const { id, data } of piecesAfter(lastId)) {
           breaks = 0;
           lastId = id ?? lastId;
-          if (data !== null) hear(data);
+          if (data !== null) onEvent(data);
         }
       } catch (error) {
         // Other errors are not shown here, because the next refresh meets and reports them.
-        if (error instanceof ApiFailure && error.code === 'UNAUTHORIZED') leave(error.message);
+        if (error instanceof ApiFailure && error.code === 'UNAUTHORIZED') signOut(error.message);
       }
       if (isSeen()) refreshAll();
     }
@@ -133,17 +133,19 @@ async function follow(): Promise<never> {
 
 async function* piecesAfter(lastId: string | null): ReturnType<typeof readEventPieces> {
   const silence = new AbortController();
-  const earliest = async () => (await told(fsched.GET('/cluster'))).commit_index - EARLIER_ENTRIES;
+  const earliest = async () => (await bodyOf(fsched.GET('/cluster'))).commit_index - EARLIER_ENTRIES;
   const after = lastId === null ? Math.max(0, await earliest()) : Number(lastId);
   const { signal } = silence;
-  const body = await told(fsched.GET('/events', { params: { query: { after } }, signal, parseAs: 'stream' }));
+  const body = await bodyOf(
+    fsched.GET('/events', { params: { query: { after } }, signal, parseAs: 'stream' }),
+  );
   if (body === null) return;
   let timer = 0;
   async function* chunks(stream: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array> {
     const reader = stream.getReader();
     for (;;) {
       clearTimeout(timer);
-      timer = window.setTimeout(() => silence.abort(), SILENT_MS);
+      timer = window.setTimeout(() => silence.abort(), IDLE_TIMEOUT_MS);
       const { done, value } = await reader.read();
       if (done) return;
       yield value;
@@ -158,18 +160,18 @@ async function* piecesAfter(lastId: string | null): ReturnType<typeof readEventP
 }
 
 /** Newest first. */
-let heard: readonly Event[] = [];
+let received: readonly Event[] = [];
 
 /** While this is false, updates are skipped. Everything is reloaded when the page is visible and unpaused again. */
-const isSeen = (): boolean => !document.hidden && !isHeld.value && Boolean(caller.value);
+const isSeen = (): boolean => !document.hidden && !isPaused.value && Boolean(caller.value);
 
-function hear(event: Event): void {
-  heard = [event, ...heard].slice(0, MOST_EVENTS);
+function onEvent(event: Event): void {
+  received = [event, ...received].slice(0, MAX_EVENTS);
   if (!isSeen()) return;
-  events.value = heard;
-  const [noun] = event.type.split('-');
-  if (noun === 'run') refreshers.runs.ask();
-  else if (noun === 'task') refreshers.tasks.ask();
+  events.value = received;
+  const [entity] = event.type.split('-');
+  if (entity === 'run') refreshers.runs.ask();
+  else if (entity === 'task') refreshers.tasks.ask();
   else refreshAll();
   if (event.type === 'run-placed' || event.type === 'run-ended') refreshers.cluster.ask();
 }

@@ -1,15 +1,15 @@
 /** The sign-in form, which is shown if the API requires a token. */
 import { useEffect, useState } from 'preact/hooks';
-import { ApiFailure, knownToken, wordsOf } from './api.ts';
-import { enter } from './live.ts';
+import { ApiFailure, knownToken, messageOf } from './api.ts';
+import { signIn } from './live.ts';
 import { caller, refusal } from './state.ts';
 
 const RETRY_MS = 2_000;
 /** Transient errors, such as those of a node that is starting. */
-const MENDS = ['UNREACHABLE', 'UNAVAILABLE'];
+const TRANSIENT_CODES = ['UNREACHABLE', 'UNAVAILABLE'];
 
 export function Login() {
-  const [trouble, setTrouble] = useState(refusal.value);
+  const [problem, setProblem] = useState(refusal.value);
   useEffect(() => {
     if (caller.value === undefined) void tryAgain();
   }, []);
@@ -18,14 +18,14 @@ export function Login() {
   async function tryAgain(): Promise<void> {
     const had = knownToken() !== null;
     try {
-      await enter(knownToken());
+      await signIn(knownToken());
     } catch (error) {
-      if (error instanceof ApiFailure && MENDS.includes(error.code)) {
-        setTrouble(`${error.message}. Retrying…`);
+      if (error instanceof ApiFailure && TRANSIENT_CODES.includes(error.code)) {
+        setProblem(`${error.message}. Retrying…`);
         setTimeout(() => void tryAgain(), RETRY_MS);
         return;
       }
-      if (had) setTrouble(wordsOf(error));
+      if (had) setProblem(messageOf(error));
       caller.value = null;
     }
   }
@@ -33,15 +33,15 @@ export function Login() {
   async function submit(event: Event): Promise<void> {
     event.preventDefault();
     const form = new FormData(event.currentTarget as HTMLFormElement);
-    setTrouble(null);
-    await enter(String(form.get('token')).trim()).catch((error) => setTrouble(wordsOf(error)));
+    setProblem(null);
+    await signIn(String(form.get('token')).trim()).catch((error) => setProblem(messageOf(error)));
   }
 
   return (
     <main class="login">
       <h1>fsched</h1>
       {caller.value === undefined ? (
-        <p role="status">{trouble ?? 'Connecting…'}</p>
+        <p role="status">{problem ?? 'Connecting…'}</p>
       ) : (
         <form onSubmit={submit}>
           <label for="token">API token</label>
@@ -49,9 +49,9 @@ export function Login() {
           <button type="submit" class="main">
             Sign in
           </button>
-          {trouble !== null && (
+          {problem !== null && (
             <p class="refusal" role="alert">
-              {trouble}
+              {problem}
             </p>
           )}
           <p class="soft">

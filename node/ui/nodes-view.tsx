@@ -9,7 +9,7 @@ import { addressOf } from './route.ts';
 import { RunTable } from './run-table.tsx';
 import { schedulableCpus } from './shared/cpu-usage.ts';
 import { cluster, mayOperate, runs } from './state.ts';
-import { POLL_MS, useTold } from './use-told.ts';
+import { POLL_MS, useApi } from './use-api.ts';
 import { WaysBar, WaysLegend } from './ways-bar.tsx';
 import { ErrorText, Facts, Loading, Meter, Section, Table } from './widgets.tsx';
 
@@ -50,7 +50,7 @@ const RESOURCES = {
     usage(node, (node.memory_bytes ?? 0) - (node.free_memory_bytes ?? 0), node.memory_bytes, formatBytes),
 };
 
-const useInstances = () => useTold((signal) => fsched.GET('/instances', { signal }), [], POLL_MS);
+const useInstances = () => useApi((signal) => fsched.GET('/instances', { signal }), [], POLL_MS);
 
 export function NodesView() {
   const instances = useInstances().value?.instances;
@@ -127,11 +127,11 @@ export function NodeView({ wanted }: { readonly wanted: string }) {
 }
 
 function NodeInstances({ node }: { readonly node: Worker }) {
-  const { value, trouble } = useInstances();
-  if (value === null) return <Loading error={trouble} />;
+  const { value, error } = useInstances();
+  if (value === null) return <Loading error={error} />;
   return (
     <Section title="Instances">
-      <ErrorText error={trouble} />
+      <ErrorText error={error} />
       <Table
         rows={value.instances.filter((each) => each.node === node.name)}
         keyOf={({ id }) => id}
@@ -158,7 +158,7 @@ function NodeRuns({ id }: { readonly id: string }) {
   // A long queue pushes the running runs out of the page's list of recent runs.
   const query = { state: 'running', search: id } as const;
   const running =
-    useTold((signal) => fsched.GET('/runs', { params: { query }, signal }), [], POLL_MS).value?.runs ?? [];
+    useApi((signal) => fsched.GET('/runs', { params: { query }, signal }), [], POLL_MS).value?.runs ?? [];
   const recent = runs.value.filter(({ node }) => node === id).slice(0, RECENT_RUNS);
   const byId = new Map([...running, ...recent].map((run) => [run.run_id, run]));
   return (

@@ -3,11 +3,11 @@
 import { useEffect, useState } from 'preact/hooks';
 import { printableLines } from '../../protocols/schema/text.ts';
 import { FRAMES_TYPE, OutputReader } from '../rest/output-frames.ts';
-import { ApiFailure, fsched, wordsOf } from './api.ts';
+import { ApiFailure, fsched, messageOf } from './api.ts';
 import { blobOf, Download } from './download.tsx';
 
 /** Only the end of the output is shown, because it matters most and more would slow the browser. */
-const MOST_LETTERS = 200_000;
+const MAX_CHARACTERS = 200_000;
 const RECONNECT_TRIES = 30;
 const RECONNECT_PAUSE_MS = 1000;
 const TRANSIENT: readonly string[] = ['UNREACHABLE', 'NO_MASTER', 'UNAVAILABLE'];
@@ -29,13 +29,13 @@ export function Output({ id, stream, isOver, isTruncated }: OutputProps) {
     setTrouble(null);
     setRead(false);
     follow(id, stream, gone.signal, (more) =>
-      setText((before) => (before + more).slice(-MOST_LETTERS - 1)),
+      setText((before) => (before + more).slice(-MAX_CHARACTERS - 1)),
     ).then(
       () => {
         if (!gone.signal.aborted) setRead(true);
       },
       (error) => {
-        if (!gone.signal.aborted) setTrouble(wordsOf(error));
+        if (!gone.signal.aborted) setTrouble(messageOf(error));
       },
     );
     return () => gone.abort();
@@ -61,15 +61,15 @@ export function Output({ id, stream, isOver, isTruncated }: OutputProps) {
           Truncated: the program wrote more than the node's <code>--output-limit-bytes</code>.
         </p>
       )}
-      {text.length > MOST_LETTERS && (
+      {text.length > MAX_CHARACTERS && (
         <p class="mend">
-          Only the last {MOST_LETTERS.toLocaleString('en')} stored characters are shown. Download the output
+          Only the last {MAX_CHARACTERS.toLocaleString('en')} stored characters are shown. Download the output
           to see the rest.
         </p>
       )}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls must be reached by the keyboard */}
       <pre tabIndex={0}>
-        {text === '' && !isOver ? 'No output yet.' : printableLines(text.slice(-MOST_LETTERS))}
+        {text === '' && !isOver ? 'No output yet.' : printableLines(text.slice(-MAX_CHARACTERS))}
       </pre>
     </section>
   );

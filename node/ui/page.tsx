@@ -8,16 +8,16 @@ import { ArraysView } from './arrays-view.tsx';
 import { ClusterView } from './cluster-view.tsx';
 import { FunctionsView } from './functions-view.tsx';
 import { useKeys } from './keys.tsx';
-import { leave } from './live.ts';
+import { signOut } from './live.ts';
 import { Login } from './login.tsx';
 import { NodesView, NodeView } from './nodes-view.tsx';
 import { addressOf, route } from './route.ts';
 import { RunView } from './run-view.tsx';
 import { RunsView } from './runs-view.tsx';
-import { caller, cluster, isHeld, link, nodeName, toggleHold } from './state.ts';
+import { caller, cluster, isPaused, link, nodeName, togglePause } from './state.ts';
 import { TenantsView } from './tenants-view.tsx';
 import { ThemeButton } from './theme.tsx';
-import { Trouble } from './trouble.tsx';
+import { WarningBanner } from './warning-banner.tsx';
 
 const VIEWS = [
   { part: '', title: 'Cluster', key: '1' },
@@ -71,14 +71,14 @@ export function Page() {
         </nav>
         <Freshness />
         <div class="tools">
-          <button type="button" class="plain" aria-pressed={isHeld.value} onClick={toggleHold}>
-            {isHeld.value ? 'Resume' : 'Pause'}
+          <button type="button" class="plain" aria-pressed={isPaused.value} onClick={togglePause}>
+            {isPaused.value ? 'Resume' : 'Pause'}
           </button>
           <ThemeButton />
           <Who />
         </div>
       </header>
-      <Trouble />
+      <WarningBanner />
       <main id="main" tabIndex={-1}>
         {currentView()}
       </main>
@@ -95,17 +95,17 @@ function skip(): void {
 function Freshness() {
   const { state } = link.value;
   const { master, term } = cluster.value ?? {};
-  const said =
+  const status =
     state === 'lost'
       ? 'Disconnected'
       : state === 'old' || !master
         ? 'No master'
         : `${nodeName(master)} is master, term ${term}`;
-  const word = isHeld.value ? 'held' : state;
+  const word = isPaused.value ? 'held' : state;
   return (
     <p class={`fresh ${word}`} role="status">
       <span class="dot" aria-hidden="true" />
-      {isHeld.value ? 'Updates paused' : state === 'connecting' ? 'Connecting…' : said}
+      {isPaused.value ? 'Updates paused' : state === 'connecting' ? 'Connecting…' : status}
     </p>
   );
 }
@@ -118,7 +118,7 @@ function Who() {
         {who} <span class="soft">{scope}</span>
       </span>
       {knownToken() !== null && (
-        <button type="button" class="plain" onClick={() => leave()}>
+        <button type="button" class="plain" onClick={() => signOut()}>
           Sign out
         </button>
       )}

@@ -1,12 +1,12 @@
 /** Explains why runs are queued. */
 import { useRef } from 'preact/hooks';
 import type { Run } from '../../client/index.ts';
-import { fsched, told } from './api.ts';
+import { bodyOf, fsched } from './api.ts';
 import { runLabel } from './function-names.ts';
 import { addressOf } from './route.ts';
 import { type CpuUsage, cpuUsage } from './shared/cpu-usage.ts';
 import { cluster, now } from './state.ts';
-import { POLL_MS, useTold } from './use-told.ts';
+import { POLL_MS, useApi } from './use-api.ts';
 
 /** Shows nothing unless a run is queued: one of `among`, or by default any that the caller can see. */
 export function QueueNotice({ among }: { readonly among?: readonly Pick<Run, 'state' | 'task_id'>[] }) {
@@ -20,11 +20,11 @@ async function sampleQueue(taskId: string | undefined, signal: AbortSignal) {
     params: { query: { state: 'queued', task_id: taskId, limit: 50 } },
     signal,
   });
-  const { runs } = await told(call);
+  const { runs } = await bodyOf(call);
   const sample = runs.at(-1);
   const run =
     sample &&
-    (await told(fsched.GET('/runs/{run_id}', { params: { path: { run_id: sample.run_id } }, signal })));
+    (await bodyOf(fsched.GET('/runs/{run_id}', { params: { path: { run_id: sample.run_id } }, signal })));
   return { data: { run }, response: (await call).response };
 }
 
@@ -39,7 +39,7 @@ function useFullCpus(): CpuUsage | null {
 }
 
 function Reason({ taskId }: { readonly taskId: string | undefined }) {
-  const { value } = useTold((signal) => sampleQueue(taskId, signal), [taskId], POLL_MS);
+  const { value } = useApi((signal) => sampleQueue(taskId, signal), [taskId], POLL_MS);
   const cpus = useFullCpus();
   if (value?.run === undefined) return null;
   const { run } = value;

@@ -1,5 +1,5 @@
 /** Throttles a refresh: it runs immediately on the first request, and then at most once per second. */
-const LEAST_PAUSE_MS = 1_000;
+const MIN_INTERVAL_MS = 1_000;
 
 export class Refresher {
   readonly #refresh: () => Promise<void>;
@@ -19,7 +19,7 @@ export class Refresher {
   async #begin(): Promise<void> {
     this.#state = 'asking';
     await this.#refresh().catch(this.#onFailure);
-    await new Promise((resolve) => setTimeout(resolve, LEAST_PAUSE_MS));
+    await new Promise((resolve) => setTimeout(resolve, MIN_INTERVAL_MS));
     const again = this.#state !== 'asking';
     this.#state = 'idle';
     if (again) this.ask();

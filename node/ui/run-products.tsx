@@ -4,7 +4,7 @@ import { printable } from '../../protocols/schema/text.ts';
 import { formatBytes } from '../lib/format.ts';
 import { fsched } from './api.ts';
 import { blobOf, Download } from './download.tsx';
-import { useTold } from './use-told.ts';
+import { useApi } from './use-api.ts';
 import { ErrorText, Section, TextBlock } from './widgets.tsx';
 
 export function RunProducts({ id, result }: { readonly id: string; readonly result: Result }) {
@@ -44,11 +44,11 @@ export function RunProducts({ id, result }: { readonly id: string; readonly resu
 /** Read as text, because parsing would round large integers. */
 function ReturnValue({ id }: { readonly id: string }) {
   const params = { path: { run_id: id } };
-  const { value: text, trouble } = useTold(
+  const { value: text, error } = useApi(
     (signal) => fsched.GET('/runs/{run_id}/value', { params, signal, parseAs: 'text' }),
     [id],
   );
-  if (text === null) return <ErrorText error={trouble} />;
+  if (text === null) return <ErrorText error={error} />;
   return (
     <Section title="Return value" tools={<Download name="result.json" load={() => text} />}>
       <TextBlock text={text} />

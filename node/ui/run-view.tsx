@@ -3,24 +3,24 @@
 import type { RunDetail } from '../../client/index.ts';
 import { formatBytes, formatSeconds, plural } from '../lib/format.ts';
 import { fsched } from './api.ts';
-import { AskButton } from './ask-button.tsx';
 import { blobOf, Download } from './download.tsx';
 import { runLabel } from './function-names.ts';
 import { StateWord } from './marks.tsx';
 import { Output } from './output.tsx';
+import { RequestButton } from './request-button.tsx';
 import { addressOf } from './route.ts';
 import { RunProducts } from './run-products.tsx';
 import { describeMode } from './shared/mode-text.ts';
 import { phasesOf } from './shared/run-phases.ts';
-import { describeReceipt } from './shared/slowdown-text.ts';
+import { describeSlowdownEstimate } from './shared/slowdown-text.ts';
 import { describeRace } from './shared/speculation-text.ts';
 import { maySubmit, nodeName, now, runs } from './state.ts';
-import { useTold } from './use-told.ts';
+import { useApi } from './use-api.ts';
 import { type Fact, Facts, Section, TextBlock } from './widgets.tsx';
 
 export function RunView({ id }: { readonly id: string }) {
   const params = { path: { run_id: id } };
-  const { value: run, trouble } = useTold(
+  const { value: run, error } = useApi(
     (signal) => fsched.GET('/runs/{run_id}', { params, signal }),
     [id, runs.value],
   );
@@ -34,7 +34,7 @@ export function RunView({ id }: { readonly id: string }) {
       <>
         {back}
         <h1>Run</h1>
-        <p class={trouble === null ? 'soft' : 'refusal'}>{trouble ?? 'Loading…'}</p>
+        <p class={error === null ? 'soft' : 'refusal'}>{error ?? 'Loading…'}</p>
       </>
     );
   const isOver = run.finished_at !== null;
@@ -50,7 +50,7 @@ export function RunView({ id }: { readonly id: string }) {
         </h1>
         <StateWord state={run.state} />
         {!isOver && maySubmit.value && (
-          <AskButton label="Cancel" ask={() => fsched.DELETE('/runs/{run_id}', { params })} />
+          <RequestButton label="Cancel" ask={() => fsched.DELETE('/runs/{run_id}', { params })} />
         )}
       </div>
       {run.error !== null && <p class="mend">{run.error}</p>}
@@ -108,7 +108,7 @@ function Phases({ run }: { readonly run: RunDetail }) {
 function RunFacts({ run }: { readonly run: RunDetail }) {
   const { result, choice } = run;
   const usage = result?.usage ?? null;
-  const receipt = run.receipt ? describeReceipt(run.receipt) : null;
+  const receipt = run.receipt ? describeSlowdownEstimate(run.receipt) : null;
   const facts: readonly Fact[] = [
     [
       'Node',

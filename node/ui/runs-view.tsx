@@ -11,7 +11,7 @@ import { QueueNotice } from './queue-notice.tsx';
 import { go } from './route.ts';
 import { RunTable } from './run-table.tsx';
 import { Timeline } from './timeline.tsx';
-import { POLL_MS, useTold } from './use-told.ts';
+import { POLL_MS, useApi } from './use-api.ts';
 import { ErrorText, formatCount, Loading, Pager } from './widgets.tsx';
 
 /** A search can read the archive, so it is repeated less often. */
@@ -88,16 +88,16 @@ function Matches() {
     function_name: task?.name,
     cursor: cursors.at(-1),
   };
-  const { value: page, trouble } = useTold(
+  const { value: page, error } = useApi(
     (signal) => fsched.GET('/runs', { params: { query }, headers: task ? headersFor(task) : {}, signal }),
     Object.values(query),
     search === '' ? POLL_MS : SEARCH_POLL_MS,
   );
-  if (page === null) return <Loading error={trouble} />;
+  if (page === null) return <Loading error={error} />;
   const { runs, total, next, unsearched = 0 } = page;
   return (
     <>
-      <ErrorText error={trouble} />
+      <ErrorText error={error} />
       {unsearched > 0 && (
         <p class="mend">
           {formatCount(unsearched)} older runs were not searched. Select a function or a state to search

@@ -28,13 +28,13 @@ export function segmentsOf(domain: Drawn): readonly Segment[] {
 }
 
 /** Counts the allocated ways and the allocatable ways, which exclude the reserve and other programs' ways. */
-export function lendable(domains: readonly Pick<Domain, 'ways' | 'masks' | 'runs'>[]): {
-  readonly lent: number;
+export function wayAllocation(domains: readonly Pick<Domain, 'ways' | 'masks' | 'runs'>[]): {
+  readonly allocated: number;
   readonly inAll: number;
 } {
   const kinds = domains.flatMap(wayOwners).map(({ kind }) => kind);
-  const lent = kinds.filter((kind) => kind === 'run' || kind === 'pool').length;
-  return { lent, inAll: lent + kinds.filter((kind) => kind === 'free').length };
+  const allocated = kinds.filter((kind) => kind === 'run' || kind === 'pool').length;
+  return { allocated, inAll: allocated + kinds.filter((kind) => kind === 'free').length };
 }
 
 function filledOf(

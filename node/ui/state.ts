@@ -11,7 +11,7 @@ export const refusal = signal<string | null>(null);
 export const cluster = signal<Cluster | null>(null);
 /** Newest first. */
 export const runs = signal<readonly Run[]>([]);
-export const runsInAll = signal(0);
+export const totalRuns = signal(0);
 export const tasks = signal<readonly Task[]>([]);
 export const tenants = signal<readonly Tenant[]>([]);
 /** Newest first. */
@@ -26,9 +26,9 @@ export const link = signal<Link>({ state: 'connecting' });
 
 /** The cluster's time in milliseconds since the epoch. It stops while the page is paused. */
 export const now = signal(Date.now());
-export const isHeld = signal(false);
-export function toggleHold(): void {
-  isHeld.value = !isHeld.value;
+export const isPaused = signal(false);
+export function togglePause(): void {
+  isPaused.value = !isPaused.value;
 }
 
 /** The run under the pointer, which is highlighted wherever it is drawn. */

@@ -6,16 +6,16 @@ import { fsched } from './api.ts';
 import { runLabel } from './function-names.ts';
 import { QueueNotice } from './queue-notice.tsx';
 import { addressOf } from './route.ts';
-import { lendable } from './segments.ts';
+import { wayAllocation } from './segments.ts';
 import { cluster, now, runs, tenants } from './state.ts';
-import { useTold } from './use-told.ts';
+import { useApi } from './use-api.ts';
 import { Meter } from './widgets.tsx';
 
 const SHOWN = 50;
 
 export function TenantsView() {
   const { members = [] } = cluster.value ?? {};
-  const ways = lendable(members.flatMap(({ llc }) => llc)).inAll;
+  const ways = wayAllocation(members.flatMap(({ llc }) => llc)).inAll;
   return (
     <>
       <h1>Tenants</h1>
@@ -84,7 +84,7 @@ const withLimit = (value: number, limit: number | null) => (
 );
 
 function Queue() {
-  const { value, trouble } = useTold(
+  const { value, error } = useApi(
     (signal) => fsched.GET('/runs', { params: { query: { state: 'queued', limit: SHOWN } }, signal }),
     [runs.value],
   );
@@ -92,7 +92,7 @@ function Queue() {
   return (
     <section aria-labelledby="queue-title">
       <h2 id="queue-title">Queue</h2>
-      {trouble !== null && <p class="refusal">{trouble}</p>}
+      {error !== null && <p class="refusal">{error}</p>}
       {value !== null && waiting.length === 0 && <p class="soft">No runs are queued.</p>}
       <QueueNotice />
       {waiting.length > 0 && (

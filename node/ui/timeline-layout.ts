@@ -60,13 +60,13 @@ export function layOut<R extends DrawnRun>(
 }
 
 /** The average share of a cache that was allocated during the window, from 0 to 1. */
-export function lentShare<R extends DrawnRun>(
+export function allocatedShare<R extends DrawnRun>(
   bars: readonly Bar<R>[],
   ways: number,
   { fromMs, toMs }: Window,
 ): number {
-  const lent = bars.reduce((sum, bar) => sum + bar.run.ways * (bar.toMs - bar.fromMs), 0);
-  return Math.min(1, lent / (ways * (toMs - fromMs)));
+  const allocated = bars.reduce((sum, bar) => sum + bar.run.ways * (bar.toMs - bar.fromMs), 0);
+  return Math.min(1, allocated / (ways * (toMs - fromMs)));
 }
 
 /** Empty for a run that is not assigned to a node and domain. */

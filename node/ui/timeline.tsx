@@ -7,7 +7,7 @@ import { runLabel } from './function-names.ts';
 import { isBad, STATE_WORDS, StateMark } from './marks.tsx';
 import { addressOf } from './route.ts';
 import { cluster, nodeName, now, pointedRun, runsById } from './state.ts';
-import { type Bar, laneKey, layOut, lentShare, ticksOf } from './timeline-layout.ts';
+import { allocatedShare, type Bar, laneKey, layOut, ticksOf } from './timeline-layout.ts';
 import { unpoint } from './ways-bar.tsx';
 import { formatClock } from './widgets.tsx';
 
@@ -17,7 +17,7 @@ const SPANS = [
   ['15 min', 900],
   ['1 h', 3600],
 ] as const;
-const MOST_TICKS = 5;
+const MAX_TICKS = 5;
 /** A label beyond this share of the axis would be cut off. */
 const LAST_TICK = 0.85;
 /** Runs that share ways can stack higher than the cache. Their lane is then scaled down. */
@@ -79,7 +79,7 @@ export function Timeline({ runs, title }: TimelineProps) {
             ))}
           </ul>
           <p class="lent">
-            <strong>{Math.round(100 * lentShare(bars, domainWays.get(key) ?? 1, window))}%</strong>{' '}
+            <strong>{Math.round(100 * allocatedShare(bars, domainWays.get(key) ?? 1, window))}%</strong>{' '}
             <span class="soft">allocated</span>
           </p>
         </div>
@@ -87,7 +87,7 @@ export function Timeline({ runs, title }: TimelineProps) {
       <div class="lane axis" aria-hidden="true">
         <p />
         <div>
-          {ticksOf(window, MOST_TICKS)
+          {ticksOf(window, MAX_TICKS)
             .filter((ms) => at(ms) <= LAST_TICK)
             .map((ms) => (
               <span key={ms} style={{ insetInlineStart: `${100 * at(ms)}%` }}>

@@ -122,13 +122,13 @@ function Part({ segment, domain }: { readonly segment: Segment; readonly domain:
     );
   }
   const sharing = domain.runs.filter(({ hold }) => hold === 'pool').length;
-  const said =
+  const description =
     owner.kind === 'pool' ? `shared pool of ${sharing}` : MEANINGS.find(([kind]) => kind === owner.kind)?.[1];
   return (
-    <span title={`${said}: ${amount}`}>
+    <span title={`${description}: ${amount}`}>
       {water}
       <span class="hidden">
-        {said}, {amount}
+        {description}, {amount}
       </span>
     </span>
   );

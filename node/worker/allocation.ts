@@ -62,9 +62,9 @@ export class Allocation {
 
   /** Null on success. */
   async acquireUser(): Promise<AllocationRefusal | null> {
-    const lent = await this.#deps.launcher.lendUser(this.#request.runId, this.#request.attempt);
-    if (!lent.ok) return { code: 'FULL', message: lent.error };
-    this.#user = lent.value;
+    const allocated = await this.#deps.launcher.lendUser(this.#request.runId, this.#request.attempt);
+    if (!allocated.ok) return { code: 'FULL', message: allocated.error };
+    this.#user = allocated.value;
     return null;
   }
 

@@ -18,7 +18,7 @@ const LINKED_HEAD_BYTES = 512;
 
 export const isArchive = (fileName: string): boolean => formatOf(fileName) !== null;
 
-export interface UnpackOrder {
+export interface UnpackOptions {
   /** The path of the archive. */
   readonly path: string;
   /** Its extension determines the archive format. */
@@ -41,18 +41,18 @@ export interface Unpacked {
  * Unpacks or validates an archive. A failure says what is wrong with the archive.
  * @throws file system errors, and whatever `check` throws
  */
-export async function unpack(order: UnpackOrder): Promise<Outcome<Unpacked, string>> {
+export async function unpack(options: UnpackOptions): Promise<Outcome<Unpacked, string>> {
   let stopped: unknown = null;
   const check = () => {
     try {
-      order.check();
+      options.check();
     } catch (error) {
       stopped = error;
       throw error;
     }
   };
   try {
-    return succeed(await unpackEntries({ ...order, check }));
+    return succeed(await unpackEntries({ ...options, check }));
   } catch (error) {
     const fault = archiveFaultOf(error);
     if (stopped !== null || fault === null) throw stopped ?? error;
@@ -60,14 +60,14 @@ export async function unpack(order: UnpackOrder): Promise<Outcome<Unpacked, stri
   }
 }
 
-async function unpackEntries(order: UnpackOrder): Promise<Unpacked> {
-  const { directory, owner, check } = order;
+async function unpackEntries(options: UnpackOptions): Promise<Unpacked> {
+  const { directory, owner, check } = options;
   const heads = new Map<string, Uint8Array | undefined>();
   const links = new Map<string, string>();
   const created: string[] = [];
   let bytes = 0;
   async function* observed({ path, content }: FileEntry): AsyncGenerator<Uint8Array> {
-    const limit = path === order.entry ? HEAD_BYTES : LINKED_HEAD_BYTES;
+    const limit = path === options.entry ? HEAD_BYTES : LINKED_HEAD_BYTES;
     let head = Buffer.alloc(0);
     for await (const chunk of content) {
       check();
@@ -77,7 +77,7 @@ async function unpackEntries(order: UnpackOrder): Promise<Unpacked> {
     }
     heads.set(path, head);
   }
-  for await (const found of readEntries(order.path, formatOf(order.fileName) ?? 'tar', LIMITS)) {
+  for await (const found of readEntries(options.path, formatOf(options.fileName) ?? 'tar', LIMITS)) {
     check();
     const entry = found.kind === 'file' ? { ...found, content: observed(found) } : found;
     if (entry.kind === 'symlink') links.set(entry.path, entry.target);
@@ -85,10 +85,10 @@ async function unpackEntries(order: UnpackOrder): Promise<Unpacked> {
     if (directory !== null) created.push(await create(directory, entry));
     else if (entry.kind === 'file') for await (const _ of entry.content);
   }
-  const started = resolveLinks(order.entry, links);
+  const started = resolveLinks(options.entry, links);
   const head = started.ok ? heads.get(started.value) : undefined;
-  if (head === undefined) throw new ArchiveError(`there is no file ${order.entry} in the archive`);
-  if (directory !== null) await chmod(join(directory, order.entry), 0o700);
+  if (head === undefined) throw new ArchiveError(`there is no file ${options.entry} in the archive`);
+  if (directory !== null) await chmod(join(directory, options.entry), 0o700);
   // Children come first, so that no path passes through a directory that the program's user owns.
   if (owner !== null) for (const path of created.reverse()) await lchown(path, owner.uid, owner.gid);
   return { bytes, head };

@@ -51,12 +51,12 @@ export function attemptReport(
   const { runId, attempt, term } = dispatch;
   const verdict = judge(dispatch, ending, context.cause);
   const result = toResult(ending, context);
-  const elsewhere = isOfNode(ending) ? ({ elsewhere: true } as const) : {};
+  const elsewhere = isNodeFault(ending) ? ({ elsewhere: true } as const) : {};
   return { runId, attempt, term, atMs: context.atMs, result, ...verdict, ...elsewhere };
 }
 
 /** Whether the program failed to start because of something that this node lacks. */
-const isOfNode = (ending: AttemptEnding): boolean =>
+const isNodeFault = (ending: AttemptEnding): boolean =>
   ending.launched === null
     ? ['NOT_FOUND', 'NOT_EXECUTABLE', 'NOT_STARTED'].includes(ending.failure.code)
     : ending.end.isUnexecuted === true;
@@ -65,9 +65,9 @@ const isOfNode = (ending: AttemptEnding): boolean =>
  * Replaces an invalid report with a failure. A report can be invalid because the program writes its own profiler
  * counts, for example. Every master would reject it, and the run would never finish.
  */
-export function sound(report: AttemptReport): AttemptReport {
-  const fits: boolean = isValid(AttemptReport, report);
-  if (fits) return report;
+export function ensureValid(report: AttemptReport): AttemptReport {
+  const isReportValid: boolean = isValid(AttemptReport, report);
+  if (isReportValid) return report;
   const error = `its result can't be reported: ${explain(AttemptReport, report)}`;
   return { ...report, state: 'failed', result: null, error };
 }
@@ -132,12 +132,12 @@ function describeFailure(exitStatus: number, signal: string | null): string {
       'which usually means that a program (or the one in its #! line) is missing or not executable';
     return `the program ended with exit status ${exitStatus}, ${usual}; see its standard error`;
   }
-  const reading = readStatus(exitStatus);
+  const reading = explainStatus(exitStatus);
   return `the program ended with exit status ${exitStatus}${reading}; see its standard error`;
 }
 
 /** A shell exits with 128 + N if signal N killed its child, but a program may also choose that status itself. */
-function readStatus(exitStatus: number): string {
+function explainStatus(exitStatus: number): string {
   const [name] = Object.entries(constants.signals).find(([, number]) => 128 + number === exitStatus) ?? [];
   if (name === undefined) return '';
   const memory = name === 'SIGKILL' ? ', as when the machine has no memory left' : '';

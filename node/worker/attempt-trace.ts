@@ -41,7 +41,7 @@ export class AttemptTrace {
     const result = report?.result ?? null;
     const error = report === null ? 'the attempt had no result' : report.error;
     if (result !== null && result.pid !== null)
-      tracing.tell({
+      tracing.record({
         at: this.program,
         cause: this.#at,
         name: 'program',
@@ -50,7 +50,7 @@ export class AttemptTrace {
         attributes: { 'process.pid': result.pid, 'process.exit.code': result.exitStatus },
         error,
       });
-    tracing.tell({
+    tracing.record({
       at: this.#at,
       cause: traceparent,
       name: 'attempt',

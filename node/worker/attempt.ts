@@ -40,7 +40,7 @@ export interface AttemptDependencies extends AttemptTraceDependencies {
   readonly instrument: (measure: Measure) => Outcome<Instrument, string>;
   readonly allocation: Allocation;
   readonly topology: Pick<Topology, 'cpuModel'>;
-  readonly company: CoRunnerTracker;
+  readonly coRunners: CoRunnerTracker;
   readonly onStarted: (atMs: number) => void;
 }
 
@@ -137,7 +137,7 @@ export class Attempt {
    * Runs the program, and resolves when all its processes are dead. Null means that the disk was full or the outcome
    * is unknown. Nothing is reported then: the master finds the attempt missing and requeues the run.
    */
-  async carryOut(filePath: string | null, outputLimitBytes: number): Promise<AttemptReport | null> {
+  async run(filePath: string | null, outputLimitBytes: number): Promise<AttemptReport | null> {
     const { clock, instrument: find, onStarted } = this.#deps;
     const { dispatch } = this;
     const { cpus } = this.domain;
@@ -158,12 +158,12 @@ export class Attempt {
     if (!launched.ok) return this.#report({ launched: null, failure: launched.error });
     this.#process = launched.value;
     const { startedAtMs } = launched.value;
-    const cancelTelling = clock.after(START_IS_TOLD_AFTER_MS, () => onStarted(startedAtMs));
+    const cancelStartNotice = clock.after(START_IS_TOLD_AFTER_MS, () => onStarted(startedAtMs));
     const cancelLimit =
       dispatch.timeLimitMs > LONGEST_TIMER_MS
         ? () => undefined
         : clock.after(dispatch.timeLimitMs, () => this.stop('timed_out'));
-    const leave = this.#deps.company.enter(this.domain.id);
+    const leave = this.#deps.coRunners.enter(this.domain.id);
     try {
       await (launched.value.exited ?? launched.value.ended);
     } finally {
@@ -173,7 +173,7 @@ export class Attempt {
     cancelLimit();
     this.#cancelGrace?.();
     this.#end = await launched.value.ended;
-    cancelTelling();
+    cancelStartNotice();
     if (this.#end === null) return null;
     const report = this.#report(
       { launched: launched.value, end: this.#end },

@@ -1,6 +1,6 @@
 /** Retries each report until a master accepts it, so that a result survives a change of master. */
 import type { AttemptReport } from '../../protocols/schema/attempt.ts';
-import { type BackOffRange, backOff, spread } from '../lib/back-off.ts';
+import { type BackOffRange, backOff, withJitter } from '../lib/back-off.ts';
 import { pause } from '../lib/pause.ts';
 import type { Clock, Logger, Random } from '../lib/ports.ts';
 
@@ -33,7 +33,7 @@ export class Outbox {
       // A delivery that hangs must not delay the daemon's shutdown.
       const delivery = await unlessAborted(quit, this.#try(report));
       if (delivery === 'accepted' || delivery === 'stale') return delivery;
-      const delayMs = spread(backOff(RETRY, failures), random);
+      const delayMs = withJitter(backOff(RETRY, failures), random);
       logger.debug({ runId, attempt, delayMs }, 'report was not accepted and will be retried');
       await pause(clock, delayMs, quit);
     }

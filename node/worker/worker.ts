@@ -16,7 +16,7 @@ import type { Topology } from '../llc/types.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import { Allocation } from './allocation.ts';
 import { Attempt, type DispatchRefusal } from './attempt.ts';
-import { sound } from './attempt-report.ts';
+import { ensureValid } from './attempt-report.ts';
 import { describeCapacity, type WorkerCapacity } from './capacity.ts';
 import { CoRunnerTracker } from './co-runners.ts';
 import { type Executor, usesBundle } from './exec/executor.ts';
@@ -59,7 +59,7 @@ export interface WorkerDependencies {
 }
 
 /** The number of runs whose newest dispatch is remembered. */
-const FENCES = 65536;
+const MAX_FENCES = 65536;
 const DEFAULT_OUTPUT_LIMIT_BYTES = 1024 * 1024;
 const STOPPING = 'this node is stopping';
 const LANE_BUSY = { code: 'LANE_BUSY', message: 'an earlier run was still using its CPU' } as const;
@@ -68,14 +68,14 @@ export class Worker implements AsyncDisposable {
   readonly #outputLimitBytes: number;
   readonly #deps: WorkerDependencies;
   readonly #outbox: Outbox;
-  readonly #fences = new Fences(FENCES);
+  readonly #fences = new Fences(MAX_FENCES);
   readonly #lanes: Lanes;
-  readonly #company: CoRunnerTracker;
+  readonly #coRunners: CoRunnerTracker;
   readonly #pool: ProcessPool;
   readonly #sites: SiteSet;
   readonly #attempts = new Set<Attempt>();
   /** The attempts that were killed because this node is leaving. */
-  #given: readonly HeldAttempt[] = [];
+  #handedBack: readonly HeldAttempt[] = [];
   /** While `leaving`, the worker finishes its attempts and accepts no new ones. */
   #state: 'new' | 'running' | 'leaving' | 'stopping' = 'new';
   #stopped: Promise<void> | null = null;
@@ -84,11 +84,11 @@ export class Worker implements AsyncDisposable {
     this.#outputLimitBytes = options.outputLimitBytes ?? DEFAULT_OUTPUT_LIMIT_BYTES;
     this.#deps = dependencies;
     this.#lanes = new Lanes(dependencies.clock);
-    this.#company = new CoRunnerTracker(dependencies.clock);
+    this.#coRunners = new CoRunnerTracker(dependencies.clock);
     const { clock, random, logger, deliverReport } = dependencies;
     this.#outbox = new Outbox({ clock, random, logger, deliver: deliverReport });
     this.#pool = new ProcessPool(dependencies);
-    this.#sites = new SiteSet({ ...dependencies, pool: this.#pool, coRunners: this.#company });
+    this.#sites = new SiteSet({ ...dependencies, pool: this.#pool, coRunners: this.#coRunners });
   }
 
   get sites(): Sites {
@@ -129,10 +129,10 @@ export class Worker implements AsyncDisposable {
    * that found them missing before they are handed back would count them as failed attempts.
    */
   async giveBack(): Promise<readonly Fence[]> {
-    this.#given = this.held().map((held) => ({ ...held, phase: 'reporting' }));
+    this.#handedBack = this.held().map((held) => ({ ...held, phase: 'reporting' }));
     this.abandonAll();
     await this.idle();
-    return this.#given.map(({ runId, attempt, term }) => ({ runId, attempt, term }));
+    return this.#handedBack.map(({ runId, attempt, term }) => ({ runId, attempt, term }));
   }
 
   /** Kills all attempts and reports none. The master notices that this node is gone and requeues their runs. */
@@ -157,8 +157,10 @@ export class Worker implements AsyncDisposable {
     if (domain === undefined)
       return refuse('UNKNOWN_DOMAIN', `this node has no LLC domain ${dispatch.domain}`);
     const ofRun = [...this.#attempts].filter((attempt) => attempt.dispatch.runId === runId);
-    const twin = ofRun.find((attempt) => isSame(attempt.dispatch, dispatch) && !attempt.abandoned.aborted);
-    if (twin?.accepted) return twin.accepted;
+    const duplicate = ofRun.find(
+      (attempt) => isSame(attempt.dispatch, dispatch) && !attempt.abandoned.aborted,
+    );
+    if (duplicate?.accepted) return duplicate.accepted;
     const verdict = this.#fences.judge(runId, dispatch);
     if (verdict === 'stale') return refuse('STALE', 'a newer attempt of this run was seen');
     if (verdict === 'same') return Promise.resolve(succeed(undefined));
@@ -169,7 +171,7 @@ export class Worker implements AsyncDisposable {
     const attempt = new Attempt(dispatch, domain, {
       ...this.#deps,
       allocation: new Allocation(dispatch, { ...this.#deps, launcher: this.#pool }),
-      company: this.#company,
+      coRunners: this.#coRunners,
       pool: this.#pool,
       onStarted: (atMs) => this.#deps.deliverStarted({ runId, attempt: number, term, atMs }),
     });
@@ -185,20 +187,20 @@ export class Worker implements AsyncDisposable {
    * @param term null if unknown, in which case the attempt number must match exactly
    */
   cancel(runId: string, attempt: number, term: number | null = null): boolean {
-    const isMeant = ({ dispatch }: Attempt): boolean =>
+    const isTarget = ({ dispatch }: Attempt): boolean =>
       term === null ? dispatch.attempt === attempt : !isNewer(dispatch, { term, attempt });
-    const found = this.#ofRun(runId).filter((held) => held.phase === 'running' && isMeant(held));
+    const found = this.#ofRun(runId).filter((held) => held.phase === 'running' && isTarget(held));
     for (const held of found) held.stop('cancelled');
     return found.length > 0;
   }
 
   held(): HeldAttempt[] {
-    const living = [...this.#attempts]
+    const active = [...this.#attempts]
       .filter((attempt) => !attempt.abandoned.aborted)
       .map(({ dispatch: { runId, attempt, term, domain, ways }, phase }) => {
         return { runId, attempt, term, domain, ways, phase };
       });
-    return [...this.#given, ...living];
+    return [...this.#handedBack, ...active];
   }
 
   /** Returns the output captured so far from byte `offset` on, or null if the worker does not have the attempt. */
@@ -249,7 +251,7 @@ export class Worker implements AsyncDisposable {
       return this.#decline(attempt, { code: 'NO_TASK_FILE', message });
     }
     this.#fences.accept(dispatch.runId, dispatch);
-    void this.#carryOut(attempt, file);
+    void this.#run(attempt, file);
     return succeed(undefined);
   }
 
@@ -268,17 +270,17 @@ export class Worker implements AsyncDisposable {
     }
   }
 
-  async #carryOut(attempt: Attempt, file: string | null): Promise<void> {
-    let told: AttemptReport | null = null;
+  async #run(attempt: Attempt, file: string | null): Promise<void> {
+    let reported: AttemptReport | null = null;
     try {
-      const ended = await attempt.carryOut(file, this.#outputLimitBytes);
+      const ended = await attempt.run(file, this.#outputLimitBytes);
       if (ended === null)
         return this.#deps.logger.warn(
           { runId: attempt.dispatch.runId },
           'a run had no disk space, or its exit was missed',
         );
-      const report = sound(ended);
-      told = report;
+      const report = ensureValid(ended);
+      reported = report;
       attempt.phase = 'reporting';
       await attempt.allocation.releaseWays();
       attempt.turn?.end();
@@ -289,7 +291,7 @@ export class Worker implements AsyncDisposable {
     } catch (error) {
       this.#deps.logger.error({ err: error, runId: attempt.dispatch.runId }, 'attempt failed unexpectedly');
     } finally {
-      attempt.trace.end(told);
+      attempt.trace.end(reported);
       await this.#drop(attempt);
     }
   }

@@ -32,7 +32,7 @@ export async function pushBlob(
   }
   const { size, content } = blob;
   try {
-    return await conversation(stream, dependencies.timers, async (reader, idle) => {
+    return await runExchange(stream, dependencies.timers, async (reader, idle) => {
       await sendMessage(stream, BlobRequest, { type: 'push', sha256, size }, MAX_FRAME_BYTES);
       const reply = await readMessage(reader, BlobReply, MAX_FRAME_BYTES);
       if (reply.type === 'stored') return { ok: true };
@@ -58,7 +58,7 @@ export function fetchBlob(
   { sha256, maxBytes }: { readonly sha256: string; readonly maxBytes: number },
   dependencies: BlobClientDependencies,
 ): Promise<BlobOutcome> {
-  return conversation(stream, dependencies.timers, async (reader, idle) => {
+  return runExchange(stream, dependencies.timers, async (reader, idle) => {
     await sendMessage(stream, BlobRequest, { type: 'fetch', sha256 }, MAX_FRAME_BYTES);
     const reply = await readMessage(reader, BlobReply, MAX_FRAME_BYTES);
     if (reply.type === 'failure') return failed(reply);
@@ -71,14 +71,14 @@ export function fetchBlob(
   });
 }
 
-async function conversation(
+async function runExchange(
   stream: Stream,
   timers: Timers,
-  talk: (reader: StreamReader, idle: IdleLimit) => Promise<BlobOutcome>,
+  exchange: (reader: StreamReader, idle: IdleLimit) => Promise<BlobOutcome>,
 ): Promise<BlobOutcome> {
   const idle = new IdleLimit(stream, IDLE_LIMIT_MS, timers);
   try {
-    const outcome = await talk(new StreamReader(stream), idle);
+    const outcome = await exchange(new StreamReader(stream), idle);
     if (outcome.ok) await finishWriting(stream);
     else stream.abort(new Error(outcome.error.message));
     return outcome;

@@ -23,7 +23,7 @@ export async function serveBlob(
   const idle = new IdleLimit(stream, IDLE_LIMIT_MS, timers);
   try {
     const request = await readMessage(reader, BlobRequest, MAX_FRAME_BYTES);
-    if (request.type === 'push') await takePush(stream, reader, from, request, idle, dependencies);
+    if (request.type === 'push') await receivePush(stream, reader, from, request, idle, dependencies);
     else await serveFetch(stream, shelf, request.sha256, idle);
     await finishWriting(stream);
   } catch (cause) {
@@ -34,7 +34,7 @@ export async function serveBlob(
   }
 }
 
-async function takePush(
+async function receivePush(
   stream: Stream,
   reader: StreamReader,
   from: string,

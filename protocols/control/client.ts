@@ -33,11 +33,11 @@ export class ControlCaller {
     request: ControlRequest,
     { timeoutMs = CALL_LIMIT_MS, signal }: CallOptions,
   ): Promise<ControlResponse> {
-    const talk = async () => {
+    const exchange = async () => {
       await sendMessage(this.#stream, ControlRequest, request, MAX_FRAME_BYTES);
       return readMessage(this.#reader, ControlResponse, MAX_FRAME_BYTES);
     };
-    return within(this.#stream, timeoutMs, this.#timers, talk, signal);
+    return within(this.#stream, timeoutMs, this.#timers, exchange, signal);
   }
 
   async close(): Promise<void> {

@@ -19,7 +19,7 @@ export async function serveControl(
 ): Promise<void> {
   const { timers, budget, onRequest } = dependencies;
   const reader = new StreamReader(stream, budget);
-  const limited = <T>(talk: () => Promise<T>) => within(stream, SERVE_LIMIT_MS, timers, talk);
+  const limited = <T>(exchange: () => Promise<T>) => within(stream, SERVE_LIMIT_MS, timers, exchange);
   for (;;) {
     const bytes = await limited(() => reader.frame(MAX_FRAME_BYTES));
     if (bytes === null) break;

@@ -25,18 +25,31 @@ export type GossipVerdict<T> =
   | { readonly verdict: 'reject'; readonly reason: string };
 
 /** Validates a message that `author` has signed. */
-type Judge<T> = (author: string, bytes: Uint8Array, isMember: (id: string) => boolean) => GossipVerdict<T>;
+type GossipValidator<T> = (
+  author: string,
+  bytes: Uint8Array,
+  isMember: (id: string) => boolean,
+) => GossipVerdict<T>;
 
-export const judgeNotice: Judge<CapacityNotice> = judgeBy(CapacityNotice, ({ node }) => node);
-export const judgeDigest: Judge<ClusterDigest> = judgeBy(ClusterDigest, ({ master }) => master);
+export const validateNotice: GossipValidator<CapacityNotice> = validatorFor(
+  CapacityNotice,
+  ({ node }) => node,
+);
+export const validateDigest: GossipValidator<ClusterDigest> = validatorFor(
+  ClusterDigest,
+  ({ master }) => master,
+);
 
-function judgeBy<S extends TSchema>(schema: S, speaker: (message: Value<S>) => string): Judge<Value<S>> {
+function validatorFor<S extends TSchema>(
+  schema: S,
+  subjectOf: (message: Value<S>) => string,
+): GossipValidator<Value<S>> {
   return (author, bytes, isMember) => {
     if (!isMember(author)) return { verdict: 'ignore' };
     if (bytes.length > MAX_MESSAGE_BYTES) return { verdict: 'reject', reason: 'too long' };
     try {
       const message = decode(schema, bytes);
-      if (speaker(message) !== author)
+      if (subjectOf(message) !== author)
         return { verdict: 'reject', reason: 'its author is not the node that it describes' };
       return { verdict: 'accept', message };
     } catch (cause) {

@@ -1,5 +1,5 @@
 import type { Stream } from '@libp2p/interface';
-import { type ProofJudge, proveAsAnswerer, readHello } from '../proof/handler.ts';
+import { type ProofJudge, proveAsResponder, readHello } from '../proof/handler.ts';
 import type { LookUp } from '../proof/index.ts';
 import { InspectRequest } from '../schema/messages.ts';
 import { Inspection } from '../schema/views.ts';
@@ -40,7 +40,7 @@ export async function serveInspection(
       if (hello.purpose !== INSPECT_PURPOSE)
         throw new WireError('MALFORMED', 'the proof has a different purpose');
       const ends = { dialler: peer, answerer: self };
-      const proved = await proveAsAnswerer(stream, reader, hello, lookUp, ends, judge);
+      const proved = await proveAsResponder(stream, reader, hello, lookUp, ends, judge);
       if (!proved.ok) return finishWriting(stream);
     }
     await sendMessage(stream, Inspection, view(), MAX_FRAME_BYTES);

@@ -8,7 +8,7 @@ import { readMessage, sendMessage } from '../wire/codec.ts';
 import { type Timers, within } from '../wire/deadline.ts';
 import { StreamReader } from '../wire/reader.ts';
 import { finishWriting } from '../wire/writer.ts';
-import { ANSWER_LIMIT_MS, MAX_FRAME_BYTES, PROOF_LIMIT_MS, purposeOf } from './index.ts';
+import { MAX_FRAME_BYTES, PROOF_LIMIT_MS, purposeOf, RESPONSE_LIMIT_MS } from './index.ts';
 
 export interface JoinClientOptions {
   /** The credential for joining. If it is null, this node can only invite. */
@@ -45,7 +45,7 @@ export async function requestJoin(
     stream.abort(new Error('the token was not proved'));
     return { refusal: proved.error };
   }
-  return within(stream, ANSWER_LIMIT_MS, timers, async () => {
+  return within(stream, RESPONSE_LIMIT_MS, timers, async () => {
     await sendMessage(stream, JoinRequest, request, MAX_FRAME_BYTES);
     const response = await readMessage(reader, JoinResponse, MAX_FRAME_BYTES);
     await finishWriting(stream);

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Stream } from '@libp2p/interface';
-import { inviteAsAnswerer, type ProofJudge, proveAsAnswerer, readHello } from '../proof/handler.ts';
+import { inviteAsResponder, type ProofJudge, proveAsResponder, readHello } from '../proof/handler.ts';
 import type { LookUp, TokenCredential } from '../proof/index.ts';
 import { JoinRequest, JoinResponse, type ProofHello, type ShownProof } from '../schema/messages.ts';
 import { fail, type Outcome, succeed } from '../schema/outcome.ts';
@@ -9,7 +9,7 @@ import { type Timers, within } from '../wire/deadline.ts';
 import { WireError } from '../wire/error.ts';
 import { StreamReader } from '../wire/reader.ts';
 import { finishWriting } from '../wire/writer.ts';
-import { ANSWER_LIMIT_MS, MAX_FRAME_BYTES, PROOF_LIMIT_MS, purposeOf } from './index.ts';
+import { MAX_FRAME_BYTES, PROOF_LIMIT_MS, purposeOf, RESPONSE_LIMIT_MS } from './index.ts';
 
 export interface JoinHandlerOptions {
   /** The token with which this node can be invited. Null if it is not waiting for an invitation. */
@@ -34,16 +34,21 @@ export async function serveJoin(
 ): Promise<boolean> {
   const { timers, judge, onRequest } = dependencies;
   const reader = new StreamReader(stream);
-  const asked = await within(stream, PROOF_LIMIT_MS, timers, async () => {
+  const received = await within(stream, PROOF_LIMIT_MS, timers, async () => {
     const hello = await readHello(reader);
     const proved = await prove(stream, reader, hello, options, judge);
     if (proved.ok) return { proof: proved.value, request: await readRequest(reader, hello) };
     await finishWriting(stream);
     return null;
   });
-  if (asked === null) return false;
-  await within(stream, ANSWER_LIMIT_MS, timers, async () => {
-    await sendMessage(stream, JoinResponse, await onRequest(asked.request, asked.proof), MAX_FRAME_BYTES);
+  if (received === null) return false;
+  await within(stream, RESPONSE_LIMIT_MS, timers, async () => {
+    await sendMessage(
+      stream,
+      JoinResponse,
+      await onRequest(received.request, received.proof),
+      MAX_FRAME_BYTES,
+    );
     await finishWriting(stream);
   });
   return true;
@@ -57,8 +62,8 @@ async function prove(
   judge: ProofJudge,
 ): Promise<Outcome<ShownProof | null, unknown>> {
   const ends = { dialler: peer, answerer: self };
-  if (hello.bearer !== null) return proveAsAnswerer(stream, reader, hello, lookUp, ends, judge);
-  const refusal = await inviteAsAnswerer(stream, reader, hello, credential, ends, judge);
+  if (hello.bearer !== null) return proveAsResponder(stream, reader, hello, lookUp, ends, judge);
+  const refusal = await inviteAsResponder(stream, reader, hello, credential, ends, judge);
   return refusal === null ? succeed(null) : fail(refusal);
 }
 

@@ -12,7 +12,7 @@ export const MAX_FRAME_BYTES = 2 * 1024 * 1024;
 /** The limit from opening the stream to the end of the proof. */
 export const PROOF_LIMIT_MS = 10_000;
 /** The limit from the end of the proof to the response, which waits until the new member is committed. */
-export const ANSWER_LIMIT_MS = 30_000;
+export const RESPONSE_LIMIT_MS = 30_000;
 
 /** Binds a proof to its request, so that a member that forwards the request to the master cannot alter it. */
 export const purposeOf = (

@@ -26,7 +26,7 @@ export async function proveAsDialler(
   credential: Credential,
   parties: ProofParties,
 ): Promise<ProofRefusal | null> {
-  const ours = await sayHello(stream, parties, credential.bearer);
+  const ours = await sendHello(stream, parties, credential.bearer);
   const challenge = await readMessage(reader, ProofChallenge, MAX_FRAME_BYTES);
   const nonces = { dialler: ours, answerer: challenge.nonce };
   const proof = signatureOf(credential, transcriptOf('dialler', parties, nonces));
@@ -48,7 +48,7 @@ export async function inviteAsDialler(
   lookUp: LookUp,
   parties: ProofParties,
 ): Promise<Outcome<TokenId, ProofRefusal>> {
-  const ours = await sayHello(stream, parties, null);
+  const ours = await sendHello(stream, parties, null);
   const challenge = await readMessage(reader, ProofChallenge, MAX_FRAME_BYTES);
   if (challenge.token === null) return fail('NO_TOKEN');
   const known = lookUp({ type: 'token', id: challenge.token });
@@ -61,12 +61,12 @@ export async function inviteAsDialler(
 
   const verdict = await readMessage(reader, ProofVerdict, MAX_FRAME_BYTES);
   if (verdict.type === 'refusal') return fail(verdict.code);
-  const right = isSignature(known.key, transcriptOf('answerer', parties, nonces), verdict.proof);
-  return right ? succeed(challenge.token) : fail('WRONG_TOKEN');
+  const isValid = isSignature(known.key, transcriptOf('answerer', parties, nonces), verdict.proof);
+  return isValid ? succeed(challenge.token) : fail('WRONG_TOKEN');
 }
 
 /** Sends the hello and returns its nonce. */
-async function sayHello(
+async function sendHello(
   stream: Stream,
   { purpose, about }: ProofParties,
   bearer: ProofHello['bearer'],

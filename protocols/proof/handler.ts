@@ -21,7 +21,7 @@ import { isMac, isSignature, macOf, publicKeyOf, signatureOf, transcriptOf } fro
  * Given whether the proof was valid, returns the refusal to send, or null. It may delay its result. It is not called
  * for a valid proof of a token that is revoked, expired or used up.
  */
-export type ProofJudge = (right: boolean) => Promise<ProofRefusal | null>;
+export type ProofJudge = (isValid: boolean) => Promise<ProofRefusal | null>;
 
 /** Peer ids of the two ends. */
 type Ends = Pick<ProofParties, 'dialler' | 'answerer'>;
@@ -30,7 +30,7 @@ type Ends = Pick<ProofParties, 'dialler' | 'answerer'>;
  * A public key whose private key is unknown. The proof of an unknown bearer is verified against it, so that
  * verification takes as long as for a known bearer.
  */
-const NOBODY = Uint8Array.from(
+const DUMMY_KEY = Uint8Array.from(
   Buffer.from('c24eadc79b70a8fabdd5bf32f4536d90f0f718dce45b59487a8b8cc5bec1b243', 'hex'),
 );
 
@@ -43,7 +43,7 @@ export const readHello = (reader: StreamReader): Promise<ProofHello> =>
  * node's proof and returns the dialler's. Otherwise sends and returns a refusal. Only a dialler that has proved its
  * token learns why the token is no longer valid. @throws WireError
  */
-export async function proveAsAnswerer(
+export async function proveAsResponder(
   stream: Stream,
   reader: StreamReader,
   hello: ProofHello,
@@ -56,11 +56,11 @@ export async function proveAsAnswerer(
   const { parties, nonces, proof } = await challenge(stream, reader, hello, ends, null);
   const known = lookUp(bearer);
   if (known === 'not-ready') return refuse(stream, 'NOT_READY');
-  const right =
-    isSignature(known?.key ?? NOBODY, transcriptOf('dialler', parties, nonces), proof) && known !== null;
-  if (right && known.refusal !== null) return refuse(stream, known.refusal);
-  const refusal = await judge(right);
-  if (!right || refusal !== null) return refuse(stream, refusal ?? 'WRONG_TOKEN');
+  const isValid =
+    isSignature(known?.key ?? DUMMY_KEY, transcriptOf('dialler', parties, nonces), proof) && known !== null;
+  if (isValid && known.refusal !== null) return refuse(stream, known.refusal);
+  const refusal = await judge(isValid);
+  if (!isValid || refusal !== null) return refuse(stream, refusal ?? 'WRONG_TOKEN');
   const ours = macOf(known.key, transcriptOf('answerer', parties, nonces));
   await sendMessage(stream, ProofVerdict, { type: 'proof', proof: ours }, MAX_FRAME_BYTES);
   return succeed({ bearer, ...nonces, signature: proof });
@@ -71,7 +71,7 @@ export async function proveAsAnswerer(
  * that knows this node's token and has been sent this node's proof. Otherwise returns the refusal that was sent.
  * @throws WireError
  */
-export async function inviteAsAnswerer(
+export async function inviteAsResponder(
   stream: Stream,
   reader: StreamReader,
   hello: ProofHello,
@@ -80,10 +80,10 @@ export async function inviteAsAnswerer(
   judge: ProofJudge,
 ): Promise<ProofRefusal | null> {
   const { parties, nonces, proof } = await challenge(stream, reader, hello, ends, own?.bearer.id ?? null);
-  const key = own === null ? NOBODY : publicKeyOf(own.seed);
-  const right = isMac(key, transcriptOf('dialler', parties, nonces), proof) && own !== null;
-  const refusal = await judge(right);
-  if (!right || refusal !== null) {
+  const key = own === null ? DUMMY_KEY : publicKeyOf(own.seed);
+  const isValid = isMac(key, transcriptOf('dialler', parties, nonces), proof) && own !== null;
+  const refusal = await judge(isValid);
+  if (!isValid || refusal !== null) {
     await refuse(stream, refusal ?? 'WRONG_TOKEN');
     return refusal ?? 'WRONG_TOKEN';
   }

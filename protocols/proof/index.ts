@@ -50,7 +50,7 @@ export interface Credential {
 export type TokenCredential = Credential & { readonly bearer: Extract<Bearer, { readonly type: 'token' }> };
 
 /** The cluster's record of a bearer's credential. */
-export interface Known {
+export interface KnownCredential {
   /** The 32-byte Ed25519 public key. */
   readonly key: Uint8Array;
   /** Why the credential is no longer valid, or null. It is disclosed only after a valid proof. */
@@ -58,4 +58,4 @@ export interface Known {
 }
 
 /** Returns null for an unknown bearer, and `not-ready` while this node's state lags behind the cluster's. */
-export type LookUp = (bearer: Bearer) => Known | null | 'not-ready';
+export type LookUp = (bearer: Bearer) => KnownCredential | null | 'not-ready';

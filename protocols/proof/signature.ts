@@ -53,14 +53,14 @@ export const macOf = (key: Uint8Array, transcript: Uint8Array): Uint8Array =>
   createHmac('sha256', key).update(transcript).digest();
 
 /** Compares in constant time. */
-export const isMac = (key: Uint8Array, transcript: Uint8Array, shown: Uint8Array): boolean => {
+export const isMac = (key: Uint8Array, transcript: Uint8Array, received: Uint8Array): boolean => {
   const expected = macOf(key, transcript);
-  return expected.length === shown.length && timingSafeEqual(expected, shown);
+  return expected.length === received.length && timingSafeEqual(expected, received);
 };
 
-export function isSignature(key: Uint8Array, transcript: Uint8Array, shown: Uint8Array): boolean {
+export function isSignature(key: Uint8Array, transcript: Uint8Array, received: Uint8Array): boolean {
   const der = Buffer.concat([PUBLIC_KEY, key]);
-  return verify(null, transcript, createPublicKey({ key: der, format: 'der', type: 'spki' }), shown);
+  return verify(null, transcript, createPublicKey({ key: der, format: 'der', type: 'spki' }), received);
 }
 
 /** Verifies a forwarded proof: whether the dialler of `parties` signed it for their responder. */

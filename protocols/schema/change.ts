@@ -39,25 +39,25 @@ interface Rule {
   readonly share: number;
 }
 
-const HELD: Rule = { recent: 5, believed: 5, share: 0.25 };
+const ENFORCED_RULE: Rule = { recent: 5, believed: 5, share: 0.25 };
 /** Without enforcement, other runs can slow a program down for a while, so the rule demands more evidence. */
-const UNHELD: Rule = { recent: 10, believed: 10, share: 0.5 };
+const UNENFORCED_RULE: Rule = { recent: 10, believed: 10, share: 0.5 };
 /** Differences within this many standard deviations count as noise. */
-const BY_CHANCE = 3;
+const NOISE_DEVIATIONS = 3;
 
-export const changeRule = (held: boolean): Rule => (held ? HELD : UNHELD);
+export const changeRule = (held: boolean): Rule => (held ? ENFORCED_RULE : UNENFORCED_RULE);
 
 /**
  * Returns how the latest times differ from the baseline, or null if they do not. The baseline is the second argument,
  * which comes from another measurement, or else the earlier times of the series.
  */
-export function changeOf(series: Series, believed: readonly number[] | null = null): Change | null {
+export function changeOf(series: Series, baseline: readonly number[] | null = null): Change | null {
   const rule = changeRule(series.held);
   const recent = series.times.slice(-rule.recent);
   const first = recent[0];
   if (first === undefined || recent.length < rule.recent) return null;
-  const older = believed ?? series.times.slice(0, -rule.recent).map((time) => time.seconds);
-  if (older.length < (believed === null ? rule.believed : 1)) return null;
+  const older = baseline ?? series.times.slice(0, -rule.recent).map((time) => time.seconds);
+  if (older.length < (baseline === null ? rule.believed : 1)) return null;
   const now = recent.map((time) => time.seconds);
   const beforeSeconds = median(older);
   const afterSeconds = median(now);
@@ -67,8 +67,8 @@ export function changeOf(series: Series, believed: readonly number[] | null = nu
     differs(beforeSeconds, seconds, rule.share / 2) &&
     seconds > beforeSeconds === afterSeconds > beforeSeconds;
   if (!now.every(onNewLevel)) return null;
-  const chance = BY_CHANCE * Math.max(spreadOf(older), spreadOf(now));
-  if (Math.abs(afterSeconds - beforeSeconds) <= chance) return null;
+  const noise = NOISE_DEVIATIONS * Math.max(spreadOf(older), spreadOf(now));
+  if (Math.abs(afterSeconds - beforeSeconds) <= noise) return null;
   return { sinceMs: first.atMs, ways: series.ways, held: series.held, beforeSeconds, afterSeconds };
 }
 
@@ -84,11 +84,11 @@ function differs(before: number, after: number, share: number): boolean {
  * Merges a new change into the known one. Returns null if the times have returned to the original baseline. A shift in
  * the same direction that is later seen at another way count is the same change.
  */
-export function joinChanges(known: Change | null, next: Change): Change | null {
+export function mergeChanges(known: Change | null, next: Change): Change | null {
   if (known === null) return next;
   if (known.ways !== next.ways || known.held !== next.held) {
-    const sameWay = known.afterSeconds > known.beforeSeconds === next.afterSeconds > next.beforeSeconds;
-    return sameWay ? { ...(next.held ? next : known), sinceMs: known.sinceMs } : next;
+    const sameDirection = known.afterSeconds > known.beforeSeconds === next.afterSeconds > next.beforeSeconds;
+    return sameDirection ? { ...(next.held ? next : known), sinceMs: known.sinceMs } : next;
   }
   if (!differs(known.beforeSeconds, next.afterSeconds, changeRule(next.held).share)) return null;
   return { ...next, beforeSeconds: known.beforeSeconds };

@@ -50,36 +50,37 @@ export function check<S extends TSchema>(schema: S, value: unknown): Outcome<Val
 
 /** Describes why a value fails its schema, as a clause without a full stop. */
 export function explain(schema: TSchema, value: unknown): string {
-  const wrong = find(schema as Shape, value, []);
-  if (wrong === null) return 'the value does not fit';
-  const { path, shape, missing } = wrong;
+  const violation = find(schema as Shape, value, []);
+  if (violation === null) return 'the value does not fit';
+  const { path, shape, missing } = violation;
   const where = path.join('.');
   if (missing) return `"${where}" is missing`;
   return `${where === '' ? 'the value' : `"${where}"`} must be ${expected(shape)}`;
 }
 
-interface Wrong {
+interface Violation {
   readonly path: readonly string[];
   readonly shape: Shape;
   readonly missing?: boolean;
 }
 
 /** Finds the first innermost part that fails its schema. In a union, it descends into the intended variant. */
-function find(shape: Shape, value: unknown, path: readonly string[]): Wrong | null {
+function find(shape: Shape, value: unknown, path: readonly string[]): Violation | null {
   const variant = shape.anyOf && variantOf(shape.anyOf, value);
   if (variant) return find(variant, value, path);
   if (shape.properties && isObject(value)) {
     for (const [key, property] of Object.entries(shape.properties)) {
-      const isThere = Object.hasOwn(value, key) && value[key] !== undefined;
-      if (!isThere && isRequired(shape, key)) return { path: [...path, key], shape: property, missing: true };
-      const wrong = isThere ? find(property, value[key], [...path, key]) : null;
-      if (wrong) return wrong;
+      const isPresent = Object.hasOwn(value, key) && value[key] !== undefined;
+      if (!isPresent && isRequired(shape, key))
+        return { path: [...path, key], shape: property, missing: true };
+      const violation = isPresent ? find(property, value[key], [...path, key]) : null;
+      if (violation) return violation;
     }
   }
   if (shape.items && Array.isArray(value)) {
     for (const [at, item] of value.entries()) {
-      const wrong = find(shape.items, item, [...path, String(at)]);
-      if (wrong) return wrong;
+      const violation = find(shape.items, item, [...path, String(at)]);
+      if (violation) return violation;
     }
   }
   return validatorOf(shape as TSchema).Check(value) ? null : { path, shape };
@@ -94,11 +95,11 @@ function variantOf(variants: readonly Shape[], value: unknown): Shape | undefine
   if (value === null) return variants.find(isNull);
   const others = variants.filter((shape) => !isNull(shape));
   if (others.length === 1) return others[0];
-  return isObject(value) ? others.find((shape) => bearsTag(shape, value)) : undefined;
+  return isObject(value) ? others.find((shape) => hasTag(shape, value)) : undefined;
 }
 
 /** A variant's tag is its first property. A variant without a tag must accept the whole value. */
-function bearsTag(shape: Shape, value: Readonly<Record<string, unknown>>): boolean {
+function hasTag(shape: Shape, value: Readonly<Record<string, unknown>>): boolean {
   for (const key in shape.properties) {
     const tag = shape.properties[key]?.const;
     return tag === undefined ? isValid(shape, value) : value[key] === tag;

@@ -16,7 +16,7 @@ type Frozen<T> = T extends Uint8Array
       : T;
 
 /** Schema annotations. `description` appears in the API reference, and `x-expected` completes `"key" must be …`. */
-export interface Saying {
+export interface Annotations {
   readonly description?: string;
   readonly 'x-expected'?: string;
   readonly examples?: unknown[];
@@ -28,7 +28,7 @@ export const MAX_DOMAINS = 1024;
 export const MAX_MEMBERS = 4096;
 export const MAX_ADDRESSES = 64;
 /** A node advertises only its most useful addresses, because every change is replicated in the log. */
-export const MAX_TOLD_ADDRESSES = 16;
+export const MAX_ADVERTISED_ADDRESSES = 16;
 export const MAX_CPUS = 8192;
 export const MAX_COMMAND_BYTES = 4096;
 /** Parameters are replicated in the log, so they must be small. */
@@ -49,24 +49,25 @@ const MAX = Number.MAX_SAFE_INTEGER;
 const MAX_DATE_MS = 8_640_000_000_000_000;
 
 /** A whole number. @default minimum 0, maximum 2^53 - 1 */
-export const whole = (options: Saying & { readonly minimum?: number; readonly maximum?: number } = {}) =>
+export const whole = (options: Annotations & { readonly minimum?: number; readonly maximum?: number } = {}) =>
   Type.Integer({ minimum: 0, maximum: MAX, ...options });
 /** A finite, non-negative number. */
-export const amount = (options: Saying & { readonly minimum?: number; readonly maximum?: number } = {}) =>
-  Type.Number({ minimum: 0, ...options });
+export const amount = (
+  options: Annotations & { readonly minimum?: number; readonly maximum?: number } = {},
+) => Type.Number({ minimum: 0, ...options });
 /** Milliseconds since the Unix epoch. */
-export const moment = (options: Saying = {}) => whole({ maximum: MAX_DATE_MS, ...options });
+export const moment = (options: Annotations = {}) => whole({ maximum: MAX_DATE_MS, ...options });
 export const nullable = <T extends TSchema>(schema: T) => Type.Union([schema, Type.Null()]);
-export const oneOf = <const T extends string[]>(values: readonly [...T], options: Saying = {}) =>
+export const oneOf = <const T extends string[]>(values: readonly [...T], options: Annotations = {}) =>
   Type.Enum([...values] as [...T], { ...options });
-export const listOf = <T extends TSchema>(item: T, maxItems: number, options: Saying = {}) =>
+export const listOf = <T extends TSchema>(item: T, maxItems: number, options: Annotations = {}) =>
   Type.Array(item, { maxItems, ...options });
 
 /** A non-empty string without control characters. */
-export const name = (maxLength: number, options: Saying = {}) =>
+export const name = (maxLength: number, options: Annotations = {}) =>
   Type.String({ minLength: 1, maxLength, pattern: PLAIN_TEXT, ...options });
 /** Human-readable text. It may contain any character, so sanitize it before printing. */
-export const sentence = (options: Saying & { readonly maxLength?: number } = {}) =>
+export const sentence = (options: Annotations & { readonly maxLength?: number } = {}) =>
   Type.String({ maxLength: 65_536, ...options });
 /** The CPU model name, as the machine reports it. */
 export const CpuModel = Type.String({ maxLength: 1024 });
@@ -191,7 +192,7 @@ export const InputSize = whole({
 export const Ways = whole({ minimum: 1, maximum: MAX_WAYS, description: 'Ways of last-level cache.' });
 export const WayBytes = whole({ minimum: 1, maximum: 2 ** 40, description: 'Size of one way in bytes.' });
 /** Bit n is way n. */
-export const WayMask = (options: Saying = {}) => whole({ maximum: 0xffff_ffff, ...options });
+export const WayMask = (options: Annotations = {}) => whole({ maximum: 0xffff_ffff, ...options });
 export const DomainId = whole({ maximum: 0xffff_ffff, description: 'Id of an LLC domain within a node.' });
 export const Term = whole({ description: 'Raft term.' });
 export const Attempt = whole({ maximum: 1_000_000, description: 'Number of the attempt, from 1.' });
@@ -208,4 +209,4 @@ export const Addresses = listOf(name(512), MAX_ADDRESSES, {
   description: 'Mesh multiaddrs without /p2p, most useful first.',
 });
 /** The addresses that a node advertises. The length limit allows for the longest DNS name. */
-export const ToldAddresses = listOf(name(300), MAX_TOLD_ADDRESSES);
+export const AdvertisedAddresses = listOf(name(300), MAX_ADVERTISED_ADDRESSES);

@@ -1,12 +1,21 @@
 /** Cluster members and their addresses. */
 import Type from 'typebox';
-import { Addresses, moment, name, nullable, PeerId, Sha256, ToldAddresses, type Value } from './fields.ts';
+import {
+  Addresses,
+  AdvertisedAddresses,
+  moment,
+  name,
+  nullable,
+  PeerId,
+  Sha256,
+  type Value,
+} from './fields.ts';
 import { TokenId } from './token.ts';
 
 export const NewMember = Type.Object({
   id: PeerId,
   name: name(64),
-  addresses: ToldAddresses,
+  addresses: AdvertisedAddresses,
   /** The `apiTokenHash` of the token in the node's data directory. Null if it has none or runs an older version. */
   apiToken: nullable(Sha256),
 });

@@ -74,8 +74,9 @@ export function routeSetProblem(set: Pick<RouteSet, 'routes'>): string | null {
     if (problem !== null) return `the route ${route.method} ${route.path} ${problem}`;
     const key = routeKeyOf(route);
     const shape = key.replace(/\{[^}+]+/g, '{');
-    const twin = keysByShape.get(shape);
-    if (twin !== undefined) return `the routes ${twin} and ${key} match the same requests; remove one`;
+    const duplicate = keysByShape.get(shape);
+    if (duplicate !== undefined)
+      return `the routes ${duplicate} and ${key} match the same requests; remove one`;
     keysByShape.set(shape, key);
   }
   return null;

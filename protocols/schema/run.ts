@@ -298,7 +298,7 @@ export const runsBefore = (after: RunOptions['after']): readonly string[] =>
   after === undefined ? [] : [after.runId, ...(after.others ?? [])];
 
 /** Identifies the run that a speculative attempt duplicates. */
-const RivalOf = Type.Object({
+const SpeculationOrigin = Type.Object({
   runId: RunId,
   /** The expected duration of the original attempt. */
   expectedMs: whole(),
@@ -340,7 +340,7 @@ export const RunSpec = Type.Object({
   /** Identifies `after.others` once they are dropped. Needs the feature `runOptions`. */
   afterDigest: Type.Optional(Sha256),
   /** Present on a speculative attempt, which is never queued and ends with its original at the latest. */
-  rivalOf: Type.Optional(RivalOf),
+  rivalOf: Type.Optional(SpeculationOrigin),
   inputs: Type.Optional(listOf(RunInput, MAX_RUN_FILES)),
   outputs: Type.Optional(OutputPaths),
   /** Present when `inputSize` is only a guess. `field` is the event field that probably holds the size. */
@@ -368,7 +368,7 @@ export const MAX_ATTEMPTS = 5;
 /** The most finished runs that are kept at feature level 1, which has no archive. */
 export const MAX_KEPT_RUNS = 10_000;
 
-export const Rival = Type.Object({
+export const SpeculativeAttempt = Type.Object({
   runId: RunId,
   node: NodeId,
   /** How long the original attempt had been placed when this one was created. */
@@ -380,7 +380,7 @@ export const Rival = Type.Object({
   beaten: Type.Optional(Assignment),
 });
 /** A speculative attempt of a run that is taking much longer than expected. */
-export type Rival = Value<typeof Rival>;
+export type SpeculativeAttempt = Value<typeof SpeculativeAttempt>;
 
 /** This exceeds the largest possible sum of retries, lost attempts and uncounted attempts. */
 export const MAX_EARLIER_ATTEMPTS = 128;
@@ -427,7 +427,7 @@ export const Run = Type.Object({
   /** The distinct nodes that died soon after the run had started there. Absent if there are none. */
   deaths: Type.Optional(listOf(NodeId, MAX_ATTEMPTS)),
   /** The run's speculative attempt, if it had one. */
-  rival: Type.Optional(Rival),
+  rival: Type.Optional(SpeculativeAttempt),
   /** Oldest first. Absent if there are none, and at feature level 1. */
   earlierAttempts: Type.Optional(listOf(EarlierAttempt, MAX_EARLIER_ATTEMPTS)),
   /** Grows in creation order, and orders listings across the archive. Absent at feature level 1. */

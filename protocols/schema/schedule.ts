@@ -80,14 +80,17 @@ export const ScheduleState = Type.Object({
 export type ScheduleState = Value<typeof ScheduleState>;
 
 /** The prefix of the idempotency keys of scheduled runs. Clients cannot send it, because header values are ASCII. */
-const MARK = '⏱';
+const KEY_PREFIX = '⏱';
 
 /** The idempotency key of the run for one occurrence. */
-export const keyOfDue = (scheduleId: string, dueAtMs: number): string => `${MARK} ${scheduleId} ${dueAtMs}`;
+export const occurrenceKey = (scheduleId: string, dueAtMs: number): string =>
+  `${KEY_PREFIX} ${scheduleId} ${dueAtMs}`;
 
 /** Parses the key of a scheduled run. Returns null for a client's key. */
-export function dueOfKey(key: string): { readonly scheduleId: string; readonly dueAtMs: number } | null {
+export function parseOccurrenceKey(
+  key: string,
+): { readonly scheduleId: string; readonly dueAtMs: number } | null {
   const [mark, scheduleId, dueAtMs] = key.split(' ', 3);
-  if (mark !== MARK || scheduleId === undefined) return null;
+  if (mark !== KEY_PREFIX || scheduleId === undefined) return null;
   return { scheduleId, dueAtMs: Number(dueAtMs) };
 }

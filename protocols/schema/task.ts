@@ -62,10 +62,10 @@ export type Variable = Value<typeof Variable>;
 /** Sorted by name. */
 export const Variables = listOf(Variable, 256);
 
-const MOST_RUNNING = 1_000_000;
+const MAX_RUNNING_LIMIT = 1_000_000;
 export const MaxRunning = whole({
   minimum: 1,
-  maximum: MOST_RUNNING,
+  maximum: MAX_RUNNING_LIMIT,
   description: 'Cluster-wide limit on concurrent runs of the function.',
 });
 

@@ -88,5 +88,5 @@ export function lineageOf(name: string): readonly string[] {
 }
 
 /** Whether the first tenant is the second, or one of its sub-tenants. */
-export const isWithin = (name: string, whole: string): boolean =>
-  name === whole || name.startsWith(`${whole}.`);
+export const isWithin = (name: string, ancestor: string): boolean =>
+  name === ancestor || name.startsWith(`${ancestor}.`);

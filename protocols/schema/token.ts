@@ -9,7 +9,7 @@ import { TenantName } from './tenant.ts';
 const MIN_CHARACTERS = 16;
 
 /** Returns why a text is not a valid token, as the end of a sentence, or null. An API token must fit in a header. */
-export function tokenFault(kind: 'api' | 'join', text: string): string | null {
+export function tokenProblem(kind: 'api' | 'join', text: string): string | null {
   if (text.length < MIN_CHARACTERS)
     return `${text.length} characters: a token needs at least ${MIN_CHARACTERS}`;
   if (kind === 'api' && !/^[\x21-\x7e]+$/.test(text))
@@ -41,13 +41,13 @@ export type Scope = Value<typeof Scope>;
 
 const KEY_BYTES = 32;
 /** A display name for the caller. */
-const Maker = name(255, { description: 'The caller that performed the action.' });
+const Actor = name(255, { description: 'The caller that performed the action.' });
 
 const common = {
   id: TokenId,
   name: name(64, { description: 'Display name of the token.' }),
   createdAtMs: moment(),
-  createdBy: Maker,
+  createdBy: Actor,
   /** Null if the token never expires. */
   expiresAtMs: nullable(moment()),
   revokedAtMs: nullable(moment()),
@@ -98,7 +98,7 @@ export const MAX_SUBJECT = 512;
 /** An action with the scope `operate` or `admin`. The entry is committed before the action is executed. */
 export const AuditEntry = Type.Object({
   atMs: moment(),
-  who: Maker,
+  who: Actor,
   /** Null if the caller had no token: a trusted local user, or the node itself. */
   tokenId: nullable(TokenId),
   node: name(128, { description: 'Peer id of the node that received the request.' }),

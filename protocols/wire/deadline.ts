@@ -39,7 +39,7 @@ export async function within<T>(
   stream: Stream,
   limitMs: number,
   timers: Timers,
-  talk: () => Promise<T>,
+  exchange: () => Promise<T>,
   outer?: AbortSignal,
 ): Promise<T> {
   using limit = deadline(limitMs, timers, outer);
@@ -49,7 +49,7 @@ export async function within<T>(
     const late = new Promise<never>((_resolve, reject) =>
       signal.addEventListener('abort', () => reject(signal.reason)),
     );
-    return await Promise.race([talk(), late]);
+    return await Promise.race([exchange(), late]);
   } catch (cause) {
     stream.abort(asWireError(cause));
     throw cause;

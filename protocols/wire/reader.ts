@@ -19,12 +19,12 @@ export class StreamReader {
   /** Null if the reader has no budget, or has released it. */
   #budget: ByteBudget | null;
   #chunks: Uint8Array[] = [];
-  #held = 0;
+  #buffered = 0;
   /** The bytes that the current read needs. The stream is never paused while fewer are buffered. */
   #wanted = 0;
   #resuming = false;
   #remoteDone: boolean;
-  #over = false;
+  #ended = false;
   #error: WireError | null = null;
   #wake: (() => void) | null = null;
   /** Called with the number of bytes whenever some arrive. */
@@ -105,12 +105,12 @@ export class StreamReader {
 
   async #fill(count: number): Promise<boolean> {
     this.#wanted = count;
-    while (this.#held < count) {
+    while (this.#buffered < count) {
       if (this.#error !== null) throw this.#error;
-      if (this.#over) return false;
+      if (this.#ended) return false;
       this.#resume();
       // Resuming may have delivered data, or the end, at once.
-      if (this.#held >= count || this.#over || this.#error !== null) continue;
+      if (this.#buffered >= count || this.#ended || this.#error !== null) continue;
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
@@ -142,10 +142,10 @@ export class StreamReader {
   }
 
   #consumed(count: number): void {
-    this.#held -= count;
+    this.#buffered -= count;
     this.#budget?.give(count);
     this.#wanted = 0;
-    if (this.#held < HIGH_WATER_BYTES / 2) this.#resume();
+    if (this.#buffered < HIGH_WATER_BYTES / 2) this.#resume();
   }
 
   #onMessage(event: StreamMessageEvent): void {
@@ -162,10 +162,10 @@ export class StreamReader {
     }
     if (data instanceof Uint8Array) this.#chunks.push(data);
     else for (const chunk of data) if (chunk.length > 0) this.#chunks.push(chunk);
-    this.#held += data.byteLength;
+    this.#buffered += data.byteLength;
     this.onBytes?.(data.byteLength);
     this.#pauseWhenFull();
-    if (this.#held >= this.#wanted) this.#notify();
+    if (this.#buffered >= this.#wanted) this.#notify();
   }
 
   /**
@@ -174,7 +174,7 @@ export class StreamReader {
    */
   #pauseWhenFull(): void {
     if (this.#resuming || this.#stream.readStatus !== 'readable') return;
-    if (this.#held >= Math.max(HIGH_WATER_BYTES, this.#wanted)) this.#stream.pause();
+    if (this.#buffered >= Math.max(HIGH_WATER_BYTES, this.#wanted)) this.#stream.pause();
   }
 
   #resume(): void {
@@ -192,7 +192,7 @@ export class StreamReader {
   }
 
   #onClose(event: StreamCloseEvent): void {
-    this.#budget?.give(this.#held);
+    this.#budget?.give(this.#buffered);
     this.#budget = null;
     if (event.error !== undefined) this.#finish(asWireError(event.error));
     else this.#checkEnd();
@@ -207,8 +207,8 @@ export class StreamReader {
   }
 
   #finish(error: WireError | null): void {
-    if (this.#over || this.#error !== null) return;
-    if (error === null) this.#over = true;
+    if (this.#ended || this.#error !== null) return;
+    if (error === null) this.#ended = true;
     else this.#error = error;
     this.#notify();
   }

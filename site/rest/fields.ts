@@ -49,23 +49,23 @@ function insideOf(schema: Schema): readonly [suffix: string, schema: Schema] | n
 }
 
 /** Returns one row per field, including nested fields, with its name, type and description. */
-function rowsOf({ properties = {}, required = [] }: Schema, marksNeeded: boolean, prefix = ''): string[][] {
+function rowsOf({ properties = {}, required = [] }: Schema, marksRequired: boolean, prefix = ''): string[][] {
   return Object.entries(properties).flatMap(([name, schema]) => {
     const inside = insideOf(schema);
-    const needed = marksNeeded && required.includes(name) ? ' (required)' : '';
+    const needed = marksRequired && required.includes(name) ? ' (required)' : '';
     const told = [
       schema.description ?? '',
       schema.default === undefined ? '' : `Default: ${JSON.stringify(schema.default)}.`,
     ];
     return [
       [`\`${prefix}${name}\`${needed}`, wordsOf(schema), plain(told.join(' ').trim())],
-      ...(inside === null ? [] : rowsOf(inside[1], marksNeeded, `${prefix}${name}${inside[0]}`)),
+      ...(inside === null ? [] : rowsOf(inside[1], marksRequired, `${prefix}${name}${inside[0]}`)),
     ];
   });
 }
 
 /** @param marksNeeded whether to mark required fields, which matters for values that the reader writes */
-export function fieldsOf(schema: Schema, marksNeeded: boolean): string {
+export function fieldsOf(schema: Schema, marksRequired: boolean): string {
   if (!schema.properties) return `${wordsOf(schema)}.`;
-  return tableOf(['field', 'value', 'description'], rowsOf(schema, marksNeeded));
+  return tableOf(['field', 'value', 'description'], rowsOf(schema, marksRequired));
 }

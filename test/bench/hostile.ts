@@ -10,8 +10,8 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
-import { ATTACKS, type Attack, type Battlefield } from '../hostile/attacks.ts';
-import { assertWell, prepare } from '../hostile/battlefield.ts';
+import { assertHealthy, prepare } from '../hostile/attack-target.ts';
+import { ATTACKS, type Attack, type AttackTarget } from '../hostile/attacks.ts';
 import { AS_SHIPPED } from '../support/daemon-process.ts';
 import { quantile } from './statistics.ts';
 
@@ -27,7 +27,7 @@ const QUIET: Attack = {
   run: () => new Promise((resolve) => setTimeout(resolve, 100)),
 };
 
-async function startProbe({ nodes }: Battlefield): Promise<Worker> {
+async function startProbe({ nodes }: AttackTarget): Promise<Worker> {
   const targets = await Promise.all(
     nodes.map(async ({ rest, apiTokenFile }) => ({
       url: `${rest}/healthz`,
@@ -45,14 +45,14 @@ async function readings(probe: Worker): Promise<number[]> {
   return tookMs;
 }
 
-async function measure({ name, run }: Attack, field: Battlefield, probe: Worker): Promise<void> {
+async function measure({ name, run }: Attack, field: AttackTarget, probe: Worker): Promise<void> {
   await readings(probe);
   const end = performance.now() + Number(values.seconds) * 1000;
   while (performance.now() < end) await run(field);
   const tookMs = await readings(probe);
   const cells = [0.5, 0.99, 1].map((share) => quantile(tookMs, share).toFixed(1).padStart(9));
   console.log(`${name.padEnd(70)} ${cells.join(' ')} ms  n=${tookMs.length}`);
-  await assertWell(field);
+  await assertHealthy(field);
 }
 
 await using stack = new AsyncDisposableStack();

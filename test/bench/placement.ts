@@ -24,7 +24,7 @@ import { type Prng, prng } from '../simulation/prng.ts';
 
 const WAYS = 16;
 const CPUS = 8;
-const DOMAINS_A_NODE = 2;
+const DOMAINS_PER_NODE = 2;
 const FUNCTIONS = 50;
 const LIMITED = 'f7';
 const TASKS = new Map(Array.from({ length: FUNCTIONS }, (_, at) => [`f${at}`, { name: `f${at}` }]));
@@ -48,8 +48,8 @@ function cpuMs(): number {
 }
 
 const offerOf = (index: number): DomainOffer => ({
-  node: `n${String(Math.floor(index / DOMAINS_A_NODE)).padStart(5, '0')}`,
-  domain: index % DOMAINS_A_NODE,
+  node: `n${String(Math.floor(index / DOMAINS_PER_NODE)).padStart(5, '0')}`,
+  domain: index % DOMAINS_PER_NODE,
   ways: WAYS,
   wayBytes: 1 << 20,
   freeWays: WAYS,

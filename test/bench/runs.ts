@@ -45,7 +45,7 @@ const isChosen = ({ name }: System): boolean =>
   values.only.split(',').some((word) => name.toLowerCase().includes(word.toLowerCase()));
 
 /** Prints a note if the system is not installed. */
-function isThere(system: System): boolean {
+function isInstalled(system: System): boolean {
   if (values.install && system.missing() !== null) system.install?.();
   const missing = system.missing();
   if (missing !== null) console.log(`${system.name} is left out. ${missing}`);
@@ -100,7 +100,7 @@ function rowOf(name: string, all: readonly Measured[], bare: readonly Measured[]
 
 async function compare(): Promise<void> {
   const others = [POSIX_SPAWN, ...FSCHED, HYPERQUEUE, GRAPHILE_WORKER, PUEUE, SLURM];
-  const measured = await measureInTurn([NODE_SPAWN, ...others.filter(isChosen).filter(isThere)]);
+  const measured = await measureInTurn([NODE_SPAWN, ...others.filter(isChosen).filter(isInstalled)]);
   const bare = measured.get(NODE_SPAWN.name) ?? [];
   const rows = [...measured].map(([name, all]) => rowOf(name, all, bare));
   console.log(`${'1 client'.padStart(52)}${`${clients} clients`.padStart(19)}`);
@@ -118,7 +118,7 @@ async function compare(): Promise<void> {
 
 async function showLag(): Promise<void> {
   console.log(`event loop late by, ms      p99  longest  (${clients} clients, the worst node)`);
-  for (const system of FSCHED.filter(isChosen).filter(isThere)) {
+  for (const system of FSCHED.filter(isChosen).filter(isInstalled)) {
     await using stack = new AsyncDisposableStack();
     const worstLag = await watchLag(stack);
     const { nodes, measure: measureRuns } = await system.startNodes(stack);

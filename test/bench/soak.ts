@@ -23,9 +23,9 @@ const { values } = parseArgs({
 });
 const MINUTES = Number(values.minutes);
 const RATE = Number(values.rate);
-const LOOKS = 60;
+const SAMPLES = 60;
 
-interface Look {
+interface Sample {
   readonly minute: number;
   readonly runs: number;
   /** Per node, in MiB. */
@@ -44,7 +44,7 @@ async function diskOf({ dataDir }: DaemonProcess): Promise<number> {
   return Number.parseInt((await run).stdout, 10) / 1024;
 }
 
-async function measure(): Promise<Look[]> {
+async function measure(): Promise<Sample[]> {
   const options = ['--rate-limit', 'none', '--keep-runs', values['keep-runs']];
   await using cluster = await TestCluster.of(3, [...AS_SHIPPED, ...options]);
   const master = await cluster.master();
@@ -69,36 +69,36 @@ async function measure(): Promise<Look[]> {
     }
   };
   const loading = load();
-  const looks: Look[] = [];
+  const samples: Sample[] = [];
   console.log('minute     runs   memory, MiB             disk, MiB');
   while (!isOver()) {
     const memory = await Promise.all(cluster.nodes.map(memoryOf));
     const disk = await Promise.all(cluster.nodes.map(diskOf));
     const minute = (performance.now() - beganMs) / 60_000;
-    looks.push({ minute, runs, memory, disk });
+    samples.push({ minute, runs, memory, disk });
     const cells = [...memory, ...disk].map((value) => value.toFixed(0).padStart(7));
     console.log(`${minute.toFixed(1).padStart(6)} ${String(runs).padStart(8)} ${cells.join(' ')}`);
-    await sleep((MINUTES * 60_000) / LOOKS);
+    await sleep((MINUTES * 60_000) / SAMPLES);
   }
   await loading;
   console.log(`${refused} submissions were refused, ${unanswered} never answered`);
-  return looks;
+  return samples;
 }
 
 const [WIDTH, HEIGHT] = [720, 340];
 const PLOT = { left: 64, right: 24, top: 70, bottom: 60 };
 
-function draw(looks: readonly Look[]): string {
-  const most = Math.max(...looks.flatMap(({ memory, disk }) => [...memory, ...disk]));
+function draw(samples: readonly Sample[]): string {
+  const most = Math.max(...samples.flatMap(({ memory, disk }) => [...memory, ...disk]));
   const top = Math.ceil(most / 50) * 50;
   const x = (minute: number): string =>
     (PLOT.left + (minute / MINUTES) * (WIDTH - PLOT.left - PLOT.right)).toFixed(1);
   const y = (mebibytes: number): string =>
     (HEIGHT - PLOT.bottom - (mebibytes / top) * (HEIGHT - PLOT.top - PLOT.bottom)).toFixed(1);
   const line = (what: 'memory' | 'disk', node: number): string =>
-    `<path class="${what}" d="M${looks.map((look) => `${x(look.minute)},${y(look[what][node] ?? 0)}`).join('L')}"/>`;
+    `<path class="${what}" d="M${samples.map((sample) => `${x(sample.minute)},${y(sample[what][node] ?? 0)}`).join('L')}"/>`;
   const share = [0, 0.25, 0.5, 0.75, 1];
-  const runs = looks.at(-1)?.runs ?? 0;
+  const runs = samples.at(-1)?.runs ?? 0;
   return svgPage({
     ...{ width: WIDTH, height: HEIGHT },
     label: 'Memory and disk of three nodes under load, by time',
@@ -125,5 +125,5 @@ function draw(looks: readonly Look[]): string {
   });
 }
 
-const looks = await measure();
-if (values.svg !== undefined) await writeFile(values.svg, draw(looks));
+const samples = await measure();
+if (values.svg !== undefined) await writeFile(values.svg, draw(samples));

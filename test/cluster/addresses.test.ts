@@ -29,24 +29,24 @@ async function forward(from: { readonly host: string; readonly port: number }, t
 test('members reach one node through its announced port forward, and another over IPv6', async () => {
   await using cluster = await TestCluster.create();
   const [inside, outside] = [await ownPort(), await ownPort()];
-  using door = await forward({ host: '127.0.0.4', port: outside }, inside);
+  using portForward = await forward({ host: '127.0.0.4', port: outside }, inside);
   const announced = `127.0.0.4:${outside}`;
   const first = await cluster.add(['--listen', `127.0.0.1:${inside}`, '--announce', announced]);
   assert.equal(first.meshTarget, announced, 'it advertises only the announced address');
   const both = ['--listen', '[::1]:0', '--listen', '127.0.0.3:0'];
   const second = await cluster.join(both);
-  const told = (await second.inspect()).node.mesh;
+  const addresses = (await second.inspect()).node.mesh;
   assert.deepEqual(
-    told.map((address) => address.replace(/\d+$/, '')),
+    addresses.map((address) => address.replace(/\d+$/, '')),
     ['/ip6/::1/tcp/', '/ip4/127.0.0.3/tcp/'],
   );
-  const [, , , , port] = (told[0] ?? '').split('/');
+  const [, , , , port] = (addresses[0] ?? '').split('/');
   // The third node knows only the second, over IPv6, and must find the first in the member table. Nothing listens at
   // its announced address, so the first cannot connect to it before it has dialled.
   const unreachable = ['--announce', `127.0.0.5:${await ownPort()}`];
   await cluster.add(['--join', `[::1]:${port}`, '--token-file', cluster.tokenFile, ...unreachable]);
   await cluster.untilVoters(3);
-  await eventually('both other nodes to connect through the forward', () => door.connections() >= 2);
+  await eventually('both other nodes to connect through the forward', () => portForward.connections() >= 2);
   const { members } = (await second.get('/cluster')).json;
   assert.deepEqual(members.find((row: { id: string }) => row.id === first.peer).addresses, [
     `/ip4/127.0.0.4/tcp/${outside}`,

@@ -133,14 +133,14 @@ test('a new token works on every node at once, within its scope, and on none aft
   assert.deepEqual(await statuses('/cluster', next), [401, 401, 401]);
 
   const { entries } = JSON.parse(await fsched('audit', '--json'));
-  const deeds = entries.map((entry: Record<string, string>) => [
+  const auditEvents = entries.map((entry: Record<string, string>) => [
     entry.action,
     entry.subject,
     entry.node,
     entry.who,
   ]);
   const by = [follower.peer, `node ${follower.name}`];
-  assert.deepEqual(deeds, [
+  assert.deepEqual(auditEvents, [
     ['DELETE /tokens/:id', tokenId(next), ...by],
     ['POST /tokens/:id/rotate', id, ...by],
     ['POST /tokens', 'api read "dashboard"', ...by],

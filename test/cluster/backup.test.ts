@@ -12,7 +12,7 @@ import { NODE, SLEEPER, UNTIL_WOKEN } from './programs.ts';
 const run = promisify(execFile);
 
 /** Prints its secret, and more output than a run record stores inline. */
-const TELLER = `
+const REPORTER = `
 import { readFileSync } from 'node:fs';
 console.log(readFileSync(process.env.FSCHED_SECRETS_DIR + '/WORD', 'utf8') + 'x'.repeat(100_000));
 `;
@@ -22,7 +22,7 @@ test('a backup of a busy cluster is restored elsewhere, and new nodes join the r
   const { first } = cluster;
   const [, second] = cluster.nodes as [DaemonProcess, DaemonProcess];
   const secrets = JSON.stringify({ WORD: Buffer.from('abracadabra').toString('base64') });
-  await first.upload('teller.mjs', TELLER, { command: NODE, secrets });
+  await first.upload('teller.mjs', REPORTER, { command: NODE, secrets });
   await first.upload('sleeper.mjs', SLEEPER, { command: NODE });
   const submit = async (node: DaemonProcess, name: string, size: number, query = '') => {
     const body = { function_name: name, parameters: { input_size: size } };

@@ -32,7 +32,7 @@ test('when two nodes share an identity, the newer one exits with an explanation,
   await eventually('the newer process to exit', () => !voter.isUp);
   assert.match(voter.logs, IS_A_COPY);
   const reasons: string[] = (await health()).reasons;
-  const twins = reasons.find((reason) => reason.includes('runs twice')) ?? '';
-  for (const { mesh } of [copy, voter]) assert.ok(twins.includes(mesh), `${reasons}`);
+  const duplicateWarning = reasons.find((reason) => reason.includes('runs twice')) ?? '';
+  for (const { mesh } of [copy, voter]) assert.ok(duplicateWarning.includes(mesh), `${reasons}`);
   assert.ok(copy.isUp);
 });

@@ -16,20 +16,20 @@ test('members find each other through a DNS name, even after all their addresses
   const port = await ownPort();
   const hosts = (net: number) => [1, 2, 3].map((node) => `127.0.${net}.${node}`);
   const address = (host: string) => `/ip4/${host}/tcp/${port}`;
-  const door = ['--join', `dns:members.example:${port}`];
+  const joinFlags = ['--join', `dns:members.example:${port}`];
   // The name also lists nodes that have not started, so a joining node must skip those and its own address.
   names.set({ 'members.example': hosts(8).toReversed() });
   const [first = '', ...others] = hosts(8);
   await cluster.add(['--listen', address(first)], undefined, names.command);
   for (const host of others) {
-    const flags = ['--listen', address(host), ...door, '--token-file', cluster.tokenFile];
+    const flags = ['--listen', address(host), ...joinFlags, '--token-file', cluster.tokenFile];
     await cluster.add(flags, undefined, names.command);
   }
   await cluster.untilVoters(3);
 
   await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')));
   names.set({ 'members.example': hosts(9) });
-  const moved = hosts(9).map((host) => ['--listen', address(host), ...door]);
+  const moved = hosts(9).map((host) => ['--listen', address(host), ...joinFlags]);
   await Promise.all(cluster.nodes.map((node, index) => node.restart(moved[index] ?? [], cluster.flags)));
   await cluster.master();
   await eventually('all members to have their new addresses', async () => {

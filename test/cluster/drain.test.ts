@@ -5,7 +5,7 @@ import { type DaemonProcess, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { NODE, SLEEPER, UNTIL_WOKEN, wakeUntil } from './programs.ts';
 
-const PATIENT = ['--drain-timeout', '1h'];
+const LONG_DRAIN = ['--drain-timeout', '1h'];
 
 async function submit(node: DaemonProcess, count: number): Promise<readonly string[]> {
   const request = { function_name: 'sleeper', parameters: { input_size: UNTIL_WOKEN } };
@@ -52,7 +52,7 @@ test('a drained master transfers leadership, gets no runs, and stays drained und
 });
 
 test('a stopping node waits for its runs, and a second signal returns them to the queue', async () => {
-  await using cluster = await TestCluster.of(3, PATIENT);
+  await using cluster = await TestCluster.of(3, LONG_DRAIN);
   const master = await cluster.master();
   const leaver = await cluster.follower();
   await master.upload('sleeper.mjs', SLEEPER, { command: NODE });

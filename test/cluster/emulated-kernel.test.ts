@@ -185,7 +185,7 @@ describe('a node whose kernel', () => {
 test('a daemon that was killed during partitioned runs removes its stale groups and repeats the runs', async () => {
   await using cluster = await TestCluster.of(1, ['--llc', 'emulated']);
   const { first } = cluster;
-  const groupsKept = async () =>
+  const storedGroups = async () =>
     (await readFile(join(first.dataDir, 'resctrl-emulated'), 'utf8')).match(/"fsched-[^"]*"/g)?.map(String) ??
     [];
   const domains = async () => (await first.get('/cluster')).json.members[0].llc;
@@ -203,14 +203,14 @@ test('a daemon that was killed during partitioned runs removes its stale groups 
   const atOnce = Math.min(cpus, ids.length);
   const before = await eventually('runs in groups', async () => {
     const { runs } = (await first.get('/runs?state=running')).json;
-    const names = await groupsKept();
+    const names = await storedGroups();
     return runs.length === atOnce && names.length >= atOnce && names;
   });
   await first.kill('SIGKILL');
-  assert.deepEqual(await groupsKept(), before, 'the killed daemon left its groups behind');
+  assert.deepEqual(await storedGroups(), before, 'the killed daemon left its groups behind');
   await first.start();
   assert.match(first.logs, /stale resctrl groups/);
-  const left = await groupsKept();
+  const left = await storedGroups();
   assert.deepEqual(
     left.filter((name) => before.includes(name)),
     [],
@@ -233,6 +233,6 @@ test('a daemon that was killed during partitioned runs removes its stale groups 
     'all ways free',
     async () => (await first.get('/cluster')).json.members[0].free_ways === free,
   );
-  assert.deepEqual(await groupsKept(), []);
+  assert.deepEqual(await storedGroups(), []);
   for (const id of ids) assert.deepEqual(processesOf(id), [], 'no process of either attempt is left');
 });

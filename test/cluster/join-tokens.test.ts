@@ -7,7 +7,7 @@ import { joinCredential, tokenId } from '../../protocols/proof/token-keys.ts';
 import type { JoinToken } from '../../protocols/schema/token.ts';
 import { joinTokenOf } from '../builders/nouns.ts';
 import { DaemonProcess, TestCluster } from '../support/daemon-process.ts';
-import { asEntry, format1, leaveDataDirectory, peerIdIn } from '../support/data-directory.ts';
+import { asEntry, format1, peerIdIn, writeDataDirectory } from '../support/data-directory.ts';
 import { eventually } from '../support/eventually.ts';
 import { ownPort } from '../support/own-port.ts';
 
@@ -20,7 +20,7 @@ async function clusterWith<T extends string>(tokens: Readonly<Record<T, Partial<
   const id = await peerIdIn(dataDir);
   const names = Object.keys(tokens) as T[];
   const textOf = (name: T): string => `the join token that is for ${name}`;
-  await leaveDataDirectory(dataDir, {
+  await writeDataDirectory(dataDir, {
     founder: true,
     peers: [],
     configuration: { voters: [id], learners: [] },
@@ -183,8 +183,8 @@ test('a cluster from a release without tokens in the log keeps its members, and 
     commands: [row(idA, 'node-1', address), row(idB, 'node-2', '/ip4/127.0.0.1/tcp/1')],
     tokenFile: FOUNDING,
   };
-  await leaveDataDirectory(a, { ...left, founder: true, peers: [] });
-  await leaveDataDirectory(b, { ...left, founder: false, peers: [{ id: idA, addresses: [address] }] });
+  await writeDataDirectory(a, { ...left, founder: true, peers: [] });
+  await writeDataDirectory(b, { ...left, founder: false, peers: [{ id: idA, addresses: [address] }] });
   const [first, second] = [await cluster.add(['--listen', address]), await cluster.add()];
   assert.deepEqual([first.peer, second.peer], [idA, idB]);
   await eventually('both up', async () => {

@@ -10,7 +10,7 @@ import { eventually } from '../support/eventually.ts';
 import { NODE, SQUARES } from './programs.ts';
 
 /** Sleeps for the time in its parameters, regardless of its input size, so that its behaviour can drift. */
-const MOODY = `
+const VARIABLE_SLEEPER = `
 const { sleepMs } = JSON.parse(process.env.FSCHED_PARAMETERS);
 setTimeout(() => console.log('done'), sleepMs);
 `;
@@ -87,7 +87,7 @@ describe('the predictor in a cluster', () => {
   });
 
   test('run times are replicated and reveal drift, but unenforced runs do not make a task ready', async () => {
-    await follower.upload('moody.mjs', MOODY, { command: NODE });
+    await follower.upload('moody.mjs', VARIABLE_SLEEPER, { command: NODE });
     const [task] = (await follower.get('/tasks')).json.tasks;
     await submitMany(10, 0);
     const early = await follower.post('/controller/task/run', {

@@ -27,16 +27,16 @@ test('a node on the emulator creates partitions, and reports them as unenforced'
     return runs.length === 2 && runs.map((run: { run_id: string }) => run.run_id);
   });
   const drawn = await eventually('two reported partitions', async () => {
-    const told = (await first.get('/cluster')).json.members[0].llc[0];
-    const masks = told.runs.map((run: { mask: number }) => run.mask);
+    const domain = (await first.get('/cluster')).json.members[0].llc[0];
+    const masks = domain.runs.map((run: { mask: number }) => run.mask);
     return (
-      told.runs.length === 2 &&
-      told.runs.every((run: { hold: string }) => run.hold === 'partition') && { told, masks }
+      domain.runs.length === 2 &&
+      domain.runs.every((run: { hold: string }) => run.hold === 'partition') && { told: domain, masks }
     );
   });
-  const { told, masks } = drawn;
+  const { told: domain, masks } = drawn;
   assert.equal(masks[0] & masks[1], 0, 'no way is allocated twice');
-  assert.equal((masks[0] | masks[1]) & told.masks.reserve, 0);
+  assert.equal((masks[0] | masks[1]) & domain.masks.reserve, 0);
   const { stdout } = await run(process.execPath, [CLI, 'capacity'], { env: first.environment });
   assert.match(stdout, /\[RR[·AB]{6}\]/);
   assert.match(stdout, /A .*: \d ways?/);

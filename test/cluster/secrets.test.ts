@@ -29,7 +29,7 @@ process.on('SIGUSR2', () => process.exit(0));
 const [SHARED, OWN, TOKEN] = [48, 48, 48].map((size) => randomBytes(size)) as [Buffer, Buffer, Buffer];
 const encoded = (secrets: Record<string, Buffer>): Record<string, string> =>
   Object.fromEntries(Object.entries(secrets).map(([name, value]) => [name, value.toString('base64')]));
-const told = (secrets: Record<string, Buffer>): string =>
+const expectedOutput = (secrets: Record<string, Buffer>): string =>
   Object.entries(secrets)
     .map(([name, value]) => `${name} ${hash(value)}\n`)
     .join('');
@@ -87,8 +87,12 @@ describe('secrets in a cluster', () => {
     assert.equal(benchmark.status, 200, JSON.stringify(benchmark.json));
     const run = await follower.post('/controller/task/run', { ...request, secrets: encoded(OF_RUN) });
     answers.push(JSON.stringify([benchmark.json, run.json]));
-    assert.equal(run.json.result?.stdout, told({ ...OF_TASK, ...OF_RUN }), JSON.stringify(run.json));
-    assert.equal((await submit(follower)).result.stdout, told(OF_TASK));
+    assert.equal(
+      run.json.result?.stdout,
+      expectedOutput({ ...OF_TASK, ...OF_RUN }),
+      JSON.stringify(run.json),
+    );
+    assert.equal((await submit(follower)).result.stdout, expectedOutput(OF_TASK));
   });
 
   test('secrets reach programs on other nodes, and appear in no environment or command line', async () => {
@@ -106,7 +110,7 @@ describe('secrets in a cluster', () => {
       const text = await (await master.fetch(`/runs/${elsewhere.run_id}/output`)).text();
       return text.split('\n').length > 2 && text;
     });
-    assert.equal(output, told({ ...OF_TASK, ...OF_RUN }));
+    assert.equal(output, expectedOutput({ ...OF_TASK, ...OF_RUN }));
     const pids = runs.flatMap(processesOf);
     assert.ok(pids.length > 0);
     for (const pid of [...pids, ...cluster.nodes.map((node) => node.pid)]) {
@@ -129,7 +133,7 @@ describe('secrets in a cluster', () => {
     const master = await cluster.master();
     await master.kill('SIGKILL');
     const next = await cluster.master();
-    assert.equal((await submit(next)).result.stdout, told(OF_TASK));
+    assert.equal((await submit(next)).result.stdout, expectedOutput(OF_TASK));
     await master.start();
     await cluster.master();
   });
@@ -145,7 +149,7 @@ describe('secrets in a cluster', () => {
       const keys = await Promise.all(cluster.nodes.filter((node) => node !== joiner).map(keyOf));
       return keys[0]?.length === 64 && keys[0] !== old && new Set(keys).size === 1;
     });
-    assert.equal((await submit(master)).result.stdout, told(OF_TASK));
+    assert.equal((await submit(master)).result.stdout, expectedOutput(OF_TASK));
     await eventually('the removed member to delete its key', async () => (await keyOf(joiner)) === '');
     await joiner.kill('SIGTERM');
   });
@@ -166,7 +170,7 @@ describe('secrets in a cluster', () => {
       eventually(`the end of ${id}`, async () => (await master.get(`/runs/${id}`)).json.finished_at),
     );
     await wakeUntil(Promise.all(ends), runs);
-    assert.equal((await master.get(`/runs/${there.run_id}`)).json.result.stdout, told(OF_TASK));
+    assert.equal((await master.get(`/runs/${there.run_id}`)).json.result.stdout, expectedOutput(OF_TASK));
     assert.deepEqual(await keysOf(worker), []);
   });
 

@@ -10,7 +10,7 @@ import { eventually } from '../support/eventually.ts';
 import { HAS_NAMESPACES, NEEDS_ROOT } from '../unit/isolation/machine.ts';
 
 /** The master learns a node's capacity shortly after it joins, and cannot place runs there before that. */
-const untilBothAreHeard = (cluster: TestCluster) =>
+const untilBothReport = (cluster: TestCluster) =>
   eventually('both nodes to report their capacity', async () => {
     const { members } = (await (await cluster.master()).get('/cluster')).json;
     return members.filter(({ llc }: Worker) => llc.length > 0).length === 2;
@@ -26,7 +26,7 @@ test('runs whose interpreter is missing on one node all succeed on the other, an
     await cluster.add();
     await cluster.join([], undefined, ['env', `PATH=${place}:${PATH}`]);
     await cluster.untilVoters(1);
-    await untilBothAreHeard(cluster);
+    await untilBothReport(cluster);
     const master = await cluster.master();
     await master.upload('names.txt', 'nobody', { name: 'greet', command: 'greeter' });
     const request = { function_name: 'greet', parameters: { input_size: 1 } };
@@ -69,7 +69,7 @@ test('a node reports the common interpreters that it lacks, so no such run or be
   await using cluster = await TestCluster.create();
   const master = await cluster.add(['--label', 'near'], undefined, ['env', `PATH=${without}`]);
   await cluster.join([], undefined, ['env', `PATH=${place}:${PATH}`]);
-  await untilBothAreHeard(cluster);
+  await untilBothReport(cluster);
   await master.upload('names.txt', 'nobody', { name: 'greet', command: program });
   const { json } = await master.post('/submit?wait=30', { function_name: 'greet', prefers: ['near'] });
   assert.deepEqual(
@@ -110,11 +110,11 @@ test('a run fails after two nodes died while executing it, and its error names t
   await first.upload('wait.sh', 'sleep 600\n', { name: 'wait', command: 'sh' });
   const submitted = await first.post('/submit', { function_name: 'wait' });
   const { run_id: id } = submitted.json;
-  const look = async () => (await (await cluster.master()).get(`/runs/${id}`)).json;
+  const getRun = async () => (await (await cluster.master()).get(`/runs/${id}`)).json;
   const names: string[] = [];
   for (const attempts of [1, 2]) {
     const { node: peer } = await eventually(`attempt ${attempts}`, async () => {
-      const run = await look();
+      const run = await getRun();
       return run.state === 'running' && run.attempts === attempts && run;
     });
     const node = cluster.nodes.find((each) => each.peer === peer);
@@ -124,7 +124,7 @@ test('a run fails after two nodes died while executing it, and its error names t
     await node.start();
   }
   const { error } = await eventually('its end', async () => {
-    const run = await look();
+    const run = await getRun();
     return run.state === 'failed' && run;
   });
   assert.ok(error.startsWith(`${names.join(' and ')} died soon after`), error);

@@ -9,13 +9,13 @@ import { NODE } from './programs.ts';
 
 const CLIENT = { trace: '4bf92f3577b34da6a3ce929d0e0e4736', span: '00f067aa0ba902b7' };
 /** Prints the trace context that the program would pass on to its own calls. */
-const TELLER = 'console.log(process.env.TRACEPARENT ?? "nothing")';
+const REPORTER = 'console.log(process.env.TRACEPARENT ?? "nothing")';
 
 test("a run forms one span tree across nodes, from its client's TRACEPARENT to its program's", async () => {
   await using collector = await TraceCollector.start();
   await using cluster = await TestCluster.of(3, ['--otlp-endpoint', collector.url]);
   const follower = await cluster.follower();
-  await follower.upload('teller.mjs', TELLER, { command: NODE });
+  await follower.upload('teller.mjs', REPORTER, { command: NODE });
   const environment = { ...follower.environment, TRACEPARENT: `00-${CLIENT.trace}-${CLIENT.span}-01` };
   // Until all members have reported that they store trace contexts, a run starts its own trace.
   const spans = await eventually('a complete span tree', async () => {

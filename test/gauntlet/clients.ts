@@ -14,20 +14,20 @@ const FUNCTION = 'gauntlet';
 /** Prints the attempt number, so that the results of different attempts differ. */
 const PROGRAM = 'echo "$FSCHED_RUN_ID $FSCHED_ATTEMPT"\n';
 /** The mean pause between a client's rounds. Three clients submit about five runs per second. */
-const REST_MS = 500;
+const PAUSE_MS = 500;
 /** The pause between writes while a client measures or retries through an outage. */
-const EAGER_MS = 10;
+const RETRY_MS = 10;
 /**
  * The request timeout. It is short, so that a node that resumes from a pause finds requests that were sent after the
  * other nodes had moved on.
  */
-const PATIENCE_MS = 1000;
+const REQUEST_TIMEOUT_MS = 1000;
 /** Retryable statuses: the queue is full, or there is no master. */
-const PUT_OFF: readonly number[] = [429, 503];
+const RETRYABLE_STATUSES: readonly number[] = [429, 503];
 /** A client rereads one of this many most recently accepted runs. */
-const REMEMBERED = 100;
+const RECENT_RUNS = 100;
 /** The probability that a client repeats a write as if the response had been lost. */
-const FORGETFULNESS = 0.2;
+const RESEND_CHANCE = 0.2;
 
 export class Clients implements AsyncDisposable {
   readonly history = new History();
@@ -36,8 +36,8 @@ export class Clients implements AsyncDisposable {
   readonly #random: Prng;
   readonly #name: string;
   #keys = 0;
-  #isOver = false;
-  #living: readonly Promise<void>[] = [];
+  #isStopped = false;
+  #loops: readonly Promise<void>[] = [];
 
   /** @param name the prefix of idempotency keys, which must be unique within the cluster */
   constructor(name: string, nodes: readonly DaemonProcess[], random: Prng) {
@@ -49,7 +49,7 @@ export class Clients implements AsyncDisposable {
   async start(): Promise<void> {
     const [first] = this.#nodes;
     await first?.upload('gauntlet.sh', PROGRAM, { name: FUNCTION, command: 'sh' });
-    this.#living = this.#nodes.map((_, at) => this.#live(at));
+    this.#loops = this.#nodes.map((_, at) => this.#runClient(at));
   }
 
   /** Writes until `over` has settled and writes succeed. Returns the longest gap between accepted writes, in ms. */
@@ -60,8 +60,8 @@ export class Clients implements AsyncDisposable {
       do {
         await this.#write(via, at);
         accepted.push(performance.now());
-        await sleep(EAGER_MS);
-      } while (!isOver && !this.#isOver);
+        await sleep(RETRY_MS);
+      } while (!isOver && !this.#isStopped);
     };
     const writing = via.map((_, at) => write(at));
     try {
@@ -77,14 +77,15 @@ export class Clients implements AsyncDisposable {
   async verdict(): Promise<Violation[]> {
     await this[Symbol.asyncDispose]();
     const ids = this.history.accepted.map(({ runId }) => runId);
-    const isPeaceful = async (): Promise<boolean> => {
+    const isIdle = async (): Promise<boolean> => {
       const reply = await this.#nodes[0]?.get('/cluster');
       return reply?.status === 200 && reply.json.queued + reply.json.running === 0;
     };
     // A timeout is ignored here, because the history reports stuck runs.
-    await eventually('all runs to finish', isPeaceful).catch(() => undefined);
+    await eventually('all runs to finish', isIdle).catch(() => undefined);
     const readers = this.#nodes.map(async (node) => {
-      for (let runId = ids.pop(); runId !== undefined; runId = ids.pop()) await this.#readSurely(node, runId);
+      for (let runId = ids.pop(); runId !== undefined; runId = ids.pop())
+        await this.#readWithRetries(node, runId);
     });
     await Promise.all(readers);
     return [...this.unexpected, ...this.history.violations()];
@@ -92,20 +93,20 @@ export class Clients implements AsyncDisposable {
 
   /** Stops all clients. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#isOver = true;
-    await Promise.all(this.#living);
+    this.#isStopped = true;
+    await Promise.all(this.#loops);
   }
 
   /** Writes through node `at`, reads that run through the next node, and reads an older run through node `at`. */
-  async #live(at: number): Promise<void> {
-    while (!this.#isOver) {
+  async #runClient(at: number): Promise<void> {
+    while (!this.#isStopped) {
       const accepted = await this.#write(this.#nodes, at);
       if (accepted === null) return;
       await this.#read(this.#nodes[(at + 1) % this.#nodes.length], accepted.runId);
-      if (this.#random.chance(FORGETFULNESS)) await this.#write(this.#nodes, at + 1, accepted.key);
-      const older = this.#random.pick(this.history.accepted.slice(-REMEMBERED));
+      if (this.#random.chance(RESEND_CHANCE)) await this.#write(this.#nodes, at + 1, accepted.key);
+      const older = this.#random.pick(this.history.accepted.slice(-RECENT_RUNS));
       await this.#read(this.#nodes[at], older.runId);
-      await sleep(this.#random.between(0, 2 * REST_MS));
+      await sleep(this.#random.between(0, 2 * PAUSE_MS));
     }
   }
 
@@ -115,7 +116,7 @@ export class Clients implements AsyncDisposable {
     first: number,
     key = `${this.#name}-${++this.#keys}`,
   ): Promise<Acceptance | null> {
-    for (let tries = first; !this.#isOver; tries++) {
+    for (let tries = first; !this.#isStopped; tries++) {
       const node = nodes[tries % nodes.length];
       const reply = await ask(node, '/submit', {
         method: 'POST',
@@ -127,13 +128,14 @@ export class Clients implements AsyncDisposable {
         this.history.accepted.push(accepted);
         return accepted;
       }
-      if (reply !== null && !PUT_OFF.includes(reply.status)) this.#wonder(node, 'a write', reply);
-      await sleep(EAGER_MS);
+      if (reply !== null && !RETRYABLE_STATUSES.includes(reply.status))
+        this.#recordUnexpected(node, 'a write', reply);
+      await sleep(RETRY_MS);
     }
     return null;
   }
 
-  #readSurely(node: DaemonProcess, runId: string): Promise<unknown> {
+  #readWithRetries(node: DaemonProcess, runId: string): Promise<unknown> {
     return eventually(`a response from ${node.name} for ${runId}`, () => this.#read(node, runId));
   }
 
@@ -141,15 +143,15 @@ export class Clients implements AsyncDisposable {
   async #read(node: DaemonProcess | undefined, runId: string): Promise<boolean> {
     const beganAtMs = performance.now();
     const reply = await ask(node, `/runs/${runId}`);
-    if (node === undefined || reply === null || PUT_OFF.includes(reply.status)) return false;
+    if (node === undefined || reply === null || RETRYABLE_STATUSES.includes(reply.status)) return false;
     if (reply.status === 200 || reply.status === 404) {
       const run = reply.status === 404 ? null : seen(reply);
-      this.history.sights.push({ runId, via: node.name, beganAtMs, endedAtMs: performance.now(), run });
-    } else this.#wonder(node, 'a read', reply);
+      this.history.reads.push({ runId, via: node.name, beganAtMs, endedAtMs: performance.now(), run });
+    } else this.#recordUnexpected(node, 'a read', reply);
     return true;
   }
 
-  #wonder(node: DaemonProcess | undefined, what: string, { status, json }: Reply): void {
+  #recordUnexpected(node: DaemonProcess | undefined, what: string, { status, json }: Reply): void {
     const detail = `${node?.name} answered ${what} with ${status} ${JSON.stringify(json)}`;
     this.unexpected.push(new Violation('answers are to be expected', detail));
   }
@@ -162,7 +164,7 @@ async function ask(
   init: RequestInit = {},
 ): Promise<Reply | null> {
   if (node?.isUp !== true) return null;
-  return node.request(path, { ...init, signal: AbortSignal.timeout(PATIENCE_MS) }).catch(() => null);
+  return node.request(path, { ...init, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) }).catch(() => null);
 }
 
 function seen({ json }: Reply): SeenRun {

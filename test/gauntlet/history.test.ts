@@ -10,7 +10,7 @@ function historyOf(...seen: readonly (readonly [from: number, to: number, run: S
   const history = new History();
   history.accepted.push({ key: 'k', runId: 'run1', via: 'node-1', endedAtMs: 10 });
   for (const [beganAtMs, endedAtMs, run] of seen)
-    history.sights.push({ runId: 'run1', via: 'node-2', beganAtMs, endedAtMs, run });
+    history.reads.push({ runId: 'run1', via: 'node-2', beganAtMs, endedAtMs, run });
   return history;
 }
 const broken = (history: History): string[] => history.violations().map(({ property }) => property);
@@ -52,6 +52,6 @@ test('two results for one run, or two runs for one key, are violations', () => {
   assert.deepEqual(broken(historyOf([11, 12, DONE], [13, 14, other])), ['one result a run']);
   const twice = historyOf([11, 12, DONE]);
   twice.accepted.push({ key: 'k', runId: 'run2', via: 'node-1', endedAtMs: 10 });
-  twice.sights.push({ runId: 'run2', via: 'node-2', beganAtMs: 11, endedAtMs: 12, run: DONE });
+  twice.reads.push({ runId: 'run2', via: 'node-2', beganAtMs: 11, endedAtMs: 12, run: DONE });
   assert.deepEqual(broken(twice), ['one run a key']);
 });

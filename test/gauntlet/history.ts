@@ -15,7 +15,7 @@ export interface Acceptance {
 }
 
 /** A completed read of a run. */
-export interface Sight {
+export interface Read {
   readonly runId: string;
   readonly via: string;
   readonly beganAtMs: number;
@@ -33,17 +33,17 @@ export interface SeenRun {
 
 export class History {
   readonly accepted: Acceptance[] = [];
-  readonly sights: Sight[] = [];
+  readonly reads: Read[] = [];
 
   violations(): Violation[] {
-    const sights = Map.groupBy(this.sights, ({ runId }) => runId);
+    const reads = Map.groupBy(this.reads, ({ runId }) => runId);
     // If a run was accepted several times with the same key, the first acceptance counts.
     const first = new Map(this.accepted.toReversed().map((acceptance) => [acceptance.runId, acceptance]));
     return [
       ...this.#keysOfSeveralRuns(),
       ...[...first.values()].flatMap((acceptance) => {
-        const ofRun = sights.get(acceptance.runId) ?? [];
-        return [...wentBack(acceptance, ofRun), ...results(ofRun), ...ending(acceptance, ofRun)];
+        const ofRun = reads.get(acceptance.runId) ?? [];
+        return [...staleReads(acceptance, ofRun), ...results(ofRun), ...ending(acceptance, ofRun)];
       }),
     ];
   }
@@ -64,44 +64,44 @@ function progressOf(run: SeenRun | null): number {
 }
 
 /** Returns the first stale read of the run, if there is one. */
-function wentBack(accepted: Acceptance, sights: readonly Sight[]): Violation[] {
+function staleReads(accepted: Acceptance, reads: readonly Read[]): Violation[] {
   const known = [
     { endedAtMs: accepted.endedAtMs, progress: 0, says: `${accepted.via} accepted it` },
-    ...sights.map((sight) => ({
-      endedAtMs: sight.endedAtMs,
-      progress: progressOf(sight.run),
-      says: tell(sight),
+    ...reads.map((read) => ({
+      endedAtMs: read.endedAtMs,
+      progress: progressOf(read.run),
+      says: describeRead(read),
     })),
   ].sort((left, right) => left.endedAtMs - right.endedAtMs);
   let next = 0;
   let most = { progress: -1, says: '', endedAtMs: 0 };
-  for (const sight of sights.toSorted((left, right) => left.beganAtMs - right.beganAtMs)) {
+  for (const read of reads.toSorted((left, right) => left.beganAtMs - right.beganAtMs)) {
     for (; next < known.length; next++) {
       const before = known[next];
-      if (before === undefined || before.endedAtMs >= sight.beganAtMs) break;
+      if (before === undefined || before.endedAtMs >= read.beganAtMs) break;
       if (before.progress > most.progress) most = before;
     }
-    if (progressOf(sight.run) >= most.progress) continue;
-    const later = `asked ${Math.round(sight.beganAtMs - most.endedAtMs)} ms later`;
-    const detail = `${accepted.runId}: ${most.says}; ${later}, ${tell(sight)}`;
+    if (progressOf(read.run) >= most.progress) continue;
+    const later = `asked ${Math.round(read.beganAtMs - most.endedAtMs)} ms later`;
+    const detail = `${accepted.runId}: ${most.says}; ${later}, ${describeRead(read)}`;
     return [new Violation('reads go forward', detail)];
   }
   return [];
 }
 
-const tell = ({ via, run }: Sight): string =>
+const describeRead = ({ via, run }: Read): string =>
   `${via} said ${run === null ? 'that there is no such run' : `${run.state}, attempt ${run.attempts}`}`;
 
-function results(sights: readonly Sight[]): Violation[] {
-  const outcomes = new Set(sights.map(({ run }) => run?.outcome).filter((outcome) => outcome != null));
-  const [first] = sights;
+function results(reads: readonly Read[]): Violation[] {
+  const outcomes = new Set(reads.map(({ run }) => run?.outcome).filter((outcome) => outcome != null));
+  const [first] = reads;
   if (first === undefined || outcomes.size <= 1) return [];
   return [new Violation('one result a run', `${first.runId}: ${[...outcomes].join(' and ')}`)];
 }
 
 /** Checks the last read, which happens well after the faults have ended. */
-function ending({ runId }: Acceptance, sights: readonly Sight[]): Violation[] {
-  const last = sights.toSorted((left, right) => left.beganAtMs - right.beganAtMs).at(-1);
+function ending({ runId }: Acceptance, reads: readonly Read[]): Violation[] {
+  const last = reads.toSorted((left, right) => left.beganAtMs - right.beganAtMs).at(-1);
   if (last === undefined)
     return [new Violation('accepted is kept', `${runId}: nobody could be asked for it`)];
   if (last.run === null) return [new Violation('accepted is kept', `${runId}: it is gone`)];

@@ -21,7 +21,7 @@ import { type Prng, prng } from '../simulation/prng.ts';
 import type { TestCluster } from '../support/daemon-process.ts';
 import { Clients } from './clients.ts';
 import { failoverSvg } from './failover-svg.ts';
-import { isApart, moveApart } from './networks.ts';
+import { enterNamespaces, isInNamespaces } from './networks.ts';
 import { type Result, Results } from './results.ts';
 import { SCENARIOS, type Scenario, type ScenarioName, type Stage, untilHealthy } from './scenarios.ts';
 
@@ -30,7 +30,7 @@ const ROUND = 25;
 /** At these sizes, all nodes are voters by default. */
 const SIZES: readonly number[] = [3, 5];
 /** A random pause before each fault lets it strike at any point between two heartbeats. */
-const LONGEST_PEACE_MS = 300;
+const MAX_PAUSE_MS = 300;
 
 const { values } = parseArgs({
   options: {
@@ -65,7 +65,7 @@ if (!sizes.every((size) => SIZES.includes(size)))
 const [trials = 0] = numbers('trials');
 const [seed = 0] = numbers('seed');
 
-moveApart();
+enterNamespaces();
 const results = new Results(values.results ?? null);
 let current = new AsyncDisposableStack();
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
@@ -85,7 +85,7 @@ async function playRound(
     await clients.start();
     while (gapsMs.length < count) {
       await untilHealthy(cluster);
-      await sleep(random.between(0, LONGEST_PEACE_MS));
+      await sleep(random.between(0, MAX_PAUSE_MS));
       gapsMs.push(await trial(clients, random));
     }
     await untilHealthy(cluster);
@@ -97,8 +97,8 @@ async function playRound(
     );
   }
   if (found.length > 0) await keep(cluster, clients, found);
-  const { accepted, sights } = clients.history;
-  return { runs: accepted.length, reads: sights.length, faults: found.length, gapsMs };
+  const { accepted, reads } = clients.history;
+  return { runs: accepted.length, reads: reads.length, faults: found.length, gapsMs };
 }
 
 async function keep(cluster: TestCluster, { history }: Clients, found: readonly Violation[]): Promise<void> {
@@ -128,12 +128,12 @@ async function play(scenario: ScenarioName, nodes: number): Promise<void> {
 }
 
 /** Returns why this machine cannot run the scenario, or null if it can. */
-async function obstacleTo({ tryOut }: Scenario): Promise<string | null> {
-  if (tryOut === null) return null;
-  if (!isApart()) return 'it takes root, `ip`, and a kernel that gives namespaces';
+async function skipReasonOf({ probe }: Scenario): Promise<string | null> {
+  if (probe === null) return null;
+  if (!isInNamespaces()) return 'it takes root, `ip`, and a kernel that gives namespaces';
   try {
     await using stack = new AsyncDisposableStack();
-    stack.use(await tryOut());
+    stack.use(await probe());
     return null;
   } catch (error) {
     return error instanceof Error ? error.message.trim() : String(error);
@@ -142,9 +142,9 @@ async function obstacleTo({ tryOut }: Scenario): Promise<string | null> {
 
 console.log(`seed ${seed}`);
 for (const name of names) {
-  const obstacle = await obstacleTo(SCENARIOS[name]);
-  if (obstacle === null) for (const size of sizes) await play(name, size);
-  else console.log(`${SCENARIOS[name].title}: left out: ${obstacle}`);
+  const skipReason = await skipReasonOf(SCENARIOS[name]);
+  if (skipReason === null) for (const size of sizes) await play(name, size);
+  else console.log(`${SCENARIOS[name].title}: left out: ${skipReason}`);
 }
 results.print();
 if (values.svg !== undefined) await writeFile(values.svg, failoverSvg(results.merged));

@@ -10,24 +10,24 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 
 /** This range is reserved for network tests (RFC 2544). */
-const MESH = '198.18.0';
-const DOORS = '198.18.1';
+const MESH_SUBNET = '198.18.0';
+const CLIENT_SUBNET = '198.18.1';
 const NAMES = '/run/netns';
 const MARK = 'GAUNTLET_IS_APART';
 
-export const isApart = (): boolean => process.env[MARK] !== undefined;
+export const isInNamespaces = (): boolean => process.env[MARK] !== undefined;
 
 /** Re-executes this process in new network and mount namespaces. Does nothing without root or `ip`. */
-export function moveApart(): void {
-  if (isApart()) {
+export function enterNamespaces(): void {
+  if (isInNamespaces()) {
     ip('link set lo up');
     mkdirSync(NAMES, { recursive: true });
     run('mount', '-t', 'tmpfs', 'fsched-test', NAMES);
     return;
   }
-  const apart = ['unshare', '--net', '--mount'];
-  if (spawnSync('env', [...apart, 'ip', 'link', 'set', 'lo', 'up']).status !== 0) return;
-  const command = [...apart, process.execPath, ...process.execArgv, ...process.argv.slice(1)];
+  const unshare = ['unshare', '--net', '--mount'];
+  if (spawnSync('env', [...unshare, 'ip', 'link', 'set', 'lo', 'up']).status !== 0) return;
+  const command = [...unshare, process.execPath, ...process.execArgv, ...process.argv.slice(1)];
   process.execve?.('/usr/bin/env', ['env', ...command], { ...process.env, [MARK]: 'yes' });
 }
 
@@ -37,16 +37,16 @@ export class Networks implements Disposable {
   constructor(count: number) {
     this.#count = count;
     ip('link add mesh type bridge');
-    ip(`address add ${MESH}.254/24 dev mesh`);
+    ip(`address add ${MESH_SUBNET}.254/24 dev mesh`);
     ip('link set mesh up');
     for (let node = 0; node < count; node += 1) {
       const inside = `-n ${nameOf(node)}`;
       ip(`netns add ${nameOf(node)}`);
       ip(`link add mesh-${node} master mesh type veth peer name mesh netns ${nameOf(node)}`);
       ip(`link add door-${node} type veth peer name door netns ${nameOf(node)}`);
-      ip(`address add ${DOORS}.${2 * node}/31 dev door-${node}`);
-      ip(`${inside} address add ${DOORS}.${2 * node + 1}/31 dev door`);
-      ip(`${inside} address add ${MESH}.${node + 1}/24 dev mesh`);
+      ip(`address add ${CLIENT_SUBNET}.${2 * node}/31 dev door-${node}`);
+      ip(`${inside} address add ${CLIENT_SUBNET}.${2 * node + 1}/31 dev door`);
+      ip(`${inside} address add ${MESH_SUBNET}.${node + 1}/24 dev mesh`);
       for (const link of ['lo', 'mesh', 'door']) ip(`${inside} link set ${link} up`);
       for (const link of ['mesh', 'door']) ip(`link set ${link}-${node} up`);
     }
@@ -58,8 +58,8 @@ export class Networks implements Disposable {
   }
 
   flags(node: number): readonly string[] {
-    const door = `${DOORS}.${2 * node + 1}:8200`;
-    return ['--listen', `/ip4/${MESH}.${node + 1}/tcp/8300`, '--rest', door];
+    const restAddress = `${CLIENT_SUBNET}.${2 * node + 1}:8200`;
+    return ['--listen', `/ip4/${MESH_SUBNET}.${node + 1}/tcp/8300`, '--rest', restAddress];
   }
 
   /** Disconnects the node from the other nodes. Clients can still reach it. */
@@ -67,7 +67,7 @@ export class Networks implements Disposable {
     ip(`link set mesh-${node} down`);
   }
 
-  mend(node: number): void {
+  reconnect(node: number): void {
     ip(`link set mesh-${node} up`);
   }
 

@@ -11,7 +11,7 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 /** The ext4 commit interval in seconds. By default, unsynced data would be written after five. */
-const LAZINESS = 300;
+const COMMIT_INTERVAL_S = 300;
 
 export class PoweredDisk implements AsyncDisposable {
   readonly #directory: string;
@@ -53,7 +53,7 @@ export class PoweredDisk implements AsyncDisposable {
   }
 
   async #mount(): Promise<void> {
-    await run('mount', ['-o', `loop,commit=${LAZINESS}`, this.#image, this.path]);
+    await run('mount', ['-o', `loop,commit=${COMMIT_INTERVAL_S}`, this.#image, this.path]);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -21,7 +21,7 @@ export interface Stage {
 export interface Scenario {
   readonly title: string;
   /** Creates a sample of the privileged resource that the scenario needs, to check that this machine can run it. */
-  readonly tryOut: (() => Disposable | AsyncDisposable | Promise<AsyncDisposable>) | null;
+  readonly probe: (() => Disposable | AsyncDisposable | Promise<AsyncDisposable>) | null;
   /** @param stack disposes of the cluster and its resources in reverse order */
   readonly build: (size: number, stack: AsyncDisposableStack) => Promise<Stage>;
 }
@@ -33,13 +33,13 @@ const MIB = 1024 ** 2;
 const DISK_MIB = 256;
 const SMALLEST_DISK_MIB = 16;
 /** The interval at which the filler tries to take space that was freed on the full disk. */
-const GREED_MS = 20;
+const REFILL_MS = 20;
 
 /** Kills a daemon when this process exits for any reason. */
-const WITH_US = ['setpriv', '--pdeathsig', 'KILL'];
-const LEASH = spawnSync('env', [...WITH_US, 'true']).status === 0 ? WITH_US : [];
+const KILL_WITH_PARENT = ['setpriv', '--pdeathsig', 'KILL'];
+const COMMAND_PREFIX = spawnSync('env', [...KILL_WITH_PARENT, 'true']).status === 0 ? KILL_WITH_PARENT : [];
 
-interface Home {
+interface NodeSetup {
   readonly flags?: readonly string[];
   readonly root?: string;
   readonly command?: readonly string[];
@@ -48,12 +48,12 @@ interface Home {
 async function clusterOf(
   size: number,
   stack: AsyncDisposableStack,
-  homeOf: (node: number) => Home = () => ({}),
+  setupOf: (node: number) => NodeSetup = () => ({}),
 ): Promise<TestCluster> {
   const cluster = stack.use(await TestCluster.create(AS_SHIPPED));
   for (let node = 0; node < size; node += 1) {
-    const { flags, root, command = [] } = homeOf(node);
-    const started = [...LEASH, ...command];
+    const { flags, root, command = [] } = setupOf(node);
+    const started = [...COMMAND_PREFIX, ...command];
     await (node === 0 ? cluster.add(flags, root, started) : cluster.join(flags, root, started));
   }
   await cluster.untilVoters(size);
@@ -66,9 +66,9 @@ async function masterAndOthers(cluster: TestCluster): Promise<[DaemonProcess, re
 }
 
 /** The baseline: the gap between writes without any fault. */
-const calm: Scenario = {
+const baseline: Scenario = {
   title: 'nothing happens, for as long as a kill takes',
-  tryOut: null,
+  probe: null,
   async build(size, stack) {
     const cluster = await clusterOf(size, stack);
     const trial = async (clients: Clients): Promise<number> => {
@@ -81,7 +81,7 @@ const calm: Scenario = {
 
 const kill: Scenario = {
   title: 'kill -9 of the master',
-  tryOut: null,
+  probe: null,
   async build(size, stack) {
     const cluster = await clusterOf(size, stack);
     const trial = async (clients: Clients): Promise<number> => {
@@ -99,7 +99,7 @@ const kill: Scenario = {
 /** Restarts the nodes one at a time, the master last, as `docs/compatibility.md` describes. */
 const rolling: Scenario = {
   title: 'rolling restart; planned stop of the master',
-  tryOut: null,
+  probe: null,
   async build(size, stack) {
     const cluster = await clusterOf(size, stack);
     const trial = async (clients: Clients): Promise<number> => {
@@ -122,7 +122,7 @@ const rolling: Scenario = {
 
 const pause: Scenario = {
   title: 'SIGSTOP of the master, then SIGCONT',
-  tryOut: null,
+  probe: null,
   async build(size, stack) {
     const cluster = await clusterOf(size, stack);
     const trial = async (clients: Clients, random: Prng): Promise<number> => {
@@ -139,18 +139,21 @@ const pause: Scenario = {
 
 const cut: Scenario = {
   title: 'link of the master cut, silently',
-  tryOut: () => new Networks(1),
+  probe: () => new Networks(1),
   async build(size, stack) {
     const networks = stack.use(new Networks(size));
-    const homeOf = (node: number): Home => ({ flags: networks.flags(node), command: networks.command(node) });
-    const cluster = await clusterOf(size, stack, homeOf);
+    const setupOf = (node: number): NodeSetup => ({
+      flags: networks.flags(node),
+      command: networks.command(node),
+    });
+    const cluster = await clusterOf(size, stack, setupOf);
     const trial = async (clients: Clients, random: Prng): Promise<number> => {
       const [master, others] = await masterAndOthers(cluster);
       const link = cluster.nodes.indexOf(master);
       networks.cut(link);
       const gap = await clients.longestGap(others, cluster.master(others));
       await sleep(random.between(0, LONGEST_ABSENCE_MS));
-      networks.mend(link);
+      networks.reconnect(link);
       return gap;
     };
     return { cluster, trial };
@@ -159,7 +162,7 @@ const cut: Scenario = {
 
 const disk: Scenario = {
   title: 'disk of the master full, then free',
-  tryOut: () => new SmallDisk(SMALLEST_DISK_MIB * MIB),
+  probe: () => new SmallDisk(SMALLEST_DISK_MIB * MIB),
   async build(size, stack) {
     const disks = Array.from({ length: size }, () => stack.use(new SmallDisk(DISK_MIB * MIB)));
     const cluster = await clusterOf(size, stack, (node) => ({ root: disks[node]?.path ?? '' }));
@@ -182,14 +185,14 @@ const disk: Scenario = {
  * Fills the disk, including the ballast that the node frees for its log, until `enough` aborts. Then frees the space.
  */
 async function fill(file: string, enough: AbortSignal): Promise<void> {
-  while (!enough.aborted) await appendFile(file, Buffer.alloc(MIB)).catch(() => sleep(GREED_MS));
+  while (!enough.aborted) await appendFile(file, Buffer.alloc(MIB)).catch(() => sleep(REFILL_MS));
   await rm(file);
 }
 
 /** Cuts the power of either the master or all nodes at once. */
 const power: Scenario = {
   title: 'power cut of the master, or of all nodes',
-  tryOut: () => PoweredDisk.create(SMALLEST_DISK_MIB),
+  probe: () => PoweredDisk.create(SMALLEST_DISK_MIB),
   async build(size, stack) {
     const disks: PoweredDisk[] = [];
     for (let node = 0; node < size; node += 1) disks.push(stack.use(await PoweredDisk.create(DISK_MIB)));
@@ -208,7 +211,7 @@ const power: Scenario = {
   },
 };
 
-export const SCENARIOS = { calm, kill, rolling, pause, cut, disk, power } as const satisfies Record<
+export const SCENARIOS = { baseline, kill, rolling, pause, cut, disk, power } as const satisfies Record<
   string,
   Scenario
 >;
@@ -221,7 +224,7 @@ const USUAL_LAG = 20;
 export const untilHealthy = (cluster: TestCluster): Promise<unknown> =>
   eventually('a healthy cluster', async () => {
     const { status, json } = await cluster.first.get('/cluster');
-    const isWell = ({ alive, lag }: { alive: boolean; lag: number | null }): boolean =>
+    const isHealthy = ({ alive, lag }: { alive: boolean; lag: number | null }): boolean =>
       alive && lag !== null && lag <= USUAL_LAG;
-    return status === 200 && json.queued === 0 && json.members.every(isWell);
+    return status === 200 && json.queued === 0 && json.members.every(isHealthy);
   });

@@ -3,17 +3,17 @@
  * attack.
  */
 import { test } from 'node:test';
+import { assertHealthy, prepare } from './attack-target.ts';
 import { ATTACKS } from './attacks.ts';
-import { assertWell, prepare } from './battlefield.ts';
 
 test('a three-node cluster with a hostile peer', async (t) => {
   await using stack = new AsyncDisposableStack();
   const field = await prepare(stack);
-  await assertWell(field);
+  await assertHealthy(field);
   for (const attack of ATTACKS) {
     await t.test(`stays healthy after ${attack.name}`, async () => {
       await attack.run(field);
-      await assertWell(field);
+      await assertHealthy(field);
     });
   }
 });

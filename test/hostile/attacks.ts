@@ -24,7 +24,7 @@ import type { DaemonProcess, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { HostilePeer } from './hostile-peer.ts';
 
-export interface Battlefield {
+export interface AttackTarget {
   readonly cluster: TestCluster;
   /** The honest daemons, which must keep working. */
   readonly nodes: readonly DaemonProcess[];
@@ -33,12 +33,12 @@ export interface Battlefield {
   readonly taskId: string;
   readonly runId: string;
   /** A compromised member. */
-  readonly traitor: HostilePeer;
+  readonly attacker: HostilePeer;
 }
 
 export interface Attack {
   readonly name: string;
-  readonly run: (field: Battlefield) => Promise<void>;
+  readonly run: (field: AttackTarget) => Promise<void>;
 }
 
 const PROTOCOLS = [
@@ -67,13 +67,13 @@ const GARBAGE: readonly Uint8Array[] = [
 async function everywhere(
   nodes: readonly DaemonProcess[],
   peer: HostilePeer,
-  harm: (connection: Connection) => Promise<unknown>,
+  attack: (connection: Connection) => Promise<unknown>,
 ): Promise<void> {
   await Promise.all(
     nodes.map(async (node) => {
       const connection = await peer.dial(node);
       try {
-        await harm(connection);
+        await attack(connection);
       } finally {
         connection.abort(new Error('done'));
       }
@@ -112,17 +112,17 @@ const FRAMES: readonly Message[] = [ABSURD, 1_000_000, 2, 0].flatMap((term): Mes
   { type: 'append-rejected', term, previousIndex: 1, hintIndex: 0, hintTerm: 0 },
 ]);
 
-const consensusFrames = ({ nodes, traitor }: Battlefield): Promise<void> =>
-  everywhere(nodes, traitor, (connection) => {
+const consensusFrames = ({ nodes, attacker }: AttackTarget): Promise<void> =>
+  everywhere(nodes, attacker, (connection) => {
     const frames = [
       ...FRAMES.map(encodeMessage),
       ...Array.from({ length: 100 }, (_, length) => randomBytes(length)),
     ];
     const link = frames.map((bytes) => frame(Uint8Array.of(FrameKind.RAFT), bytes));
-    return traitor.send(connection, LINK_PROTOCOL, Buffer.concat(link));
+    return attacker.send(connection, LINK_PROTOCOL, Buffer.concat(link));
   });
 
-function forgedOrders({ nodes, runId, taskId, traitor }: Battlefield): Promise<void> {
+function forgedOrders({ nodes, runId, taskId, attacker }: AttackTarget): Promise<void> {
   const dispatch = dispatchOf({ taskId, runId: 'made-up', term: 1 });
   const fence = { runId, attempt: 1, term: 1 };
   const report = { ...fence, state: 'failed', result: null, error: 'a lie', atMs: 1 };
@@ -135,13 +135,13 @@ function forgedOrders({ nodes, runId, taskId, traitor }: Battlefield): Promise<v
     { type: 'started', ...fence, atMs: 1 },
     { type: 'report', report },
   ];
-  return everywhere(nodes, traitor, async (connection) => {
-    const answers = await Promise.all(requests.map((request) => traitor.call(connection, request)));
+  return everywhere(nodes, attacker, async (connection) => {
+    const answers = await Promise.all(requests.map((request) => attacker.call(connection, request)));
     for (const answer of answers) assert.match(answer?.type ?? 'none', /refused|not-master/);
   });
 }
 
-function forgedAdmissions({ nodes, traitor }: Battlefield): Promise<void> {
+function forgedAdmissions({ nodes, attacker }: AttackTarget): Promise<void> {
   const bytes = new Uint8Array(32);
   const bearer = { type: 'token', id: tokenId('a token that nobody has made') };
   const proof = { bearer, dialler: bytes, answerer: bytes, signature: new Uint8Array(64) };
@@ -154,33 +154,33 @@ function forgedAdmissions({ nodes, traitor }: Battlefield): Promise<void> {
       { type: 'admit-joiner', member },
     ];
   });
-  return everywhere(nodes, traitor, async (connection) => {
+  return everywhere(nodes, attacker, async (connection) => {
     for (const request of requests) {
-      const answer = await traitor.call(connection, request);
+      const answer = await attacker.call(connection, request);
       assert.notEqual(answer?.type, 'ok', `${request.type} of ${request.member.id}`);
     }
   });
 }
 
-function pushes({ nodes, traitor }: Battlefield): Promise<void> {
+function pushes({ nodes, attacker }: AttackTarget): Promise<void> {
   const content = randomBytes(1000);
   const sha256 = createHash('sha256').update(content).digest('hex');
-  return everywhere(nodes, traitor, async (connection) => {
+  return everywhere(nodes, attacker, async (connection) => {
     const push = async (size: number): Promise<void> => {
-      const answer = await traitor.ask(connection, BLOB_PROTOCOL, { type: 'push', sha256, size });
+      const answer = await attacker.ask(connection, BLOB_PROTOCOL, { type: 'push', sha256, size });
       assert.equal(answer?.code, 'REFUSED');
     };
     await Promise.all([content.length, 0, 2 ** 40].map(push));
-    const absent = await traitor.ask(connection, BLOB_PROTOCOL, { type: 'fetch', sha256 });
+    const absent = await attacker.ask(connection, BLOB_PROTOCOL, { type: 'fetch', sha256 });
     assert.equal(absent?.code, 'MISSING');
   });
 }
 
-function http({ nodes, traitor }: Battlefield): Promise<void> {
+function http({ nodes, attacker }: AttackTarget): Promise<void> {
   const lines = ['GET /tasks', 'GET /runs', 'DELETE /cluster/workers/x', 'POST /submit'];
-  return everywhere(nodes, traitor, async (connection) => {
+  return everywhere(nodes, attacker, async (connection) => {
     const request = async (line: string): Promise<void> => {
-      const stream = await traitor.open(connection, HTTP_PROTOCOL);
+      const stream = await attacker.open(connection, HTTP_PROTOCOL);
       const bearer = `authorization: Bearer ${'0'.repeat(64)}`;
       const rest = `host: x\r\n${bearer}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n`;
       stream.send(Buffer.from(`${line} HTTP/1.1\r\n${rest}`));
@@ -189,19 +189,19 @@ function http({ nodes, traitor }: Battlefield): Promise<void> {
       stream.abort(new Error('done'));
     };
     await Promise.all(lines.map(request));
-    await traitor.send(connection, HTTP_PROTOCOL, randomBytes(100_000));
+    await attacker.send(connection, HTTP_PROTOCOL, randomBytes(100_000));
   });
 }
 
 /** Publishes the messages once the gossip streams exist, which is shortly after connecting. */
 async function gossip(
-  field: Battlefield,
+  field: AttackTarget,
   messages: readonly [topic: string, bytes: Uint8Array][],
 ): Promise<void> {
-  const { nodes, traitor, clusterId } = field;
+  const { nodes, attacker, clusterId } = field;
   const connections: Connection[] = [];
-  for (const node of nodes) connections.push(await traitor.dial(node));
-  const { gossip: pubsub } = traitor.host.services;
+  for (const node of nodes) connections.push(await attacker.dial(node));
+  const { gossip: pubsub } = attacker.host.services;
   pubsub.subscribe(capacityTopic(clusterId));
   await eventually('the gossip streams', () =>
     connections.some(({ streams }) => streams.some(({ protocol }) => protocol.startsWith('/meshsub/'))),
@@ -213,7 +213,7 @@ async function gossip(
   for (const connection of connections) connection.abort(new Error('done'));
 }
 
-function lies({ traitor, clusterId, nodes, runId }: Battlefield): [string, Uint8Array][] {
+function lies({ attacker, clusterId, nodes, runId }: AttackTarget): [string, Uint8Array][] {
   const topic = capacityTopic(clusterId);
   const huge = Array.from({ length: 1024 }, (_, id) =>
     domainOf({ id, ways: 64, freeWays: 64, wayBytes: 2 ** 40 }),
@@ -221,18 +221,18 @@ function lies({ traitor, clusterId, nodes, runId }: Battlefield): [string, Uint8
   const runs = Array.from({ length: 4000 }, () => shareOf({ runId }));
   const victim = nodes[0]?.peer ?? '';
   const notices: object[] = [
-    noticeOf(traitor.id, { domains: huge }),
-    noticeOf(traitor.id, { sequence: 2, domains: huge.slice(0, 500), runs }),
-    noticeOf(traitor.id, { sequence: ABSURD, startedAtMs: 8_640_000_000_000_000 }),
-    { ...noticeOf(traitor.id), domains: [domainOf({ ways: 1e6, freeWays: 1e6 })] },
-    { ...noticeOf(traitor.id), domains: Array.from({ length: 20_000 }, (_, id) => domainOf({ id })) },
-    { ...noticeOf(traitor.id), load1: -1, cpus: 1e9 },
+    noticeOf(attacker.id, { domains: huge }),
+    noticeOf(attacker.id, { sequence: 2, domains: huge.slice(0, 500), runs }),
+    noticeOf(attacker.id, { sequence: ABSURD, startedAtMs: 8_640_000_000_000_000 }),
+    { ...noticeOf(attacker.id), domains: [domainOf({ ways: 1e6, freeWays: 1e6 })] },
+    { ...noticeOf(attacker.id), domains: Array.from({ length: 20_000 }, (_, id) => domainOf({ id })) },
+    { ...noticeOf(attacker.id), load1: -1, cpus: 1e9 },
     noticeOf(victim, { sequence: ABSURD, startedAtMs: 8_640_000_000_000_000, domains: [] }),
     { type: 'nothing' },
   ];
   const digest = {
     term: ABSURD,
-    master: traitor.id,
+    master: attacker.id,
     commitIndex: ABSURD,
     versions: { members: 1, tasks: 1, profiles: 1, runs: 1, models: 1, observations: 1 },
     queued: 0,
@@ -247,28 +247,28 @@ function lies({ traitor, clusterId, nodes, runId }: Battlefield): [string, Uint8
   ];
 }
 
-const flood = ({ traitor, clusterId }: Battlefield): [string, Uint8Array][] =>
+const flood = ({ attacker, clusterId }: AttackTarget): [string, Uint8Array][] =>
   Array.from({ length: 3000 }, (_, sequence) => [
     capacityTopic(clusterId),
-    encodeCbor(noticeOf(traitor.id, { sequence: 1000 + sequence })),
+    encodeCbor(noticeOf(attacker.id, { sequence: 1000 + sequence })),
   ]);
 
 /** Opens many streams, and stalls each in the middle of a large frame. */
-const halfFrames = ({ nodes, traitor }: Battlefield): Promise<void> =>
-  everywhere(nodes, traitor, async (connection) => {
+const halfFrames = ({ nodes, attacker }: AttackTarget): Promise<void> =>
+  everywhere(nodes, attacker, async (connection) => {
     const half = Buffer.concat([Uint8Array.of(0x80, 0x80, 0x80, 0x04), new Uint8Array(100_000)]);
     await Promise.all(
       Array.from({ length: 100 }, async () => {
-        const stream = await traitor.open(connection, CONTROL_PROTOCOL).catch(() => null);
+        const stream = await attacker.open(connection, CONTROL_PROTOCOL).catch(() => null);
         if (stream?.status === 'open') stream.send(half);
       }),
     );
     // This round trip ensures that the partial frames have arrived.
-    await traitor.call(connection, { type: 'nothing' });
+    await attacker.call(connection, { type: 'nothing' });
   });
 
 /** Exceeds the connection limit with idle sockets and with unauthenticated peers under new ids. */
-async function connections({ nodes }: Battlefield): Promise<void> {
+async function connections({ nodes }: AttackTarget): Promise<void> {
   const [node] = nodes;
   assert.ok(node);
   const [, , host = '', , port] = node.mesh.split('/');
@@ -293,7 +293,7 @@ async function connections({ nodes }: Battlefield): Promise<void> {
   }
 }
 
-async function wrongProofs({ nodes }: Battlefield): Promise<void> {
+async function wrongProofs({ nodes }: AttackTarget): Promise<void> {
   const [node] = nodes;
   assert.ok(node);
   const before = node.logs.length;
@@ -305,9 +305,9 @@ async function wrongProofs({ nodes }: Battlefield): Promise<void> {
       }),
     );
     await eventually('a successful inspection', () => node.inspect());
-    const told = node.logs.slice(before);
+    const logged = node.logs.slice(before);
     // The warning is logged once immediately, and then once per ten seconds for all peers together.
-    assert.ok(told.split('wrong join token').length <= 4, told);
+    assert.ok(logged.split('wrong join token').length <= 4, logged);
   } finally {
     await Promise.all(strangers.map((stranger) => stranger[Symbol.asyncDispose]()));
   }
@@ -342,14 +342,14 @@ export const ATTACKS: readonly Attack[] = [
   { name: 'wrong proofs of the join token', run: wrongProofs },
   {
     name: 'garbage from a member on every protocol',
-    run: ({ nodes, traitor }) => garbage(nodes, traitor),
+    run: ({ nodes, attacker }) => garbage(nodes, attacker),
   },
   {
     name: 'corrupted requests from a member',
-    run: ({ nodes, traitor }) => {
+    run: ({ nodes, attacker }) => {
       const requests = mutatedRequests(100);
-      return everywhere(nodes, traitor, (connection) =>
-        Promise.all(requests.map((bytes) => traitor.send(connection, CONTROL_PROTOCOL, bytes))),
+      return everywhere(nodes, attacker, (connection) =>
+        Promise.all(requests.map((bytes) => attacker.send(connection, CONTROL_PROTOCOL, bytes))),
       );
     },
   },

@@ -22,7 +22,7 @@ import type { DaemonProcess, TestCluster } from '../support/daemon-process.ts';
 import { HANG_MS } from '../support/eventually.ts';
 
 /** Bounds the wait for a stream to close, because some are left open on purpose. */
-const PATIENCE_MS = 2_000;
+const CLOSE_TIMEOUT_MS = 2_000;
 
 /** The response, or null if the stream was reset. */
 export type Reply = { readonly type: string; readonly code?: string } | null;
@@ -82,14 +82,14 @@ export class HostilePeer implements AsyncDisposable {
     const stream = await this.open(connection, protocol).catch(() => null);
     if (stream === null) return;
     const over = new Promise<void>((resolve) => {
-      setTimeout(resolve, PATIENCE_MS).unref();
+      setTimeout(resolve, CLOSE_TIMEOUT_MS).unref();
       stream.addEventListener('close', () => resolve());
       stream.addEventListener('remoteCloseWrite', () => resolve());
       stream.addEventListener('message', () => resolve());
     });
     try {
       stream.send(bytes);
-      await stream.close({ signal: AbortSignal.timeout(PATIENCE_MS) });
+      await stream.close({ signal: AbortSignal.timeout(CLOSE_TIMEOUT_MS) });
       if (stream.status === 'open' || stream.status === 'closing') await over;
     } catch {
       // The peer has reset the stream.

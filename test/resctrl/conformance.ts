@@ -7,19 +7,19 @@ import { describe, type TestContext, test } from 'node:test';
 import { fullMask, lowestRun, without } from '../../node/llc/masks.ts';
 import { readOccupancy } from '../../node/llc/resctrl/occupancy.ts';
 import { formatSchemata, parseSchemata, parseSizes } from '../../node/llc/resctrl/schemata.ts';
-import { Bench, type OpenSubject, refusal } from './bench.ts';
+import { ConformanceFixture, type OpenSubject, refusal } from './fixture.ts';
 
 export function describeResctrl(label: string, open: OpenSubject): void {
   describe(label, { concurrency: false }, () => {
-    const check = (name: string, body: (bench: Bench, test: TestContext) => Promise<void>) =>
+    const check = (name: string, body: (fixture: ConformanceFixture, test: TestContext) => Promise<void>) =>
       test(name, async (test) => {
         await using subject = await open();
         await subject.fs.locked(async () => {
-          await using bench = await Bench.open(subject);
-          await body(bench, test);
+          await using fixture = await ConformanceFixture.open(subject);
+          await body(fixture, test);
         });
       });
-    check('reports a consistent topology', tellsMachine);
+    check('reports a consistent topology', reportsTopology);
     check('creates a shareable group with ways and without threads', startsGroups);
     check('stores the masks that are written', holdsMasks);
     check('refuses invalid schemata and keeps the previous ones', refusesSchemata);
@@ -27,7 +27,7 @@ export function describeResctrl(label: string, open: OpenSubject): void {
     check('refuses an exclusive group that overlaps', refusesOverlap);
     check('keeps others out of an exclusive group', keepsOthersOut);
     check('moves threads, and children with them', movesThreads);
-    check('returns the threads of a removed group to the root group', handsBack);
+    check('returns the threads of a removed group to the root group', returnsThreadsToRoot);
     check('refuses invalid thread ids', refusesNonThreads);
     check('permits groups at the top only', permitsTopOnly);
     check('runs out of CLOSIDs, and reuses a freed one', runsOutOfClosids);
@@ -36,21 +36,21 @@ export function describeResctrl(label: string, open: OpenSubject): void {
   });
 }
 
-async function tellsMachine(bench: Bench): Promise<void> {
-  const { fs, topology } = bench;
+async function reportsTopology(fixture: ConformanceFixture): Promise<void> {
+  const { fs, topology } = fixture;
   assert.ok(topology.ways >= topology.minWays && topology.ways <= 32);
-  assert.equal(bench.fullMask, fullMask(topology.ways));
+  assert.equal(fixture.fullMask, fullMask(topology.ways));
   assert.ok(topology.closids >= 2);
   assert.ok(topology.domains.length >= 1);
   for (const domain of topology.domains) assert.ok(domain.wayBytes > 0);
-  assert.equal(without(topology.shareableBits, bench.fullMask), 0);
+  assert.equal(without(topology.shareableBits, fixture.fullMask), 0);
   const resources = parseSchemata(await fs.read('schemata')).map(({ resource }) => resource);
   for (const cache of topology.caches) assert.ok(resources.includes(cache));
 }
 
-async function startsGroups(bench: Bench): Promise<void> {
-  const { fs, topology } = bench;
-  const group = await bench.group('new');
+async function startsGroups(fixture: ConformanceFixture): Promise<void> {
+  const { fs, topology } = fixture;
+  const group = await fixture.group('new');
   const files = await fs.list(group);
   for (const name of ['cpus', 'cpus_list', 'mode', 'schemata', 'size', 'tasks'])
     assert.ok(files.includes(name));
@@ -73,20 +73,20 @@ async function startsGroups(bench: Bench): Promise<void> {
   }
 }
 
-async function holdsMasks(bench: Bench): Promise<void> {
-  const { fs, topology, cache, firstDomain } = bench;
-  const group = await bench.group('masks');
+async function holdsMasks(fixture: ConformanceFixture): Promise<void> {
+  const { fs, topology, cache, firstDomain } = fixture;
+  const group = await fixture.group('masks');
   const before = parseSchemata(await fs.read(`${group}/schemata`));
   const narrow = fullMask(topology.minWays);
   const written = formatSchemata([{ resource: cache, values: new Map([[firstDomain, narrow]]) }]);
   for (const text of [written, `  ${written}`, `${cache}:${firstDomain}=0x${narrow.toString(16)};\n`]) {
-    await fs.write(`${group}/schemata`, bench.fullLines(bench.fullMask));
+    await fs.write(`${group}/schemata`, fixture.fullLines(fixture.fullMask));
     await fs.write(`${group}/schemata`, text);
     for (const line of parseSchemata(await fs.read(`${group}/schemata`))) {
       if (!line.resource.startsWith('L3')) continue;
       for (const [id, mask] of line.values) {
         const isWritten = line.resource === cache && id === firstDomain;
-        assert.equal(mask, isWritten ? narrow : bench.fullMask, `${line.resource}:${id} after ${text}`);
+        assert.equal(mask, isWritten ? narrow : fixture.fullMask, `${line.resource}:${id} after ${text}`);
       }
     }
   }
@@ -95,9 +95,9 @@ async function holdsMasks(bench: Bench): Promise<void> {
   assert.deepEqual(parseSchemata(await fs.read(`${group}/schemata`)), before);
 }
 
-async function refusesSchemata(bench: Bench): Promise<void> {
-  const { fs, topology, cache, firstDomain: id } = bench;
-  const group = await bench.group('wrong');
+async function refusesSchemata(fixture: ConformanceFixture): Promise<void> {
+  const { fs, topology, cache, firstDomain: id } = fixture;
+  const group = await fixture.group('wrong');
   const tooWide = (2 ** topology.ways).toString(16);
   const unknown = Math.max(...topology.domains.map((domain) => domain.id)) + 1;
   const wrong: [string, RegExp | null][] = [
@@ -109,10 +109,10 @@ async function refusesSchemata(bench: Bench): Promise<void> {
     [`${cache}:${id}=${tooWide}\n`, /Mask out of range/],
     [`${cache}:${id}=zz\n`, /Non-hex/],
     [`${cache}:${id}\n`, /Missing '='/],
-    [`${cache}:${id}=${bench.fullMask.toString(16)};${id}=${bench.fullMask.toString(16)}\n`, /Duplicate/],
+    [`${cache}:${id}=${fixture.fullMask.toString(16)};${id}=${fixture.fullMask.toString(16)}\n`, /Duplicate/],
     [`NOSUCH:${id}=1\n`, /Unknown or unsupported resource name 'NOSUCH'/],
   ];
-  if (!bench.sparseMasks && topology.ways > 2) wrong.push([`${cache}:${id}=5\n`, /non-consecutive/]);
+  if (!fixture.sparseMasks && topology.ways > 2) wrong.push([`${cache}:${id}=5\n`, /non-consecutive/]);
   if (Number(await fs.read(`info/${cache}/min_cbm_bits`)) > 0)
     wrong.push([`${cache}:${id}=0\n`, /out of range/]);
   const before = await fs.read(`${group}/schemata`);
@@ -124,9 +124,9 @@ async function refusesSchemata(bench: Bench): Promise<void> {
   }
 }
 
-async function checksAllLines(bench: Bench): Promise<void> {
-  const { fs, topology, cache, firstDomain } = bench;
-  const group = await bench.group('lines');
+async function checksAllLines(fixture: ConformanceFixture): Promise<void> {
+  const { fs, topology, cache, firstDomain } = fixture;
+  const group = await fixture.group('lines');
   const before = await fs.read(`${group}/schemata`);
   const good = `${cache}:${firstDomain}=${fullMask(topology.minWays).toString(16)}\n`;
   const error = await refusal(fs.write(`${group}/schemata`, `${good}NOSUCH:0=1\n`));
@@ -134,11 +134,11 @@ async function checksAllLines(bench: Bench): Promise<void> {
   assert.equal(await fs.read(`${group}/schemata`), before);
 }
 
-async function refusesOverlap(bench: Bench): Promise<void> {
-  const { fs } = bench;
-  const group = await bench.group('overlap');
-  await bench.group('other');
-  await fs.write(`${group}/schemata`, bench.fullLines(bench.fullMask));
+async function refusesOverlap(fixture: ConformanceFixture): Promise<void> {
+  const { fs } = fixture;
+  const group = await fixture.group('overlap');
+  await fixture.group('other');
+  await fs.write(`${group}/schemata`, fixture.fullLines(fixture.fullMask));
   const error = await refusal(fs.write(`${group}/mode`, 'exclusive\n'));
   assert.equal(error?.code, 'EINVAL');
   assert.match(error?.lastCmdStatus ?? '', /overlaps/);
@@ -149,78 +149,78 @@ async function refusesOverlap(bench: Bench): Promise<void> {
 }
 
 /** This is the only test that changes the root group. The fixture restores its ways even after a failure. */
-async function keepsOthersOut(bench: Bench, test: TestContext): Promise<void> {
-  const { fs, topology } = bench;
-  const usable = lowestRun(without(bench.fullMask, topology.shareableBits));
+async function keepsOthersOut(fixture: ConformanceFixture, test: TestContext): Promise<void> {
+  const { fs, topology } = fixture;
+  const usable = lowestRun(without(fixture.fullMask, topology.shareableBits));
   const own = (usable & (fullMask(topology.minWays) * (usable & -usable))) >>> 0;
-  const rest = lowestRun(without(bench.fullMask, own));
-  if ((await bench.groups()).length > 0) return test.skip('other programs have groups here');
+  const rest = lowestRun(without(fixture.fullMask, own));
+  if ((await fixture.groups()).length > 0) return test.skip('other programs have groups here');
   if (own === 0 || rest === 0) return test.skip('all ways are shared with I/O');
-  const group = await bench.group('exclusive');
-  await fs.write(`${group}/schemata`, bench.fullLines(own));
-  await fs.write('schemata', bench.fullLines(rest));
+  const group = await fixture.group('exclusive');
+  await fs.write(`${group}/schemata`, fixture.fullLines(own));
+  await fs.write('schemata', fixture.fullLines(rest));
   await fs.write(`${group}/mode`, 'exclusive\n');
   assert.equal(await fs.read(`${group}/mode`), 'exclusive\n');
-  const other = await bench.group('kept-out');
+  const other = await fixture.group('kept-out');
   for (const { resource, values } of parseSchemata(await fs.read(`${other}/schemata`))) {
     if (resource.startsWith('L3')) for (const mask of values.values()) assert.equal(mask & own, 0);
   }
   for (const path of [`${other}/schemata`, 'schemata']) {
-    const error = await refusal(fs.write(path, bench.fullLines(bench.fullMask)));
+    const error = await refusal(fs.write(path, fixture.fullLines(fixture.fullMask)));
     assert.equal(error?.code, 'EINVAL');
     assert.match(error?.lastCmdStatus ?? '', /Overlaps with exclusive group/);
   }
-  const growth = await refusal(fs.write(`${group}/schemata`, bench.fullLines(bench.fullMask)));
+  const growth = await refusal(fs.write(`${group}/schemata`, fixture.fullLines(fixture.fullMask)));
   assert.equal(growth?.code, 'EINVAL');
   await fs.write(`${group}/mode`, 'shareable\n');
-  await fs.write(`${other}/schemata`, bench.fullLines(bench.fullMask));
+  await fs.write(`${other}/schemata`, fixture.fullLines(fixture.fullMask));
 }
 
-async function movesThreads(bench: Bench): Promise<void> {
-  const { fs } = bench;
-  const [first, second] = [await bench.group('first'), await bench.group('second')];
-  const parent = await bench.spawn();
-  assert.ok((await bench.tids('')).includes(parent.pid));
+async function movesThreads(fixture: ConformanceFixture): Promise<void> {
+  const { fs } = fixture;
+  const [first, second] = [await fixture.group('first'), await fixture.group('second')];
+  const parent = await fixture.spawn();
+  assert.ok((await fixture.tids('')).includes(parent.pid));
   const before = await parent.fork();
   await fs.write(`${first}/tasks`, `${parent.pid}\n`);
-  assert.deepEqual(await bench.tids(first), [parent.pid]);
-  assert.ok(!(await bench.tids('')).includes(parent.pid));
+  assert.deepEqual(await fixture.tids(first), [parent.pid]);
+  assert.ok(!(await fixture.tids('')).includes(parent.pid));
   const child = await parent.fork();
-  assert.deepEqual((await bench.tids(first)).sort(ascending), [parent.pid, child].sort(ascending));
+  assert.deepEqual((await fixture.tids(first)).sort(ascending), [parent.pid, child].sort(ascending));
   // A child that was forked before the move stays in its group.
-  assert.ok((await bench.tids('')).includes(before));
+  assert.ok((await fixture.tids('')).includes(before));
   // The tasks file needs no trailing newline.
   await fs.write(`${second}/tasks`, String(parent.pid));
-  assert.deepEqual(await bench.tids(first), [child]);
-  assert.deepEqual(await bench.tids(second), [parent.pid]);
+  assert.deepEqual(await fixture.tids(first), [child]);
+  assert.deepEqual(await fixture.tids(second), [parent.pid]);
 }
 
-async function handsBack(bench: Bench): Promise<void> {
-  const { fs } = bench;
-  const group = await bench.group('removed');
-  const process = await bench.spawn();
+async function returnsThreadsToRoot(fixture: ConformanceFixture): Promise<void> {
+  const { fs } = fixture;
+  const group = await fixture.group('removed');
+  const process = await fixture.spawn();
   await fs.write(`${group}/tasks`, `${process.pid}\n`);
   await fs.rmdir(group);
-  assert.ok((await bench.tids('')).includes(process.pid));
+  assert.ok((await fixture.tids('')).includes(process.pid));
   assert.equal((await refusal(fs.rmdir(group)))?.code, 'ENOENT');
   assert.equal((await refusal(fs.read(`${group}/schemata`)))?.code, 'ENOENT');
 }
 
-async function refusesNonThreads(bench: Bench): Promise<void> {
-  const { fs } = bench;
-  const group = await bench.group('nobody');
-  const ended = await bench.spawn();
+async function refusesNonThreads(fixture: ConformanceFixture): Promise<void> {
+  const { fs } = fixture;
+  const group = await fixture.group('nobody');
+  const ended = await fixture.spawn();
   await ended.end();
   assert.equal((await refusal(fs.write(`${group}/tasks`, `${ended.pid}\n`)))?.code, 'ESRCH');
   for (const text of ['-1\n', 'abc\n', '1 2\n', '1\n2\n']) {
     assert.equal((await refusal(fs.write(`${group}/tasks`, text)))?.code, 'EINVAL', JSON.stringify(text));
   }
-  assert.deepEqual(await bench.tids(group), []);
+  assert.deepEqual(await fixture.tids(group), []);
 }
 
-async function permitsTopOnly(bench: Bench): Promise<void> {
-  const { fs } = bench;
-  const group = await bench.group('top');
+async function permitsTopOnly(fixture: ConformanceFixture): Promise<void> {
+  const { fs } = fixture;
+  const group = await fixture.group('top');
   assert.equal((await refusal(fs.mkdir(group)))?.code, 'EEXIST');
   assert.equal((await refusal(fs.mkdir(`${group}/below`)))?.code, 'EPERM');
   // The error changed to ENODEV in some kernel between 6.12 and 7.3.
@@ -233,37 +233,38 @@ async function permitsTopOnly(bench: Bench): Promise<void> {
   assert.equal((await refusal(fs.list(`${group}/tasks`)))?.code, 'ENOTDIR');
 }
 
-async function runsOutOfClosids(bench: Bench, test: TestContext): Promise<void> {
-  const { fs, topology } = bench;
-  const free = topology.closids - 1 - (await bench.groups()).length;
-  if (bench.rmids > 0 && bench.rmids <= topology.closids + 1) return test.skip('RMIDs would run out first');
+async function runsOutOfClosids(fixture: ConformanceFixture, test: TestContext): Promise<void> {
+  const { fs, topology } = fixture;
+  const free = topology.closids - 1 - (await fixture.groups()).length;
+  if (fixture.rmids > 0 && fixture.rmids <= topology.closids + 1)
+    return test.skip('RMIDs would run out first');
   const made: string[] = [];
-  for (let index = 0; index < free; index++) made.push(await bench.group(`full-${index}`));
-  const error = await refusal(bench.group('one-too-many'));
+  for (let index = 0; index < free; index++) made.push(await fixture.group(`full-${index}`));
+  const error = await refusal(fixture.group('one-too-many'));
   assert.equal(error?.code, 'ENOSPC');
   assert.match(error?.lastCmdStatus ?? '', /Out of CLOSIDs/);
   const last = made.at(-1);
   if (last === undefined) return;
   await fs.rmdir(last);
-  await bench.group('again');
+  await fixture.group('again');
 }
 
-async function countsInMonitors(bench: Bench, test: TestContext): Promise<void> {
-  const { fs, topology } = bench;
-  const group = await bench.group('counted');
-  if (bench.rmids === 0) {
+async function countsInMonitors(fixture: ConformanceFixture, test: TestContext): Promise<void> {
+  const { fs, topology } = fixture;
+  const group = await fixture.group('counted');
+  if (fixture.rmids === 0) {
     assert.deepEqual(await readOccupancy(fs, group), []);
     return test.skip('this machine has no cache monitoring');
   }
   const monitor = `${group}/mon_groups/part`;
-  await bench.mkdir(monitor);
-  const process = await bench.spawn();
+  await fixture.mkdir(monitor);
+  const process = await fixture.spawn();
   const outside = await refusal(fs.write(`${monitor}/tasks`, `${process.pid}\n`));
   assert.equal(outside?.code, 'EINVAL');
   await fs.write(`${group}/tasks`, `${process.pid}\n`);
   await fs.write(`${monitor}/tasks`, `${process.pid}\n`);
-  assert.deepEqual(await bench.tids(monitor), [process.pid]);
-  assert.deepEqual(await bench.tids(group), [process.pid]);
+  assert.deepEqual(await fixture.tids(monitor), [process.pid]);
+  assert.deepEqual(await fixture.tids(group), [process.pid]);
   for (const path of ['', group, monitor]) {
     const counters = await readOccupancy(fs, path);
     assert.deepEqual(
@@ -273,13 +274,13 @@ async function countsInMonitors(bench: Bench, test: TestContext): Promise<void> 
     for (const { llcOccupancy } of counters) assert.ok(llcOccupancy === null || llcOccupancy >= 0);
   }
   await fs.rmdir(monitor);
-  assert.deepEqual(await bench.tids(group), [process.pid]);
+  assert.deepEqual(await fixture.tids(group), [process.pid]);
 }
 
-async function narrowsBandwidth(bench: Bench, test: TestContext): Promise<void> {
-  const { fs, topology, firstDomain } = bench;
+async function narrowsBandwidth(fixture: ConformanceFixture, test: TestContext): Promise<void> {
+  const { fs, topology, firstDomain } = fixture;
   if (topology.mba === null) return test.skip('this machine has no memory bandwidth allocation');
-  const group = await bench.group('bandwidth');
+  const group = await fixture.group('bandwidth');
   const { minBandwidth } = topology.mba;
   const read = async () =>
     parseSchemata(await fs.read(`${group}/schemata`))

@@ -10,8 +10,8 @@ import { readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { detectResctrl } from '../../node/llc/resctrl/detect.ts';
 import { DEFAULT_RESCTRL_ROOT, RealResctrl } from '../../node/llc/resctrl/real.ts';
-import { GROUP_PREFIX, type Subject } from './bench.ts';
 import { describeResctrl } from './conformance.ts';
+import { GROUP_PREFIX, type Subject } from './fixture.ts';
 import { spawnProcess } from './processes.ts';
 
 const RMID_WAIT_MS = 1000;

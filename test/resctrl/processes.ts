@@ -1,7 +1,7 @@
 /** Real idle processes that fork on request. */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import type { SubjectProcess } from './bench.ts';
+import type { SubjectProcess } from './fixture.ts';
 
 /** Forks a child for each input line and prints its pid. It kills its children when it exits. */
 const PROGRAM = `

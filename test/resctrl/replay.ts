@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import type { EmulatedResctrl } from '../../node/llc/emulator/emulator.ts';
 import { ResctrlError } from '../../node/llc/resctrl/port.ts';
-import { create, emulate, groupsOf, SimulatedProcesses, unlink } from './paper-machine.ts';
 import { machineOf } from './recorded-machine.ts';
+import { create, emulate, groupsOf, SimulatedProcesses, unlink } from './simulated-machine.ts';
 import { parseTranscript, type TranscriptStep } from './transcript.ts';
 
 type Step<K extends TranscriptStep['kind']> = Extract<TranscriptStep, { kind: K }>;

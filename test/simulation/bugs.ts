@@ -6,16 +6,16 @@
  * The exit code is 1 if the simulator misses a bug.
  */
 import { MUTANTS } from './mutants.ts';
-import { Nursery } from './plant.ts';
+import { MutantWorkspace } from './plant.ts';
 
 /** Each bug must be found within this many seeds. */
 const SEEDS = 1000;
 
 const words = process.argv.slice(2).join(' ');
-await using nursery = await Nursery.open();
+await using workspace = await MutantWorkspace.open();
 for (const mutant of MUTANTS.filter(({ name }) => name.includes(words))) {
   const begun = performance.now();
-  const found = await nursery.hunt(mutant, SEEDS);
+  const found = await workspace.hunt(mutant, SEEDS);
   const isFound = found?.includes('FAILED') === true;
   const seconds = ((performance.now() - begun) / 1000).toFixed(1);
   console.log(`${isFound ? 'found' : 'NOT FOUND'} (${seconds} s): ${mutant.name}`);

@@ -50,7 +50,7 @@ export interface Checks {
 /**
  * Checks the only property that survives a lying voter: a running node never replaces an entry that it has applied.
  */
-export class OwnWordChecker implements Checks {
+export class AppliedPrefixChecker implements Checks {
   readonly #applied = new Map<SimNode, Entry[]>();
 
   get committedCount(): number {

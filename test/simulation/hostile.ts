@@ -36,7 +36,7 @@ export const HOSTILE: NodeId = 'h';
 /** With one lying voter among five, three honest voters are a majority even without the fourth. */
 const HONEST_VOTERS = 4;
 /** The number of observed frames that are kept for replay. */
-const REMEMBERED = 200;
+const REPLAY_BUFFER_SIZE = 200;
 
 export const votes = (hostility: Hostility): boolean => hostility.endsWith('voter');
 
@@ -58,7 +58,7 @@ export function withHostile(scenario: Scenario, hostility: Hostility): Scenario 
 }
 
 /** Whether the honest voters still form a majority once the hostile member is stopped. */
-export const endures = ({ voters, learners }: Configuration): boolean =>
+export const survivesHostile = ({ voters, learners }: Configuration): boolean =>
   !voters.includes(HOSTILE) || voters.length - 1 >= quorum({ voters, learners });
 
 export interface HostileWorld {
@@ -108,7 +108,7 @@ export class Hostile {
 
   /** Records a message between any two nodes for later replay. */
   overhear(message: Message): void {
-    this.#heard[Math.floor(this.#world.random.next() * REMEMBERED)] = message;
+    this.#heard[Math.floor(this.#world.random.next() * REPLAY_BUFFER_SIZE)] = message;
   }
 
   #strike(): void {
@@ -149,7 +149,7 @@ export class Hostile {
   #draw(target: SimNode): Message | null {
     const { random } = this.#world;
     if (this.#hostility === 'meddling voter') return this.#meddle(target);
-    const again = this.#heard[Math.floor(random.next() * REMEMBERED)];
+    const again = this.#heard[Math.floor(random.next() * REPLAY_BUFFER_SIZE)];
     if (again !== undefined && random.chance(0.25)) return { ...again, term: this.#pickTerm(target) };
     return { ...this.#anyBody(target), term: this.#pickTerm(target) };
   }

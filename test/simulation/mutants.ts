@@ -32,7 +32,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'placements that are proposed but not yet applied reserve no ways',
     file: 'node/scheduler/capacity/pending-placements.ts',
     find: 'return this.#allocated;',
-    replace: 'return new LentWays();',
+    replace: 'return new AllocatedWays();',
   },
   {
     name: 'a plan allocates the same ways in two of its steps',
@@ -296,7 +296,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'a new master does not dispatch runs that an earlier one placed',
     isWhole: true,
     file: 'node/master/runs/reconciler.ts',
-    find: '!isOfBefore(run))\n        await this.#deps.dispatcher.send(run);',
-    replace: '!isOfBefore(run))\n        continue;',
+    find: '!predatesBoot(run))\n        await this.#deps.dispatcher.send(run);',
+    replace: '!predatesBoot(run))\n        continue;',
   },
 ];

@@ -12,7 +12,7 @@ export interface NemesisWorld {
   readonly scheduler: Scheduler;
   readonly random: Prng;
   readonly scenario: Scenario;
-  readonly network: Pick<Network<unknown>, 'cut' | 'mend'>;
+  readonly network: Pick<Network<unknown>, 'cut' | 'heal'>;
   readonly nodes: readonly SimNode[];
   readonly client: Client;
   /** Drives random leadership transfers, or null for none. A separate generator leaves the other draws unchanged. */
@@ -24,7 +24,7 @@ export interface NemesisWorld {
   /** Returns the next configuration change towards making every node a member. */
   plan(leader: SimNode): ConfigurationChange | null;
   /** Whether a random membership change may produce this configuration. */
-  mayRest(configuration: Configuration): boolean;
+  allowsConfiguration(configuration: Configuration): boolean;
   log(line: string): void;
 }
 
@@ -40,7 +40,7 @@ export class Nemesis {
     const { scheduler, random, scenario } = this.#world;
     const strike = (): void => {
       if (this.#over) return;
-      this.#strike();
+      this.#injectFault();
       scheduler.after(random.next() * 2 * scenario.nemesisMs, strike);
     };
     scheduler.after(random.next() * 300, strike);
@@ -71,7 +71,7 @@ export class Nemesis {
   /** Restores all links and restarts all nodes. */
   end(): void {
     this.#over = true;
-    this.#world.network.mend();
+    this.#world.network.heal();
     for (const node of this.#world.nodes) this.#restart(node);
   }
 
@@ -86,7 +86,7 @@ export class Nemesis {
     });
   }
 
-  #strike(): void {
+  #injectFault(): void {
     const { random, scenario, nodes } = this.#world;
     const dice = random.next();
     if (dice < 0.3) this.#crash(this.#victim());
@@ -94,7 +94,7 @@ export class Nemesis {
     else if (dice < 0.65) this.#isolate(this.#victim());
     else if (dice < 0.72) this.#split();
     else if (dice < 0.78) this.#cutOneWay();
-    else if (dice < 0.88) this.#world.network.mend();
+    else if (dice < 0.88) this.#world.network.heal();
     else if (dice < 0.9) this.#falseHint();
     else if (scenario.changesMembers) this.#changeMembers();
   }
@@ -175,16 +175,16 @@ export class Nemesis {
     const leaders = nodes.filter((node) => node.alive && node.head().role === 'leader');
     if (leaders.length === 0) return;
     const leader = random.pick(leaders);
-    const change = random.chance(0.5) ? this.#world.plan(leader) : this.#wild(leader);
+    const change = random.chance(0.5) ? this.#world.plan(leader) : this.#randomChange(leader);
     if (change === null) return;
     const next = applyChange(leader.head().configuration, change);
-    if (!next.ok || !this.#world.mayRest(next.value)) return;
+    if (!next.ok || !this.#world.allowsConfiguration(next.value)) return;
     const proposed = leader.step({ type: 'propose-change', change });
     if (proposed?.accepted === 1) log(`${leader.id} ${change.type} ${change.node}`);
   }
 
   /** Returns a random valid change, whether or not it is sensible. */
-  #wild(leader: SimNode): ConfigurationChange | null {
+  #randomChange(leader: SimNode): ConfigurationChange | null {
     const { random, scenario } = this.#world;
     const type = random.pick(['add-learner', 'promote', 'demote', 'remove'] as const);
     const node = random.chance(0.3) ? leader.id : random.pick(scenario.nodes);

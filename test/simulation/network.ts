@@ -3,7 +3,7 @@ import type { NodeId } from '../../node/consensus/types.ts';
 import type { Prng } from './prng.ts';
 import type { Scheduler } from './scheduler.ts';
 
-export interface NetworkWeather {
+export interface NetworkFaults {
   readonly dropChance: number;
   readonly duplicateChance: number;
   /** The probability that a message is delayed by up to `longDelayMs`. */
@@ -12,7 +12,7 @@ export interface NetworkWeather {
   readonly longDelayMs: number;
 }
 
-export const FAIR_WEATHER: NetworkWeather = {
+export const RELIABLE_NETWORK: NetworkFaults = {
   dropChance: 0,
   duplicateChance: 0,
   lateChance: 0,
@@ -21,7 +21,7 @@ export const FAIR_WEATHER: NetworkWeather = {
 };
 
 export class Network<Payload> {
-  weather: NetworkWeather = FAIR_WEATHER;
+  faults: NetworkFaults = RELIABLE_NETWORK;
   readonly #scheduler: Scheduler;
   readonly #random: Prng;
   readonly #deliver: (from: NodeId, to: NodeId, payload: Payload) => void;
@@ -42,19 +42,19 @@ export class Network<Payload> {
     this.#cut.add(`${from}>${to}`);
   }
 
-  mend(): void {
+  heal(): void {
     this.#cut.clear();
   }
 
   send(from: NodeId, to: NodeId, payload: Payload): void {
-    const { dropChance, duplicateChance } = this.weather;
+    const { dropChance, duplicateChance } = this.faults;
     if (this.#cut.has(`${from}>${to}`) || this.#random.chance(dropChance)) return;
     this.#schedule(from, to, payload);
     if (this.#random.chance(duplicateChance)) this.#schedule(from, to, payload);
   }
 
   #schedule(from: NodeId, to: NodeId, payload: Payload): void {
-    const { lateChance, delayMs, longDelayMs } = this.weather;
+    const { lateChance, delayMs, longDelayMs } = this.faults;
     const longest = this.#random.chance(lateChance) ? longDelayMs : delayMs;
     const delay = 0.5 + this.#random.next() * longest;
     this.#scheduler.after(delay, () => {

@@ -11,18 +11,18 @@ const ROOT = join(import.meta.dirname, '../..');
 const COPIED = ['node', 'predictor', 'protocols', 'test', 'package.json'];
 
 /** A temporary copy of the sources, in which one mutant at a time is planted. */
-export class Nursery implements AsyncDisposable {
+export class MutantWorkspace implements AsyncDisposable {
   readonly #directory: string;
 
   private constructor(directory: string) {
     this.#directory = directory;
   }
 
-  static async open(): Promise<Nursery> {
+  static async open(): Promise<MutantWorkspace> {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-mutants-'));
     for (const path of COPIED) await cp(join(ROOT, path), join(directory, path), { recursive: true });
     await symlink(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
-    return new Nursery(directory);
+    return new MutantWorkspace(directory);
   }
 
   /** Returns the simulator's failure output, or null if it did not find the mutant within `seeds`. */

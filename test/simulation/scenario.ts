@@ -1,16 +1,16 @@
 /** The parameters that a seed determines before the simulation starts. */
 import type { Configuration } from '../../node/consensus/types.ts';
-import { FAIR_WEATHER, type NetworkWeather } from './network.ts';
+import { type NetworkFaults, RELIABLE_NETWORK } from './network.ts';
 import type { Prng } from './prng.ts';
-import type { DiskWeather } from './sim-node.ts';
+import type { DiskFaults } from './sim-node.ts';
 
 export interface Scenario {
   /** All nodes. Those that are not in `initial` start with an empty log. */
   readonly nodes: readonly string[];
   readonly initial: Configuration;
   readonly maxVoters: number;
-  readonly network: NetworkWeather;
-  readonly disk: DiskWeather;
+  readonly network: NetworkFaults;
+  readonly disk: DiskFaults;
   /** The mean time between two injected faults. */
   readonly nemesisMs: number;
   readonly changesMembers: boolean;
@@ -41,7 +41,7 @@ export function drawScenario(random: Prng): Scenario {
     nodes,
     initial: { voters, learners: [] },
     maxVoters: random.pick([3, 5, 7]),
-    network: random.chance(0.15) ? FAIR_WEATHER : drawNetwork(random),
+    network: random.chance(0.15) ? RELIABLE_NETWORK : drawNetwork(random),
     disk: {
       delayMs: random.pick([1, 5, 15]),
       stallChance: random.pick([0, 0.01, 0.05]),
@@ -59,7 +59,7 @@ export function drawScenario(random: Prng): Scenario {
   };
 }
 
-const drawNetwork = (random: Prng): NetworkWeather => ({
+const drawNetwork = (random: Prng): NetworkFaults => ({
   dropChance: random.pick([0, 0.02, 0.1, 0.25]),
   duplicateChance: random.pick([0, 0.05, 0.2]),
   lateChance: random.pick([0, 0.05, 0.2]),
@@ -76,8 +76,8 @@ export function focused(scenario: Scenario, seed: number): Scenario {
   // The membership stays fixed, so that an undamaged majority remains.
   if (isDamaged(seed)) return { ...scenario, changesMembers: false };
   // An old and a new leader overlap only if the election is fast.
-  if (isRead(seed)) return { ...scenario, network: FAIR_WEATHER, disk: CALM_DISK };
+  if (isRead(seed)) return { ...scenario, network: RELIABLE_NETWORK, disk: RELIABLE_DISK };
   return scenario;
 }
 
-const CALM_DISK: DiskWeather = { delayMs: 1, stallChance: 0, stallMs: 0 };
+const RELIABLE_DISK: DiskFaults = { delayMs: 1, stallChance: 0, stallMs: 0 };

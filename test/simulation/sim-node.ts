@@ -15,16 +15,16 @@ import type { Scheduler } from './scheduler.ts';
 import type { SimMachine } from './sim-machine.ts';
 
 /** The ways in which a disk may violate its contract. They test that the checker detects the consequences. */
-export type Dishonesty = 'none' | 'says synced before it is' | 'forgets the vote' | 'loses the last entry';
+export type DiskBug = 'none' | 'says synced before it is' | 'forgets the vote' | 'loses the last entry';
 
-export interface DiskWeather {
+export interface DiskFaults {
   readonly delayMs: number;
   readonly stallChance: number;
   readonly stallMs: number;
 }
 
 /** The policy for snapshots and log compaction. */
-export interface ImageHabit {
+export interface SnapshotPolicy {
   /** The number of entries between two snapshots. 0 disables snapshots. */
   readonly every: number;
   readonly trailingEntries: number;
@@ -35,18 +35,18 @@ export type NewCore = (...given: ConstructorParameters<typeof RaftCore>) => Raft
 export interface SimNodeWorld {
   readonly scheduler: Scheduler;
   readonly random: Prng;
-  readonly dishonesty: Dishonesty;
+  readonly diskBug: DiskBug;
   /** Whether every message is encoded and decoded. */
   readonly useCodec: boolean;
   readonly machine: SimMachine;
-  readonly images: ImageHabit;
+  readonly snapshots: SnapshotPolicy;
   readonly newCore: NewCore;
   /** Returns the disk of another node, or null if that node is down. */
   diskOf(id: NodeId): MemoryDisk | null;
   /** Called after a node installs a peer's snapshot, which makes it forget its pending proposals. */
   installed(node: SimNode): void;
   checker(): Checks;
-  diskWeather(): DiskWeather;
+  diskFaults(): DiskFaults;
   send(from: NodeId, to: NodeId, message: Message): void;
   /** After an entry was applied. */
   applied(node: SimNode, entry: Entry): void;
@@ -66,11 +66,11 @@ export class SimNode {
   retired = false;
   applied = 0;
   /** Incremented at each start, so that events from before a restart are ignored. */
-  #life = 0;
+  #incarnation = 0;
   #core: RaftCore | null = null;
   #replica: Replica | null = null;
   #inFlight: Persist | null = null;
-  #imaging = false;
+  #isSnapshotting = false;
   #tickMs = 0;
   readonly #options: CoreOptions;
   readonly #world: SimNodeWorld;
@@ -93,15 +93,15 @@ export class SimNode {
 
   start(tickMs: number): void {
     if (this.retired) return;
-    const life = ++this.#life;
+    const incarnation = ++this.#incarnation;
     this.#tickMs = tickMs;
-    this.#imaging = false;
+    this.#isSnapshotting = false;
     this.alive = true;
     this.machine.reset();
     const { hardState, entries, base, image } = this.disk;
     this.applied = image?.at.index ?? base.index;
     if (image !== null) restore(this.machine, this.disk);
-    const votedFor = this.#world.dishonesty === 'forgets the vote' ? null : hardState.votedFor;
+    const votedFor = this.#world.diskBug === 'forgets the vote' ? null : hardState.votedFor;
     const seed = {
       hardState: { ...hardState, votedFor },
       base,
@@ -115,11 +115,11 @@ export class SimNode {
       send: (to, message) => this.#send(to, message),
       apply: (entry) => this.#apply(entry),
       refused: (refused) => this.#world.refused(this, refused),
-      behind: (behind) => this.#bring(behind, life),
+      behind: (behind) => this.#installSnapshot(behind, incarnation),
     });
     this.#replica.begin();
     const tick = (): void => {
-      if (this.#life !== life || !this.alive) return;
+      if (this.#incarnation !== incarnation || !this.alive) return;
       this.step({ type: 'tick' });
       this.#world.scheduler.after(tickMs, tick);
     };
@@ -130,9 +130,9 @@ export class SimNode {
   crash(): void {
     if (!this.alive) return;
     this.alive = false;
-    const { dishonesty, random } = this.#world;
+    const { diskBug, random } = this.#world;
     if (this.#inFlight !== null && random.chance(0.5)) this.disk.write(this.#inFlight);
-    if (dishonesty === 'loses the last entry' && this.disk.entries.length > 1) {
+    if (diskBug === 'loses the last entry' && this.disk.entries.length > 1) {
       this.disk.entries.pop();
       const lastIndex = this.disk.base.index + this.disk.entries.length;
       const commitIndex = Math.min(this.disk.hardState.commitIndex, lastIndex);
@@ -146,44 +146,44 @@ export class SimNode {
     const proposed = this.#replica.step(input);
     if (!this.#core?.abstains) this.disk.lost = null;
     this.#world.stepped(this);
-    this.#makeImage();
+    this.#takeSnapshot();
     return proposed;
   }
 
   /** As in production, the snapshot is written while the log grows, and is adopted once its entries are durable. */
-  #makeImage(): void {
-    const { images, scheduler, random } = this.#world;
+  #takeSnapshot(): void {
+    const { snapshots, scheduler, random } = this.#world;
     const since = this.applied - (this.disk.image?.at.index ?? 0);
-    if (images.every === 0 || this.#imaging || since < images.every) return;
-    this.#imaging = true;
-    const life = this.#life;
+    if (snapshots.every === 0 || this.#isSnapshotting || since < snapshots.every) return;
+    this.#isSnapshotting = true;
+    const incarnation = this.#incarnation;
     const at = this.core.checkpointAt(this.applied);
     const chunks = [...this.machine.snapshot()];
     const finish = (): void => {
-      if (this.#life !== life || !this.alive) return;
+      if (this.#incarnation !== incarnation || !this.alive) return;
       if (this.core.durableIndex < at.index) {
         scheduler.after(5, finish);
         return;
       }
       const base = this.core.checkpointAt(
-        Math.max(this.core.log.baseIndex, at.index - images.trailingEntries),
+        Math.max(this.core.log.baseIndex, at.index - snapshots.trailingEntries),
       );
       store(this.disk, at.index, chunks);
-      this.disk.begin({ image: imageOf(at, chunks), base, hardState: null });
-      this.#imaging = false;
+      this.disk.begin({ image: snapshotOf(at, chunks), base, hardState: null });
+      this.#isSnapshotting = false;
       this.step({ type: 'compacted', index: base.index });
     };
     scheduler.after(random.next() * 20, finish);
   }
 
   /** Atomically replaces the log with the leader's snapshot. */
-  #bring({ leader, index }: Behind, life: number): void {
-    if (this.#imaging) return;
-    this.#imaging = true;
+  #installSnapshot({ leader, index }: Behind, incarnation: number): void {
+    if (this.#isSnapshotting) return;
+    this.#isSnapshotting = true;
     const { scheduler, random, diskOf, installed } = this.#world;
     scheduler.after(random.next() * 40, () => {
-      if (this.#life !== life || !this.alive) return;
-      this.#imaging = false;
+      if (this.#incarnation !== incarnation || !this.alive) return;
+      this.#isSnapshotting = false;
       const theirs = diskOf(leader);
       const image = theirs?.image ?? null;
       if (theirs === null || image === null || image.at.index < index) return;
@@ -200,27 +200,27 @@ export class SimNode {
   }
 
   #write(persist: Persist): void {
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     this.#inFlight = persist;
-    const { scheduler, random, dishonesty } = this.#world;
-    const { delayMs, stallChance, stallMs } = this.#world.diskWeather();
+    const { scheduler, random, diskBug } = this.#world;
+    const { delayMs, stallChance, stallMs } = this.#world.diskFaults();
     const delay = 0.2 + random.next() * (random.chance(stallChance) ? stallMs : delayMs);
     this.#world.writing(this, persist, delay);
     const done = (): void => {
-      if (this.#life !== life || !this.alive) return;
+      if (this.#incarnation !== incarnation || !this.alive) return;
       this.disk.write(persist);
       this.#inFlight = null;
       this.#replica?.written();
       this.#world.stepped(this);
     };
-    if (dishonesty === 'says synced before it is') {
+    if (diskBug === 'says synced before it is') {
       // The write becomes durable 20 ms later, in order. A crash before then loses acknowledged data.
       scheduler.after(20, () => {
-        if (this.#life === life && this.alive) this.disk.write(persist);
+        if (this.#incarnation === incarnation && this.alive) this.disk.write(persist);
       });
       this.#inFlight = null;
       scheduler.after(0, () => {
-        if (this.#life !== life || !this.alive) return;
+        if (this.#incarnation !== incarnation || !this.alive) return;
         this.#replica?.written();
         this.#world.stepped(this);
       });
@@ -242,7 +242,7 @@ export class SimNode {
   }
 }
 
-const imageOf = (at: Checkpoint, chunks: readonly Uint8Array[]): Snapshot => ({
+const snapshotOf = (at: Checkpoint, chunks: readonly Uint8Array[]): Snapshot => ({
   at,
   chunks: chunks.length,
   bytes: chunks.reduce((sum, { length }) => sum + length, 0),

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { cases } from '../support/thorough.ts';
 import { Violation } from './checker.ts';
 import { HOSTILITIES } from './hostile.ts';
-import type { Dishonesty } from './sim-node.ts';
+import type { DiskBug } from './sim-node.ts';
 import { type SimulationResult, simulate } from './simulation.ts';
 
 const SEEDS = cases(100);
@@ -14,9 +14,9 @@ const HOSTILE_SEEDS = cases(30);
 /** A faulty disk must be detected within this many seeds. */
 const HUNT_SEEDS = 1000;
 
-function hunt(dishonesty: Dishonesty): SimulationResult | undefined {
+function hunt(diskBug: DiskBug): SimulationResult | undefined {
   for (let seed = 1; seed <= HUNT_SEEDS; seed++) {
-    const result = simulate({ seed, dishonesty });
+    const result = simulate({ seed, diskBug });
     if (result.failure !== null) return result;
   }
   return undefined;

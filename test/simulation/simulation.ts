@@ -10,16 +10,16 @@ import { RaftCore } from '../../node/consensus/core.ts';
 import type { CoreOptions } from '../../node/consensus/core-state.ts';
 import { memberToPlan, type PlannedMember, planMembership } from '../../node/consensus/membership.ts';
 import type { Message, Persist } from '../../node/consensus/messages.ts';
-import { type Objection, VIOLATIONS } from '../../node/consensus/protocol-violations.ts';
+import { VIOLATIONS, type ViolationKind } from '../../node/consensus/protocol-violations.ts';
 import { isPlausibleTerm } from '../../node/consensus/terms.ts';
 import { chooseSuccessor } from '../../node/consensus/transfer.ts';
 import type { ConsensusStatus, Entry } from '../../node/consensus/types.ts';
 import type { MemoryDisk } from '../support/memory-log-store.ts';
-import { Checker, type Checks, OwnWordChecker, Violation } from './checker.ts';
+import { AppliedPrefixChecker, Checker, type Checks, Violation } from './checker.ts';
 import { Client } from './client.ts';
-import { canHeal, endures, HOSTILE, Hostile, type Hostility, votes, withHostile } from './hostile.ts';
+import { canHeal, HOSTILE, Hostile, type Hostility, survivesHostile, votes, withHostile } from './hostile.ts';
 import { Nemesis } from './nemesis.ts';
-import { FAIR_WEATHER, Network } from './network.ts';
+import { Network, RELIABLE_NETWORK } from './network.ts';
 import { type Prng, prng } from './prng.ts';
 import { Readers } from './readers.ts';
 import {
@@ -33,12 +33,12 @@ import {
   TICK_MS,
 } from './scenario.ts';
 import { Scheduler } from './scheduler.ts';
-import { type Dishonesty, type ImageHabit, type NewCore, SimNode } from './sim-node.ts';
-import { chainWorkload, lendingWorkload, stateWorkload, type Workload } from './workload.ts';
+import { type DiskBug, type NewCore, SimNode, type SnapshotPolicy } from './sim-node.ts';
+import { allocationWorkload, chainWorkload, stateWorkload, type Workload } from './workload.ts';
 
 export interface SimulationOptions {
   readonly seed: number;
-  readonly dishonesty?: Dishonesty;
+  readonly diskBug?: DiskBug;
   /**
    * Adds a hostile member of this kind.
    * @default none
@@ -82,7 +82,7 @@ const CALM_MS = 1000;
 /** One seed in this many adds leadership transfers to the faults. */
 const TRANSFER_SEEDS = 5;
 /** Delays the first proposal in scenarios that need a short log. */
-const YOUNG_MS = 500;
+const FIRST_PROPOSAL_MS = 500;
 /** The mean time between two attempts to join. */
 const JOIN_MS = 250;
 
@@ -108,12 +108,12 @@ class Simulation {
   readonly #heads = new Map<SimNode, string>();
   readonly #readers = new Readers();
   #nemesis: Nemesis | null = null;
-  #peace = false;
+  #isRecovering = false;
   #broken = false;
   #highestTerm = 0;
   #steps = 0;
 
-  constructor({ seed, dishonesty = 'none', hostility = null, trace, newCore = realCore }: SimulationOptions) {
+  constructor({ seed, diskBug = 'none', hostility = null, trace, newCore = realCore }: SimulationOptions) {
     this.#seed = seed;
     this.#trace = trace ?? null;
     this.#random = prng(seed);
@@ -133,15 +133,16 @@ class Simulation {
       return new SimNode(coreOptions(id, this.#scenario), {
         scheduler: this.#scheduler,
         random: this.#random.fork(),
-        dishonesty,
+        diskBug,
         useCodec,
         machine: workload.newMachine(),
-        images: drawImages(seed, hostility),
+        snapshots: drawSnapshotPolicy(seed, hostility),
         newCore,
         diskOf: (id) => this.#reach(id),
         installed: (node) => this.#client.crashed(node),
         checker: () => this.#checker,
-        diskWeather: () => (this.#peace ? { ...this.#scenario.disk, stallChance: 0 } : this.#scenario.disk),
+        diskFaults: () =>
+          this.#isRecovering ? { ...this.#scenario.disk, stallChance: 0 } : this.#scenario.disk,
         send: (from, to, message) => this.#send(from, to, message),
         applied: (node, entry) => this.#applied(node, entry),
         refused: (node, { peer, violation }) => this.#refused(node, peer, violation),
@@ -151,7 +152,7 @@ class Simulation {
     });
     this.#byId = new Map(this.#nodes.map((node) => [node.id, node]));
     this.#honest = this.#nodes.filter(({ id }) => id !== HOSTILE);
-    this.#checker = hostility === 'lying voter' ? new OwnWordChecker() : new Checker(this.#nodes);
+    this.#checker = hostility === 'lying voter' ? new AppliedPrefixChecker() : new Checker(this.#nodes);
     this.#hostile = hostility === null ? null : this.#makeHostile(hostility);
   }
 
@@ -208,7 +209,7 @@ class Simulation {
     const nemesis = this.#makeNemesis();
     this.#nemesis = nemesis;
     this.#trace?.(`seed ${this.#seed} ${JSON.stringify(scenario)}`);
-    this.#network.weather = scenario.network;
+    this.#network.faults = scenario.network;
     for (const node of this.#nodes) {
       if (scenario.initial.voters.includes(node.id)) {
         const configuration = scenario.initial;
@@ -220,7 +221,7 @@ class Simulation {
       node.start(TICK_MS);
     }
     this.#proposeForEver();
-    this.#letIn();
+    this.#joinEmptyNodes();
     if (this.#hostility === 'silent') this.#superviseMembers(this.#scenario.nodes);
     this.#hostile?.begin();
     nemesis.begin();
@@ -240,13 +241,13 @@ class Simulation {
       breaksLinks: this.#hostility === null && isRead(this.#seed),
       damages: isDamaged(this.#seed) && this.#scenario.initial.voters.length > 2 ? prng(this.#seed) : null,
       plan: (leader) => this.#plan(leader, this.#scenario.nodes),
-      mayRest: (configuration) => this.#hostility === null || endures(configuration),
+      allowsConfiguration: (configuration) => this.#hostility === null || survivesHostile(configuration),
       log: (line) => this.#trace?.(`${this.#stamp()} ${line}`),
     });
   }
 
   /** As in `Joining`, a node without a log keeps contacting a member until it has one. */
-  #letIn(): void {
+  #joinEmptyNodes(): void {
     const random = prng(this.#seed);
     const join = (): void => {
       const members = this.#honest.filter(
@@ -265,7 +266,7 @@ class Simulation {
     const random = this.#random.fork();
     const { proposalMs } = this.#scenario;
     const propose = (): void => {
-      if (this.#peace) return;
+      if (this.#isRecovering) return;
       // Proposals go to stale leaders as well as the current one, and occasionally to a node that is not a leader.
       for (const node of this.#nodes) {
         const leads = node.alive && node.head().role === 'leader';
@@ -275,13 +276,13 @@ class Simulation {
       }
       this.#scheduler.after(random.next() * 2 * proposalMs, propose);
     };
-    this.#scheduler.after(this.#hostility === 'silent' ? YOUNG_MS : 0, propose);
+    this.#scheduler.after(this.#hostility === 'silent' ? FIRST_PROPOSAL_MS : 0, propose);
   }
 
   /** The recovery phase must reach one stable leader, an odd number of voters and the same log on every member. */
   #recovery(): void {
-    this.#peace = true;
-    this.#network.weather = FAIR_WEATHER;
+    this.#isRecovering = true;
+    this.#network.faults = RELIABLE_NETWORK;
     if (this.#hostility !== null && votes(this.#hostility) && !this.#stopHostile()) return;
     const members = this.#scenario.nodes.filter(
       () => this.#hostility === 'silent' || this.#random.chance(0.8),
@@ -310,7 +311,7 @@ class Simulation {
     this.#scheduler.runUntil(this.#scheduler.now + CALM_MS / 2);
     this.#checkCalm(leader, marker);
     this.#workload.checkDrained(leader);
-    if (this.#hostility === null) this.#handOver(leader);
+    if (this.#hostility === null) this.#checkTransfer(leader);
     this.#checker.logsMatch();
     this.#client.check(this.#checker);
   }
@@ -369,15 +370,16 @@ class Simulation {
       configuration: status.configuration,
       maxVoters: this.#scenario.maxVoters,
       responsive: [...status.progress].filter(([, { active }]) => active).map(([id]) => id),
-      members: [...this.#guest(status), ...members.map((id) => memberToPlan(status, id))],
+      members: [...this.#hostileMember(status), ...members.map((id) => memberToPlan(status, id))],
     });
   }
 
   /** Returns the hostile member if it should be in the configuration. A hostile learner is never promoted. */
-  #guest(status: ConsensusStatus): PlannedMember[] {
+  #hostileMember(status: ConsensusStatus): PlannedMember[] {
     const hostility = this.#hostility;
     if (hostility === 'learner') return [{ id: HOSTILE, mayVote: false, alive: true, caughtUp: true }];
-    const isMember = hostility === 'silent' || (hostility !== null && votes(hostility) && !this.#peace);
+    const isMember =
+      hostility === 'silent' || (hostility !== null && votes(hostility) && !this.#isRecovering);
     return isMember ? [memberToPlan(status, HOSTILE)] : [];
   }
 
@@ -389,14 +391,14 @@ class Simulation {
       const ids = [...configuration.voters, ...configuration.learners].filter((id) => id !== HOSTILE);
       if (ids.length !== members.length || commitIndex !== lastIndex) continue;
       const isBehind = (id: string): boolean => (progress.get(id)?.matchIndex ?? lastIndex) < lastIndex;
-      if (ids.some((id) => isBehind(id) && !this.#isDeaf(node, id))) continue;
+      if (ids.some((id) => isBehind(id) && !this.#isStranded(node, id))) continue;
       if (this.#plan(node, members) === null) return node;
     }
     return null;
   }
 
   /** Whether a hostile voter has pushed this learner into a later term. Such a learner must be removed and rejoin. */
-  #isDeaf(leader: SimNode, id: string): boolean {
+  #isStranded(leader: SimNode, id: string): boolean {
     const { configuration, term } = leader.head();
     if (this.#hostility === null || !votes(this.#hostility) || configuration.voters.includes(id))
       return false;
@@ -410,7 +412,7 @@ class Simulation {
     if (configuration.voters.length % 2 === 0)
       throw new Violation('calm', 'an even number of voters at rest');
     for (const id of [...configuration.voters, ...configuration.learners]) {
-      if (id === HOSTILE || this.#isDeaf(leader, id)) continue;
+      if (id === HOSTILE || this.#isStranded(leader, id)) continue;
       const node = this.#byId.get(id);
       if (node === undefined || node.applied < marker) {
         throw new Violation(
@@ -428,7 +430,7 @@ class Simulation {
    * Checks leadership transfer. If the successor is unreachable, the leader stays. Otherwise the successor leads in
    * the next term, before any election timeout.
    */
-  #handOver(leader: SimNode): void {
+  #checkTransfer(leader: SimNode): void {
     const to = chooseSuccessor(leader.core.status());
     if (to === null) return;
     const { term } = leader.head();
@@ -437,7 +439,7 @@ class Simulation {
     this.#scheduler.runUntil(this.#scheduler.now + (ELECTION_TICKS + 2) * TICK_MS);
     if (leader.head().term !== term || leader.core.successor !== null)
       throw new Violation('handover', `${leader.id} doesn't go on after ${to} never heard of it`);
-    this.#network.mend();
+    this.#network.heal();
     leader.step({ type: 'transfer', to });
     const successor = this.#byId.get(to) as SimNode;
     this.#scheduler.runUntil(this.#scheduler.now + ELECTION_TICKS * TICK_MS, () => successor.head().ready);
@@ -457,7 +459,7 @@ class Simulation {
   }
 
   /** Checks that honest members never commit a protocol violation that a peer can detect. */
-  #refused(node: SimNode, peer: string, objection: Objection): void {
+  #refused(node: SimNode, peer: string, objection: ViolationKind): void {
     const isExpected = peer === HOSTILE || this.#hostility === 'lying voter';
     if (isExpected || VIOLATIONS[objection].severity === 'warn') return;
     throw new Violation('honesty', `${node.id} refuses a frame of ${peer}: ${objection}`);
@@ -486,7 +488,7 @@ class Simulation {
  * Two seeds in five take snapshots. With a lying voter none does, because that checker needs entries that a snapshot
  * would hide.
  */
-function drawImages(seed: number, hostility: Hostility | null): ImageHabit {
+function drawSnapshotPolicy(seed: number, hostility: Hostility | null): SnapshotPolicy {
   const every = hostility === 'lying voter' ? 0 : ([10, 0, 0, 0, 60][seed % 5] ?? 0);
   return { every, trailingEntries: seed % 7 };
 }
@@ -497,7 +499,7 @@ function drawImages(seed: number, hostility: Hostility | null): ImageHabit {
  */
 function drawWorkload(seed: number, scenario: Scenario, random: Prng): Workload {
   if (seed % 4 === 1) return stateWorkload(random.fork());
-  return seed % 4 === 3 ? lendingWorkload(random.fork()) : chainWorkload(scenario.commandBytes);
+  return seed % 4 === 3 ? allocationWorkload(random.fork()) : chainWorkload(scenario.commandBytes);
 }
 
 const realCore: NewCore = (...given) => new RaftCore(...given);

@@ -12,7 +12,7 @@ import type { Command } from '../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import type { ModelVersion } from '../../protocols/schema/model.ts';
 import type { RunResult, RunSpec } from '../../protocols/schema/run.ts';
-import { keyOfDue } from '../../protocols/schema/schedule.ts';
+import { occurrenceKey } from '../../protocols/schema/schedule.ts';
 import type { SealedSecret } from '../../protocols/schema/secret.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../protocols/schema/tenant.ts';
@@ -28,7 +28,7 @@ import {
   webhookOf,
 } from '../builders/nouns.ts';
 import { aRoute, aRouteSet } from '../builders/routes.ts';
-import { LendingMachine } from './lending.ts';
+import { AllocationMachine } from './allocation.ts';
 import { type Prng, prng } from './prng.ts';
 import { ChainMachine, type SimMachine } from './sim-machine.ts';
 import type { SimNode } from './sim-node.ts';
@@ -68,14 +68,14 @@ export function stateWorkload(random: Prng): Workload {
 }
 
 /** Allocates and releases ways through whichever node is master. */
-export function lendingWorkload(random: Prng): Workload {
+export function allocationWorkload(random: Prng): Workload {
   let made = 0;
-  const machineOf = (node: SimNode): LendingMachine => {
-    if (node.machine instanceof LendingMachine) return node.machine;
+  const machineOf = (node: SimNode): AllocationMachine => {
+    if (node.machine instanceof AllocationMachine) return node.machine;
     throw new TypeError('a machine of another workload');
   };
   return {
-    newMachine: () => new LendingMachine(random.fork()),
+    newMachine: () => new AllocationMachine(random.fork()),
     nextCommand: (node) => {
       if (!node.alive) return new Uint8Array();
       const { term, ready } = node.head();
@@ -114,7 +114,7 @@ class StateStoreMachine implements SimMachine {
 /**
  * One run in this many is a speculative attempt of the run that was created and placed `HEAD_START` commands earlier.
  */
-const RIVALS = 5;
+const SPECULATION_INTERVAL = 5;
 const HEAD_START = 18;
 
 function drawCommand(random: Prng, atMs: number): Command {
@@ -130,16 +130,17 @@ function drawCommand(random: Prng, atMs: number): Command {
       member: memberOf(node, { addresses: [`/ip4/10.0.0.${atMs}`], joinedAtMs: atMs }),
     };
   }
-  if (dice < 0.12) return drawDoor(random, node, atMs);
+  if (dice < 0.12) return drawAccessCommand(random, node, atMs);
   if (dice < 0.13) return drawKey(random, atMs);
   if (dice < 0.2) return { type: 'task-create', task: drawTask(random, atMs) };
   if (dice < 0.55) {
     const spec = drawSpec(random, atMs);
-    const isRival = atMs % RIVALS === 0;
-    if (!isRival && (atMs + HEAD_START) % RIVALS !== 0) return { type: 'run-create', spec, assignment: null };
+    const isSpeculative = atMs % SPECULATION_INTERVAL === 0;
+    if (!isSpeculative && (atMs + HEAD_START) % SPECULATION_INTERVAL !== 0)
+      return { type: 'run-create', spec, assignment: null };
     const assignment = { node, domain: 0, ways: 2, term: 1, attempt: 1, atMs };
     const rivalOf = { runId: `run${atMs - HEAD_START}`, expectedMs: 1 };
-    return { type: 'run-create', spec: isRival ? { ...spec, rivalOf } : spec, assignment };
+    return { type: 'run-create', spec: isSpeculative ? { ...spec, rivalOf } : spec, assignment };
   }
   if (dice < 0.7) {
     const assignment = { node, domain: 0, ways: 2, term: fence.term, attempt, atMs };
@@ -149,8 +150,10 @@ function drawCommand(random: Prng, atMs: number): Command {
   if (dice < 0.88) {
     const result = random.chance(0.2) ? null : drawResult(random);
     const finish = { type: 'run-finish', ...fence, state: 'succeeded', result, error: null } as const;
-    const rivalAtMs = Number(runId.slice('run'.length)) + HEAD_START;
-    return rivalAtMs % RIVALS === 0 ? { ...finish, term: 1, attempt: 1, rival: `run${rivalAtMs}` } : finish;
+    const speculativeAtMs = Number(runId.slice('run'.length)) + HEAD_START;
+    return speculativeAtMs % SPECULATION_INTERVAL === 0
+      ? { ...finish, term: 1, attempt: 1, rival: `run${speculativeAtMs}` }
+      : finish;
   }
   if (dice < 0.92) {
     const marks = [{ excused: true, unfit: true }, { died: true }, {}] as const;
@@ -287,7 +290,7 @@ const drawKey = (random: Prng, atMs: number): Command =>
     : { type: 'task-secrets', taskId: `task${(atMs % 30) + 1}`, secrets: sealedUnder(random) };
 
 /** Draws an access-control command: tokens, admission and removal of members, tenants or audit entries. */
-function drawDoor(random: Prng, node: string, atMs: number): Command {
+function drawAccessCommand(random: Prng, node: string, atMs: number): Command {
   const token = (age: number): string => `token ${Math.max(1, atMs - random.between(0, age))}`;
   const expiresAtMs = random.chance(0.5) ? null : atMs + random.between(0, 40);
   const uses = random.chance(0.5) ? null : random.between(1, 3);
@@ -360,7 +363,7 @@ const drawTask = (random: Prng, createdAtMs: number) => ({
 });
 
 const drawKeyOfRun = (number: number, atMs: number): string =>
-  number > 15 ? keyOfDue(scheduleOf(`s${number % 3}`).id, atMs) : `key${number}`;
+  number > 15 ? occurrenceKey(scheduleOf(`s${number % 3}`).id, atMs) : `key${number}`;
 
 const drawSpec = (random: Prng, createdAtMs: number): RunSpec =>
   specOf({

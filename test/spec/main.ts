@@ -7,7 +7,7 @@
  */
 import { parseArgs } from 'node:util';
 import { isDamaged } from '../simulation/scenario.ts';
-import type { Dishonesty } from '../simulation/sim-node.ts';
+import type { DiskBug } from '../simulation/sim-node.ts';
 import { simulate } from '../simulation/simulation.ts';
 import { Recorder, type Trace } from './recorder.ts';
 import { TAMPERINGS, type Tampering, tamper } from './tampering.ts';
@@ -16,16 +16,16 @@ import { checkModel, followTraces, missingTools } from './tlc.ts';
 const MODELS = ['log', 'elections', 'members'];
 const MISSING = 69;
 /** Traces are cut to this length, because later events add little coverage. */
-const MOST_EVENTS = 600;
+const MAX_EVENTS = 600;
 /** Some invalid steps fit only where two nodes campaign at once, which is rare. */
 const TAMPERED_SEEDS = 200;
 /** Faulty disks. Each kind causes a violation in only some of the seeds. */
-const DISHONESTIES: readonly Dishonesty[] = [
+const DISK_BUGS: readonly DiskBug[] = [
   'forgets the vote',
   'loses the last entry',
   'says synced before it is',
 ];
-const DISHONEST_SEEDS = 12;
+const DISK_BUG_SEEDS = 12;
 
 const { values } = parseArgs({
   options: { seeds: { type: 'string', default: '20' }, from: { type: 'string', default: '1' } },
@@ -47,13 +47,13 @@ async function check(name: string, findFault: () => Promise<string | null>): Pro
   if (fault !== null) process.exitCode = 1;
 }
 
-function record(seed: number, dishonesty: Dishonesty = 'none'): Trace {
+function record(seed: number, diskBug: DiskBug = 'none'): Trace {
   const recorder = new Recorder();
-  simulate({ seed, dishonesty, newCore: recorder.newCore });
-  return { founders: recorder.founders, events: recorder.events.slice(0, MOST_EVENTS) };
+  simulate({ seed, diskBug, newCore: recorder.newCore });
+  return { founders: recorder.founders, events: recorder.events.slice(0, MAX_EVENTS) };
 }
 
-function findRoom(tampering: Tampering): Trace {
+function findTamperedTrace(tampering: Tampering): Trace {
   for (let seed = 1; seed <= TAMPERED_SEEDS; seed++) {
     const trace = isDamaged(seed) ? null : tamper(record(seed), tampering);
     if (trace !== null) return trace;
@@ -77,16 +77,16 @@ await check(`the specification allows what ${seeds.length} simulated clusters di
 });
 
 await check('it refuses each wrong step that is put into one of them', async () => {
-  const tampered = TAMPERINGS.map(findRoom);
+  const tampered = TAMPERINGS.map(findTamperedTrace);
   const refused = await followTraces(tampered);
   const faults = TAMPERINGS.filter((_, position) => refused[position] !== tampered[position]?.events.at(-1));
   return faults.length === 0 ? null : `not refused: ${faults.map(({ name }) => name).join(', ')}`;
 });
 
 await check('it refuses what comes of disks that break their promises', async () => {
-  const some = seeds.slice(0, DISHONEST_SEEDS);
-  const refused = await followTraces(DISHONESTIES.flatMap((kind) => some.map((seed) => record(seed, kind))));
-  const faults = DISHONESTIES.filter((_, kind) =>
+  const some = seeds.slice(0, DISK_BUG_SEEDS);
+  const refused = await followTraces(DISK_BUGS.flatMap((kind) => some.map((seed) => record(seed, kind))));
+  const faults = DISK_BUGS.filter((_, kind) =>
     some.every((_, position) => refused[kind * some.length + position] === null),
   );
   return faults.length === 0 ? null : `not refused: a disk that ${faults.join(', ')}`;

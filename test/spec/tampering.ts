@@ -24,11 +24,11 @@ export const TAMPERINGS: readonly Tampering[] = [
           event.node !== state.vote &&
           events.slice(at, position).some((later) => later.action === 'written' && later.node === event.node),
       );
-      const rival = events[campaign];
-      if (!rival?.state) return null;
-      const { lastIndex, lastTerm } = rival.state;
-      const request = { type: 'vote', from: rival.node, term, lastIndex, lastTerm };
-      return { action: 'answer candidate', node, ...request, state: { ...state, vote: rival.node } };
+      const otherCandidate = events[campaign];
+      if (!otherCandidate?.state) return null;
+      const { lastIndex, lastTerm } = otherCandidate.state;
+      const request = { type: 'vote', from: otherCandidate.node, term, lastIndex, lastTerm };
+      return { action: 'answer candidate', node, ...request, state: { ...state, vote: otherCandidate.node } };
     },
   },
   {

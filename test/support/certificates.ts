@@ -12,7 +12,7 @@ export const noCertificates: string | false =
 
 const NEW_KEY = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'];
 
-export interface CertificateWishes {
+export interface CertificateOptions {
   /** @default IP:127.0.0.1,DNS:localhost */
   readonly names?: string;
   /**
@@ -38,7 +38,7 @@ export class Authority implements Disposable {
     return readFileSync(this.caFile, 'utf8');
   }
 
-  issue({ names = 'IP:127.0.0.1,DNS:localhost', days = 365 }: CertificateWishes = {}) {
+  issue({ names = 'IP:127.0.0.1,DNS:localhost', days = 365 }: CertificateOptions = {}) {
     this.#made += 1;
     const [key, request, extensions, cert] = ['key', 'csr', 'ext', 'pem'].map((end) =>
       this.#path(`${this.#made}.${end}`),

@@ -23,9 +23,9 @@ export const RUN_AS: readonly string[] =
 /** Gives tests the same cache geometry on every machine. */
 const GEOMETRY: readonly string[] = ['--llc-geometry', '16x1MiB'];
 /** A leader steps down if its disk stalls for an election timeout, so loaded test machines need a longer one. */
-const PATIENCE: readonly string[] = ['--election-timeout-ms', '3000'];
+const LONG_ELECTION_TIMEOUT: readonly string[] = ['--election-timeout-ms', '3000'];
 /** Tests that stop a node do not want it to wait for its runs. */
-const IN_A_HURRY: readonly string[] = ['--drain-timeout', '0ms'];
+const NO_DRAIN: readonly string[] = ['--drain-timeout', '0ms'];
 /** Restores the default timeouts, for benchmarks. */
 export const AS_SHIPPED: readonly string[] = [
   ...['--election-timeout-ms', String(FIXED_DEFAULTS.electionTimeoutMs)],
@@ -244,7 +244,7 @@ export class TestCluster implements AsyncDisposable {
   static async create(flags: readonly string[] = [], bundle = BUNDLE): Promise<TestCluster> {
     const geometry = flags.includes('--llc-geometry') ? [] : GEOMETRY;
     const root = await mkdtemp(join(tmpdir(), 'fsched-test-'));
-    return new TestCluster(root, [...geometry, ...PATIENCE, ...IN_A_HURRY, ...flags], bundle);
+    return new TestCluster(root, [...geometry, ...LONG_ELECTION_TIMEOUT, ...NO_DRAIN, ...flags], bundle);
   }
 
   /** Starts `size` nodes, and waits until all of them see every member and the expected number of voters. */
@@ -300,8 +300,8 @@ export class TestCluster implements AsyncDisposable {
     root = this.#root,
     command: readonly string[] = [],
   ): Promise<DaemonProcess> {
-    const door = ['--join', this.first.meshTarget, '--token-file', this.tokenFile];
-    return this.add([...door, ...flags], root, command);
+    const joinFlags = ['--join', this.first.meshTarget, '--token-file', this.tokenFile];
+    return this.add([...joinFlags, ...flags], root, command);
   }
 
   /** Waits until the running nodes among `some` agree that one of them is the master, and returns it. */

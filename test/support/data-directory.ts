@@ -15,7 +15,7 @@ export async function peerIdIn(dataDir: string): Promise<string> {
   return peerIdFromPrivateKey(await loadKey(join(dataDir, 'peer-key'))).toString();
 }
 
-export interface Left {
+export interface StoredNode {
   readonly founder: boolean;
   /** The peers that the node knew. */
   readonly peers: readonly { readonly id: string; readonly addresses: readonly string[] }[];
@@ -26,7 +26,7 @@ export interface Left {
 }
 
 /** Writes the identity in format 1, which every version reads. */
-export async function leaveDataDirectory(dataDir: string, left: Left): Promise<void> {
+export async function writeDataDirectory(dataDir: string, left: StoredNode): Promise<void> {
   const { founder, peers, configuration, commands, tokenFile } = left;
   await using store = await openLevelLogStore({ directory: join(dataDir, 'log') });
   const term = 1;

@@ -8,7 +8,7 @@ const POLL_MS = 10;
 /**
  * Polling uses the CPU of the system under test, so each pause lasts at least the probe's duration divided by this.
  */
-const LOOK_SHARE = 0.2;
+const PROBE_SHARE = 0.2;
 
 /**
  * Polls until `probe` returns a value other than null, undefined or false. A timeout has the last error as its cause.
@@ -27,7 +27,7 @@ export async function eventually<T>(
     } catch (error) {
       last = error;
     }
-    const pause = Math.max(POLL_MS, (performance.now() - began) / LOOK_SHARE);
+    const pause = Math.max(POLL_MS, (performance.now() - began) / PROBE_SHARE);
     await new Promise((resolve) => setTimeout(resolve, pause));
   }
   throw new Error(`not within ${HANG_MS} ms: ${what}`, { cause: last });

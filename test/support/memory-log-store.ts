@@ -69,7 +69,7 @@ export class MemoryDisk {
 }
 
 interface Pending {
-  readonly carryOut: () => void;
+  readonly apply: () => void;
   readonly done: () => void;
   readonly failed: (error: Error) => void;
 }
@@ -136,8 +136,8 @@ export class MemoryLogStore implements LogStore {
 
   /** Completes the pending writes. */
   sync(): void {
-    for (const { carryOut, done } of this.#pending.splice(0)) {
-      carryOut();
+    for (const { apply, done } of this.#pending.splice(0)) {
+      apply();
       done();
     }
   }
@@ -159,11 +159,11 @@ export class MemoryLogStore implements LogStore {
     return this.close();
   }
 
-  async #enqueue(carryOut: () => void): Promise<void> {
+  async #enqueue(apply: () => void): Promise<void> {
     this.#assertOpen();
     if (this.failure !== null) throw this.failure;
     await new Promise<void>((done, failed) => {
-      this.#pending.push({ carryOut, done, failed });
+      this.#pending.push({ apply, done, failed });
       if (this.autoSync) this.sync();
     });
   }

@@ -5,28 +5,28 @@ import { once } from 'node:events';
 const UP = 'ip link set lo up multicast on && ip route add 224.0.0.0/4 dev lo';
 
 export class OwnLan implements Disposable {
-  readonly #keeper: ChildProcess;
+  readonly #holder: ChildProcess;
 
-  private constructor(keeper: ChildProcess) {
-    this.#keeper = keeper;
+  private constructor(holder: ChildProcess) {
+    this.#holder = holder;
   }
 
   static async open(): Promise<OwnLan> {
     // This child keeps the namespace alive, and exits when its standard input closes.
-    const keeper = spawn('unshare', ['--net', 'sh', '-c', `${UP} && echo up && exec cat`], {
+    const holder = spawn('unshare', ['--net', 'sh', '-c', `${UP} && echo up && exec cat`], {
       stdio: ['pipe', 'pipe', 'inherit'],
     });
-    await once(keeper.stdout, 'data');
-    return new OwnLan(keeper);
+    await once(holder.stdout, 'data');
+    return new OwnLan(holder);
   }
 
   /** A command prefix that execs a program in the namespace. */
   get command(): readonly string[] {
-    return ['nsenter', `--net=/proc/${this.#keeper.pid}/ns/net`];
+    return ['nsenter', `--net=/proc/${this.#holder.pid}/ns/net`];
   }
 
   [Symbol.dispose](): void {
-    this.#keeper.kill('SIGKILL');
+    this.#holder.kill('SIGKILL');
   }
 }
 

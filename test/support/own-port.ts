@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 
 /** Test processes mark a port as reserved by listening on the same port at this address. */
-const BOARD = '127.0.0.2';
+const RESERVATION_HOST = '127.0.0.2';
 /** The range ends below Linux's ephemeral ports. */
 const FIRST = 10_000;
 const COUNT = 20_000;
@@ -18,7 +18,7 @@ export async function ownPort(): Promise<number> {
   for (;;) {
     const port = FIRST + next;
     next = (next + 1) % COUNT;
-    const mark = createServer().listen(port, BOARD).unref();
+    const mark = createServer().listen(port, RESERVATION_HOST).unref();
     const error = await once(mark, 'listening').then(
       () => null,
       (reason: NodeJS.ErrnoException) => reason,

@@ -18,7 +18,7 @@ export class SmallDisk implements Disposable {
     for (let size = 1024 ** 2; size > 0; size >>= 1) {
       while (succeeds(() => appendFileSync(join(this.path, 'filler'), Buffer.alloc(size, 1))));
     }
-    for (let number = 0; number < MOST_FILES; number += 1)
+    for (let number = 0; number < MAX_FILES; number += 1)
       if (!succeeds(() => writeFileSync(join(this.path, `filler-${number}`), ''))) return;
   }
 
@@ -30,7 +30,7 @@ export class SmallDisk implements Disposable {
 }
 
 /** Bounds the filler files when inodes are not limited. */
-const MOST_FILES = 100;
+const MAX_FILES = 100;
 
 function succeeds(work: () => void): boolean {
   try {

@@ -3,7 +3,7 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 
-export interface ToldSpan {
+export interface CollectedSpan {
   readonly traceId: string;
   readonly spanId: string;
   /** Empty for the root span of a trace. */
@@ -28,7 +28,7 @@ const valuesOf = (attributes: readonly Attribute[] = []): Record<string, string 
   );
 
 export class TraceCollector implements AsyncDisposable {
-  readonly spans: ToldSpan[] = [];
+  readonly spans: CollectedSpan[] = [];
   /** The status of the responses to exporters. */
   status = 200;
   readonly #server: Server;

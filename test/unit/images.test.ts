@@ -1,3 +1,3 @@
-import { testRoom } from '../support/room.ts';
+import { testModule } from '../support/test-module.ts';
 
-testRoom(import.meta.filename);
+testModule(import.meta.filename);

@@ -1,7 +1,7 @@
 /** Parsers for the values of particular options. `../values.ts` has the general ones. */
 
 import { isValid } from '../../../protocols/schema/check.ts';
-import { MAX_LABELS, MAX_TOLD_ADDRESSES, NodeLabel } from '../../../protocols/schema/fields.ts';
+import { MAX_ADVERTISED_ADDRESSES, MAX_LABELS, NodeLabel } from '../../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { parseGeometry } from '../../llc/geometry.ts';
 import { isHost } from '../../net/addresses.ts';
@@ -34,7 +34,8 @@ export const parseAddresses =
   (parse: (text: string) => Promise<Outcome<string, string>>) =>
   async (value: unknown): Promise<Outcome<readonly string[], string>> => {
     const items = itemsOf(value);
-    if (items.length > MAX_TOLD_ADDRESSES) return fail(`expected at most ${MAX_TOLD_ADDRESSES} addresses`);
+    if (items.length > MAX_ADVERTISED_ADDRESSES)
+      return fail(`expected at most ${MAX_ADVERTISED_ADDRESSES} addresses`);
     const addresses: string[] = [];
     for (const item of items) {
       const parsed = await parse(item);

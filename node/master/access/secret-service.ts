@@ -40,8 +40,8 @@ export interface SecretServiceDependencies {
 export class SecretService {
   readonly #deps: SecretServiceDependencies;
   /** A key that is generated but not yet committed. Retries reuse it, unless a member was removed in between. */
-  #next: { readonly key: Uint8Array; readonly removals: number } | null = null;
-  #renewing: Promise<Outcome<void, string>> | null = null;
+  #pendingKey: { readonly key: Uint8Array; readonly removals: number } | null = null;
+  #rotating: Promise<Outcome<void, string>> | null = null;
   #isBusy = false;
   #stops: Cancel[] = [];
 
@@ -67,14 +67,14 @@ export class SecretService {
 
   async seal(owner: Owner, secrets: readonly Secret[]): Promise<Answer<readonly SealedSecret[]>> {
     if (secrets.length === 0) return succeed([]);
-    if (this.#current() === null) {
-      const renewed = await this.#renew();
-      if (!renewed.ok) {
-        const message = `the key for secrets ${renewed.error}; nothing was changed, try again`;
+    if (this.#currentKey() === null) {
+      const rotated = await this.#rotate();
+      if (!rotated.ok) {
+        const message = `the key for secrets ${rotated.error}; nothing was changed, try again`;
         return fail({ code: 'UNAVAILABLE', message, retryAfterSeconds: 2 });
       }
     }
-    const key = this.#current();
+    const key = this.#currentKey();
     return key === null ? fail(STALE_KEY) : succeed(secrets.map((secret) => seal(key, owner, secret)));
   }
 
@@ -99,7 +99,7 @@ export class SecretService {
   }
 
   /** The key to seal with; null if a rotation is due, or if this node does not have the current key. */
-  #current(): Uint8Array | null {
+  #currentKey(): Uint8Array | null {
     const { stateStore, keys } = this.#deps;
     const { current, isFresh } = stateStore.clusterKey;
     return current !== null && isFresh ? keys.key(current) : null;
@@ -111,37 +111,37 @@ export class SecretService {
     if (this.#isBusy || this.#stops.length === 0 || clusterKey.current === null) return;
     this.#isBusy = true;
     try {
-      if (!clusterKey.isFresh) await this.#renew();
+      if (!clusterKey.isFresh) await this.#rotate();
       for (const { id, secrets } of stateStore.tasks())
-        await this.#sealAnew(`task ${id}`, secrets, (anew) => ({
+        await this.#reseal(`task ${id}`, secrets, (resealed) => ({
           type: 'task-secrets',
           taskId: id,
-          secrets: anew,
+          secrets: resealed,
         }));
       for (const { id, secrets, revision } of stateStore.triggers.all())
-        await this.#sealAnew(`trigger ${id}`, secrets, (anew) => ({
+        await this.#reseal(`trigger ${id}`, secrets, (resealed) => ({
           type: 'trigger-secrets',
           id,
-          secrets: anew,
+          secrets: resealed,
           revision,
         }));
       for (const { tenant, registry, secrets, revision } of stateStore.registryLogins.all())
-        await this.#sealAnew(ownerOfLogin({ tenant, registry }), secrets, (anew) => ({
+        await this.#reseal(ownerOfLogin({ tenant, registry }), secrets, (resealed) => ({
           type: 'registry-login-secrets',
           ...{ tenant, registry, revision },
-          secrets: anew,
+          secrets: resealed,
         }));
       for (const { webhook } of stateStore.webhooks.all())
-        await this.#sealAnew(`webhook ${webhook.id}`, webhook.secrets, (anew) => ({
+        await this.#reseal(`webhook ${webhook.id}`, webhook.secrets, (resealed) => ({
           type: 'webhook-secrets',
           id: webhook.id,
-          secrets: anew,
+          secrets: resealed,
         }));
       for (const { id, secrets } of stateStore.arrays.all().map(({ header }) => header.spec))
-        await this.#sealAnew(`array ${id}`, secrets, (anew) => ({
+        await this.#reseal(`array ${id}`, secrets, (resealed) => ({
           type: 'array-secrets',
           arrayId: id,
-          secrets: anew,
+          secrets: resealed,
           atMs: this.#deps.clock.nowMs(),
         }));
     } finally {
@@ -149,23 +149,23 @@ export class SecretService {
     }
   }
 
-  #renew(): Promise<Outcome<void, string>> {
-    this.#renewing ??= this.#makeKey().finally(() => {
-      this.#renewing = null;
+  #rotate(): Promise<Outcome<void, string>> {
+    this.#rotating ??= this.#createKey().finally(() => {
+      this.#rotating = null;
     });
-    return this.#renewing;
+    return this.#rotating;
   }
 
   /** Never rejects. The error is a clause that says why the key is not in use. */
-  async #makeKey(): Promise<Outcome<void, string>> {
+  async #createKey(): Promise<Outcome<void, string>> {
     const { stateStore, keys, self, configuration, propose, logger } = this.#deps;
     const { removals } = stateStore.clusterKey;
-    if (this.#next?.removals !== removals)
-      this.#next = { key: Uint8Array.from(randomBytes(KEY_BYTES)), removals };
-    const { key } = this.#next;
+    if (this.#pendingKey?.removals !== removals)
+      this.#pendingKey = { key: Uint8Array.from(randomBytes(KEY_BYTES)), removals };
+    const { key } = this.#pendingKey;
     const id = keyIdOf(key);
     try {
-      await keys.keep(key);
+      await keys.add(key);
     } catch (error) {
       logger.error({ err: error }, 'cluster key could not be stored');
       return fail('could not be written to the disk of the master');
@@ -175,7 +175,7 @@ export class SecretService {
     const outcome = await propose({ type: 'cluster-key-put', id, removals });
     if (!outcome.ok) return fail('could not be committed');
     if (!outcome.value.ok) return fail('was created before a member was removed');
-    this.#next = null;
+    this.#pendingKey = null;
     logger.info({ key: id }, 'secrets are sealed under a new key');
     return succeed(undefined);
   }
@@ -190,13 +190,13 @@ export class SecretService {
     return answer.value.type === 'refused' ? answer.value.message : `${voter} answered ${answer.value.type}`;
   }
 
-  async #sealAnew(
+  async #reseal(
     owner: Owner,
     sealed: readonly SealedSecret[],
-    toCommand: (anew: readonly SealedSecret[]) => Command,
+    toCommand: (resealed: readonly SealedSecret[]) => Command,
   ): Promise<void> {
     const { stateStore, propose, logger } = this.#deps;
-    const key = this.#current();
+    const key = this.#currentKey();
     const { current } = stateStore.clusterKey;
     if (key === null || sealed.every((secret) => secret.sealed?.keyId === current)) return;
     const opened = this.open(owner, sealed);

@@ -26,7 +26,7 @@ export interface TenantView {
 }
 
 /** Bounds the scheduler's work, because it compares the tenants whenever capacity becomes free. */
-const MOST_TENANTS = 1_000;
+const MAX_TENANTS = 1_000;
 
 export interface TenantServiceDependencies {
   readonly stateStore: StateStore;
@@ -47,7 +47,7 @@ export class TenantService {
   list(): readonly TenantView[] {
     const { tenants } = this.#deps.stateStore;
     const known = tenants.all();
-    const first = tenants.get(DEFAULT_TENANT) === undefined ? [UNCHANGED] : [];
+    const first = tenants.get(DEFAULT_TENANT) === undefined ? [IMPLICIT_DEFAULT_TENANT] : [];
     return [...first, ...known].map((tenant) => this.#view(tenant));
   }
 
@@ -57,17 +57,19 @@ export class TenantService {
   ): Promise<Answer<TenantView>> {
     const { stateStore, propose, clock } = this.#deps;
     const { tenants } = stateStore;
-    const [whole] = lineageOf(name).filter((part) => part !== name && tenants.get(part) === undefined);
-    if (whole !== undefined)
+    const [missingParent] = lineageOf(name).filter(
+      (part) => part !== name && tenants.get(part) === undefined,
+    );
+    if (missingParent !== undefined)
       return fail({
         code: 'CONFLICT',
-        message: `the parent tenant ${whole} of ${name} does not exist: create it first`,
+        message: `the parent tenant ${missingParent} of ${name} does not exist: create it first`,
       });
     const known = tenants.get(name);
-    if (known === undefined && tenants.all().length >= MOST_TENANTS)
+    if (known === undefined && tenants.all().length >= MAX_TENANTS)
       return fail({
         code: 'CONFLICT',
-        message: `the cluster has reached the limit of ${MOST_TENANTS} tenants; delete one first`,
+        message: `the cluster has reached the limit of ${MAX_TENANTS} tenants; delete one first`,
       });
     const supported = wanted.retention && requireFeature('runHistory', this.#deps);
     if (supported?.ok === false) return supported;
@@ -80,14 +82,14 @@ export class TenantService {
   async delete(name: string): Promise<Answer<void>> {
     const outcome = await this.#deps.propose({ type: 'tenant-delete', name });
     if (!outcome.ok) return unavailable(outcome.error);
-    if (outcome.value.ok) return name === DEFAULT_TENANT ? succeed(undefined) : this.#removeRemains(name);
+    if (outcome.value.ok) return name === DEFAULT_TENANT ? succeed(undefined) : this.#removeDependents(name);
     return outcome.value.code === 'IN_USE'
       ? fail({ code: 'CONFLICT', message: `${name} has sub-tenants, tasks or runs: delete these first` })
       : fail({ code: 'NOT_FOUND', message: `there is no tenant ${name}; GET /tenants lists them` });
   }
 
   /** A later tenant with the same name would otherwise inherit its tokens, webhooks and schedules. */
-  async #removeRemains(name: string): Promise<Answer<void>> {
+  async #removeDependents(name: string): Promise<Answer<void>> {
     const { stateStore, propose, clock } = this.#deps;
     const idsOf = (all: readonly { readonly id: string; readonly tenant?: string }[]): string[] =>
       all.filter(({ tenant }) => tenant === name).map(({ id }) => id);
@@ -128,7 +130,12 @@ export class TenantService {
   }
 }
 
-const UNCHANGED: Tenant = { name: DEFAULT_TENANT, weight: 1, limits: NO_LIMITS, createdAtMs: 0 };
+const IMPLICIT_DEFAULT_TENANT: Tenant = {
+  name: DEFAULT_TENANT,
+  weight: 1,
+  limits: NO_LIMITS,
+  createdAtMs: 0,
+};
 
 /** The default tenant always exists. */
 export const isTenant = ({ tenants }: Pick<StateStore, 'tenants'>, name: string): boolean =>

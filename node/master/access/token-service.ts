@@ -20,14 +20,14 @@ import { isTenant, unknownTenant } from './tenant-service.ts';
 const MAX_LIVE_TOKENS = 1_000;
 
 /** A stored token and its state, without the token's text. */
-export type KnownToken = Kept & { readonly state: TokenState };
+export type KnownToken = StoredToken & { readonly state: TokenState };
 export type MadeToken = KnownToken & {
   /** The secret that a client presents. */
   readonly text: string;
   readonly accessKey?: AccessKey;
 };
 
-type Kept =
+type StoredToken =
   | { readonly kind: 'api'; readonly token: ApiToken }
   | { readonly kind: 'join'; readonly token: JoinToken };
 
@@ -57,13 +57,13 @@ export class TokenService {
   /** Newest first. */
   list(): readonly KnownToken[] {
     const { tokens } = this.#deps.stateStore;
-    const api = tokens.apiTokens().map((token) => this.#know({ kind: 'api', token }));
-    const join = tokens.joinTokens().map((token) => this.#know({ kind: 'join', token }));
+    const api = tokens.apiTokens().map((token) => this.#view({ kind: 'api', token }));
+    const join = tokens.joinTokens().map((token) => this.#view({ kind: 'join', token }));
     return [...api, ...join].sort((a, b) => b.token.createdAtMs - a.token.createdAtMs);
   }
 
   /** @param createdBy the display name of the caller */
-  async create(request: TokenRequest, by: string): Promise<Answer<MadeToken>> {
+  async create(request: TokenRequest, createdBy: string): Promise<Answer<MadeToken>> {
     const live = this.list().filter(({ kind, state }) => kind === request.kind && state === 'active');
     if (live.length >= MAX_LIVE_TOKENS) {
       const message = `the limit of ${MAX_LIVE_TOKENS} such tokens is reached; revoke unused ones (fsched token list)`;
@@ -83,11 +83,11 @@ export class TokenService {
       request.kind === 'api' &&
       (request.scope === 'operate' || request.scope === 'admin') &&
       supports(this.#deps.stateStore.featureLevel, 'lambdaManagement');
-    return this.#put(request, by, { replaces: null, manages });
+    return this.#put(request, createdBy, { replaces: null, manages });
   }
 
   /** Atomically revokes a token and creates one with the same rights and lifetime, starting now. */
-  async rotate(id: TokenId, by: string): Promise<Answer<MadeToken>> {
+  async rotate(id: TokenId, createdBy: string): Promise<Answer<MadeToken>> {
     const known = this.#find(id);
     if (known === null) return unknown(id);
     const { name, createdAtMs, expiresAtMs, revokedAtMs } = known.token;
@@ -101,7 +101,7 @@ export class TokenService {
         ? { ...common, kind: 'api', ...rightsOf(known.token), ...(known.token.accessKey && { aws: true }) }
         : { ...common, kind: 'join', role: known.token.role, uses: known.token.uses };
     const manages = known.kind === 'api' && known.token.accessKey?.manages === true;
-    return this.#put(request, by, { replaces: id, manages });
+    return this.#put(request, createdBy, { replaces: id, manages });
   }
 
   async revoke(id: TokenId): Promise<Answer<KnownToken>> {
@@ -114,7 +114,7 @@ export class TokenService {
 
   async #put(
     request: TokenRequest,
-    by: string,
+    createdBy: string,
     { replaces, manages }: { readonly replaces: TokenId | null; readonly manages: boolean },
   ): Promise<Answer<MadeToken>> {
     const { random, clock, propose } = this.#deps;
@@ -124,12 +124,12 @@ export class TokenService {
       id: tokenId(text),
       name: request.name,
       createdAtMs: now,
-      createdBy: by,
+      createdBy,
       expiresAtMs: request.ttlMs === null ? null : now + request.ttlMs,
       revokedAtMs: null,
     };
     const aws = request.kind === 'api' && request.aws ? issueAccessKey(text) : null;
-    const made: Kept =
+    const created: StoredToken =
       request.kind === 'api'
         ? {
             kind: 'api',
@@ -145,25 +145,25 @@ export class TokenService {
             token: { ...common, key: joinKey(text), role: request.role, uses: request.uses, used: 0 },
           };
     const command: Command =
-      made.kind === 'api'
-        ? { type: 'api-token-put', token: made.token, replaces }
-        : { type: 'join-token-put', token: made.token, replaces };
+      created.kind === 'api'
+        ? { type: 'api-token-put', token: created.token, replaces }
+        : { type: 'join-token-put', token: created.token, replaces };
     const outcome = await propose(command);
     if (!outcome.ok) return unavailable(outcome.error);
     if (!outcome.value.ok) return fail({ code: 'CONFLICT', message: 'that token already exists; try again' });
-    return succeed({ ...this.#know(made), text, ...(aws && { accessKey: aws.key }) });
+    return succeed({ ...this.#view(created), text, ...(aws && { accessKey: aws.key }) });
   }
 
   #find(id: TokenId): KnownToken | null {
     const { tokens } = this.#deps.stateStore;
     const [api, join] = [tokens.api(id), tokens.join(id)];
-    if (api) return this.#know({ kind: 'api', token: api });
-    return join ? this.#know({ kind: 'join', token: join }) : null;
+    if (api) return this.#view({ kind: 'api', token: api });
+    return join ? this.#view({ kind: 'join', token: join }) : null;
   }
 
-  #know(kept: Kept): KnownToken {
-    const fault = faultOf(kept.token, this.#deps.clock.nowMs());
-    return { ...kept, state: fault === null ? 'active' : STATES[fault] };
+  #view(stored: StoredToken): KnownToken {
+    const fault = faultOf(stored.token, this.#deps.clock.nowMs());
+    return { ...stored, state: fault === null ? 'active' : STATES[fault] };
   }
 }
 

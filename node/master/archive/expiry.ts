@@ -53,10 +53,10 @@ export async function* planExpiry(input: ExpiryInput): AsyncGenerator<Edit> {
   let runs = sumOf(segments, runCount) + recent.length;
   let bytes = sumOf(segments, (segment) => segment.retainedBytes) + sumOf(recent, retainedBytes);
   // The newest run stays even if it exceeds the byte limit by itself.
-  const isOver = (): boolean => runs > retention.runs || (bytes > retention.bytes && runs > 1);
+  const exceedsLimit = (): boolean => runs > retention.runs || (bytes > retention.bytes && runs > 1);
   const takeDue = (oldestFirst: readonly Run[]): Run[] =>
     oldestFirst.filter((run) => {
-      const isDue = isOver() || (run.finishedAtMs ?? 0) < cutoffMs;
+      const isDue = exceedsLimit() || (run.finishedAtMs ?? 0) < cutoffMs;
       runs -= 1;
       bytes -= retainedBytes(run);
       return isDue && !isPending(hashOf(run.spec.id));
@@ -64,7 +64,7 @@ export async function* planExpiry(input: ExpiryInput): AsyncGenerator<Edit> {
 
   for (const segment of segments) {
     const newer = { runs: runs - runCount(segment), bytes: bytes - segment.retainedBytes };
-    if (isOver() || segment.minFinishedAtMs < cutoffMs) {
+    if (exceedsLimit() || segment.minFinishedAtMs < cutoffMs) {
       const pending = unpackHashes(segment.ids).filter(isPending).length;
       const isAllDue =
         newer.runs >= retention.runs || newer.bytes >= retention.bytes || segment.maxFinishedAtMs < cutoffMs;

@@ -33,7 +33,7 @@ export class Autopilot {
   /** When each removed node was first seen to be still in the configuration (monotonic time). */
   readonly #leaving = new Map<NodeId, number>();
   /** When each unresponsive voter stopped responding (monotonic time). */
-  readonly #silent = new Map<NodeId, number>();
+  readonly #unresponsiveSince = new Map<NodeId, number>();
   #stops: Cancel[] = [];
   #busy = false;
 
@@ -73,7 +73,7 @@ export class Autopilot {
 
   #plan(): ReturnType<typeof planMembership> {
     const status = this.#deps.consensus.status();
-    const isGone = this.#judgeSilence(status);
+    const isGone = this.#detectDeadVoters(status);
     return planMembership({
       self: status.id,
       configuration: status.configuration,
@@ -83,26 +83,27 @@ export class Autopilot {
         ...this.#deps.stateStore.members().map(({ id, mayVote }) => {
           return { ...memberToPlan(status, id, mayVote), isGone: isGone(id) };
         }),
-        ...this.#stillHearing(status).map((id) => ({ id, alive: true, caughtUp: false, mayVote: true })),
+        ...this.#departingNodes(status).map((id) => ({ id, alive: true, caughtUp: false, mayVote: true })),
       ],
     });
   }
 
   /** Returns a predicate for the voters that have been unresponsive for too long. */
-  #judgeSilence({ configuration, progress }: ConsensusStatus): (id: NodeId) => boolean {
+  #detectDeadVoters({ configuration, progress }: ConsensusStatus): (id: NodeId) => boolean {
     const now = this.#deps.clock.monotonicMs();
-    const silent = configuration.voters.filter((id) => progress.get(id)?.active === false);
-    for (const id of this.#silent.keys()) if (!silent.includes(id)) this.#silent.delete(id);
-    for (const id of silent) if (!this.#silent.has(id)) this.#silent.set(id, now);
+    const unresponsive = configuration.voters.filter((id) => progress.get(id)?.active === false);
+    for (const id of this.#unresponsiveSince.keys())
+      if (!unresponsive.includes(id)) this.#unresponsiveSince.delete(id);
+    for (const id of unresponsive) if (!this.#unresponsiveSince.has(id)) this.#unresponsiveSince.set(id, now);
     const limitMs = this.#options.replaceVoterAfter ?? Number.POSITIVE_INFINITY;
-    return (id) => now - (this.#silent.get(id) ?? now) >= limitMs;
+    return (id) => now - (this.#unresponsiveSince.get(id) ?? now) >= limitMs;
   }
 
   /**
    * Removed nodes that still respond stay in the configuration briefly. Once outside it they receive no entries, and
    * would never learn of their removal.
    */
-  #stillHearing({ configuration, progress }: ConsensusStatus): NodeId[] {
+  #departingNodes({ configuration, progress }: ConsensusStatus): NodeId[] {
     const now = this.#deps.clock.monotonicMs();
     const nodes = [...configuration.voters, ...configuration.learners];
     const leaving = nodes.filter((id) => progress.has(id) && !this.#deps.stateStore.member(id));

@@ -34,7 +34,7 @@ export interface JoinHandlerDependencies {
 
 type Request = Extract<ControlRequest, { readonly type: 'admit' | 'admit-joiner' }>;
 /** `api` is the error for REST clients, if it differs from CONFLICT. */
-type Admitted = Outcome<
+type AdmitResult = Outcome<
   Member,
   { readonly code: string; readonly message: string; readonly api?: ApiFailure }
 >;
@@ -56,17 +56,17 @@ const TOO_OFTEN = {
   message: 'a member may change its name and addresses only once in 30 s; announce them again later',
 };
 /** Changes are rate-limited, because each one adds an entry to every node's log. */
-const CHANGES = { burst: 4, perSecond: 1 / 30 };
-const NOT_AGAIN =
+const CHANGE_RATE = { burst: 4, perSecond: 1 / 30 };
+const REMOVED_ADVICE =
   'this node was removed from the cluster; to rejoin, create a join token for it with: fsched token create --join';
 
 export class JoinHandler {
   readonly #deps: JoinHandlerDependencies;
-  readonly #changes: TokenBucket;
+  readonly #changeLimiter: TokenBucket;
 
   constructor(dependencies: JoinHandlerDependencies) {
     this.#deps = dependencies;
-    this.#changes = new TokenBucket(CHANGES, dependencies);
+    this.#changeLimiter = new TokenBucket(CHANGE_RATE, dependencies);
   }
 
   /**
@@ -78,15 +78,19 @@ export class JoinHandler {
     if (!member.addresses.every(isDialable)) return { type: 'refused', ...BAD_ADDRESS };
     const admitted =
       request.type === 'admit'
-        ? await this.#announced(from, member)
-        : await this.#joined(from, member, request.proof, advertisedLevel(request));
+        ? await this.#updateMember(from, member)
+        : await this.#admitJoiner(from, member, request.proof, advertisedLevel(request));
     if (admitted.ok) return { type: 'ok' };
     const { code, message } = admitted.error;
     return { type: 'refused', code, message };
   }
 
   /** Commits an invited node, which has proved that it holds this join token. */
-  async invited(tokenId: TokenId, member: NewMember, featureLevel = BASE_LEVEL): Promise<Answer<Member>> {
+  async admitInvited(
+    tokenId: TokenId,
+    member: NewMember,
+    featureLevel = BASE_LEVEL,
+  ): Promise<Answer<Member>> {
     if (!member.addresses.every(isDialable)) return fail({ code: 'CONFLICT', message: BAD_ADDRESS.message });
     const admitted = await this.#admit(tokenId, member, featureLevel);
     if (admitted.ok) return admitted;
@@ -95,7 +99,7 @@ export class JoinHandler {
   }
 
   /** Commits a member's new name or addresses, or the founder's first row. */
-  async #announced(from: NodeId, member: NewMember): Promise<Admitted> {
+  async #updateMember(from: NodeId, member: NewMember): Promise<AdmitResult> {
     const { mesh, stateStore, clock } = this.#deps;
     const known = stateStore.member(from);
     // The founder is master before it has a row in the member table.
@@ -107,11 +111,16 @@ export class JoinHandler {
     };
     const row = { ...member, mayVote, joinedBy, joinedAtMs };
     if (isDeepStrictEqual(known, row)) return succeed(row);
-    if (!this.#changes.take(from)) return fail(TOO_OFTEN);
+    if (!this.#changeLimiter.take(from)) return fail(TOO_OFTEN);
     return this.#commit(row, { type: 'member-put', member: row });
   }
 
-  async #joined(from: NodeId, member: NewMember, proof: ShownProof, featureLevel: number): Promise<Admitted> {
+  async #admitJoiner(
+    from: NodeId,
+    member: NewMember,
+    proof: ShownProof,
+    featureLevel: number,
+  ): Promise<AdmitResult> {
     const { bearer } = proof;
     const token = bearer.type === 'token' ? this.#deps.stateStore.tokens.join(bearer.id) : undefined;
     const parties = { dialler: member.id, answerer: from, ...purposeOf({ type: 'join', member }) };
@@ -124,7 +133,7 @@ export class JoinHandler {
    * Consumes one use of the token. A member that missed the response to its join is accepted again with its row
    * unchanged, because any member can replay a proof. It announces its changes separately.
    */
-  async #admit(tokenId: TokenId, member: NewMember, featureLevel: number): Promise<Admitted> {
+  async #admit(tokenId: TokenId, member: NewMember, featureLevel: number): Promise<AdmitResult> {
     const { stateStore, clock } = this.#deps;
     if (featureLevel < stateStore.featureLevel) return this.#outdated(featureLevel);
     const atMs = clock.nowMs();
@@ -136,14 +145,14 @@ export class JoinHandler {
     return this.#commit(row, { type: 'member-admit', member: row, tokenId, atMs, featureLevel });
   }
 
-  #outdated(featureLevel: number): Admitted {
+  #outdated(featureLevel: number): AdmitResult {
     return fail({
       code: 'OUTDATED',
       message: upgradeAdvice(featureLevel, this.#deps.stateStore.featureLevel),
     });
   }
 
-  async #commit(row: Member, command: Command): Promise<Admitted> {
+  async #commit(row: Member, command: Command): Promise<AdmitResult> {
     const { stateStore, propose } = this.#deps;
     if (!stateStore.member(row.id) && stateStore.members().length >= MAX_MEMBERS) return fail(FULL);
     const outcome = await propose(command);
@@ -157,7 +166,7 @@ export class JoinHandler {
     if (code === 'OUTDATED' && command.type === 'member-admit')
       return this.#outdated(advertisedLevel(command));
     if (code === 'FULL') return fail(FULL);
-    if (code === 'REMOVED') return fail({ code, message: NOT_AGAIN });
+    if (code === 'REMOVED') return fail({ code, message: REMOVED_ADVICE });
     return fail({ code: 'NOT_PROVED', message: `the cluster doesn't know that join token (${code})` });
   }
 }

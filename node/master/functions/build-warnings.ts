@@ -4,17 +4,17 @@ import { withoutCredentials } from '../../environments/inputs.ts';
 
 const MAX_WARNINGS = 10;
 const MAX_LENGTH = 400;
-const OWN = /^warning: (.+)/;
+const BUILD_WARNING = /^warning: (.+)/;
 /**
  * Matches npm, pip and pnpm. uv uses the build program's format. pnpm puts its list of unapproved scripts in a box.
  */
-const OF_INSTALLER =
+const INSTALLER_WARNING =
   /^(?:npm warn |WARNING: |DEPRECATION: |\s?\[?WARN\]?\s|[│\s]{0,8}(?=Ignored build scripts))(.+)/;
 
 /** The build program's warnings come first, because an installer may list dozens of deprecated packages. */
 export function warningsIn(log: string, runId: string): string[] {
   const lines = log.split('\n').map((line) => stripVTControlCharacters(line.slice(0, 4 * MAX_LENGTH)));
-  const found = [OWN, OF_INSTALLER].flatMap((pattern) =>
+  const found = [BUILD_WARNING, INSTALLER_WARNING].flatMap((pattern) =>
     lines.flatMap((line) => pattern.exec(line)?.[1] ?? []),
   );
   const texts = [

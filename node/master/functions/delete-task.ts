@@ -10,7 +10,7 @@ import { type Propose, unavailable } from '../propose.ts';
 /** Bounds the attempts, because a client may submit runs as fast as they are cancelled. */
 const MAX_ROUNDS = 5;
 /** Runs are cancelled in batches, so that a long queue does not starve other proposals. */
-const AT_ONCE = 64;
+const CANCEL_BATCH_SIZE = 64;
 
 export interface DeleteTaskDependencies {
   readonly stateStore: Pick<StateStore, 'task' | 'activeRuns' | 'aliasesUsing'>;
@@ -46,8 +46,10 @@ export async function deleteTask(
     if (!task) return fail({ code: 'NOT_FOUND', message: `there is no task "${id}"; GET /tasks lists them` });
     const unused = requireNoAlias(stateStore, id);
     if (!unused.ok) return unused;
-    for (let active = activeRuns(); force && active.length > 0; active = active.slice(AT_ONCE)) {
-      const answers = await Promise.all(active.slice(0, AT_ONCE).map(({ spec }) => cancel(spec.id)));
+    for (let active = activeRuns(); force && active.length > 0; active = active.slice(CANCEL_BATCH_SIZE)) {
+      const answers = await Promise.all(
+        active.slice(0, CANCEL_BATCH_SIZE).map(({ spec }) => cancel(spec.id)),
+      );
       for (const answer of answers) {
         if (answer.ok) cancelledRuns.push(answer.value.spec.id);
         // The run may have finished in the meantime.

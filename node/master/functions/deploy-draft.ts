@@ -15,7 +15,7 @@ import type { StateStore } from '../../state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { findUpload } from '../files/run-inputs.ts';
-import { inheritedMark } from '../lambda/versions.ts';
+import { inheritedLambdaMetadata } from '../lambda/versions.ts';
 import {
   changesStart,
   checkSecrets,
@@ -195,7 +195,7 @@ async function fromStored(
     needs: _needs,
     maxRunning: _limit,
     ...carried
-  } = { ...base, ...inheritedMark(base, changes.handler !== undefined, kept) };
+  } = { ...base, ...inheritedLambdaMetadata(base, changes.handler !== undefined, kept) };
   const common = {
     secrets,
     inherited: base.deployment?.dependencies ?? null,

@@ -15,7 +15,7 @@ import { detectBootstrap } from '../../runtimes/provided/detect.ts';
 import { LANGUAGES, RUNTIMES } from '../../runtimes/registry.ts';
 import { usualNameOf } from '../../runtimes/shebang.ts';
 import { splitCommand } from '../../worker/command.ts';
-import { commandFor, flawOf, functionNameOf } from '../runs/submission.ts';
+import { commandFor, encodingProblem, functionNameOf } from '../runs/submission.ts';
 import { checkSettings, readConfig } from './read-config.ts';
 import { chooseRuntime, type RuntimeChoice } from './runtime-choice.ts';
 
@@ -172,7 +172,7 @@ async function findProgram(files: BundleFiles, config: FunctionConfig): Promise<
   if (source === null) return fail(`the bundle has no file ${entry}; build it first, or correct "entry"`);
   const head = source.subarray(0, 512);
   const command = config.command ?? commandFor(entry, head);
-  const flaw = flawOf(entry, head, command);
+  const flaw = encodingProblem(entry, head, command);
   if (flaw !== null) return fail(flaw);
   if (command === null)
     return fail(`${entry} is not a Linux executable or a known kind of script: give --command`);

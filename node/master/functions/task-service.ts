@@ -25,7 +25,7 @@ import { carryProfiles, changedParts, findProfileSource } from '../profiling/car
 import { type Propose, unavailable } from '../propose.ts';
 import type { Upload } from '../requests.ts';
 import { requireOptions } from '../runs/option-checks.ts';
-import { commandFor, flawOf, functionNameOf } from '../runs/submission.ts';
+import { commandFor, encodingProblem, functionNameOf } from '../runs/submission.ts';
 import { parseTemplate } from './argument-template.ts';
 import { requireFreeHost } from './host-names.ts';
 import { SOURCE_BYTES } from './inspect-bundle.ts';
@@ -71,7 +71,7 @@ export const isSameVersion = (one: TaskDraft, other: TaskDraft): boolean =>
 export class TaskService {
   readonly #options: TaskServiceOptions;
   readonly #deps: TaskServiceDependencies;
-  readonly #looks = new Mutex();
+  readonly #unpackLock = new Mutex();
 
   constructor(options: TaskServiceOptions, dependencies: TaskServiceDependencies) {
     this.#options = options;
@@ -95,10 +95,15 @@ export class TaskService {
     const { name, command, entry, environment, secrets, warm, needs, maxRunning, settings } = upload.fields();
     const words = command === null ? null : splitCommand(command);
     if (words && !words.ok) return fail({ code: 'BAD_REQUEST', message: words.error.message });
-    const started = await this.#lookInto(upload.fileName, stored.value.sha256, entry, Buffer.concat(head));
+    const started = await this.#readEntryHead(
+      upload.fileName,
+      stored.value.sha256,
+      entry,
+      Buffer.concat(head),
+    );
     if (!started.ok) return started;
     const start = command ?? commandFor(entry ?? upload.fileName, started.value);
-    const flaw = flawOf(entry ?? upload.fileName, started.value.subarray(0, 512), start);
+    const flaw = encodingProblem(entry ?? upload.fileName, started.value.subarray(0, 512), start);
     if (flaw !== null) return fail({ code: 'BAD_REQUEST', message: flaw });
     if (start === null && secrets.length > 0) {
       return fail({
@@ -106,7 +111,7 @@ export class TaskService {
         message: `secrets are bound to one command, and no command is known for ${upload.fileName}: send the field "command" too`,
       });
     }
-    const obstacle = warm === 0 ? null : obstacleToWarm(start, secrets.length > 0);
+    const obstacle = warm === 0 ? null : whyNotWarmable(start, secrets.length > 0);
     if (obstacle !== null) return fail({ code: 'BAD_REQUEST', message: obstacle });
     const draft: TaskDraft = {
       name: name ?? functionNameOf(upload.fileName),
@@ -182,7 +187,7 @@ export class TaskService {
     const { stateStore } = this.#deps;
     const newest = stateStore.taskNamed(draft.name, tenantOf(draft));
     if (newest !== undefined && isSameVersion(newest, draft) && newest.secrets.length + secrets.length === 0)
-      return this.#limited(newest, maxRunning);
+      return this.#withLimit(newest, maxRunning);
     const full = overQuota(stateStore, tenantOf(draft), () => ({ task: draft }));
     if (full !== null) return fail({ code: 'TOO_LARGE', message: full });
     const id = this.#deps.random.id();
@@ -198,7 +203,7 @@ export class TaskService {
     const outcome = await this.#deps.propose({ type: 'task-create', task });
     if (!outcome.ok) return unavailable(outcome.error);
     if (!outcome.value.ok) return fail(STALE_KEY);
-    return this.#limited(task, maxRunning);
+    return this.#withLimit(task, maxRunning);
   }
 
   /** Sets the concurrency limit of the task's function; null removes it. */
@@ -210,14 +215,14 @@ export class TaskService {
   }
 
   /** Applies the concurrency limit of the upload, if it has one. */
-  async #limited(task: Task, maxRunning = task.maxRunning): Promise<Answer<Task>> {
+  async #withLimit(task: Task, maxRunning = task.maxRunning): Promise<Answer<Task>> {
     if (maxRunning === undefined || maxRunning === task.maxRunning) return succeed(task);
     const limited = await this.limit(task.id, maxRunning);
     return limited.ok ? succeed({ ...task, maxRunning }) : limited;
   }
 
   /** Returns the first bytes of the file to start, which may be inside an archive. */
-  async #lookInto(
+  async #readEntryHead(
     fileName: string,
     sha256: string,
     entry: string | null,
@@ -231,13 +236,13 @@ export class TaskService {
         `"entry" is for archives (.tar, .tar.gz, .tgz, .zip), and ${fileName} is not one: leave it out`,
       );
     const order = { path, fileName, entry, directory: null, owner: null, check: () => undefined };
-    const found = await this.#looks.take(() => unpack(order));
+    const found = await this.#unpackLock.take(() => unpack(order));
     return found.ok ? succeed(found.value.head) : refuse(found.error);
   }
 }
 
 /** Why the task cannot have pre-warmed processes; null if it can. */
-function obstacleToWarm(command: string | null, hasSecrets: boolean): string | null {
+function whyNotWarmable(command: string | null, hasSecrets: boolean): string | null {
   if (hasSecrets)
     return 'a pre-warmed process cannot receive secrets: leave out "warm" or the task\'s secrets';
   const words = command === null ? null : splitCommand(command);

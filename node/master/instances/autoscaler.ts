@@ -142,7 +142,7 @@ export class Autoscaler {
       demands.sharesReachedLimit(other.budget.typicalCall(), scaler.budget.typicalCall());
     return {
       forCpu: demands.hasQueuedRuns || others.some(({ budget }) => budget.policy.isReserved),
-      forLimit: isLimited && (demands.holdsUpRuns(scaler.budget.typicalCall()) || others.some(isBlocked)),
+      forLimit: isLimited && (demands.blocksRuns(scaler.budget.typicalCall()) || others.some(isBlocked)),
     };
   }
 }

@@ -14,7 +14,7 @@ const SPARE_SHARE = 0.5;
  * This many added ways must together save `MIN_GAIN`. Otherwise something other than cache causes the missed target.
  */
 const MAX_FUTILE_GAINS = 3;
-const LEAST_GAIN = 0.01;
+const MIN_GAIN = 0.01;
 /** After a step that was undone, no way is given back for this long. */
 const HOLD_MS = 600_000;
 
@@ -77,7 +77,7 @@ export class WayCorrection {
 
   #missed(medianMs: number, { canGain }: Conditions, nowMs: number): void {
     const last = this.#lastStep;
-    const futile = last?.type === 'gain' && medianMs > last.fromMs * (1 - LEAST_GAIN) ? last : null;
+    const futile = last?.type === 'gain' && medianMs > last.fromMs * (1 - MIN_GAIN) ? last : null;
     if (futile !== null && (futile.count >= MAX_FUTILE_GAINS || !canGain)) {
       this.#undo(-futile.count, nowMs);
       this.#referenceMs = medianMs;

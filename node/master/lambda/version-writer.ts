@@ -14,7 +14,7 @@ import {
   changesNothing,
   configurationOf,
   hasSourceHandler,
-  markOf,
+  lambdaMetadataOf,
   removalsOf,
   secretsOf,
   settingsOf,
@@ -89,7 +89,7 @@ export class VersionWriter {
       secrets: secretsOf(configuration),
       upgrade: false,
       ignoresConfigFile: true,
-      amend: (task) => ({ ...task, lambda: markOf(null, configuration, publish) }),
+      amend: (task) => ({ ...task, lambda: lambdaMetadataOf(null, configuration, publish) }),
     });
     return deployed.ok ? this.#found(target, publish ? deployed.value.task : null) : deployed;
   }
@@ -181,7 +181,7 @@ export class VersionWriter {
         // Tools change the configuration before the code, and the state in between need not load.
         verify: hasNewCode || configuration.image !== undefined,
         force: true,
-        amend: (task) => finish({ ...task, lambda: markOf(latest, configuration, publish) }),
+        amend: (task) => finish({ ...task, lambda: lambdaMetadataOf(latest, configuration, publish) }),
       });
     let deployed = await deploy(hasNewCode && hasSourceHandler(latest) ? latest.lambda?.handler : handler);
     // The old code may lack the new handler. As on Lambda, calls then fail until the code is updated.

@@ -77,7 +77,7 @@ export function removalsOf({ environment = [], lambda }: Task, { variables }: Pa
   };
 }
 
-export function markOf(
+export function lambdaMetadataOf(
   previous: Task | null,
   change: Partial<Configuration>,
   publish: boolean,
@@ -98,7 +98,7 @@ export function markOf(
  * no other version.
  * @param kept the secrets that stay. Lambda's API must not show a secret that replaces one of its variables.
  */
-export function inheritedMark(
+export function inheritedLambdaMetadata(
   { lambda }: Task,
   changesHandler: boolean,
   kept: readonly Pick<Secret, 'name'>[],

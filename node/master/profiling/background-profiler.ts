@@ -15,9 +15,9 @@ import { nextToProfile, type Unprofiled } from './profiling-plan.ts';
 
 const CHECK_PERIOD_MS = 15_000;
 /** The number of recent failures that are remembered. */
-const MOST_FAILURES = 1024;
+const MAX_FAILURES = 1024;
 /** The prefix of the idempotency keys, by which the next master recognizes background runs. */
-const KEY = 'background-profiling ';
+const KEY_PREFIX = 'background-profiling ';
 
 const ONE_WAY = { ways: 1, pinnedTo: null, sensitive: true, measure: null };
 
@@ -49,7 +49,7 @@ export class BackgroundProfiler {
       domains: () => this.#freeDomains(),
       runs: {
         measure: (request, plan) =>
-          runs.measure(request, { ...plan, idempotencyKey: `${KEY}${random.id()}` }),
+          runs.measure(request, { ...plan, idempotencyKey: `${KEY_PREFIX}${random.id()}` }),
       },
     });
   }
@@ -64,7 +64,7 @@ export class BackgroundProfiler {
         if (stateStore.queueLength > 0) this.#current?.abort();
       }),
       statusCache.onReceived(() => {
-        if (this.#current && this.#isInTheWay()) this.#current.abort();
+        if (this.#current && this.#delaysDrain()) this.#current.abort();
       }),
     ];
   }
@@ -78,11 +78,11 @@ export class BackgroundProfiler {
   #runs(): readonly Run[] {
     return this.#deps.stateStore
       .activeRuns()
-      .filter(({ spec }) => spec.purpose === 'benchmark' && spec.idempotencyKey?.startsWith(KEY));
+      .filter(({ spec }) => spec.purpose === 'benchmark' && spec.idempotencyKey?.startsWith(KEY_PREFIX));
   }
 
   /** Whether a background run delays a node that is draining or stopping. */
-  #isInTheWay(): boolean {
+  #delaysDrain(): boolean {
     const nodes = this.#runs().map(({ assignment }) => assignment?.node);
     return this.#deps.domains().some(({ node, takesRuns }) => takesRuns === false && nodes.includes(node));
   }
@@ -129,7 +129,7 @@ export class BackgroundProfiler {
     this.#deps.logger.info({ taskId, inputSize, reason }, 'background profiling failed');
     this.#failures.add(nameOf(failed));
     const [oldest] = this.#failures;
-    if (oldest !== undefined && this.#failures.size > MOST_FAILURES) this.#failures.delete(oldest);
+    if (oldest !== undefined && this.#failures.size > MAX_FAILURES) this.#failures.delete(oldest);
   }
 }
 

@@ -31,17 +31,17 @@ import { logTail } from '../runs/run-log-tail.ts';
 import { type RunService, taskOf, unknownTask } from '../runs/run-service.ts';
 import { describeCensus, describeColdCalls } from './profile-notes.ts';
 import {
-  chooseInstrument,
-  chooseRealInstrument,
-  type InstrumentChoice,
-  SIMULATED_UNASKED_S,
+  chooseHardwareProfiler,
+  chooseProfiler,
+  MAX_AUTO_SIMULATION_S,
+  type ProfilerChoice,
   whyNotSimulated,
 } from './profiler-choice.ts';
-import { type Failure, judge, pointOf, type Reading } from './readings.ts';
+import { evaluateRun, type Failure, pointOf, type Reading } from './readings.ts';
 
 /** A simulation times out after this multiple of its expected time, but no sooner than `MIN_SIMULATION_MS`. */
-const OVERTIME = 3;
-const LEAST_SIMULATED_MS = 60_000;
+const TIMEOUT_FACTOR = 3;
+const MIN_SIMULATION_MS = 60_000;
 /** A runtime calls the handler at least twice, and starts further calls for at most this long. */
 const REPEAT_MS = 15_000;
 
@@ -65,11 +65,11 @@ export interface BenchmarkServiceDependencies {
 }
 
 /** The parameters of one benchmark in progress. */
-interface Course extends InstrumentChoice {
+interface BenchmarkJob extends ProfilerChoice {
   readonly request: SizedBenchmark;
   readonly signal: AbortSignal;
   /** The duration of the baseline run, without a profiler, in seconds. */
-  readonly alone: number;
+  readonly baselineSeconds: number;
   /** The memory pages that the baseline run used; null if unknown. */
   readonly pages: number | null;
   /** Null below the feature level of `cacheHierarchy`. */
@@ -77,15 +77,15 @@ interface Course extends InstrumentChoice {
   readonly warmCalls: boolean;
 }
 
-const HUNG_UP = { code: 'UNAVAILABLE', message: 'the client disconnected' } as const;
+const DISCONNECTED = { code: 'UNAVAILABLE', message: 'the client disconnected' } as const;
 
-const GONE = {
+const NODE_CLOSED = {
   code: 'UNAVAILABLE',
   message: "the benchmark's node no longer accepts runs: try again to use another node",
   retryAfterSeconds: 1,
 } as const;
 
-const TWO_RUNS = 'two runs that calibrate the cost of a simulated miss';
+const CALIBRATION_NOTE = 'two runs that calibrate the cost of a simulated miss';
 
 interface Curve {
   readonly points: readonly ProfilePoint[];
@@ -105,11 +105,11 @@ export class BenchmarkService {
   }
 
   /** Aborting `signal` cancels the run in progress. Only a complete curve becomes a profile. */
-  async benchmark(asked: BenchmarkRequest, signal: AbortSignal): Promise<Answer<Profile>> {
+  async benchmark(original: BenchmarkRequest, signal: AbortSignal): Promise<Answer<Profile>> {
     const { stateStore, statusCache } = this.#deps;
-    const task = taskOf(stateStore, asked);
-    if (!task) return unknownTask(asked.taskId);
-    const sized = sizeBenchmark(this.#deps, task, asked);
+    const task = taskOf(stateStore, original);
+    if (!task) return unknownTask(original.taskId);
+    const sized = sizeBenchmark(this.#deps, task, original);
     if (!sized.ok) return sized;
     const request = sized.value;
     const failed = new Map<string, string>();
@@ -122,8 +122,8 @@ export class BenchmarkService {
       const reason = whyNotSimulated(task);
       const choice =
         reason !== null
-          ? chooseRealInstrument(reason, request.profiler, domains, profilersOf)
-          : chooseInstrument(request.profiler, request.command, domains, profilersOf, warmCalls);
+          ? chooseHardwareProfiler(reason, request.profiler, domains, profilersOf)
+          : chooseProfiler(request.profiler, request.command, domains, profilersOf, warmCalls);
       if (!choice.ok) return choice;
       const note = choice.value.note ?? ([...failed.values()].join('; ') || null);
       const outcome = await this.#measureBy({
@@ -131,7 +131,7 @@ export class BenchmarkService {
         note,
         request,
         signal,
-        alone: 0,
+        baselineSeconds: 0,
         pages: null,
         hierarchy: hasHierarchy ? this.#hierarchyOf(choice.value.domain) : null,
         warmCalls,
@@ -164,98 +164,98 @@ export class BenchmarkService {
     return [able, fit, open].find(({ length }) => length > 0) ?? all;
   }
 
-  async #measureBy(start: Course): Promise<Outcome<Answer<Profile>, Failure>> {
-    const tried = await this.#tryAlone(start);
+  async #measureBy(start: BenchmarkJob): Promise<Outcome<Answer<Profile>, Failure>> {
+    const tried = await this.#runBaseline(start);
     if (!tried.ok) return tried;
-    const course = shorten(tried.value);
-    const curve = await this.#curve(course);
+    const job = avoidLongSimulation(tried.value);
+    const curve = await this.#curve(job);
     if (!curve.ok) return curve;
-    const halved = curve.value.beyond === null ? null : this.#halved(course);
-    const smaller = halved && (await this.#tryAlone(halved));
+    const halved = curve.value.beyond === null ? null : this.#halved(job);
+    const smaller = halved && (await this.#runBaseline(halved));
     const half = smaller?.ok ? await this.#curve(smaller.value) : smaller;
     // Store nothing if the client has disconnected.
-    if (course.signal.aborted) return fail({ kind: 'request', ...HUNG_UP });
+    if (job.signal.aborted) return fail({ kind: 'request', ...DISCONNECTED });
     const note = half?.ok === false ? `half the input size was not measured: ${half.error.message}` : null;
-    const kept = await this.#keep(course, curve.value, note);
+    const committed = await this.#commitProfile(job, curve.value, note);
     // The requested profile is stored, so a failure of the extra measurements is ignored.
-    if (kept.ok && smaller?.ok && half?.ok) await this.#keepHalf(smaller.value, half.value);
+    if (committed.ok && smaller?.ok && half?.ok) await this.#commitHalfProfile(smaller.value, half.value);
     // Calibration must time the same part of the program that was simulated.
     const warmCalls = curve.value.last.calls !== undefined;
-    if (kept.ok && TRAITS[course.profiler].simulates) await this.#calibrate({ ...course, warmCalls });
-    return succeed(kept);
+    if (committed.ok && TRAITS[job.profiler].simulates) await this.#calibrate({ ...job, warmCalls });
+    return succeed(committed);
   }
 
   /**
    * Runs the program without a profiler. This adds no point to the profile, but warms the disk and compilation caches,
    * shows that the program works, and measures its footprint.
    */
-  async #tryAlone(course: Course): Promise<Outcome<Course, Failure>> {
-    const alone = await this.#measure(course, null);
-    return alone.ok ? succeed({ ...course, alone: alone.value.seconds, pages: alone.value.pages }) : alone;
+  async #runBaseline(job: BenchmarkJob): Promise<Outcome<BenchmarkJob, Failure>> {
+    const alone = await this.#measure(job, null);
+    return alone.ok ? succeed({ ...job, alone: alone.value.seconds, pages: alone.value.pages }) : alone;
   }
 
   /**
    * The simulator counts misses but not their cost. Where ways are enforced, one run with a single way and one with
    * all ways measure that cost, and form a small profile of their own. They are skipped if the cache is busy.
    */
-  async #calibrate({ note: _, ...simulated }: Course): Promise<void> {
+  async #calibrate({ note: _, ...simulated }: BenchmarkJob): Promise<void> {
     const { request, domain } = simulated;
-    const course = { ...simulated, profiler: 'resctrl', note: TWO_RUNS } as const;
-    const isHeld = this.#deps.statusCache.get(domain.node)?.notice.profilers.includes('resctrl') === true;
+    const job = { ...simulated, profiler: 'resctrl', note: CALIBRATION_NOTE } as const;
+    const isEnforced = this.#deps.statusCache.get(domain.node)?.notice.profilers.includes('resctrl') === true;
     const isFree = this.#deps
       .domains()
       .some(
         (each) => each.node === domain.node && each.domain === domain.domain && each.freeWays === each.ways,
       );
-    if (!isHeld || !isFree || request.executions === 1 || this.#isMeasured(course)) return;
-    const { ways: all } = geometryOf(course);
+    if (!isEnforced || !isFree || request.executions === 1 || this.#isMeasured(job)) return;
+    const { ways: all } = geometryOf(job);
     let last: Curve['last'] = { processes: null };
     const points: ProfilePoint[] = [];
     for (const ways of [1, all]) {
-      const reading = await this.#measure(course, measureOf(course, ways));
+      const reading = await this.#measure(job, measureOf(job, ways));
       if (!reading.ok) return;
       points.push(pointOf(ways, [reading.value]));
       last = reading.value;
     }
-    await this.#keep(course, { points, beyond: null, last });
+    await this.#commitProfile(job, { points, beyond: null, last });
   }
 
   /** The same benchmark at half the input size, with one execution; null if that should not be measured. */
-  #halved(course: Course): Course | null {
-    const { request } = course;
+  #halved(job: BenchmarkJob): BenchmarkJob | null {
+    const { request } = job;
     const task = this.#deps.stateStore.task(request.taskId);
     const halved = task && halveRequest(task, request);
     if (!halved || request.executions === 1) return null;
-    const half = { ...course, request: { ...halved, executions: 1 } };
+    const half = { ...job, request: { ...halved, executions: 1 } };
     return this.#isMeasured(half) ? null : half;
   }
 
   /** Whether this size has a profile from the same profiler or a better one. */
-  #isMeasured({ request, profiler }: Course): boolean {
+  #isMeasured({ request, profiler }: BenchmarkJob): boolean {
     const rank = PROFILERS.indexOf(profiler);
     return this.#deps.stateStore
       .profiles(request.taskId)
       .some((known) => known.inputSize === request.inputSize && PROFILERS.indexOf(known.profiler) <= rank);
   }
 
-  async #keepHalf(course: Course, curve: Curve): Promise<void> {
+  async #commitHalfProfile(job: BenchmarkJob, curve: Curve): Promise<void> {
     // Another benchmark may have measured that size in the meantime.
-    if (curve.beyond !== null && !this.#isMeasured(course)) await this.#keep(course, curve);
+    if (curve.beyond !== null && !this.#isMeasured(job)) await this.#commitProfile(job, curve);
   }
 
-  async #curve(course: Course): Promise<Outcome<Curve, Failure>> {
+  async #curve(job: BenchmarkJob): Promise<Outcome<Curve, Failure>> {
     const samples = new Map<number, Reading[]>();
     let last: Curve['last'] = { processes: null };
     const points = (): ProfilePoint[] =>
       [...samples].map(([ways, readings]) => pointOf(ways, readings)).sort((a, b) => a.ways - b.ways);
     for (;;) {
-      const next = this.#next(course, points());
+      const next = this.#next(job, points());
       if (next === null) return succeed({ points: points(), beyond: null, last });
-      const reading = await this.#measure(course, measureOf(course, next));
+      const reading = await this.#measure(job, measureOf(job, next));
       if (!reading.ok) return reading;
       last = reading.value;
       const { curve: whole } = reading.value;
-      if (whole !== null) return succeed({ ...splitAt(geometryOf(course).ways, whole), last });
+      if (whole !== null) return succeed({ ...splitAt(geometryOf(job).ways, whole), last });
       samples.set(next, [...(samples.get(next) ?? []), reading.value]);
     }
   }
@@ -264,9 +264,9 @@ export class BenchmarkService {
    * The next way count to measure, or null when done. With a limit on executions, the model first picks the counts
    * that say most about a run's need, and the remaining executions refine the curve.
    */
-  #next(course: Course, points: readonly ProfilePoint[]): number | null {
-    const { request, profiler } = course;
-    const geometry = geometryOf(course);
+  #next(job: BenchmarkJob, points: readonly ProfilePoint[]): number | null {
+    const { request, profiler } = job;
+    const geometry = geometryOf(job);
     const { deterministic, maxExecutions } = TRAITS[profiler];
     if (request.executions === null) return nextWays(points, geometry.ways, { deterministic, maxExecutions });
     const executionsLeft = request.executions - points.reduce((sum, { seconds }) => sum + seconds.length, 0);
@@ -279,19 +279,19 @@ export class BenchmarkService {
   }
 
   /** @param measure null for the baseline run, without a profiler */
-  async #measure(course: Course, measure: Measure | null): Promise<Outcome<Reading, Failure>> {
-    const { request, domain, signal } = course;
-    const simulates = TRAITS[course.profiler].simulates;
-    if (signal.aborted) return fail({ kind: 'request', ...HUNG_UP });
+  async #measure(job: BenchmarkJob, measure: Measure | null): Promise<Outcome<Reading, Failure>> {
+    const { request, domain, signal } = job;
+    const simulates = TRAITS[job.profiler].simulates;
+    if (signal.aborted) return fail({ kind: 'request', ...DISCONNECTED });
     // The run would wait for as long as the node is drained, although other nodes could measure it.
     const isClosed = this.#deps
       .domains()
       .some((each) => each.node === domain.node && each.takesRuns === false);
     if (isClosed && this.#domains(request).every(({ node }) => node !== domain.node))
-      return fail({ kind: 'request', ...GONE });
-    const limitMs = this.#timeLimitMs(course, measure);
+      return fail({ kind: 'request', ...NODE_CLOSED });
+    const limitMs = this.#timeLimitMs(job, measure);
     // Reserving ways that nothing enforces would only keep other runs waiting.
-    const isTimingOnly = course.profiler === 'wallclock' && domain.isEnforced !== true;
+    const isTimingOnly = job.profiler === 'wallclock' && domain.isEnforced !== true;
     const admitted = await this.#deps.runs.measure(request, {
       ways: simulates || isTimingOnly ? 1 : (measure?.ways ?? domain.ways),
       ...(isTimingOnly && { yields: true }),
@@ -306,30 +306,32 @@ export class BenchmarkService {
       if (signal.aborted) await this.#deps.cancel(id);
       return fail({ kind: 'request', ...outcome.error });
     }
-    const judged = judge(outcome.value, measure, course.alone);
+    const judged = evaluateRun(outcome.value, measure, job.baselineSeconds);
     return judged.ok
       ? judged
       : fail({ ...judged.error, log: await logTail(outcome.value, this.#deps.shelf) });
   }
 
-  #timeLimitMs({ request, profiler, alone }: Course, measure: Measure | null): number {
+  #timeLimitMs({ request, profiler, baselineSeconds }: BenchmarkJob, measure: Measure | null): number {
     const limitMs = request.timeLimitMs ?? this.#options.timeLimitMs;
     const { simulates, timeFactor } = TRAITS[profiler];
     if (measure === null || !simulates) return limitMs;
-    const expectedMs = alone * 1000 * timeFactor;
-    return Math.ceil(Math.min(limitMs * timeFactor, Math.max(LEAST_SIMULATED_MS, OVERTIME * expectedMs)));
+    const expectedMs = baselineSeconds * 1000 * timeFactor;
+    return Math.ceil(
+      Math.min(limitMs * timeFactor, Math.max(MIN_SIMULATION_MS, TIMEOUT_FACTOR * expectedMs)),
+    );
   }
 
   /** @param remark an extra note for the profile */
-  async #keep(
-    course: Course,
+  async #commitProfile(
+    job: BenchmarkJob,
     { points, beyond, last: { processes, reuse, calls } }: Curve,
     remark: string | null = null,
   ): Promise<Answer<Profile>> {
-    const { request, domain, profiler, pages } = course;
-    const { hierarchy, warmCalls } = measureOf(course, 1);
+    const { request, domain, profiler, pages } = job;
+    const { hierarchy, warmCalls } = measureOf(job, 1);
     const cold = warmCalls ? describeColdCalls(calls) : null;
-    const notes = [course.note, processes && describeCensus(processes), cold, remark].filter(
+    const notes = [job.note, processes && describeCensus(processes), cold, remark].filter(
       (note) => note !== null,
     );
     const profile: Profile = {
@@ -339,7 +341,7 @@ export class BenchmarkService {
       command: request.command,
       profiler,
       note: notes.join('; ') || null,
-      ...geometryOf(course),
+      ...geometryOf(job),
       cpuModel: this.#deps.statusCache.get(domain.node)?.notice.cpuModel ?? 'unknown',
       node: domain.node,
       points,
@@ -357,9 +359,9 @@ export class BenchmarkService {
   }
 }
 
-function measureOf(course: Course, ways: number): Measure {
-  const { profiler, hierarchy, warmCalls } = course;
-  const { ways: all, wayBytes } = geometryOf(course);
+function measureOf(job: BenchmarkJob, ways: number): Measure {
+  const { profiler, hierarchy, warmCalls } = job;
+  const { ways: all, wayBytes } = geometryOf(job);
   const { simulates } = TRAITS[profiler];
   return {
     profiler,
@@ -367,7 +369,7 @@ function measureOf(course: Course, ways: number): Measure {
     wayBytes,
     ...(simulates && ways === all && { wantsCurve: true }),
     ...(simulates && hierarchy && { hierarchy }),
-    ...(warmCalls && seesCache(course) && { warmCalls }),
+    ...(warmCalls && seesCache(job) && { warmCalls }),
   };
 }
 
@@ -377,15 +379,15 @@ function splitAt(ways: number, all: readonly ProfilePoint[]) {
 }
 
 /** With `auto`, a long program is only timed, because simulating it could take hours. */
-function shorten(course: Course): Course {
-  const { request, profiler, alone } = course;
-  if (request.profiler !== 'auto' || !TRAITS[profiler].simulates || alone <= SIMULATED_UNASKED_S)
-    return course;
-  const note = `the program takes ${alone.toFixed(1)} s by itself, and up to ${TRAITS[profiler].timeFactor} times as long per point with ${profiler}; use a smaller input size, or request ${profiler} explicitly`;
-  return { ...course, profiler: 'wallclock', note };
+function avoidLongSimulation(job: BenchmarkJob): BenchmarkJob {
+  const { request, profiler, baselineSeconds } = job;
+  if (request.profiler !== 'auto' || !TRAITS[profiler].simulates || baselineSeconds <= MAX_AUTO_SIMULATION_S)
+    return job;
+  const note = `the program takes ${baselineSeconds.toFixed(1)} s by itself, and up to ${TRAITS[profiler].timeFactor} times as long per point with ${profiler}; use a smaller input size, or request ${profiler} explicitly`;
+  return { ...job, profiler: 'wallclock', note };
 }
 
-const geometryOf = ({ profiler, domain, hierarchy }: Course): LlcGeometry =>
+const geometryOf = ({ profiler, domain, hierarchy }: BenchmarkJob): LlcGeometry =>
   hierarchy === null ? measuredGeometry(profiler, domain) : { ways: domain.ways, wayBytes: domain.wayBytes };
 
 function refuse({ kind: _, log = '', ...failure }: Failure): Answer<never> {

@@ -8,7 +8,7 @@ import { TRAITS } from '../../llc/profiler-traits.ts';
 import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
 import { splitCommand } from '../../worker/command.ts';
 
-export interface InstrumentChoice {
+export interface ProfilerChoice {
   readonly profiler: ProfilerName;
   /** Why a better profiler was not used; null if this is the best one or was requested by name. */
   readonly note: string | null;
@@ -16,7 +16,7 @@ export interface InstrumentChoice {
 }
 
 /** Longer programs are simulated only on request, because each point would take minutes. */
-export const SIMULATED_UNASKED_S = 5;
+export const MAX_AUTO_SIMULATION_S = 5;
 
 /** JIT runtimes. A simulation of a short run would mostly measure their compiler, at a hundredth of the speed. */
 const COMPILES_AT_RUN_TIME =
@@ -28,13 +28,13 @@ const COMPILES_AT_RUN_TIME =
  * @param profilersOf the profilers of a node
  * @param warmCalls whether only warm handler calls are measured, which excludes the compiler
  */
-export function chooseInstrument(
+export function chooseProfiler(
   wanted: ProfilerName | 'auto',
   command: string,
   domains: readonly DomainOffer[],
   profilersOf: (node: NodeId) => readonly string[],
   warmCalls = false,
-): Answer<InstrumentChoice> {
+): Answer<ProfilerChoice> {
   const having = (name: ProfilerName) => domains.filter(({ node }) => profilersOf(node).includes(name));
   if (domains.length === 0) return noNode();
   if (wanted !== 'auto') {
@@ -69,16 +69,16 @@ export function whyNotSimulated(task: Pick<Task, 'deployment'>): string | null {
 }
 
 /** `chooseInstrument` for a function that cannot be simulated, for this reason. */
-export function chooseRealInstrument(
+export function chooseHardwareProfiler(
   reason: string,
   wanted: ProfilerName | 'auto',
   domains: readonly DomainOffer[],
   profilersOf: (node: NodeId) => readonly string[],
-): Answer<InstrumentChoice> {
+): Answer<ProfilerChoice> {
   if (wanted !== 'auto' && TRAITS[wanted].simulates) return fail({ code: 'UNPROCESSABLE', message: reason });
   const measuring = (node: NodeId) =>
     PROFILERS.filter((name) => !TRAITS[name].simulates && profilersOf(node).includes(name));
-  const choice = chooseInstrument(wanted, '', domains, measuring, true);
+  const choice = chooseProfiler(wanted, '', domains, measuring, true);
   return choice.ok && choice.value.profiler === 'wallclock'
     ? succeed({ ...choice.value, note: `the times include the server's start-up; ${reason}` })
     : choice;

@@ -2,21 +2,24 @@
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
 import { hasParameters } from '../../state/inputs.ts';
-import { compilesAtRunTime, SIMULATED_UNASKED_S } from './profiler-choice.ts';
+import { compilesAtRunTime, MAX_AUTO_SIMULATION_S } from './profiler-choice.ts';
 
 /** The model extrapolates well from a measured size to sizes within this factor. */
-const NEAR = 4;
+const NEAR_FACTOR = 4;
 
 export type Unprofiled = Pick<RunSpec, 'taskId' | 'command' | 'inputSize' | 'timeLimitMs'>;
 
-export interface Known {
+export interface ProfilingHistory {
   readonly profiles: (taskId: string) => readonly Profile[];
   /** Whether profiling this size has already failed. */
   readonly hasFailed: (run: Unprofiled) => boolean;
 }
 
 /** The latest successful run whose size is far from every profile of its task; null if there is none. */
-export function nextToProfile(runs: Iterable<Run>, { profiles, hasFailed }: Known): Unprofiled | null {
+export function nextToProfile(
+  runs: Iterable<Run>,
+  { profiles, hasFailed }: ProfilingHistory,
+): Unprofiled | null {
   const found = [...runs].findLast((run) => {
     if (!isRepeatable(run)) return false;
     const known = profiles(run.spec.taskId);
@@ -30,16 +33,13 @@ export function nextToProfile(runs: Iterable<Run>, { profiles, hasFailed }: Know
 /** Whether the run was short, and a benchmark, which passes only the input size, would reproduce it. */
 function isRepeatable({ spec, state, result }: Run): boolean {
   if (state !== 'succeeded' || spec.purpose !== 'run' || result === null) return false;
-  const isQuick = result.executionTimeNs <= SIMULATED_UNASKED_S * 1e9;
+  const isQuick = result.executionTimeNs <= MAX_AUTO_SIMULATION_S * 1e9;
   return (
-    isQuick &&
-    spec.secrets.length === 0 &&
-    (spec.inputs ?? spec.sizeGuess) === undefined &&
-    saysOnlySize(spec)
+    isQuick && spec.secrets.length === 0 && (spec.inputs ?? spec.sizeGuess) === undefined && hasOnlySize(spec)
   );
 }
 
-const saysOnlySize = (spec: RunSpec): boolean =>
+const hasOnlySize = (spec: RunSpec): boolean =>
   hasParameters(spec, null) || hasParameters(spec, JSON.stringify({ input_size: spec.inputSize }));
 
 /**
@@ -54,4 +54,6 @@ function isSimulable({ command }: RunSpec, known: readonly Profile[]): boolean {
 }
 
 const isFar = ({ inputSize }: RunSpec, known: readonly Profile[]): boolean =>
-  known.every((profile) => inputSize > NEAR * profile.inputSize || NEAR * inputSize < profile.inputSize);
+  known.every(
+    (profile) => inputSize > NEAR_FACTOR * profile.inputSize || NEAR_FACTOR * inputSize < profile.inputSize,
+  );

@@ -24,25 +24,25 @@ export interface Reading extends Pick<Measurement, 'seconds' | 'processes' | 're
   readonly pages: number | null;
 }
 
-export function judge(
+export function evaluateRun(
   { spec, state, result, error }: Run,
   measure: Measure | null,
-  alone: number,
+  baselineSeconds: number,
 ): Outcome<Reading, Failure> {
-  const reading = result && readingOf(result, measure, alone);
+  const reading = result && readingOf(result, measure, baselineSeconds);
   if (state === 'succeeded' && reading !== null) {
     if (measure?.profiler !== 'resctrl' || result?.enforcement === 'enforced') return succeed(reading);
     const message = `resctrl did not enforce the partition of run ${spec.id} (${result?.enforcementReason})`;
     return fail({ kind: 'instrument', code: 'UNPROCESSABLE', message });
   }
   const ways = `with ${measure?.ways ?? spec.ways} ways`;
-  const told = `its run ${spec.id} ${ways} ${state.replace('_', ' ')}${error ? ` (${error})` : ''}; see /runs/${spec.id}`;
+  const description = `its run ${spec.id} ${ways} ${state.replace('_', ' ')}${error ? ` (${error})` : ''}; see /runs/${spec.id}`;
   if (state === 'lost' || state === 'cancelled') {
-    const message = `the benchmark stopped: ${told}`;
+    const message = `the benchmark stopped: ${description}`;
     return fail({ kind: 'request', code: 'UNAVAILABLE', message, retryAfterSeconds: 2 });
   }
   if (measure === null || !TRAITS[measure.profiler].simulates) {
-    return fail({ kind: 'request', code: 'UNPROCESSABLE', message: `the benchmark stopped: ${told}` });
+    return fail({ kind: 'request', code: 'UNPROCESSABLE', message: `the benchmark stopped: ${description}` });
   }
   if (result?.exitStatus === SIGILL_STATUS)
     return fail({
@@ -51,12 +51,12 @@ export function judge(
       message: `${ILLEGAL_INSTRUCTION}; see /runs/${spec.id}`,
     });
   // The baseline run succeeded, so valgrind cannot run this program, or is too slow for it.
-  const message = `the program works by itself, but not under ${measure.profiler}: ${told}`;
+  const message = `the program works by itself, but not under ${measure.profiler}: ${description}`;
   return fail({ kind: 'instrument', code: 'UNPROCESSABLE', message });
 }
 
 /** @param baselineSeconds the duration of the run without a profiler */
-function readingOf(result: RunResult, measure: Measure | null, alone: number): Reading | null {
+function readingOf(result: RunResult, measure: Measure | null, baselineSeconds: number): Reading | null {
   const { executionTimeNs, measurement } = result;
   if (measure === null)
     return {
@@ -69,7 +69,7 @@ function readingOf(result: RunResult, measure: Measure | null, alone: number): R
   if (measurement === null) return null;
   const { curve = null, ...rest } = measurement;
   // The plain run of a handler is mostly start-up, during which no miss was counted.
-  const duration = rest.calls === undefined ? alone : Math.min(alone, rest.seconds);
+  const duration = rest.calls === undefined ? baselineSeconds : Math.min(baselineSeconds, rest.seconds);
   return {
     ...rest,
     bandwidth: bandwidthOf(result, measure, duration),
@@ -94,13 +94,13 @@ export function pointOf(
 function bandwidthOf(
   { cacheUse, measurement }: RunResult,
   { profiler }: Measure,
-  alone: number,
+  baselineSeconds: number,
 ): number | null {
   if (profiler === 'resctrl') return cacheUse?.bandwidthBytesPerSecond?.mean ?? null;
   const misses = measurement?.counts?.llMisses;
-  return misses === undefined ? null : trafficOf(misses, alone);
+  return misses === undefined ? null : trafficOf(misses, baselineSeconds);
 }
 
 /** Null for a program that takes no time. */
-const trafficOf = (misses: number, alone: number): number | null =>
-  alone === 0 ? null : (misses * LINE_BYTES) / alone;
+const trafficOf = (misses: number, baselineSeconds: number): number | null =>
+  baselineSeconds === 0 ? null : (misses * LINE_BYTES) / baselineSeconds;

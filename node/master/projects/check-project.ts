@@ -8,7 +8,7 @@ import { hasRoomForRouteSet } from '../../state/apply/route-sets.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { type HostOwner, requireFreeHost } from '../functions/host-names.ts';
 import { tooManyRouteSets } from '../functions/route-service.ts';
-import { faultOf, MAX_SCHEDULES } from '../triggers/schedule-service.ts';
+import { checkSchedule, MAX_SCHEDULES } from '../triggers/schedule-service.ts';
 import type { ProjectRequest } from './types.ts';
 
 const refuse = (message: string): Answer<never> => fail({ code: 'BAD_REQUEST', message });
@@ -36,10 +36,10 @@ function checkHosts(request: ProjectRequest, stateStore: StateStore): Answer<voi
   const { tenant, functions } = request;
   const hosts = hostsOf(request, stateStore);
   for (const [index, [name, owner]] of hosts.entries()) {
-    const [, twin] = hosts.slice(0, index).find(([other]) => other === name) ?? [];
-    if (twin !== undefined)
+    const [, duplicate] = hosts.slice(0, index).find(([other]) => other === name) ?? [];
+    if (duplicate !== undefined)
       return refuse(
-        `the ${twin.kind} ${twin.name} and the ${owner.kind} ${owner.name} need the same host name; rename one`,
+        `the ${duplicate.kind} ${duplicate.name} and the ${owner.kind} ${owner.name} need the same host name; rename one`,
       );
     // A new version without a URL gives its name up, unless Lambda's API configured one.
     const isReplaced =
@@ -71,7 +71,7 @@ function inconsistencyOf(
   if (stray !== undefined)
     return refuse(`${stray.name}: ${stray.functionName} is not a function or alias of the project`);
   for (const schedule of schedules) {
-    const fault = faultOf(schedule, nowMs);
+    const fault = checkSchedule(schedule, nowMs);
     if (fault?.ok === false)
       return fail({ ...fault.error, message: `${schedule.name}: ${fault.error.message}` });
   }

@@ -29,7 +29,7 @@ export class Admission {
   }
 
   /** How many more runs of the tenant may wait. */
-  room(tenant: string): number {
+  remaining(tenant: string): number {
     const { stateStore, queued, queuedWithin } = this.#deps;
     const lineage = lineageOf(tenant);
     const free = this.#limit - queued();
@@ -47,9 +47,9 @@ export class Admission {
     const { stateStore, queued, queuedWithin } = this.#deps;
     const lineage = lineageOf(tenant);
     for (const name of lineage) {
-      const most = stateStore.tenants.get(name)?.limits.queued ?? null;
-      if (most !== null && queuedWithin(name) >= most)
-        return `${name} has reached its limit of ${most} queued runs: try again later`;
+      const limit = stateStore.tenants.get(name)?.limits.queued ?? null;
+      if (limit !== null && queuedWithin(name) >= limit)
+        return `${name} has reached its limit of ${limit} queued runs: try again later`;
     }
     const free = this.#limit - queued();
     if (!stateStore.tenants.isEmpty) {

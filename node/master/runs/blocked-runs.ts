@@ -4,7 +4,7 @@
  */
 import { isTerminal, MAX_ATTEMPT_ERROR, type Run, runsBefore } from '../../../protocols/schema/run.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { Heap, type Heaped } from '../../lib/heap.ts';
+import { Heap, type HeapItem } from '../../lib/heap.ts';
 import type { Clock } from '../../lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
@@ -14,12 +14,12 @@ export interface BlockedRunsDependencies {
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
   /** Any other reason for the run to wait; null if there is none. It is polled. */
-  readonly holds: (run: Run) => string | null;
+  readonly blockReason: (run: Run) => string | null;
   /** Called when the run waits only for capacity. */
   readonly onReady: (run: Run) => void;
 }
 
-interface Moment extends Heaped {
+interface ScheduledCheck extends HeapItem {
   readonly runId: string;
   readonly atMs: number;
 }
@@ -54,12 +54,12 @@ function missedDeadline({ spec, attempts, earlierAttempts, error }: Run): string
 export class BlockedRuns {
   readonly #deps: BlockedRunsDependencies;
   /** When to check each run again. The run may have been placed or have finished by then. */
-  readonly #moments = new Heap<Moment>((left, right) => left.atMs < right.atMs);
-  readonly #deferred = new Map<string, Run>();
+  readonly #checks = new Heap<ScheduledCheck>((left, right) => left.atMs < right.atMs);
+  readonly #blocked = new Map<string, Run>();
   /** The ids of the waiting runs, by parent run. */
-  readonly #after = new Map<string, Set<string>>();
+  readonly #childrenOf = new Map<string, Set<string>>();
   /** The ids of the unfinished parents, by waiting run. */
-  readonly #before = new Map<string, Set<string>>();
+  readonly #parentsOf = new Map<string, Set<string>>();
   /** The number of blocked runs by tenant, including sub-tenants. It is cached because every submission reads it. */
   readonly #counts = new Map<string, number>();
 
@@ -68,59 +68,59 @@ export class BlockedRuns {
   }
 
   /** Returns true, and tracks the run, if a queued run must not be placed yet. */
-  take(run: Run): boolean {
+  block(run: Run): boolean {
     const { id } = run.spec;
     const [nowMs, deadline] = [this.#deps.clock.nowMs(), deadlineOf(run)];
-    if (Number.isFinite(deadline)) this.#lookAt(id, deadline);
+    if (Number.isFinite(deadline)) this.#scheduleCheck(id, deadline);
     const { notBeforeMs = 0 } = run;
-    if (notBeforeMs > nowMs) this.#lookAt(id, notBeforeMs);
-    else if (this.#deps.holds(run) !== null) this.#lookAt(id, nowMs + 1);
-    else if (!this.#waitsForOthers(run)) {
+    if (notBeforeMs > nowMs) this.#scheduleCheck(id, notBeforeMs);
+    else if (this.#deps.blockReason(run) !== null) this.#scheduleCheck(id, nowMs + 1);
+    else if (!this.#waitsForParents(run)) {
       this.#drop(id);
       return false;
     }
     // The check above may have ended the run, and nothing would remove its entry afterwards.
     if (this.#deps.stateStore.run(id)?.state !== 'queued') return true;
-    if (!this.#deferred.has(id)) this.#count(run, 1);
-    this.#deferred.set(id, run);
+    if (!this.#blocked.has(id)) this.#count(run, 1);
+    this.#blocked.set(id, run);
     return true;
   }
 
   /** Forgets a finished run, and checks the runs that waited for it. */
-  over(runId: string): void {
+  onFinished(runId: string): void {
     this.#drop(runId);
-    const waiting = this.#after.get(runId) ?? [];
-    this.#after.delete(runId);
+    const waiting = this.#childrenOf.get(runId) ?? [];
+    this.#childrenOf.delete(runId);
     const hasSucceeded = this.#deps.stateStore.run(runId)?.state === 'succeeded';
     for (const id of waiting) {
-      const before = this.#before.get(id);
-      const isInVain = !hasSucceeded && this.#deferred.get(id)?.spec.after?.succeeded;
-      if (!isInVain) before?.delete(runId);
-      if (isInVain || before?.size === 0) this.#lookAgain(id);
+      const parents = this.#parentsOf.get(id);
+      const isParentFailure = !hasSucceeded && this.#blocked.get(id)?.spec.after?.succeeded;
+      if (!isParentFailure) parents?.delete(runId);
+      if (isParentFailure || parents?.size === 0) this.#recheck(id);
     }
   }
 
   /** Handles the checks and deadlines that are due. Call it periodically. */
-  look(): void {
+  checkDue(): void {
     const nowMs = this.#deps.clock.nowMs();
-    for (let due = this.#moments.first; due && due.atMs <= nowMs; due = this.#moments.first) {
-      this.#moments.remove(due);
+    for (let due = this.#checks.first; due && due.atMs <= nowMs; due = this.#checks.first) {
+      this.#checks.remove(due);
       const run = this.#deps.stateStore.run(due.runId);
       if (run?.state !== 'queued') continue;
       if (deadlineOf(run) <= nowMs) this.#end(run, 'timed_out', missedDeadline(run));
-      else this.#lookAgain(due.runId);
+      else this.#recheck(due.runId);
     }
   }
 
   /** Why the run is blocked, as a clause; null if it is not. */
-  whyOf(run: Run): string | null {
+  reasonFor(run: Run): string | null {
     const { spec, notBeforeMs = 0 } = run;
-    if (!this.#deferred.has(spec.id)) return null;
+    if (!this.#blocked.has(spec.id)) return null;
     const waitMs = notBeforeMs - this.#deps.clock.nowMs();
     if (waitMs > 0) return `it will be retried in ${Math.ceil(waitMs / 1000)} s`;
-    const [first = spec.after?.runId, ...others] = this.#before.get(spec.id) ?? [];
+    const [first = spec.after?.runId, ...others] = this.#parentsOf.get(spec.id) ?? [];
     const which = others.length === 0 ? `${first} has` : `${first} and ${others.length} more have`;
-    return this.#deps.holds(run) ?? `run ${which} to finish first`;
+    return this.#deps.blockReason(run) ?? `run ${which} to finish first`;
   }
 
   /** The number of blocked runs of a tenant and its sub-tenants. */
@@ -133,31 +133,31 @@ export class BlockedRuns {
   }
 
   #drop(runId: string): void {
-    const run = this.#deferred.get(runId);
+    const run = this.#blocked.get(runId);
     if (run === undefined) return;
-    this.#deferred.delete(runId);
+    this.#blocked.delete(runId);
     this.#count(run, -1);
-    for (const id of this.#before.get(runId) ?? []) this.#after.get(id)?.delete(runId);
-    this.#before.delete(runId);
+    for (const id of this.#parentsOf.get(runId) ?? []) this.#childrenOf.get(id)?.delete(runId);
+    this.#parentsOf.delete(runId);
   }
 
-  #lookAt(runId: string, atMs: number): void {
-    this.#moments.add({ runId, atMs, place: -1 });
+  #scheduleCheck(runId: string, atMs: number): void {
+    this.#checks.add({ runId, atMs, place: -1 });
   }
 
-  #lookAgain(runId: string): void {
+  #recheck(runId: string): void {
     const run = this.#deps.stateStore.run(runId);
-    if (run?.state === 'queued' && this.#deferred.has(runId) && !this.take(run)) this.#deps.onReady(run);
+    if (run?.state === 'queued' && this.#blocked.has(runId) && !this.block(run)) this.#deps.onReady(run);
   }
 
   /** Whether a parent is unfinished. Also cancels the run, and returns true, if a required parent did not succeed. */
-  #waitsForOthers(run: Run): boolean {
+  #waitsForParents(run: Run): boolean {
     const { after, id } = run.spec;
     if (after === undefined) return false;
     // Feature level 1 can evict a parent. Its success then counts only if this master saw it, or if the run has
     // started before.
     const unconfirmed =
-      after.succeeded && run.attempts === 0 ? [...(this.#before.get(id) ?? runsBefore(after))] : [];
+      after.succeeded && run.attempts === 0 ? [...(this.#parentsOf.get(id) ?? runsBefore(after))] : [];
     const expired = unconfirmed.find((each) => this.#deps.stateStore.run(each) === undefined);
     if (expired !== undefined) {
       this.#end(
@@ -173,10 +173,10 @@ export class BlockedRuns {
       this.#end(run, 'cancelled', `its parent run ${failed.spec.id} did not succeed`);
       return true;
     }
-    const before = others.filter((other) => !isTerminal(other)).map(({ spec }) => spec.id);
-    if (before.length === 0) return false;
-    this.#before.set(id, new Set(before));
-    for (const each of before) this.#after.set(each, (this.#after.get(each) ?? new Set()).add(id));
+    const parents = others.filter((other) => !isTerminal(other)).map(({ spec }) => spec.id);
+    if (parents.length === 0) return false;
+    this.#parentsOf.set(id, new Set(parents));
+    for (const each of parents) this.#childrenOf.set(each, (this.#childrenOf.get(each) ?? new Set()).add(id));
     return true;
   }
 

@@ -127,7 +127,7 @@ export class Demands {
    * Whether queued runs may be waiting for a limit that the demand counts against. A run may need all of a tenant's
    * ways.
    */
-  holdsUpRuns(demand: Demand): boolean {
+  blocksRuns(demand: Demand): boolean {
     const { shares, limits, queue } = this.#deps;
     if (queue.size === 0 || queue.within(lineageOf(tenantOf(demand))[0] ?? '') === 0) return false;
     return (shares.obstacle({ ...demand, ways: MAX_WAYS }) ?? limits.obstacle(demand)) !== null;

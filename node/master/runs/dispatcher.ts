@@ -29,12 +29,12 @@ import type { CallCurve } from '../sizing/call-curve.ts';
 
 /** A worker may have to fetch the task's file before it responds. */
 const DISPATCH_TIMEOUT_MS = 60_000;
-const SUSPECT_UNREACHABLE_MS = 5_000;
-const SUSPECT_REFUSED_MS = 500;
+const UNREACHABLE_BACKOFF_MS = 5_000;
+const REFUSED_BACKOFF_MS = 500;
 /** The backoff doubles with each consecutive failure, up to this limit. */
-const LONGEST_SUSPECT_MS = 30_000;
+const MAX_BACKOFF_MS = 30_000;
 /** The limit on unacknowledged dispatches per node, so that an unresponsive node stops receiving runs. */
-const MAX_UNANSWERED = 64;
+const MAX_UNACKNOWLEDGED = 64;
 
 /** Refusals caused by the node alone: it is stopping, or has less capacity than it reported. They cost no attempt. */
 const NODE_CODES: readonly string[] = ['STOPPING', 'FULL', 'DISK_FULL'];
@@ -43,7 +43,7 @@ const NODE_CODES: readonly string[] = ['STOPPING', 'FULL', 'DISK_FULL'];
 type Fence = Pick<Dispatch, 'attempt' | 'term'>;
 
 /** The flags that are recorded with an abandoned attempt. */
-type Marks = Pick<Extract<Command, { type: 'run-requeue' }>, 'excused' | 'died'>;
+type RequeueFlags = Pick<Extract<Command, { type: 'run-requeue' }>, 'excused' | 'died'>;
 
 export interface DispatcherDependencies {
   readonly stateStore: StateStore;
@@ -65,12 +65,12 @@ export interface DispatcherDependencies {
   readonly logger: Logger;
 }
 
-const traceTold = (traceparent: TraceParent | undefined): Pick<Dispatch, 'traceparent'> =>
+const traceField = (traceparent: TraceParent | undefined): Pick<Dispatch, 'traceparent'> =>
   traceparent === undefined ? {} : { traceparent };
 
-const failureOf = (answer: Awaited<ReturnType<Mesh['call']>>): string | null => {
-  if (!answer.ok) return answer.error.message;
-  return answer.value.type === 'refused' ? answer.value.message : null;
+const failureOf = (response: Awaited<ReturnType<Mesh['call']>>): string | null => {
+  if (!response.ok) return response.error.message;
+  return response.value.type === 'refused' ? response.value.message : null;
 };
 
 /**
@@ -88,21 +88,21 @@ export class Dispatcher {
   readonly #deps: DispatcherDependencies;
   readonly #sent = new Map<string, { readonly attempt: number; acknowledged: boolean }>();
   /** The nodes in backoff: when it ends (monotonic time), and the number of consecutive failures. */
-  readonly #suspects = new Map<NodeId, { readonly untilMs: number; readonly failures: number }>();
-  readonly #unanswered = new Map<NodeId, number>();
+  readonly #nodeBackoff = new Map<NodeId, { readonly untilMs: number; readonly failures: number }>();
+  readonly #unacknowledged = new Map<NodeId, number>();
 
   constructor(dependencies: DispatcherDependencies) {
     this.#deps = dependencies;
   }
 
-  isSuspect(node: NodeId): boolean {
-    const suspect = this.#suspects.get(node);
-    return suspect !== undefined && suspect.untilMs > this.#deps.clock.monotonicMs();
+  isInBackoff(node: NodeId): boolean {
+    const backoff = this.#nodeBackoff.get(node);
+    return backoff !== undefined && backoff.untilMs > this.#deps.clock.monotonicMs();
   }
 
   /** How many more runs a node may be sent now. */
   credit(node: NodeId): number {
-    return MAX_UNANSWERED - (this.#unanswered.get(node) ?? 0);
+    return MAX_UNACKNOWLEDGED - (this.#unacknowledged.get(node) ?? 0);
   }
 
   /** Whether the worker has acknowledged the run's current attempt; null if this master never sent it. */
@@ -131,7 +131,7 @@ export class Dispatcher {
     const login =
       registry === undefined ? succeed(null) : openLogin({ tenant: tenantOf(task), registry }, this.#deps);
     if (!login.ok) return login;
-    const order: Dispatch = {
+    const dispatch: Dispatch = {
       runId: spec.id,
       attempt: assignment.attempt,
       term: assignment.term,
@@ -154,10 +154,10 @@ export class Dispatcher {
       ...(task.entry !== undefined && { entry: task.entry }),
       ...(task.environment !== undefined && !isBuild && { environment: task.environment }),
       ...fields.value,
-      ...this.#forCache(spec, assignment),
-      ...this.#forCpu(spec),
+      ...this.#cacheSettings(spec, assignment),
+      ...this.#cpuSettings(spec),
     };
-    return succeed(order);
+    return succeed(dispatch);
   }
 
   async send(run: Run): Promise<void> {
@@ -172,37 +172,38 @@ export class Dispatcher {
     }
     const sent = { attempt: assignment.attempt, acknowledged: false };
     this.#sent.set(spec.id, sent);
-    const order = prepared.value;
+    const dispatch = prepared.value;
     const step = {
       cause: this.#deps.tracing?.ofRun(spec),
       name: 'dispatch',
       side: 'client',
       attributes: { 'fsched.node': assignment.node, 'fsched.attempt': assignment.attempt },
     } as const;
-    const answer = await traced(
+    const response = await traced(
       this.#deps,
       step,
-      (at) => this.#call(assignment.node, { ...order, ...traceTold(at ?? spec.traceparent) }),
+      (at) => this.#call(assignment.node, { ...dispatch, ...traceField(at ?? spec.traceparent) }),
       failureOf,
     );
-    if (answer.ok && answer.value.type === 'ok') {
+    if (response.ok && response.value.type === 'ok') {
       sent.acknowledged = true;
-      this.#suspects.delete(assignment.node);
+      this.#nodeBackoff.delete(assignment.node);
       return;
     }
     // The worker has a newer attempt or has finished this one, so its report will settle the run.
-    if (answer.ok && answer.value.type === 'refused' && answer.value.code === 'STALE') return;
-    const why = !answer.ok
-      ? `its node could not be reached (${answer.error.message})`
-      : answer.value.type === 'refused'
-        ? `its node refused it (${answer.value.message})`
-        : `its node answered ${answer.value.type}`;
+    if (response.ok && response.value.type === 'refused' && response.value.code === 'STALE') return;
+    const why = !response.ok
+      ? `its node could not be reached (${response.error.message})`
+      : response.value.type === 'refused'
+        ? `its node refused it (${response.value.message})`
+        : `its node answered ${response.value.type}`;
     // A slow run ahead in its lane is not the node's fault.
-    if (answer.ok && answer.value.type === 'refused' && answer.value.code === 'LANE_BUSY')
+    if (response.ok && response.value.type === 'refused' && response.value.code === 'LANE_BUSY')
       return this.requeue(run, why, { excused: true });
-    this.#suspect(assignment.node, answer.ok ? SUSPECT_REFUSED_MS : SUSPECT_UNREACHABLE_MS);
-    const isOfNode = answer.ok && answer.value.type === 'refused' && NODE_CODES.includes(answer.value.code);
-    await this.requeue(run, why, isOfNode ? { excused: true } : {});
+    this.#backOff(assignment.node, response.ok ? REFUSED_BACKOFF_MS : UNREACHABLE_BACKOFF_MS);
+    const isNodeFault =
+      response.ok && response.value.type === 'refused' && NODE_CODES.includes(response.value.code);
+    await this.requeue(run, why, isNodeFault ? { excused: true } : {});
   }
 
   /** The run's time limit, shortened to meet its finish deadline. */
@@ -210,7 +211,7 @@ export class Dispatcher {
     return Math.max(1, Math.min(timeLimitMs, finishByMs - this.#deps.clock.nowMs()));
   }
 
-  #forCpu(spec: RunSpec): Pick<Dispatch, 'lowPriority' | 'tenant'> {
+  #cpuSettings(spec: RunSpec): Pick<Dispatch, 'lowPriority' | 'tenant'> {
     const name = tenantOf(spec);
     const weights = lineageOf(name).map((level) => this.#deps.stateStore.tenants.get(level)?.weight ?? 1);
     const isLow = spec.purpose === 'run' && isBestEffort(spec) && spec.needs?.cpus === undefined;
@@ -218,7 +219,7 @@ export class Dispatcher {
   }
 
   /** The cache settings of a dispatch. Measurement runs get no bandwidth limit. */
-  #forCache(
+  #cacheSettings(
     spec: RunSpec,
     assignment: Assignment,
   ): Pick<Dispatch, 'bandwidthBytesPerSecond' | 'slowdowns' | 'yields' | 'exclusive'> {
@@ -262,7 +263,7 @@ export class Dispatcher {
   }
 
   /** Abandons the run's current attempt. */
-  async requeue(run: Run, reason: string, marks: Marks = {}): Promise<void> {
+  async requeue(run: Run, reason: string, flags: RequeueFlags = {}): Promise<void> {
     const { assignment, spec } = run;
     if (!assignment) return;
     this.#deps.logger.warn(
@@ -275,7 +276,7 @@ export class Dispatcher {
       attempt: assignment.attempt,
       reason,
       atMs: this.#deps.clock.nowMs(),
-      ...marks,
+      ...flags,
     });
   }
 
@@ -297,23 +298,23 @@ export class Dispatcher {
 
   async #call(node: NodeId, dispatch: Dispatch): ReturnType<Mesh['call']> {
     const request = { type: 'dispatch', dispatch, masterTerm: this.#deps.term() } as const;
-    const count = (by: number): number => (this.#unanswered.get(node) ?? 0) + by;
-    this.#unanswered.set(node, count(1));
+    const count = (by: number): number => (this.#unacknowledged.get(node) ?? 0) + by;
+    this.#unacknowledged.set(node, count(1));
     try {
       return await this.#deps.call(node, request, { timeoutMs: DISPATCH_TIMEOUT_MS });
     } finally {
-      if (count(-1) === 0) this.#unanswered.delete(node);
-      else this.#unanswered.set(node, count(-1));
+      if (count(-1) === 0) this.#unacknowledged.delete(node);
+      else this.#unacknowledged.set(node, count(-1));
     }
   }
 
   /** Starts a backoff. Failures during a backoff do not extend it, so concurrent failures count once. */
-  #suspect(node: NodeId, forMs: number): void {
+  #backOff(node: NodeId, forMs: number): void {
     const now = this.#deps.clock.monotonicMs();
-    const known = this.#suspects.get(node);
+    const known = this.#nodeBackoff.get(node);
     if (known !== undefined && known.untilMs > now) return;
     const failures = known?.failures ?? 0;
-    const untilMs = now + Math.min(LONGEST_SUSPECT_MS, forMs * 2 ** failures);
-    this.#suspects.set(node, { untilMs, failures: failures + 1 });
+    const untilMs = now + Math.min(MAX_BACKOFF_MS, forMs * 2 ** failures);
+    this.#nodeBackoff.set(node, { untilMs, failures: failures + 1 });
   }
 }

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
-import { dueOfKey } from '../../../protocols/schema/schedule.ts';
+import { parseOccurrenceKey } from '../../../protocols/schema/schedule.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { asUnavailable } from '../../history/lookup.ts';
 import type { RunHistory } from '../../history/run-history.ts';
@@ -34,7 +34,7 @@ export async function resolveKey(
 ): Promise<Answer<{ readonly key: string | null; readonly run?: Run | undefined }>> {
   if (sent === null) return succeed({ key: null });
   return history
-    .withKeys(dueOfKey(sent) === null ? candidatesOf(sent, scope.namespace) : [sent])
+    .withKeys(parseOccurrenceKey(sent) === null ? candidatesOf(sent, scope.namespace) : [sent])
     .then((runs) => {
       const key = storedKey({ runWithKey: (each) => runs.get(each) }, sent, scope) ?? sent;
       return succeed({ key, run: runs.get(key) });
@@ -51,7 +51,7 @@ export function storedKey(
   key: string | null,
   { namespace, owns }: KeyScope,
 ): string | null {
-  if (key === null || dueOfKey(key) !== null) return key;
+  if (key === null || parseOccurrenceKey(key) !== null) return key;
   const [primary, fallback] = candidatesOf(key, namespace);
   const holder = stateStore.runWithKey(primary);
   if (holder) return owns(tenantOf(holder.spec)) ? primary : fallback;

@@ -16,7 +16,7 @@ import type { Dispatcher } from './dispatcher.ts';
 
 const PERIOD_MS = 1_000;
 /** Larger clusters are polled round-robin, to bound the master's load. */
-const ASKED_A_ROUND = 100;
+const NODES_PER_ROUND = 100;
 const CALL_TIMEOUT_MS = 3_000;
 /** The runs of a node that has been unresponsive for this long are considered lost. */
 export const NODE_LOST_MS = 10_000;
@@ -35,10 +35,10 @@ export interface ReconcilerDependencies {
 export class Reconciler {
   readonly #deps: ReconcilerDependencies;
   /** When each node with runs first failed to respond (monotonic time). */
-  readonly #silentSince = new Map<NodeId, number>();
-  readonly #asking = new Set<NodeId>();
+  readonly #unresponsiveSince = new Map<NodeId, number>();
+  readonly #polling = new Set<NodeId>();
   /** The index of the next member to poll. */
-  #turn = 0;
+  #nextIndex = 0;
   #stop: Cancel | null = null;
 
   constructor(dependencies: ReconcilerDependencies) {
@@ -56,31 +56,31 @@ export class Reconciler {
     this.#stop = null;
   }
 
-  #round(most = ASKED_A_ROUND): void {
+  #round(limit = NODES_PER_ROUND): void {
     const { stateStore } = this.#deps;
     const byNode = Map.groupBy(
       stateStore.activeRuns().filter(isPlaced),
       ({ assignment }) => assignment?.node,
     );
     const gone = [...byNode.keys()].filter((node) => node !== undefined && !stateStore.member(node));
-    for (const node of new Set([...gone, ...this.#silentSince.keys(), ...this.#inTurn(most)]))
+    for (const node of new Set([...gone, ...this.#unresponsiveSince.keys(), ...this.#nextMembers(limit)]))
       if (node !== undefined) void this.#reconcile(node, byNode.get(node) ?? []);
   }
 
-  #inTurn(most: number): readonly NodeId[] {
+  #nextMembers(limit: number): readonly NodeId[] {
     const members = this.#deps.stateStore.members();
-    const count = Math.min(most, members.length);
-    const from = this.#turn;
-    this.#turn = members.length === 0 ? 0 : (from + count) % members.length;
+    const count = Math.min(limit, members.length);
+    const from = this.#nextIndex;
+    this.#nextIndex = members.length === 0 ? 0 : (from + count) % members.length;
     return Array.from({ length: count }, (_, at) => members[(from + at) % members.length]?.id ?? '');
   }
 
   async #reconcile(node: NodeId, placed: readonly Run[]): Promise<void> {
-    if (this.#asking.has(node)) return;
-    this.#asking.add(node);
+    if (this.#polling.has(node)) return;
+    this.#polling.add(node);
     try {
       if (!this.#deps.stateStore.member(node)) {
-        this.#silentSince.delete(node);
+        this.#unresponsiveSince.delete(node);
         await this.#requeueAll(node, placed, 'its node was removed from the cluster');
         return;
       }
@@ -88,17 +88,17 @@ export class Reconciler {
       const acknowledged = new Set(
         placed.filter((run) => this.#deps.dispatcher.acknowledged(run)).map(keyOf),
       );
-      const question = { type: 'held', masterTerm: this.#deps.term() } as const;
-      const answer = await this.#deps.call(node, question, { timeoutMs: CALL_TIMEOUT_MS });
+      const request = { type: 'held', masterTerm: this.#deps.term() } as const;
+      const response = await this.#deps.call(node, request, { timeoutMs: CALL_TIMEOUT_MS });
       if (!this.#stop) return;
-      if (answer.ok && answer.value.type === 'held') {
-        this.#silentSince.delete(node);
-        await this.#compare(node, placed, acknowledged, answer.value);
+      if (response.ok && response.value.type === 'held') {
+        this.#unresponsiveSince.delete(node);
+        await this.#compare(node, placed, acknowledged, response.value);
       } else if (placed.length > 0) {
-        await this.#missed(node, placed);
+        await this.#onNoResponse(node, placed);
       }
     } finally {
-      this.#asking.delete(node);
+      this.#polling.delete(node);
     }
   }
 
@@ -108,21 +108,21 @@ export class Reconciler {
     acknowledged: ReadonlySet<string>,
     { attempts: held, upMs }: Held,
   ): Promise<void> {
-    const there = new Set(held.map((attempt) => `${attempt.runId}/${attempt.attempt}`));
+    const heldKeys = new Set(held.map((attempt) => `${attempt.runId}/${attempt.attempt}`));
     const bootedAtMs = upMs === undefined ? 0 : this.#deps.clock.nowMs() - upMs;
-    const isOfBefore = ({ assignment }: Run): boolean => (assignment?.atMs ?? 0) < bootedAtMs;
+    const predatesBoot = ({ assignment }: Run): boolean => (assignment?.atMs ?? 0) < bootedAtMs;
     const gone: Run[] = [];
     for (const run of placed.map((old) => this.#deps.stateStore.run(old.spec.id))) {
-      if (!run || !isPlaced(run) || run.assignment?.node !== node || there.has(keyOf(run))) continue;
+      if (!run || !isPlaced(run) || run.assignment?.node !== node || heldKeys.has(keyOf(run))) continue;
       // After a loss of leadership, the state may contain a later master's runs, which the response does not cover.
       if (!this.#stop) return;
-      const isOfEarlierMaster = this.#deps.dispatcher.acknowledged(run) === null;
+      const isFromEarlierMaster = this.#deps.dispatcher.acknowledged(run) === null;
       // The earlier master may never have sent it. If the node restarted since, the run may have crashed it.
-      if (isOfEarlierMaster && run.state === 'assigned' && !isOfBefore(run))
+      if (isFromEarlierMaster && run.state === 'assigned' && !predatesBoot(run))
         await this.#deps.dispatcher.send(run);
-      else if (isOfEarlierMaster || acknowledged.has(keyOf(run))) gone.push(run);
+      else if (isFromEarlierMaster || acknowledged.has(keyOf(run))) gone.push(run);
     }
-    const [lost, missing] = [gone.filter(isOfBefore), gone.filter((run) => !isOfBefore(run))];
+    const [lost, missing] = [gone.filter(predatesBoot), gone.filter((run) => !predatesBoot(run))];
     await this.#requeueAll(node, missing, 'its node no longer has it');
     await this.#requeueAll(node, lost, 'its node was restarted', bootedAtMs);
     if (!this.#stop) return;
@@ -134,10 +134,10 @@ export class Reconciler {
     }
   }
 
-  async #missed(node: NodeId, placed: readonly Run[]): Promise<void> {
+  async #onNoResponse(node: NodeId, placed: readonly Run[]): Promise<void> {
     const now = this.#deps.clock.monotonicMs();
-    const since = this.#silentSince.get(node) ?? now;
-    this.#silentSince.set(node, since);
+    const since = this.#unresponsiveSince.get(node) ?? now;
+    this.#unresponsiveSince.set(node, since);
     if (now - since < NODE_LOST_MS) return;
     this.#deps.logger.warn({ node, runs: placed.length }, 'node lost with runs');
     const wasLeaving = this.#deps.statusCache.get(node)?.notice.takesRuns === false;
@@ -159,16 +159,16 @@ export class Reconciler {
   ): Promise<void> {
     if (placed.length === 0) return;
     const { dispatcher, stateStore } = this.#deps;
-    const isDeath = diedAtMs !== null && !stateStore.isDrained(node);
-    const young = placed.filter((run) => isDeath && startedShortlyBefore(run, diedAtMs));
-    const culprit = culpritOf(node, young);
+    const isCrash = diedAtMs !== null && !stateStore.isDrained(node);
+    const recentlyStarted = placed.filter((run) => isCrash && startedShortlyBefore(run, diedAtMs));
+    const culprit = culpritOf(node, recentlyStarted);
     for (const run of placed) {
-      if (run === culprit) await dispatcher.fail(run, this.#verdict(run, node));
-      else await dispatcher.requeue(run, reason, young.includes(run) ? { died: true } : {});
+      if (run === culprit) await dispatcher.fail(run, this.#crashMessage(run, node));
+      else await dispatcher.requeue(run, reason, recentlyStarted.includes(run) ? { died: true } : {});
     }
   }
 
-  #verdict({ deaths = [] }: Run, node: NodeId): string {
+  #crashMessage({ deaths = [] }: Run, node: NodeId): string {
     const nodes = [...new Set([...deaths, node])].map((id) => this.#deps.stateStore.member(id)?.name ?? id);
     return `${nodes.join(' and ')} died soon after the run started there, so it is not retried: check whether it crashes nodes, or submit it again`;
   }

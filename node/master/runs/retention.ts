@@ -31,21 +31,22 @@ export class Retention {
   }
 
   start(): void {
-    this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#look());
+    this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#expire());
   }
 
   stop(): void {
     this.#stop?.();
   }
 
-  #look(): void {
+  #expire(): void {
     const { keepRuns, keepRunsFor } = this.#options;
     const keep = keepRuns ?? MAX_KEPT_RUNS;
     const { stateStore, propose, clock } = this.#deps;
     if (supports(stateStore.featureLevel, 'runHistory')) return;
     const endedBeforeMs = keepRunsFor === null ? 0 : Math.max(0, clock.nowMs() - keepRunsFor);
-    const over = [...stateStore.runs()].filter(isTerminal);
-    const isDue = over.length > keep || over.some(({ finishedAtMs }) => (finishedAtMs ?? 0) < endedBeforeMs);
+    const finished = [...stateStore.runs()].filter(isTerminal);
+    const isDue =
+      finished.length > keep || finished.some(({ finishedAtMs }) => (finishedAtMs ?? 0) < endedBeforeMs);
     if (isDue) void propose({ type: 'runs-forget', endedBeforeMs, keep });
   }
 }

@@ -23,7 +23,7 @@ export function sameOrConflict(run: Run, changed: Compare): Answer<Run> {
 /** Returns the first request field that differs from the run, or null if none does. */
 export type Compare = (spec: RunSpec) => string | null;
 
-export const firstOf = (same: Readonly<Record<string, boolean>>): string | null =>
+export const firstDifference = (same: Readonly<Record<string, boolean>>): string | null =>
   Object.entries(same).find(([, isSame]) => !isSame)?.[0] ?? null;
 
 /** @param task the version that the run used; undefined if it was deleted, and its settings with it */

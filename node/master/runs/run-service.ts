@@ -31,7 +31,7 @@ import { recordedChoice, type WayPlan, type WayPlanner } from '../sizing/way-pla
 import { poolIfFractional, withCpuShare } from './cpu-share.ts';
 import { resolveKey } from './idempotency-keys.ts';
 import { afterDigestOf, comparedOptions, requireOptions } from './option-checks.ts';
-import { type Compare, comparedInput, firstOf, sameOrConflict } from './run-comparison.ts';
+import { type Compare, comparedInput, firstDifference, sameOrConflict } from './run-comparison.ts';
 import type { SchedulingLoop } from './scheduling-loop.ts';
 
 export interface RunServiceOptions {
@@ -50,10 +50,10 @@ export interface RunServiceDependencies {
   readonly random: Random;
 }
 
-type SpecOf = Pick<RunSpec, 'idempotencyKey' | 'traceparent'> & { readonly timeLimitMs?: number | null };
+type SpecFields = Pick<RunSpec, 'idempotencyKey' | 'traceparent'> & { readonly timeLimitMs?: number | null };
 
 /** A run's cache allocation and the reason for it. */
-interface Share {
+interface CacheAllocation {
   readonly mode: Mode;
   readonly ways: number;
   readonly choice: RunChoice | null;
@@ -63,7 +63,7 @@ interface Share {
   readonly yields?: true;
 }
 
-const share = (plan: WayPlan): Share => ({
+const share = (plan: WayPlan): CacheAllocation => ({
   mode: plan.mode,
   ways: plan.ways,
   choice: recordedChoice(plan),
@@ -89,7 +89,7 @@ export class RunService {
    */
   async run(request: RunRequest): Promise<Answer<Run | null>> {
     const changed: Compare = (spec) =>
-      firstOf({
+      firstDifference({
         task_id: spec.taskId === request.taskId,
         command: [
           spec.command,
@@ -142,15 +142,15 @@ export class RunService {
         : pinnedTask(stateStore, request.taskId);
     // A retry may resolve to another version: after a deploy, a move of the alias or another draw of its weight.
     // The name of a deleted task is no longer known.
-    const isAsked = (task: Task | undefined) =>
+    const isRequested = (task: Task | undefined) =>
       [undefined, request.functionName, parseAlias(request.functionName)?.functionName].includes(
         task?.name,
       ) ||
       (resolved.ok && task?.id === resolved.value.id);
     const changed: Compare = (spec) =>
-      firstOf({
+      firstDifference({
         tenant: tenantOf(spec) === tenant,
-        function_name: isAsked(stateStore.task(spec.taskId)),
+        function_name: isRequested(stateStore.task(spec.taskId)),
         ...comparedInput(spec, stateStore.task(spec.taskId), request),
         time_limit_seconds: timeLimitMs === null || timeLimitMs === spec.timeLimitMs,
         ...comparedOptions(spec, request),
@@ -236,14 +236,23 @@ export class RunService {
     return supported?.ok === false ? supported : prepareCall(this.#deps.stateStore, task, request);
   }
 
-  #plan(task: Task, { command, inputSize, sizeGuess }: FunctionCall, maxSlowdown: number | null): Share {
+  #plan(
+    task: Task,
+    { command, inputSize, sizeGuess }: FunctionCall,
+    maxSlowdown: number | null,
+  ): CacheAllocation {
     const { planner } = this.#deps;
     return share(
       planner.plan(task, { command, inputSize, maxSlowdown, ...(sizeGuess && { isGuessed: true }) }),
     );
   }
 
-  #spec(task: Task, { sizeGuess, ...call }: FunctionCall, request: SpecOf, share: Share): RunSpec {
+  #spec(
+    task: Task,
+    { sizeGuess, ...call }: FunctionCall,
+    request: SpecFields,
+    share: CacheAllocation,
+  ): RunSpec {
     return {
       id: this.#deps.random.id(),
       taskId: task.id,
@@ -253,7 +262,7 @@ export class RunService {
       secrets: [],
       purpose: 'run',
       ...share,
-      ways: Math.min(share.ways, mostWays(this.#deps.stateStore, tenantOf(task))),
+      ways: Math.min(share.ways, maxWays(this.#deps.stateStore, tenantOf(task))),
       pinnedTo: null,
       measure: null,
       timeLimitMs: request.timeLimitMs ?? task.settings?.timeLimitMs ?? this.#options.timeLimitMs,
@@ -296,7 +305,7 @@ function qualifierOf(task: Task, reference: string, featureLevel: number): Pick<
 }
 
 /** The tenant's quota of ways, including its parents' quotas. No run is sized larger. */
-const mostWays = ({ tenants }: Pick<StateStore, 'tenants'>, tenant: string): number =>
+const maxWays = ({ tenants }: Pick<StateStore, 'tenants'>, tenant: string): number =>
   Math.max(1, ...[Math.min(...lineageOf(tenant).map((name) => tenants.get(name)?.limits.ways ?? MAX_WAYS))]);
 
 /** The run's resource needs, with the task's as defaults. */

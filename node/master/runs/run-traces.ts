@@ -26,7 +26,7 @@ export class RunTraces {
 
   start(): void {
     this.#stop = this.#deps.stateStore.onApplied((command, result) => {
-      if (result.ok) this.#see(command);
+      if (result.ok) this.#onApplied(command);
     });
   }
 
@@ -35,14 +35,14 @@ export class RunTraces {
     this.#requeued.clear();
   }
 
-  #see(command: Command): void {
+  #onApplied(command: Command): void {
     const { stateStore, clock } = this.#deps;
     switch (command.type) {
       case 'run-create': {
         const { spec } = command;
         // A repeated request creates no run with this id.
         if (stateStore.run(spec.id) === undefined) return;
-        this.#part(spec, { name: 'commit', fromMs: spec.createdAtMs, toMs: clock.nowMs() });
+        this.#emitChildSpan(spec, { name: 'commit', fromMs: spec.createdAtMs, toMs: clock.nowMs() });
         return;
       }
       case 'run-assign': {
@@ -50,7 +50,7 @@ export class RunTraces {
         if (run === undefined) return;
         const fromMs = this.#requeued.get(command.runId) ?? run.spec.createdAtMs;
         this.#requeued.delete(command.runId);
-        this.#part(run.spec, { name: 'queue', fromMs, toMs: command.assignment.atMs });
+        this.#emitChildSpan(run.spec, { name: 'queue', fromMs, toMs: command.assignment.atMs });
         return;
       }
       case 'run-finish':
@@ -60,28 +60,28 @@ export class RunTraces {
         const run = stateStore.run(command.runId);
         if (run === undefined) return;
         if (isTerminal(run)) {
-          this.#whole(run);
+          this.#emitRunSpan(run);
           // An unfinished speculative attempt ends with the run.
           const rival = run.rival && run.rival.ended === undefined && stateStore.run(run.rival.runId);
-          if (rival) this.#whole(rival);
+          if (rival) this.#emitRunSpan(rival);
         } else if (run.state === 'queued') this.#requeued.set(command.runId, command.atMs);
       }
     }
   }
 
-  #part(spec: Run['spec'], span: Pick<Span, 'name' | 'fromMs' | 'toMs'>): void {
+  #emitChildSpan(spec: Run['spec'], span: Pick<Span, 'name' | 'fromMs' | 'toMs'>): void {
     const { tracing } = this.#deps;
     const cause = tracing.ofRun(spec);
-    if (cause !== null) tracing.tell({ ...span, cause, at: tracing.within(cause) });
+    if (cause !== null) tracing.record({ ...span, cause, at: tracing.within(cause) });
   }
 
-  #whole({ spec, state, assignment, attempts, finishedAtMs, error }: Run): void {
+  #emitRunSpan({ spec, state, assignment, attempts, finishedAtMs, error }: Run): void {
     const { tracing, stateStore, clock } = this.#deps;
     this.#requeued.delete(spec.id);
     const at = tracing.ofRun(spec);
     if (at === null) return;
     const name = stateStore.task(spec.taskId)?.name ?? spec.taskId;
-    tracing.tell({
+    tracing.record({
       at,
       cause: spec.traceparent ?? null,
       name: `${spec.purpose} ${name}`,

@@ -141,7 +141,7 @@ export class SchedulingLoop {
   /** Why a run is waiting; null if it is not. */
   waitOf(run: Run): Wait | null {
     const { spec } = run;
-    const other = this.#state.blocked.whyOf(run);
+    const other = this.#state.blocked.reasonFor(run);
     if (other !== null) return { ahead: 0, why: other };
     const ahead = this.#state.queue.ahead(spec.id);
     if (ahead === null) return null;
@@ -178,7 +178,7 @@ export class SchedulingLoop {
 
   /** How many more runs of the tenant `admit` would queue now. */
   queueRoom(tenant: string): number {
-    return this.#admission.room(tenant);
+    return this.#admission.remaining(tenant);
   }
 
   /** Commits a new run, placed or waiting. */
@@ -271,7 +271,7 @@ export class SchedulingLoop {
     this.#state.offers.markUnresponsive();
     this.measured.expire();
     this.#state.isSettled = false;
-    this.#state.blocked.look();
+    this.#state.blocked.checkDue();
     this.#state.health.slow.expire();
     this.pump(true);
   }

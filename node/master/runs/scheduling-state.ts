@@ -85,9 +85,9 @@ export class SchedulingState {
       hasOther: (run, than) => this.scheduler.feasible(demandOf(run), than) !== null,
     });
     this.poison = poison;
-    const holds = (run: Run): string | null =>
+    const blockReason = (run: Run): string | null =>
       poison.holds(run) ?? dependencies.awaitsBuild?.(run.spec) ?? null;
-    this.blocked = new BlockedRuns({ ...dependencies, holds, onReady: (run) => this.track(run) });
+    this.blocked = new BlockedRuns({ ...dependencies, blockReason, onReady: (run) => this.track(run) });
     const measured = new MeasuredUse({
       ...dependencies,
       changed: (nodes) => {
@@ -163,7 +163,7 @@ export class SchedulingState {
       this.hold(spec, assignment, true);
       this.poison.place(run, assignment.node);
     } else this.release(spec.id);
-    const isWaiting = run.state === 'queued' && !this.blocked.take(run);
+    const isWaiting = run.state === 'queued' && !this.blocked.block(run);
     if (isWaiting) this.queue.put(run);
     else this.queue.leave(spec.id);
     if (isWaiting && !isBestEffort(spec)) this.exclusive.set(spec.id, run);
@@ -192,12 +192,12 @@ export class SchedulingState {
   forget(runId: string): void {
     this.#deps.dispatcher.forget(runId);
     this.exclusive.delete(runId);
-    this.blocked.over(runId);
+    this.blocked.onFinished(runId);
     this.poison.forget(runId);
   }
 
   #creditOf(node: NodeId): number {
     const { dispatcher } = this.#deps;
-    return dispatcher.isSuspect(node) ? 0 : dispatcher.credit(node) - this.pending.allocated.runsOn(node);
+    return dispatcher.isInBackoff(node) ? 0 : dispatcher.credit(node) - this.pending.allocated.runsOn(node);
   }
 }

@@ -14,9 +14,9 @@ import type { SchedulingLoop } from './scheduling-loop.ts';
 
 const PERIOD_MS = 1_000;
 /** The minimum elapsed time. A shorter run would finish before a speculative attempt could start. */
-const LEAST_MS = 5_000;
+const MIN_ELAPSED_MS = 5_000;
 /** The limit on new speculative attempts per period. If all runs are slow, no single node is at fault. */
-const AT_ONCE = 8;
+const MAX_STARTS_PER_PERIOD = 8;
 
 export interface SpeculationDependencies {
   readonly stateStore: Pick<StateStore, 'run' | 'onApplied' | 'activeRuns' | 'runTimes' | 'profiles'>;
@@ -46,7 +46,7 @@ export class Speculation {
   start(): void {
     const { stateStore, clock } = this.#deps;
     for (const run of stateStore.activeRuns()) this.#follow(run);
-    const stopTimer = clock.every(PERIOD_MS, () => void this.#look());
+    const stopTimer = clock.every(PERIOD_MS, () => void this.#check());
     const unsubscribe = stateStore.onApplied((command, { ok }) => {
       const id = command.type === 'run-create' ? command.spec.id : 'runId' in command ? command.runId : null;
       const run = ok && id !== null ? stateStore.run(id) : undefined;
@@ -77,39 +77,40 @@ export class Speculation {
     scheduler.abort(rival.beaten === undefined ? second : { spec, assignment: rival.beaten });
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     if (this.#isBusy) return;
     this.#isBusy = true;
     try {
-      const found = this.#find();
-      if (found.length > 0) await Promise.all(found.slice(0, AT_ONCE).map((each) => this.#race(each)));
+      const found = this.#findStragglers();
+      if (found.length > 0)
+        await Promise.all(found.slice(0, MAX_STARTS_PER_PERIOD).map((each) => this.#speculate(each)));
     } finally {
       this.#isBusy = false;
     }
   }
 
   /** Returns the stragglers, slowest first relative to their usual duration. */
-  #find(): readonly Straggler[] {
+  #findStragglers(): readonly Straggler[] {
     const { stateStore, clock } = this.#deps;
     const nowMs = clock.nowMs();
     const late = stateStore.activeRuns().flatMap((run) => {
       const { spec, assignment } = run;
       if (spec.race !== true || run.rival !== undefined || !isPlaced(run) || assignment === null) return [];
-      const tookMs = nowMs - assignment.atMs;
+      const elapsedMs = nowMs - assignment.atMs;
       // A run that is suspected of crashing nodes must not run on two at once.
-      if (tookMs < LEAST_MS || run.deaths !== undefined) return [];
+      if (elapsedMs < MIN_ELAPSED_MS || run.deaths !== undefined) return [];
       const seconds = usualSeconds(
         spec,
         stateStore.runTimes(spec.taskId, { withGuessed: true }),
         stateStore.profiles(spec.taskId),
       );
-      if (seconds === null || tookMs < MUCH_LONGER * seconds * 1000) return [];
-      return [{ run, expectedMs: Math.round(seconds * 1000), excess: tookMs / seconds }];
+      if (seconds === null || elapsedMs < MUCH_LONGER * seconds * 1000) return [];
+      return [{ run, expectedMs: Math.round(seconds * 1000), excess: elapsedMs / seconds }];
     });
     return late.sort((left, right) => right.excess - left.excess);
   }
 
-  async #race({ run, expectedMs }: Straggler): Promise<void> {
+  async #speculate({ run, expectedMs }: Straggler): Promise<void> {
     const { vault, scheduler, clock, random, logger } = this.#deps;
     const { race: _race, retry: _retry, ...spec } = run.spec;
     const id = random.id();

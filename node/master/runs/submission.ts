@@ -49,19 +49,19 @@ export function commandFor(path: string, head: Uint8Array): string | null {
 const SHELLS: ReadonlySet<string> = new Set(['sh', 'bash', 'dash', 'ksh', 'zsh']);
 
 /** With `-c`, the shell runs its argument, and the file is only data. */
-const TOLD = /\s-\w*c(\s|$)/;
+const COMMAND_FLAG = /\s-\w*c(\s|$)/;
 
 /**
  * Reports an encoding or line ending that is invisible in an editor but breaks the interpreter; null if there is none.
  */
-export function flawOf(fileName: string, head: Uint8Array, command: string | null): string | null {
+export function encodingProblem(fileName: string, head: Uint8Array, command: string | null): string | null {
   const text = Buffer.from(head).toString('latin1');
   const save = `save ${fileName} as UTF-8 without a byte order mark, with Unix line endings (LF)`;
   const isScript = interpreterOf(fileName) !== null || /^..\0?#\0?!/s.test(text);
   if (/^(\xff\xfe|\xfe\xff)/.test(text) && isScript)
     return `the file is UTF-16 text, which interpreters cannot read: ${save}`;
   const program = command?.split(' ', 1)[0]?.split('/').at(-1) ?? '';
-  const isRead = SHELLS.has(program) && !TOLD.test(command ?? '') && !text.includes('\0');
+  const isRead = SHELLS.has(program) && !COMMAND_FLAG.test(command ?? '') && !text.includes('\0');
   if (text.startsWith('\xef\xbb\xbf#!') && (command === null || isRead))
     return `a byte order mark comes before its #! line, which makes that line invalid: ${save}`;
   if (isRead && text.startsWith('\xef\xbb\xbf'))

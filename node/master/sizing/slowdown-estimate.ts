@@ -17,7 +17,7 @@ export interface Receipt {
   readonly basis: string;
 }
 
-type Believed = Pick<Prediction, 'slowdown' | 'quantiles' | 'calibration'>;
+type Curve = Pick<Prediction, 'slowdown' | 'quantiles' | 'calibration'>;
 
 /**
  * Returns null unless this is a successful ordinary run whose share of the cache and whose curve are known.
@@ -25,42 +25,40 @@ type Believed = Pick<Prediction, 'slowdown' | 'quantiles' | 'calibration'>;
  */
 export function receiptOf(
   { spec, state, assignment, result }: Run,
-  believedOn: (cache: CacheGeometry) => Believed | undefined,
+  predictionOn: (cache: CacheGeometry) => Curve | undefined,
 ): Receipt | null {
   if (spec.purpose !== 'run' || state !== 'succeeded' || !assignment || !result?.llc) return null;
   if (spec.sizeGuess !== undefined) return null;
-  const had = waysHad(result, assignment.ways, result.llc.ways);
-  if (had === null) return null;
-  const believed = had.fewest >= result.llc.ways ? FLAT : believedOn(result.llc);
-  if (!believed?.slowdown.length) return null;
+  const effective = effectiveWays(result, assignment.ways, result.llc.ways);
+  if (effective === null) return null;
+  const curve = effective.fewest >= result.llc.ways ? FLAT : predictionOn(result.llc);
+  if (!curve?.slowdown.length) return null;
   const tookSeconds = result.executionTimeNs / 1e9;
   // A simulated curve covers only CPU time, and not the time in which the program sleeps or waits.
   const { usage } = result;
   const busy =
-    believed.calibration && usage
-      ? Math.min(tookSeconds, (usage.userNs + usage.systemNs) / 1e9)
-      : tookSeconds;
+    curve.calibration && usage ? Math.min(tookSeconds, (usage.userNs + usage.systemNs) / 1e9) : tookSeconds;
   const alone = (ways: number, level: number): number =>
-    tookSeconds - busy * (1 - 1 / (quantileCurve(believed, level)[ways - 1] ?? 1));
+    tookSeconds - busy * (1 - 1 / (quantileCurve(curve, level)[ways - 1] ?? 1));
   return {
     tookSeconds,
-    aloneSeconds: alone(had.likely, 0.5),
-    leastSeconds: alone(had.fewest, 0.95),
-    mostSeconds: alone(had.most, 0.05),
-    basis: had.basis,
+    aloneSeconds: alone(effective.likely, 0.5),
+    leastSeconds: alone(effective.fewest, 0.95),
+    mostSeconds: alone(effective.most, 0.05),
+    basis: effective.basis,
   };
 }
 
-const FLAT: Believed = { slowdown: [1], quantiles: [] };
+const FLAT: Curve = { slowdown: [1], quantiles: [] };
 
 /** The range of ways that the run effectively had. With shared ways, that is anything from one to all. */
-function waysHad({ enforcement, usualWays, neighbours }: RunResult, lent: number, all: number) {
+function effectiveWays({ enforcement, usualWays, neighbours }: RunResult, allocated: number, all: number) {
   const exactly = (ways: number, basis: string) => ({ fewest: ways, likely: ways, most: ways, basis });
   const about = (likely: number, basis: string) => ({ fewest: 1, likely, most: all, basis });
   if (enforcement === 'shared')
-    return about(lent, `it shared ways with other runs, and was charged for ${lent} of ${all}`);
+    return about(allocated, `it shared ways with other runs, and was charged for ${allocated} of ${all}`);
   if (enforcement === 'enforced') {
-    const ways = usualWays || lent;
+    const ways = usualWays || allocated;
     const own = exactly(ways, `it had ${ways} of ${all} ways to itself`);
     return usualWays === 0 ? { ...own, most: all, basis: `${own.basis}, and sometimes more` } : own;
   }

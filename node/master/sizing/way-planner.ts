@@ -30,7 +30,7 @@ import { predictedSize, profilesFor } from '../functions/input-size.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 import { type CallCurve, callCurveOf, type Expected } from './call-curve.ts';
 
-export interface WayQuestion {
+export interface WayRequest {
   /** Null means the task's usual command. */
   readonly command: string | null;
   readonly inputSize: number;
@@ -73,7 +73,7 @@ export interface WayPlannerDependencies {
 }
 
 /** How long a forecast is cached. A busy function needs hundreds a second, and each run adds a new timing. */
-const FRESH_MS = 500;
+const FORECAST_TTL_MS = 500;
 /** Below this number of timings, each new one can change the forecast, and so invalidates the cached one. */
 const FEW_TIMES = 16;
 
@@ -84,9 +84,9 @@ interface Forecast {
   /**
    * The prediction from cache-aware profilers alone, since only they can show insensitivity. Null if there is none.
    */
-  readonly seen: Prediction | null;
+  readonly cacheAware: Prediction | null;
   /** Derived from `cacheAware`. All callers get the same object, so that they can cache results by its identity. */
-  readonly known: Expected | null;
+  readonly expected: Expected | null;
 }
 
 /** Nodes hand out spare ways once a second. A run that is shorter than this gets extra ways from the start. */
@@ -101,38 +101,41 @@ const ONLY_TIMED =
 export class WayPlanner {
   readonly #deps: WayPlannerDependencies;
   /** The start of each task's latest drift, so that a drift is logged only once. */
-  readonly #noticed = new Map<string, number>();
+  readonly #loggedDrifts = new Map<string, number>();
   readonly #forecasts: TtlCache<Forecast>;
-  readonly #outlook: ClusterCapacity;
+  readonly #capacity: ClusterCapacity;
 
   constructor(dependencies: WayPlannerDependencies) {
     this.#deps = dependencies;
-    this.#forecasts = ttlCache(FRESH_MS, dependencies.clock);
+    this.#forecasts = ttlCache(FORECAST_TTL_MS, dependencies.clock);
     const { scheduler } = dependencies;
-    this.#outlook = new ClusterCapacity({ ...dependencies, domains: () => scheduler.domains() });
+    this.#capacity = new ClusterCapacity({ ...dependencies, domains: () => scheduler.domains() });
   }
 
-  plan(task: Task, question: WayQuestion): WayPlan {
-    if (question.isGuessed) return this.#planGuessed(task, question);
+  plan(task: Task, request: WayRequest): WayPlan {
+    if (request.isGuessed) return this.#planGuessed(task, request);
     const { stateStore, predictor } = this.#deps;
     const profiles = stateStore.profiles(task.id);
-    const { typical: domain, freeWays } = this.#outlook.view();
+    const { typical: domain, freeWays } = this.#capacity.view();
     // Right after an election no node may have reported yet. The benchmark's machine then represents the cluster.
     const geometry = domain ?? profiles[0] ?? { ways: 1, wayBytes: 1 };
-    const { evidence, prediction, seen } = this.#forecast(task, question, geometry, profiles);
-    const maxSlowdown = question.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN;
+    const { evidence, prediction, cacheAware } = this.#forecast(task, request, geometry, profiles);
+    const maxSlowdown = request.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN;
     const price = generosity(freeWays);
     const equalShare = this.#equalShare(geometry);
     const options = {
       maxSlowdown,
-      ...(!this.#getsSpareWays(prediction, seen) && { price }),
-      ...(question.maxSlowdown !== null && { reservedWays: domain?.reservedWays }),
+      ...(!this.#getsSpareWays(prediction, cacheAware) && { price }),
+      ...(request.maxSlowdown !== null && { reservedWays: domain?.reservedWays }),
     };
-    const choice = seen === null ? null : chooseWays(seen, options);
-    const isGuaranteed = question.maxSlowdown !== null && choice !== null;
+    const choice = cacheAware === null ? null : chooseWays(cacheAware, options);
+    const isGuaranteed = request.maxSlowdown !== null && choice !== null;
     // The pool cannot guarantee even one way.
     const sensitive =
-      isGuaranteed || choice?.ways !== 1 || seen === null || gainsFromCache(seen, { maxSlowdown });
+      isGuaranteed ||
+      choice?.ways !== 1 ||
+      cacheAware === null ||
+      gainsFromCache(cacheAware, { maxSlowdown });
     return {
       mode: modeOf(prediction, profiles.length > 0),
       ways: choice?.ways ?? equalShare,
@@ -143,7 +146,7 @@ export class WayPlanner {
       geometry: geometryOf(geometry),
       isEnforced: domain?.isEnforced === true,
       evidence,
-      prediction: seen ?? { ...prediction, slowdown: [], quantiles: [], tail: null },
+      prediction: cacheAware ?? { ...prediction, slowdown: [], quantiles: [], tail: null },
       model: predictor.info(),
       sensitive,
       yields: sensitive && !isGuaranteed,
@@ -151,7 +154,7 @@ export class WayPlanner {
   }
 
   /** An equal share. A run that limits its slowdown gets at least what the largest benchmarked size needs. */
-  #planGuessed(task: Task, { command, maxSlowdown }: WayQuestion): WayPlan {
+  #planGuessed(task: Task, { command, maxSlowdown }: WayRequest): WayPlan {
     const sizes = this.#deps.stateStore.profiles(task.id).map(({ inputSize }) => inputSize);
     const largest = this.plan(task, { command, maxSlowdown, inputSize: Math.max(0, ...sizes) });
     const needed = maxSlowdown === null ? 0 : (largest.choice?.needed ?? 0);
@@ -167,7 +170,7 @@ export class WayPlanner {
   }
 
   #equalShare({ ways }: CacheGeometry): number {
-    return Math.max(1, Math.floor(ways / Math.max(1, this.#outlook.view().typical?.cpus ?? 1)));
+    return Math.max(1, Math.floor(ways / Math.max(1, this.#capacity.view().typical?.cpus ?? 1)));
   }
 
   /** Whether the node will lend the run spare ways. Allocating those ways up front would keep them from other runs. */
@@ -193,7 +196,7 @@ export class WayPlanner {
     const { stateStore } = this.#deps;
     const task = stateStore.task(spec.taskId);
     if (task === undefined || spec.sizeGuess !== undefined) return null;
-    return this.#forecast(task, spec, cache, stateStore.profiles(task.id)).known;
+    return this.#forecast(task, spec, cache, stateStore.profiles(task.id)).expected;
   }
 
   /**
@@ -220,38 +223,39 @@ export class WayPlanner {
   /** The cached forecast is invalidated by a new benchmark or a new model. */
   #forecast(
     task: Task,
-    { command, inputSize: askedSize }: Pick<WayQuestion, 'command' | 'inputSize'>,
+    { command, inputSize: requestedSize }: Pick<WayRequest, 'command' | 'inputSize'>,
     cache: CacheGeometry,
     allProfiles: readonly Profile[],
   ): Forecast {
-    const { profiles, inputSize } = profilesFor(allProfiles, askedSize);
+    const { profiles, inputSize } = profilesFor(allProfiles, requestedSize);
     const { stateStore, predictor, clock } = this.#deps;
     const measured = profiles.map(({ measuredAtMs }) => measuredAtMs);
     const times = stateStore
       .runTimes(task.id, { withCalls: true })
       .reduce((sum, series) => sum + series.times.length, 0);
     const known = [measured, Math.min(times, FEW_TIMES), predictor.info()];
-    const question = [task.id, command, inputSize, geometryKey(cache), known];
-    return this.#forecasts.memo(JSON.stringify(question), {
+    const request = [task.id, command, inputSize, geometryKey(cache), known];
+    return this.#forecasts.memo(JSON.stringify(request), {
       context: () => {
         const evidence = evidenceOf(profiles, runTimesOf(stateStore, task, command), clock.nowMs());
-        this.#notice(task, evidence);
+        this.#logDrift(task, evidence);
         const predict = (curves: Evidence['curves']) =>
           predictor.predict(curves, inputSize, geometryOf(cache));
         const prediction = predict(evidence.curves);
-        const seeing = evidence.curves.filter(seesCache);
-        if (seeing.length === 0) return { evidence, prediction, seen: null, known: null };
-        const seen = seeing.length === evidence.curves.length ? prediction : predict(seeing);
-        if (seen.mode === 'INOP') return { evidence, prediction, seen: null, known: null };
-        const waiting = waitingShare(seeing, inputSize, cache);
-        return { evidence, prediction, seen, known: { believed: seen, waiting } };
+        const cacheAwareCurves = evidence.curves.filter(seesCache);
+        if (cacheAwareCurves.length === 0) return { evidence, prediction, cacheAware: null, expected: null };
+        const cacheAware =
+          cacheAwareCurves.length === evidence.curves.length ? prediction : predict(cacheAwareCurves);
+        if (cacheAware.mode === 'INOP') return { evidence, prediction, cacheAware: null, expected: null };
+        const waiting = waitingShare(cacheAwareCurves, inputSize, cache);
+        return { evidence, prediction, cacheAware, expected: { believed: cacheAware, waiting } };
       },
     });
   }
 
-  #notice(task: Task, { drift }: Evidence): void {
-    if (drift === null || this.#noticed.get(task.id) === drift.sinceMs) return;
-    this.#noticed.set(task.id, drift.sinceMs);
+  #logDrift(task: Task, { drift }: Evidence): void {
+    if (drift === null || this.#loggedDrifts.get(task.id) === drift.sinceMs) return;
+    this.#loggedDrifts.set(task.id, drift.sinceMs);
     this.#deps.logger.warn(
       { taskId: task.id, function: task.name, drift: describeDrift(drift) },
       'task drifted',

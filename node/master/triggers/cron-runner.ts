@@ -6,7 +6,7 @@
  */
 import type { ApiFailure } from '../../../protocols/schema/outcome.ts';
 import { isTerminal } from '../../../protocols/schema/run.ts';
-import { keyOfDue, type Schedule, type ScheduleState } from '../../../protocols/schema/schedule.ts';
+import { occurrenceKey, type Schedule, type ScheduleState } from '../../../protocols/schema/schedule.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import { scheduledEvent } from '../../lib/scheduled-event.ts';
 import type { StateStore } from '../../state/state-store.ts';
@@ -17,7 +17,7 @@ import { dueStep } from './due-times.ts';
 /** Cron expressions have a resolution of one minute, and their runs are created within a second of it. */
 const PERIOD_MS = 1_000;
 /** The number of runs that are proposed together, and so share a commit. */
-const TOGETHER = 32;
+const BATCH_SIZE = 32;
 const RETRY_SECONDS = 5;
 
 export interface CronRunnerDependencies {
@@ -28,16 +28,16 @@ export interface CronRunnerDependencies {
   readonly logger: Logger;
 }
 
-interface Trouble {
+interface PendingRetry {
   readonly message: string;
   /** When to retry, by the monotonic clock. */
-  readonly againAtMs: number;
+  readonly retryAtMs: number;
 }
 
 export class CronRunner {
   readonly #deps: CronRunnerDependencies;
   /** The temporary failures of schedules whose run is due. */
-  readonly #troubles = new Map<string, Trouble>();
+  readonly #retries = new Map<string, PendingRetry>();
   #stop: Cancel | null = null;
   #isBusy = false;
 
@@ -50,7 +50,7 @@ export class CronRunner {
     // Ticks are aligned to whole seconds, so that a run is created as soon as its minute begins.
     this.#stop = clock.after(PERIOD_MS - (clock.nowMs() % PERIOD_MS), () => {
       this.start();
-      void this.#look();
+      void this.#tick();
     });
   }
 
@@ -60,17 +60,17 @@ export class CronRunner {
   }
 
   /** Why the run that is due has not been created yet; null if nothing is failing. */
-  troubleOf(scheduleId: string): string | null {
-    return this.#troubles.get(scheduleId)?.message ?? null;
+  lastErrorOf(scheduleId: string): string | null {
+    return this.#retries.get(scheduleId)?.message ?? null;
   }
 
-  async #look(): Promise<void> {
+  async #tick(): Promise<void> {
     if (this.#isBusy) return;
     this.#isBusy = true;
     try {
       const ids = this.#dueIds();
-      for (let at = 0; at < ids.length && this.#stop !== null; at += TOGETHER)
-        await Promise.all(ids.slice(at, at + TOGETHER).map((id) => this.#settle(id)));
+      for (let at = 0; at < ids.length && this.#stop !== null; at += BATCH_SIZE)
+        await Promise.all(ids.slice(at, at + BATCH_SIZE).map((id) => this.#settle(id)));
     } finally {
       this.#isBusy = false;
     }
@@ -81,9 +81,9 @@ export class CronRunner {
     const { stateStore, clock } = this.#deps;
     const due = stateStore.schedules.all().filter((state) => dueStep(state, clock.nowMs()) !== null);
     const ids = new Set(due.map(({ schedule }) => schedule.id));
-    for (const id of this.#troubles.keys()) if (!ids.has(id)) this.#troubles.delete(id);
+    for (const id of this.#retries.keys()) if (!ids.has(id)) this.#retries.delete(id);
     const nowMs = clock.monotonicMs();
-    return [...ids].filter((id) => (this.#troubles.get(id)?.againAtMs ?? nowMs) <= nowMs);
+    return [...ids].filter((id) => (this.#retries.get(id)?.retryAtMs ?? nowMs) <= nowMs);
   }
 
   async #settle(id: string): Promise<void> {
@@ -94,12 +94,12 @@ export class CronRunner {
     if (!state || !step) return;
     const { schedule } = state;
     const reason = step.isMissed
-      ? (this.troubleOf(id) ?? 'there was no master to create its run in time')
+      ? (this.lastErrorOf(id) ?? 'there was no master to create its run in time')
       : this.#overlap(state);
     try {
       const failure = reason === null ? await this.#run(schedule, step.dueAtMs) : null;
       if (failure?.retryAfterSeconds !== undefined) return this.#defer(id, failure);
-      this.#troubles.delete(id);
+      this.#retries.delete(id);
       const skipped = reason ?? failure?.message;
       if (skipped !== undefined) await this.#skip(schedule, step.dueAtMs, skipped);
     } catch (error) {
@@ -132,7 +132,7 @@ export class CronRunner {
       secrets: [],
       maxSlowdown: schedule.maxSlowdown,
       ...(schedule.timeLimitMs !== undefined && { timeLimitMs: schedule.timeLimitMs }),
-      idempotencyKey: keyOfDue(schedule.id, dueAtMs),
+      idempotencyKey: occurrenceKey(schedule.id, dueAtMs),
     });
     return answer.ok ? null : answer.error;
   }
@@ -149,7 +149,7 @@ export class CronRunner {
   }
 
   #defer(id: string, { message, retryAfterSeconds = RETRY_SECONDS }: Omit<ApiFailure, 'code'>): void {
-    const againAtMs = this.#deps.clock.monotonicMs() + retryAfterSeconds * 1000;
-    this.#troubles.set(id, { message, againAtMs });
+    const retryAtMs = this.#deps.clock.monotonicMs() + retryAfterSeconds * 1000;
+    this.#retries.set(id, { message, retryAtMs });
   }
 }

@@ -5,19 +5,19 @@ import { type CronExpression, readTimetable } from '../../lib/cron.ts';
 /** A run that is this late still counts as on time, to allow for an election or a briefly full queue. */
 const ON_TIME_MS = 60_000;
 /** With `missed: all`, older due times are not caught up, except for the latest one. */
-const MAKE_UP_MS = 86_400_000;
+const CATCH_UP_MS = 86_400_000;
 
-const timetables = new WeakMap<Schedule, CronExpression | null>();
+const expressions = new WeakMap<Schedule, CronExpression | null>();
 
 /** Null for an expression that an earlier release accepted and this one rejects. */
-function timetableOf(schedule: Schedule): CronExpression | null {
-  let timetable = timetables.get(schedule);
-  if (timetable === undefined) {
+function expressionOf(schedule: Schedule): CronExpression | null {
+  let expression = expressions.get(schedule);
+  if (expression === undefined) {
     const read = readTimetable(schedule);
-    timetable = read.ok ? read.value : null;
-    timetables.set(schedule, timetable);
+    expression = read.ok ? read.value : null;
+    expressions.set(schedule, expression);
   }
-  return timetable;
+  return expression;
 }
 
 const nextTimes = new WeakMap<ScheduleState, number | null>();
@@ -28,7 +28,7 @@ const nextTimes = new WeakMap<ScheduleState, number | null>();
 export function nextDue(state: ScheduleState): number | null {
   let next = nextTimes.get(state);
   if (next === undefined) {
-    next = timetableOf(state.schedule)?.after(state.settledAtMs) ?? null;
+    next = expressionOf(state.schedule)?.after(state.settledAtMs) ?? null;
     nextTimes.set(state, next);
   }
   return next;
@@ -43,13 +43,13 @@ export interface DueStep {
 /** The next due time to handle, which also settles all earlier ones; null if nothing is due. */
 export function dueStep(state: ScheduleState, nowMs: number): DueStep | null {
   const { missed } = state.schedule;
-  const timetable = timetableOf(state.schedule);
+  const expression = expressionOf(state.schedule);
   const first = nextDue(state);
-  if (state.paused || timetable === null || first === null || first > nowMs) return null;
-  const latest = Math.max(first, timetable.until(nowMs) ?? first);
+  if (state.paused || expression === null || first === null || first > nowMs) return null;
+  const latest = Math.max(first, expression.until(nowMs) ?? first);
   if (missed !== 'all')
     return { dueAtMs: latest, isMissed: missed === 'skip' && latest < nowMs - ON_TIME_MS };
-  const sinceMs = nowMs - MAKE_UP_MS;
-  const oldest = first < sinceMs ? (timetable.after(sinceMs) ?? latest) : first;
+  const sinceMs = nowMs - CATCH_UP_MS;
+  const oldest = first < sinceMs ? (expression.after(sinceMs) ?? latest) : first;
   return { dueAtMs: Math.min(oldest, latest), isMissed: false };
 }

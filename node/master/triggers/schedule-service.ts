@@ -38,7 +38,7 @@ export interface ScheduleView extends ScheduleState {
 export interface ScheduleServiceDependencies {
   readonly stateStore: StateStore;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
-  readonly cronRunner: Pick<CronRunner, 'troubleOf'>;
+  readonly cronRunner: Pick<CronRunner, 'lastErrorOf'>;
   readonly propose: Propose;
   readonly clock: Clock;
   readonly random: Random;
@@ -55,25 +55,25 @@ export class ScheduleService {
    * Idempotent: a repeated request returns the existing schedule.
    * @param createdBy the display name of the caller
    */
-  async create(request: ScheduleRequest, by: string): Promise<Answer<ScheduleView>> {
+  async create(request: ScheduleRequest, createdBy: string): Promise<Answer<ScheduleView>> {
     const { stateStore, random, clock, propose } = this.#deps;
     const name = { tenant: tenantOf(request), name: request.name };
     const same = resolveSchedule(stateStore, name);
     if (same.ok) return this.#sameOrConflict(same.value, request);
-    const refusal = faultOf(request, clock.nowMs()) ?? this.#obstacle(request);
+    const refusal = checkSchedule(request, clock.nowMs()) ?? this.#checkState(request);
     if (refusal) return refusal;
     const schedule: Schedule = {
       ...request,
       id: random.id(),
       createdAtMs: clock.nowMs(),
-      createdBy: by,
+      createdBy,
       ...(supports(stateStore.featureLevel, 'tenantNames') && { tenantScoped: true }),
     };
     const outcome = await propose({ type: 'schedule-put', schedule });
     if (!outcome.ok) return unavailable(outcome.error);
-    const made = resolveSchedule(stateStore, name);
-    if (made.ok) return this.#sameOrConflict(made.value, request);
-    if (outcome.value.ok) return made;
+    const created = resolveSchedule(stateStore, name);
+    if (created.ok) return this.#sameOrConflict(created.value, request);
+    if (outcome.value.ok) return created;
     // Below `tenantNames` the table rejects a name that any tenant uses.
     const gate = requireFeature('tenantNames', this.#deps);
     const remedy = gate.ok ? 'try again' : gate.error.message;
@@ -114,7 +114,7 @@ export class ScheduleService {
   }
 
   /** Checks the request against the cluster state: the function, the feature level and the schedule limit. */
-  #obstacle(request: ScheduleRequest): Answer<never> | null {
+  #checkState(request: ScheduleRequest): Answer<never> | null {
     const { stateStore } = this.#deps;
     const found = resolveFunction(stateStore, { tenant: tenantOf(request), name: request.functionName });
     if (!found.ok) return found;
@@ -137,13 +137,13 @@ export class ScheduleService {
   }
 }
 
-export function faultOf(
+export function checkSchedule(
   { cron, timezone, parameters }: Pick<Schedule, 'cron' | 'timezone' | 'parameters'>,
   nowMs: number,
 ): Answer<never> | null {
-  const timetable = readTimetable({ cron, timezone });
-  if (!timetable.ok) return fail({ code: 'BAD_REQUEST', message: timetable.error });
-  if (timetable.value.after(nowMs) === null) {
+  const expression = readTimetable({ cron, timezone });
+  if (!expression.ok) return fail({ code: 'BAD_REQUEST', message: expression.error });
+  if (expression.value.after(nowMs) === null) {
     const message = `${JSON.stringify(cron)} never matches: there is no such day`;
     return fail({ code: 'UNPROCESSABLE', message });
   }
@@ -157,12 +157,12 @@ export function faultOf(
 export function viewSchedule(
   state: ScheduleState,
   stateStore: Pick<StateStore, 'run'>,
-  cronRunner: Pick<CronRunner, 'troubleOf'> | null,
+  cronRunner: Pick<CronRunner, 'lastErrorOf'> | null,
 ): ScheduleView {
   return {
     ...state,
     nextAtMs: state.paused ? null : nextDue(state),
     lastRunState: (state.lastRun && stateStore.run(state.lastRun.runId)?.state) ?? null,
-    trouble: cronRunner?.troubleOf(state.schedule.id) ?? null,
+    trouble: cronRunner?.lastErrorOf(state.schedule.id) ?? null,
   };
 }

@@ -11,7 +11,7 @@ import type { Run } from '../../../protocols/schema/run.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
 import type { PendingEvent, Webhook } from '../../../protocols/schema/webhook.ts';
 import type { RunHistory } from '../../history/run-history.ts';
-import { type BackOffRange, backOff, spread } from '../../lib/back-off.ts';
+import { type BackOffRange, backOff, withJitter } from '../../lib/back-off.ts';
 import type { Cancel, Clock, Logger, Random } from '../../lib/ports.ts';
 import type { PostFailure } from '../../net/http-post.ts';
 import type { StateStore } from '../../state/state-store.ts';
@@ -22,7 +22,7 @@ import { WebhookThrottle } from './webhook-throttle.ts';
 
 const PERIOD_MS = 1_000;
 /** The maximum number of concurrent requests to one webhook. */
-const AT_ONCE = 8;
+const MAX_CONCURRENT = 8;
 const RETRY: BackOffRange = { firstMs: 5_000, longestMs: 3_600_000 };
 const GIVE_UP_MS = 86_400_000;
 /** Stored as the reason of each dropped event, which keeps the webhook disabled under later masters. Do not reword. */
@@ -50,18 +50,18 @@ export interface WebhookSenderDependencies {
   readonly logger: Logger;
 }
 
-interface Tried {
+interface RetryState {
   readonly failures: number;
   /** When to retry, by the monotonic clock. */
-  readonly againAtMs: number;
+  readonly retryAtMs: number;
 }
 
 export class WebhookSender {
   readonly #deps: WebhookSenderDependencies;
   /** The retry state, by webhook and run. */
-  readonly #tried = new Map<string, Tried>();
+  readonly #retries = new Map<string, RetryState>();
   /** Why the latest delivery failed, by webhook. */
-  readonly #troubles = new Map<string, string>();
+  readonly #lastErrors = new Map<string, string>();
   readonly #busy = new Set<string>();
   /** Webhooks that answered 410, including those for which that is not committed yet. */
   readonly #gone = new Set<string>();
@@ -74,7 +74,7 @@ export class WebhookSender {
   }
 
   start(): void {
-    this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#look());
+    this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#tick());
   }
 
   stop(): void {
@@ -83,33 +83,33 @@ export class WebhookSender {
   }
 
   /** Why the latest delivery failed; null if it succeeded, or if there was none. */
-  troubleOf(webhookId: string): string | null {
-    return this.#isGone(webhookId) ? GONE : (this.#troubles.get(webhookId) ?? null);
+  lastErrorOf(webhookId: string): string | null {
+    return this.#isGone(webhookId) ? GONE : (this.#lastErrors.get(webhookId) ?? null);
   }
 
   #isGone(id: string): boolean {
     return this.#gone.has(id) || this.#deps.stateStore.webhooks.get(id)?.lastGivenUp?.reason === GONE;
   }
 
-  #look(): void {
+  #tick(): void {
     const { webhooks } = this.#deps.stateStore;
     if (webhooks.isEmpty) return;
     for (const { webhook, pending } of webhooks.all())
       if (pending.length > 0 && !this.#busy.has(webhook.id) && !this.#throttle.isPaused(webhook.id))
-        void this.#serve(webhook, pending);
+        void this.#deliverPending(webhook, pending);
   }
 
-  async #serve(webhook: Webhook, pending: readonly PendingEvent[]): Promise<void> {
+  async #deliverPending(webhook: Webhook, pending: readonly PendingEvent[]): Promise<void> {
     this.#busy.add(webhook.id);
     const nowMs = this.#deps.clock.monotonicMs();
     const due = pending.filter(
-      ({ runId }) => (this.#tried.get(`${webhook.id} ${runId}`)?.againAtMs ?? nowMs) <= nowMs,
+      ({ runId }) => (this.#retries.get(`${webhook.id} ${runId}`)?.retryAtMs ?? nowMs) <= nowMs,
     );
     const deliver = async (event: PendingEvent): Promise<void> => {
-      if (this.#stop !== null && !this.#throttle.isPaused(webhook.id)) await this.#tell(webhook.id, event);
+      if (this.#stop !== null && !this.#throttle.isPaused(webhook.id)) await this.#deliver(webhook.id, event);
     };
     try {
-      await pMap(due, deliver, { concurrency: AT_ONCE });
+      await pMap(due, deliver, { concurrency: MAX_CONCURRENT });
     } catch (error) {
       this.#deps.logger.error(
         { err: error, webhook: webhook.name, tenant: webhook.tenant },
@@ -120,7 +120,7 @@ export class WebhookSender {
     }
   }
 
-  async #tell(id: string, { runId, endedAtMs }: PendingEvent): Promise<void> {
+  async #deliver(id: string, { runId, endedAtMs }: PendingEvent): Promise<void> {
     const { stateStore, clock, random, logger } = this.#deps;
     const run = await this.#deps.history.run(runId);
     // A backlog takes long to send. Meanwhile the webhook may be deleted, or its secret sealed under a new key.
@@ -130,18 +130,18 @@ export class WebhookSender {
     if (!run) return this.#settle(webhook, runId, 'the run expired before its event was delivered');
     const sent = await this.#send(webhook, run);
     if (sent.ok) {
-      this.#troubles.delete(webhook.id);
+      this.#lastErrors.delete(webhook.id);
       return this.#settle(webhook, runId, null);
     }
     if (sent.error.status === 410) this.#gone.add(id);
     if (this.#isGone(id)) return this.#settle(webhook, runId, GONE);
     this.#throttle.record(id, sent.error);
-    this.#troubles.set(webhook.id, sent.error.message);
+    this.#lastErrors.set(webhook.id, sent.error.message);
     if (clock.nowMs() - endedAtMs > GIVE_UP_MS) return this.#settle(webhook, runId, sent.error.message);
     const key = `${webhook.id} ${runId}`;
-    const failures = (this.#tried.get(key)?.failures ?? 0) + 1;
-    const againAtMs = clock.monotonicMs() + spread(backOff(RETRY, failures - 1), random);
-    this.#tried.set(key, { failures, againAtMs });
+    const failures = (this.#retries.get(key)?.failures ?? 0) + 1;
+    const retryAtMs = clock.monotonicMs() + withJitter(backOff(RETRY, failures - 1), random);
+    this.#retries.set(key, { failures, retryAtMs });
     logger.debug(
       { webhook: webhook.name, tenant: webhook.tenant, run: runId, reason: sent.error.message },
       'webhook delivery failed',
@@ -179,7 +179,7 @@ export class WebhookSender {
 
   async #settle({ id, name, tenant }: Webhook, runId: string, failure: string | null): Promise<void> {
     const { propose, clock, logger } = this.#deps;
-    this.#tried.delete(`${id} ${runId}`);
+    this.#retries.delete(`${id} ${runId}`);
     if (failure !== null && this.#deps.stateStore.webhooks.get(id)?.lastGivenUp?.reason !== GONE)
       logger.warn({ webhook: name, tenant, run: runId, reason: failure }, 'webhook event dropped');
     await propose({ type: 'webhook-settle', id, runId, atMs: clock.nowMs(), failure });

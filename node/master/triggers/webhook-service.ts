@@ -25,7 +25,7 @@ export interface WebhookView extends WebhookState {
 export interface WebhookServiceDependencies {
   readonly stateStore: StateStore;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
-  readonly webhookSender: Pick<WebhookSender, 'troubleOf'>;
+  readonly webhookSender: Pick<WebhookSender, 'lastErrorOf'>;
   readonly vault: Pick<SecretService, 'seal'>;
   readonly propose: Propose;
   readonly clock: Clock;
@@ -40,19 +40,19 @@ export class WebhookService {
   }
 
   /** @param createdBy the display name of the caller */
-  async create({ secret, ...wanted }: WebhookRequest, by: string): Promise<Answer<WebhookView>> {
+  async create({ secret, ...wanted }: WebhookRequest, createdBy: string): Promise<Answer<WebhookView>> {
     const { random, vault, clock, propose } = this.#deps;
     // A function name belongs to one tenant, so a webhook that names one is never cluster-wide.
     const request = wanted.functionName === null ? wanted : { ...wanted, tenant: tenantOf(wanted) };
-    const obstacle = this.#obstacle(request);
-    if (obstacle !== null) return obstacle;
+    const refusal = this.#checkState(request);
+    if (refusal !== null) return refusal;
     const id = random.id();
     const secrets = await vault.seal(`webhook ${id}`, [{ name: 'SIGNING', value: secret }]);
     if (!secrets.ok) return secrets;
-    const webhook = { ...request, id, secrets: secrets.value, createdAtMs: clock.nowMs(), createdBy: by };
+    const webhook = { ...request, id, secrets: secrets.value, createdAtMs: clock.nowMs(), createdBy };
     const outcome = await propose({ type: 'webhook-put', webhook });
     if (!outcome.ok) return unavailable(outcome.error);
-    if (outcome.value.ok) return succeed({ ...NEWS, webhook });
+    if (outcome.value.ok) return succeed({ ...INITIAL_STATE, webhook });
     return outcome.value.code === 'STALE' ? fail(STALE_KEY) : taken(webhook.name);
   }
 
@@ -63,11 +63,11 @@ export class WebhookService {
     const { id } = found.value.webhook;
     const outcome = await propose({ type: 'webhook-delete', id });
     return outcome.ok
-      ? succeed({ ...found.value, trouble: webhookSender.troubleOf(id) })
+      ? succeed({ ...found.value, trouble: webhookSender.lastErrorOf(id) })
       : unavailable(outcome.error);
   }
 
-  #obstacle(request: Omit<WebhookRequest, 'secret'>): Answer<never> | null {
+  #checkState(request: Omit<WebhookRequest, 'secret'>): Answer<never> | null {
     const { stateStore } = this.#deps;
     const { name, functionName } = request;
     const tenant = tenantOf(request);
@@ -92,7 +92,7 @@ export class WebhookService {
   }
 }
 
-const NEWS = { pending: [], lastSentAtMs: null, lastGivenUp: null, trouble: null };
+const INITIAL_STATE = { pending: [], lastSentAtMs: null, lastGivenUp: null, trouble: null };
 
 const taken = (name: string): Answer<never> =>
   fail({
@@ -103,6 +103,8 @@ const taken = (name: string): Answer<never> =>
 /** Oldest first. */
 export const viewWebhooks = (
   { webhooks }: Pick<StateStore, 'webhooks'>,
-  webhookSender: Pick<WebhookSender, 'troubleOf'> | null,
+  webhookSender: Pick<WebhookSender, 'lastErrorOf'> | null,
 ): readonly WebhookView[] =>
-  webhooks.all().map((state) => ({ ...state, trouble: webhookSender?.troubleOf(state.webhook.id) ?? null }));
+  webhooks
+    .all()
+    .map((state) => ({ ...state, trouble: webhookSender?.lastErrorOf(state.webhook.id) ?? null }));

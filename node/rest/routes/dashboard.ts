@@ -33,7 +33,7 @@ const HEADERS = {
   'cross-origin-resource-policy': 'same-origin',
 };
 /** Every file except the index has a content hash in its name, so it can be cached indefinitely. */
-const FOR_EVER = 'public, max-age=31536000, immutable';
+const IMMUTABLE = 'public, max-age=31536000, immutable';
 
 /** Browsers request text/html when they open a page, and API clients almost never do. */
 const wantsPage = (accept: string | undefined): boolean => accept?.includes('text/html') ?? false;
@@ -53,7 +53,7 @@ export function dashboardRoutes(app: App): void {
     }
     return reply
       .headers(HEADERS)
-      .header('cache-control', name === INDEX ? 'no-cache' : FOR_EVER)
+      .header('cache-control', name === INDEX ? 'no-cache' : IMMUTABLE)
       .type(file.type)
       .send(file.content);
   };

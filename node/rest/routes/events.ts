@@ -1,9 +1,9 @@
 /** The cluster's event stream. Any node serves it. */
 import { pipeline, Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
-import { isStillKnown, needsToken } from '../auth.ts';
+import { isStillAuthenticated, needsToken } from '../auth.ts';
 import { ApiError } from '../errors.ts';
-import { EventStreams, tellEvents } from '../event-streams.ts';
+import { EventStreams, streamEvents } from '../event-streams.ts';
 import { EventQuery, EventStream } from '../schemas/events.ts';
 import { localErrors } from '../schemas/fields.ts';
 import { reachOf } from '../tenancy.ts';
@@ -49,16 +49,23 @@ export function eventRoutes(app: App, context: RouteContext): void {
       reply.raw.once('close', end);
       stopping.addEventListener('abort', end);
       if (stopping.aborted) end();
-      const mayStay = () => isStillKnown(request, options, context);
+      const isAuthorized = () => isStillAuthenticated(request, options, context);
       // Bypass Fastify, because the headers must be sent before the first event.
       reply.hijack();
       reply.raw.writeHead(200, HEADERS);
       reply.raw.flushHeaders();
       const staleMs = () => backend.staleMs();
-      const whyOver = () => backend.localHealth().removed;
+      const endReason = () => backend.localHealth().removed;
       const { signal } = ended;
-      const told = tellEvents(asked, { feed: backend.events, staleMs, whyOver, mayStay, clock, signal });
-      pipeline(Readable.from(told), reply.raw, () => {
+      const frames = streamEvents(asked, {
+        feed: backend.events,
+        staleMs,
+        endReason,
+        isAuthorized,
+        clock,
+        signal,
+      });
+      pipeline(Readable.from(frames), reply.raw, () => {
         stopping.removeEventListener('abort', end);
         leave();
       });

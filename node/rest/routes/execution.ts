@@ -111,7 +111,7 @@ export function accept({ spec: { id }, state }: Run, reply: FastifyReply) {
 }
 
 /** This many runs of a batch are proposed in one turn of the event loop, so they share a commit. */
-const TOGETHER = 32;
+const RUNS_PER_COMMIT = 32;
 
 /** The batch's key is hashed, because it may already have the maximum length. */
 const keyOfPart = (key: string, index: number): string =>
@@ -263,7 +263,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
           continue;
         }
         const asked = submissions
-          .slice(answers.length, answers.length + TOGETHER)
+          .slice(answers.length, answers.length + RUNS_PER_COMMIT)
           .map((submission, index) => {
             const at = answers.length + index;
             const idempotencyKey = key && keyOfPart(key, at);

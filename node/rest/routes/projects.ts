@@ -3,7 +3,7 @@ import type { FastifyRequest } from 'fastify';
 import type { Project } from '../../../protocols/schema/project.ts';
 import { unknownName } from '../../master/names.ts';
 import type { ProjectView } from '../../master/projects/types.ts';
-import { deedOf } from '../audit.ts';
+import { auditEventOf } from '../audit.ts';
 import { ApiError, unwrap } from '../errors.ts';
 import { includes } from '../principal.ts';
 import { DeployProgress, presentDeployment } from '../schemas/deployments.ts';
@@ -36,7 +36,7 @@ export function projectRoutes(app: App, context: RouteContext): void {
         'FORBIDDEN',
         `the project ${name} moves aliases, which needs a token with the scope operate`,
       );
-    return () => backend.record(deedOf(request, principal, `aliases of ${name}`, context));
+    return () => backend.record(auditEventOf(request, principal, `aliases of ${name}`, context));
   }
 
   app.route({

@@ -21,7 +21,7 @@ import type { App, RouteContext } from './context.ts';
 const tags = ['access'];
 const scope = 'admin';
 /** Responses that contain a secret must not be cached. */
-const NEVER_KEPT = { 'cache-control': 'no-store' };
+const NO_STORE = { 'cache-control': 'no-store' };
 
 export function tokenRoutes(app: App, { backend }: RouteContext): void {
   app.route({
@@ -59,7 +59,7 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     },
     handler: async ({ body, principal }, reply) => {
       const made = unwrap(await backend.createToken(toRequest(body), principal?.who ?? 'nobody'));
-      return reply.code(201).headers(NEVER_KEPT).send(presentMade(made));
+      return reply.code(201).headers(NO_STORE).send(presentMade(made));
     },
   });
 
@@ -78,7 +78,7 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     },
     handler: async ({ params, principal }, reply) => {
       const made = unwrap(await backend.rotateToken(params.id, principal?.who ?? 'nobody'));
-      return reply.code(201).headers(NEVER_KEPT).send(presentMade(made));
+      return reply.code(201).headers(NO_STORE).send(presentMade(made));
     },
   });
 

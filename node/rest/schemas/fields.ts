@@ -118,11 +118,11 @@ function errorBody(status: number): TSchema {
 }
 
 /** Statuses that any route can return. Even a route without a body can be sent an invalid one. */
-const ANYWHERE = [400, 401, 403, 413, 415, 429, 500];
+const COMMON_STATUSES = [400, 401, 403, 413, 415, 429, 500];
 /** The error responses of a locally served route, plus the given statuses. */
-export const localErrors = (...statuses: readonly number[]) => errors(...ANYWHERE, ...statuses);
+export const localErrors = (...statuses: readonly number[]) => errors(...COMMON_STATUSES, ...statuses);
 /** The error responses of a route that needs the master, plus the given statuses. */
-export const masterErrors = (...statuses: readonly number[]) => errors(...ANYWHERE, 503, ...statuses);
+export const masterErrors = (...statuses: readonly number[]) => errors(...COMMON_STATUSES, 503, ...statuses);
 
 const errors = (...statuses: readonly number[]): Record<number, TSchema> =>
   Object.fromEntries(statuses.map((status) => [status, errorBody(status)]));

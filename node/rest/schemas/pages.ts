@@ -8,16 +8,16 @@ export interface Cursor {
   readonly createdAtMs: number;
 }
 
-const USUAL = 100;
-const MOST = 1000;
+const DEFAULT_PAGE_SIZE = 100;
+const MAX_PAGE_SIZE = 1000;
 
 export const PageQuery = {
   limit: Type.Optional(
     Type.Integer({
       minimum: 1,
-      maximum: MOST,
-      default: USUAL,
-      description: `Page size. Default: ${USUAL}.`,
+      maximum: MAX_PAGE_SIZE,
+      default: DEFAULT_PAGE_SIZE,
+      description: `Page size. Default: ${DEFAULT_PAGE_SIZE}.`,
     }),
   ),
   cursor: Type.Optional(
@@ -33,7 +33,7 @@ export const PageQuery = {
 export const OptionalPageQuery = {
   ...PageQuery,
   limit: Type.Optional(
-    Type.Integer({ minimum: 1, maximum: MOST, description: 'Page size. Default: no limit.' }),
+    Type.Integer({ minimum: 1, maximum: MAX_PAGE_SIZE, description: 'Page size. Default: no limit.' }),
   ),
 };
 
@@ -43,12 +43,12 @@ export const pageProperties = {
   next: nullable(Type.String({ description: '`cursor` of the next page; null on the last page.' })),
 };
 
-interface Asked {
+interface PageRequest {
   readonly limit?: number;
   readonly cursor?: string;
 }
 
-export const readPage = ({ limit = USUAL, cursor }: Asked) => ({
+export const readPage = ({ limit = DEFAULT_PAGE_SIZE, cursor }: PageRequest) => ({
   limit,
   after: cursor === undefined ? null : parseCursor(cursor),
 });
@@ -67,7 +67,7 @@ function parseCursor(cursor: string): Cursor {
  */
 export function pageOf<T>(
   all: readonly T[],
-  asked: Asked,
+  asked: PageRequest,
   cursorOf: (item: T) => Cursor,
 ): { readonly items: readonly T[]; readonly total: number; readonly next: string | null } {
   const { limit, after } = readPage(asked);

@@ -168,7 +168,7 @@ export function presentResult(view: RunView): ResultJson {
   const { spec, assignment, result } = run;
   const ns = result?.executionTimeNs ?? 0;
   const ways = assignment?.ways ?? spec.ways;
-  const told = { stdout: stdout ?? NOTHING, stderr: stderr ?? NOTHING };
+  const outputs = { stdout: stdout ?? NOTHING, stderr: stderr ?? NOTHING };
   const cut = {
     stdout: result?.stdout.truncated ?? false,
     stderr: result?.stderr.truncated ?? false,
@@ -179,8 +179,8 @@ export function presentResult(view: RunView): ResultJson {
     command: spec.command,
     input_size: spec.inputSize,
     pid: result?.pid ?? null,
-    stdout: lenient.decode(told.stdout),
-    stderr: lenient.decode(told.stderr),
+    stdout: lenient.decode(outputs.stdout),
+    stderr: lenient.decode(outputs.stderr),
     exit_status: result?.exitStatus ?? null,
     timestamp: timestampOrNull(result?.startedAtMs ?? run.startedAtMs),
     execution_time: { secs: Math.floor(ns / 1e9), nanos: Math.round(ns % 1e9) },
@@ -204,8 +204,8 @@ export function presentResult(view: RunView): ResultJson {
     cpus: [...(result?.cpus ?? [])],
     stdout_truncated: cut.stdout,
     stderr_truncated: cut.stderr,
-    stdout_base64: bytesUnlessText(told.stdout, cut.stdout),
-    stderr_base64: bytesUnlessText(told.stderr, cut.stderr),
+    stdout_base64: bytesUnlessText(outputs.stdout, cut.stdout),
+    stderr_base64: bytesUnlessText(outputs.stderr, cut.stderr),
     ...presentProducts(view),
   };
 }

@@ -7,7 +7,7 @@ import type { Run } from '../../../protocols/schema/run.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/ports.ts';
 import { silenceMs } from '../../membership/pace.ts';
-import { type Holder, holderOf, LentWays } from '../../state/lent-ways.ts';
+import { AllocatedWays, type Holder, holderOf } from '../../state/lent-ways.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { Offers } from './offer-index.ts';
 import { offersOf } from './offers.ts';
@@ -22,9 +22,9 @@ export interface OfferCacheDependencies {
     fresh(withinMs: number): readonly CapacityNotice[];
   };
   /** Allocations that are proposed but not yet applied. */
-  readonly pending: Pick<LentWays, 'on'>;
+  readonly pending: Pick<AllocatedWays, 'on'>;
   /** Corrects the CPUs of runs in progress by their measured use. */
-  readonly measured?: Pick<LentWays, 'on'>;
+  readonly measured?: Pick<AllocatedWays, 'on'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -35,7 +35,7 @@ export class OfferCache {
   readonly #changed = new Set<NodeId>();
   /** Cancelled runs whose processes may still be exiting. Their ways are free once the node stops reporting them. */
   readonly #ending = new Map<string, { readonly placement: Holder; readonly sinceMs: number }>();
-  readonly #allocatedToEnding = new LentWays();
+  readonly #allocatedToEnding = new AllocatedWays();
 
   constructor(dependencies: OfferCacheDependencies) {
     this.#deps = dependencies;

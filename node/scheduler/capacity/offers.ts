@@ -15,7 +15,13 @@ import { DEFAULT_POOL_LIMITS } from '../../llc/allocation/types.ts';
 import { bestEffortPartitions } from '../../llc/allocation/yielding.ts';
 import { popCount } from '../../llc/masks.ts';
 import { baseCpus, roundCpus } from '../../state/cpus.ts';
-import { type Allocated, isAlone, isSharing, LentWays, NOTHING_ALLOCATED } from '../../state/lent-ways.ts';
+import {
+  type Allocated,
+  AllocatedWays,
+  isAlone,
+  isSharing,
+  NOTHING_ALLOCATED,
+} from '../../state/lent-ways.ts';
 import { isBestEffort, type WayDemand, type WayRange } from '../demand.ts';
 
 /** The capacity that an LLC domain has left for the next run. */
@@ -79,13 +85,13 @@ export const geometryKey = ({ ways, wayBytes, l2Bytes, inclusive, reservedWays }
 const LIMITS = DEFAULT_POOL_LIMITS;
 
 type Shares = CapacityNotice['runs'];
-const reported = new WeakMap<Shares, LentWays>();
+const reported = new WeakMap<Shares, AllocatedWays>();
 
 /** The allocations that a node reports. Memoized, because they do not change until its next notice. */
-function reportedAllocations(node: NodeId, runs: Shares): LentWays {
+function reportedAllocations(node: NodeId, runs: Shares): AllocatedWays {
   const known = reported.get(runs);
   if (known !== undefined) return known;
-  const counted = new LentWays(
+  const counted = new AllocatedWays(
     runs
       .filter(({ overcommitted }) => !overcommitted)
       .map(({ domain, ways, sensitive }) => ({ node, domain, ways, sensitive })),
@@ -102,7 +108,7 @@ function reportedAllocations(node: NodeId, runs: Shares): LentWays {
 export function offersOf(
   notices: readonly (Pick<CapacityNotice, 'node' | 'domains' | 'runs' | 'takesRuns'> &
     Partial<CapacityNotice>)[],
-  allocated: readonly Pick<LentWays, 'on'>[],
+  allocated: readonly Pick<AllocatedWays, 'on'>[],
 ): DomainOffer[] {
   return notices.flatMap((notice) => {
     const { node, domains, runs, takesRuns, labels } = notice;

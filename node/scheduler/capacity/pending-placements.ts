@@ -4,7 +4,7 @@
  */
 
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { holderOf, LentWays, type Placement } from '../../state/lent-ways.ts';
+import { AllocatedWays, holderOf, type Placement } from '../../state/lent-ways.ts';
 import type { Demand } from '../demand.ts';
 
 export interface Pending {
@@ -17,12 +17,12 @@ export interface Pending {
 
 export class PendingPlacements {
   readonly #runs = new Map<string, Pending>();
-  readonly #allocated = new LentWays();
+  readonly #allocated = new AllocatedWays();
   #waiting = 0;
   /** New runs to be queued that are not yet in the replicated state, counted by tenant. */
   readonly #newcomers = new Map<string, number>();
 
-  get allocated(): Pick<LentWays, 'on' | 'runsOn'> {
+  get allocated(): Pick<AllocatedWays, 'on' | 'runsOn'> {
     return this.#allocated;
   }
 

@@ -2,9 +2,9 @@
  * A priority queue for items that mostly arrive in order, as runs do. Those go in a linked list. Only out-of-order
  * items go in a heap, because each step through a large heap misses the CPU cache.
  */
-import { Heap, type Heaped } from '../../lib/heap.ts';
+import { Heap, type HeapItem } from '../../lib/heap.ts';
 
-export interface ListItem<T> extends Heaped {
+export interface ListItem<T> extends HeapItem {
   /** List links, for use by `OrderedList` only. */
   ahead: T | undefined;
   behind: T | undefined;

@@ -70,7 +70,7 @@ export class KeySync {
   /** Stores a key that the master sent. */
   async keep(key: Uint8Array): Promise<ControlResponse> {
     if (!this.#mayHold(this.#deps.mesh.id)) return REFUSED;
-    await this.#deps.keys.keep(key);
+    await this.#deps.keys.add(key);
     return { type: 'ok' };
   }
 
@@ -139,7 +139,7 @@ export class KeySync {
       if (!answer.ok || answer.value.type !== 'cluster-key' || keyIdOf(answer.value.key) !== id) continue;
       // This node may have been removed while it waited for the response.
       if (this.#isStopped() || !this.#mayHold(mesh.id)) return;
-      await keys.keep(answer.value.key, { isOld: id !== stateStore.clusterKey.current });
+      await keys.add(answer.value.key, { isOld: id !== stateStore.clusterKey.current });
       logger.info({ key: id, from: member.id }, 'cluster key received');
       return;
     }

@@ -2,19 +2,25 @@
 import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
 import { type AttemptEnd, recordAttempt } from '../attempts.ts';
 import { dropInputs } from '../inputs.ts';
-import { endWith, enterRace, heldBy, noteEnd, overtake } from '../races.ts';
 import type { State } from '../registry.ts';
 import { NOT_FOUND, STALE } from '../results.ts';
 import {
   assignRun,
+  attachCancelledResult,
   cancelRun,
   createRun,
   expireRun,
   finishRun,
   requeueRun,
   startRun,
-  tellCancelled,
 } from '../run-lifecycle.ts';
+import {
+  endSpeculative,
+  finishWithSpeculative,
+  recordSpeculativeEnd,
+  startSpeculation,
+  withOriginalAssignment,
+} from '../speculation.ts';
 import type { ApplyResult } from '../types.ts';
 import { type CommandOf, changed, type Handlers } from './handler.ts';
 
@@ -36,7 +42,7 @@ function create(state: State, { spec, assignment }: CommandOf<'run-create'>): Ap
   if (existing) return { ok: false, code: 'EXISTS', runId: existing.spec.id };
   if (!state.clusterKeys.accepts(spec.secrets) || !state.arrays.admits(spec)) return STALE;
   if (spec.rivalOf !== undefined) {
-    const raced = stepRun(state, spec.rivalOf.runId, (first) => enterRace(first, spec, assignment));
+    const raced = stepRun(state, spec.rivalOf.runId, (first) => startSpeculation(first, spec, assignment));
     if (!raced.ok) return STALE;
   }
   const run = {
@@ -45,16 +51,16 @@ function create(state: State, { spec, assignment }: CommandOf<'run-create'>): Ap
   };
   runs.put(run);
   state.arrays.follow(run);
-  if (spec.idempotencyKey !== null) state.schedules.ran(spec.idempotencyKey, spec.id);
+  if (spec.idempotencyKey !== null) state.schedules.recordRun(spec.idempotencyKey, spec.id);
   changed(state, 'runs');
   return { ok: true, runId: spec.id };
 }
 
 function finish(state: State, command: CommandOf<'run-finish'>): ApplyResult {
-  const rival = command.rival === undefined ? null : state.runs.get(command.rival);
-  if (rival === undefined) return NOT_FOUND;
+  const speculative = command.rival === undefined ? null : state.runs.get(command.rival);
+  if (speculative === undefined) return NOT_FOUND;
   const result = stepRun(state, command.runId, (run) =>
-    rival === null ? endAttempt(state, run, command) : overtake(run, rival, command),
+    speculative === null ? endAttempt(state, run, command) : finishWithSpeculative(run, speculative, command),
   );
   const run = result.ok ? state.runs.get(command.runId) : undefined;
   if (run && state.runTimes.record(run)) changed(state, 'observations');
@@ -64,7 +70,7 @@ function finish(state: State, command: CommandOf<'run-finish'>): ApplyResult {
 function recordCancelledResult(state: State, command: CommandOf<'run-result'>): ApplyResult {
   const run = state.runs.get(command.runId);
   if (run === undefined) return NOT_FOUND;
-  const next = tellCancelled(run, command);
+  const next = attachCancelledResult(run, command);
   if (next === null) return STALE;
   state.runs.put(next);
   if (!state.versions.supports('runHistory')) state.runs.evictOldest();
@@ -92,10 +98,11 @@ function stepRun(state: State, runId: string, step: (run: Run) => Run | null): A
 function onFinished(state: State, run: Run): void {
   const { rival, spec } = run;
   const hasHistory = state.versions.supports('runHistory');
-  state.tenants.record(heldBy(run));
-  state.webhooks.ended(run, state.tasks.get(spec.taskId)?.name, hasHistory);
+  state.tenants.record(withOriginalAssignment(run));
+  state.webhooks.onRunFinished(run, state.tasks.get(spec.taskId)?.name, hasHistory);
   // A speculative attempt ends with its run, but a run continues without its speculative attempt.
-  if (rival !== undefined) stepRun(state, rival.runId, (other) => endWith(run, other));
-  if (spec.rivalOf !== undefined) stepRun(state, spec.rivalOf.runId, (first) => noteEnd(first, run));
+  if (rival !== undefined) stepRun(state, rival.runId, (other) => endSpeculative(run, other));
+  if (spec.rivalOf !== undefined)
+    stepRun(state, spec.rivalOf.runId, (first) => recordSpeculativeEnd(first, run));
   if (!hasHistory) state.runs.evictOldest();
 }

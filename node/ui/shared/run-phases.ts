@@ -27,7 +27,7 @@ export function phasesOf(
 ): readonly Phase[] {
   if (assigned_at === null) return [];
   // If the speculative attempt won, the run has that attempt's times. Derive when the first one was placed.
-  const beatenAt = race?.beaten_node
+  const firstAssignedAt = race?.beaten_node
     ? new Date(Date.parse(assigned_at) - 1000 * race.after_seconds).toISOString()
     : null;
   const nowIf = (current: typeof state): string | null =>
@@ -35,8 +35,8 @@ export function phasesOf(
   const ends = [
     ['queued', earlier[0]?.started_at],
     ['earlier attempts', earlier.at(-1)?.finished_at],
-    [earlier.length === 0 ? 'queued' : 'requeued', nowIf('queued') ?? beatenAt ?? assigned_at],
-    ['straggling', beatenAt && assigned_at],
+    [earlier.length === 0 ? 'queued' : 'requeued', nowIf('queued') ?? firstAssignedAt ?? assigned_at],
+    ['straggling', firstAssignedAt && assigned_at],
     ['preparing', result?.prepared_at],
     ['starting', started_at ?? nowIf('assigned')],
     ['running', result?.ended_at ?? nowIf('running')],

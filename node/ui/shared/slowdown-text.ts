@@ -3,7 +3,7 @@
 import type { RunDetail } from '../../../client/index.ts';
 import { formatSeconds } from '../../lib/format.ts';
 
-export function describeReceipt(receipt: NonNullable<RunDetail['receipt']>): {
+export function describeSlowdownEstimate(receipt: NonNullable<RunDetail['receipt']>): {
   readonly alone: string;
   readonly cost: string;
 } {

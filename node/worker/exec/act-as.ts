@@ -28,7 +28,8 @@ export async function actAs(
   words: readonly [string, ...string[]],
   { cwd, timeoutMs }: HelperOptions,
 ): Promise<number | null> {
-  const [program, ...args] = user === null ? words : (['setpriv', ...becoming(user), ...words] as const);
+  const [program, ...args] =
+    user === null ? words : (['setpriv', ...switchUserOptions(user), ...words] as const);
   const child = spawn(program, args, {
     cwd,
     env: { PATH: USUAL_PATH, LC_ALL: 'C' },
@@ -40,7 +41,7 @@ export async function actAs(
   return code;
 }
 
-const becoming = ({ uid, gid }: Ids): string[] => [
+const switchUserOptions = ({ uid, gid }: Ids): string[] => [
   ...['--reuid', String(uid)],
   ...['--regid', String(gid)],
   '--clear-groups',

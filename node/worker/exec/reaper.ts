@@ -44,21 +44,21 @@ const ROUND_MS = 2;
 const BYTES_AT_A_TIME = 1024 * 1024;
 const PROCESSES_AT_A_TIME = 64;
 /** How long to keep trying for processes that cannot be killed (stuck in the kernel, or owned by another user). */
-const GIVE_UP_MS = 5000;
+const KILL_TIMEOUT_MS = 5000;
 /** A shell needs a few milliseconds to send the signal, unless the run stops it. */
-const BLOW_LIMIT_MS = 500;
+const SHELL_KILL_TIMEOUT_MS = 500;
 /** Node takes longer to start, but only root can stop that helper. */
-const HUNT_LIMIT_MS = 3000;
+const PROTECTED_KILL_TIMEOUT_MS = 3000;
 /** A uid that is never assigned (-1 in 16 bits). `--run-uids` cannot include it. */
-const NOBODYS_UID = 65_535;
+const UNUSED_UID = 65_535;
 
 /** Resolves with true once all processes of the attempt are dead, or with false if one could not be killed. */
 export async function killAttempt(marks: AttemptMarks, dependencies: ReaperDependencies): Promise<boolean> {
   const { clock, logger } = dependencies;
   const names = { runId: marks.runId, attempt: marks.attempt };
-  const deadline = clock.monotonicMs() + GIVE_UP_MS;
+  const deadline = clock.monotonicMs() + KILL_TIMEOUT_MS;
   const known = new Map<number, ProcessEntry>();
-  const strike = marks.user === null ? null : strikeAt(marks.user);
+  const killAll = marks.user === null ? null : userKiller(marks.user);
   for (let clean = false; ; ) {
     const root = findRoot(marks);
     const list = await listProcesses(marks.root?.startTicks ?? 0);
@@ -82,7 +82,7 @@ export async function killAttempt(marks: AttemptMarks, dependencies: ReaperDepen
     }
     killMembers(living, root, known);
     // If the user-wide kill failed, such a process may evade the next scan too.
-    if (strike !== null && !(await strike())) clean = false;
+    if (killAll !== null && !(await killAll())) clean = false;
     await pause(clock, ROUND_MS);
   }
 }
@@ -126,10 +126,10 @@ function signal(pid: number): void {
 
 /** Resolves with true once all processes of the user are dead, or with false if one could not be killed. */
 export async function killUser(user: Ids, { clock, logger }: ReaperDependencies): Promise<boolean> {
-  const deadline = clock.monotonicMs() + GIVE_UP_MS;
-  const strike = strikeAt(user);
+  const deadline = clock.monotonicMs() + KILL_TIMEOUT_MS;
+  const killAll = userKiller(user);
   for (;;) {
-    const reached = await strike();
+    const reached = await killAll();
     const list = await listProcesses(0);
     const living = list?.entries.filter(({ alive, pid }) => alive && readOwner(pid) === user.uid);
     if (reached && living?.length === 0) return true;
@@ -150,22 +150,26 @@ export async function killUser(user: Ids, { clock, logger }: ReaperDependencies)
  * that fork and exit faster than a scan. The function returns false if the signal may not have been sent, because the
  * user can stop or kill the shell that sends it. Later calls then use a helper that the user cannot signal.
  */
-function strikeAt(user: Ids): () => Promise<boolean> {
+function userKiller(user: Ids): () => Promise<boolean> {
   if (user.uid === 0) throw new Error('root cannot be a per-run user');
-  let resisted = false;
+  let shellFailed = false;
   return async () => {
-    const reached = await (resisted ? hunt(user) : blow(user)).catch(() => false);
-    resisted ||= !reached;
+    const reached = await (shellFailed ? killFromProtectedHelper(user) : killFromShell(user)).catch(
+      () => false,
+    );
+    shellFailed ||= !reached;
     return reached;
   };
 }
 
 /** The helper's exit status after it has called kill(2). The shell, `setpriv` and Node never use it themselves. */
-const STRUCK = 42;
+const SIGNAL_SENT = 42;
 
-async function blow(user: Ids): Promise<boolean> {
-  const script = `kill -s KILL -- -1; exit ${STRUCK}`;
-  return (await actAs(user, ['sh', '-c', script], { cwd: '/', timeoutMs: BLOW_LIMIT_MS })) === STRUCK;
+async function killFromShell(user: Ids): Promise<boolean> {
+  const script = `kill -s KILL -- -1; exit ${SIGNAL_SENT}`;
+  return (
+    (await actAs(user, ['sh', '-c', script], { cwd: '/', timeoutMs: SHELL_KILL_TIMEOUT_MS })) === SIGNAL_SENT
+  );
 }
 
 /**
@@ -174,13 +178,13 @@ async function blow(user: Ids): Promise<boolean> {
  * the user's processes and none of root's, and the user cannot signal it. It cannot be a shell, because an exec would
  * copy the effective uid to the saved one.
  */
-async function hunt({ uid }: Ids): Promise<boolean> {
+async function killFromProtectedHelper({ uid }: Ids): Promise<boolean> {
   const script = `process.seteuid(${uid});
-if (process.getuid() !== ${NOBODYS_UID} || process.geteuid() !== ${uid}) process.exit(1);
+if (process.getuid() !== ${UNUSED_UID} || process.geteuid() !== ${uid}) process.exit(1);
 try { process.kill(-1, 'SIGKILL'); } catch (error) { if (error.code !== 'ESRCH') throw error; }
-process.exit(${STRUCK});`;
-  const words = ['setpriv', '--ruid', String(NOBODYS_UID), '--', process.execPath, '-e', script] as const;
-  return (await actAs(null, [...words], { cwd: '/', timeoutMs: HUNT_LIMIT_MS })) === STRUCK;
+process.exit(${SIGNAL_SENT});`;
+  const words = ['setpriv', '--ruid', String(UNUSED_UID), '--', process.execPath, '-e', script] as const;
+  return (await actAs(null, [...words], { cwd: '/', timeoutMs: PROTECTED_KILL_TIMEOUT_MS })) === SIGNAL_SENT;
 }
 
 interface Search {
@@ -198,17 +202,17 @@ async function findMembers(
   let hasGone = false;
   if (root !== null) members.add(root);
   let left = BYTES_AT_A_TIME;
-  const see = (bytes: number): void => {
+  const onRead = (bytes: number): void => {
     left -= bytes;
   };
   for (const entry of processes) {
-    see(BYTES_AT_A_TIME / PROCESSES_AT_A_TIME);
+    onRead(BYTES_AT_A_TIME / PROCESSES_AT_A_TIME);
     if (left <= 0) {
       await breathe();
       left = BYTES_AT_A_TIME;
     }
     const isKnown = known.get(entry.pid)?.startTicks === entry.startTicks;
-    const isMember = isKnown || isMarked(entry, { marks, root, see });
+    const isMember = isKnown || isMarked(entry, { marks, root, onRead });
     if (isMember) members.add(entry.pid);
     else if (marks.user !== null && readOwner(entry.pid) === null) hasGone = true;
   }
@@ -223,7 +227,7 @@ async function findMembers(
 /** Whether a process belongs to the attempt. The callback receives the number of bytes read from /proc. */
 function isMarked(
   entry: ProcessEntry,
-  { marks, root, see }: Pick<Search, 'marks' | 'root'> & { readonly see: (bytes: number) => void },
+  { marks, root, onRead }: Pick<Search, 'marks' | 'root'> & { readonly onRead: (bytes: number) => void },
 ): boolean {
   if (entry.pid === root || entry.group === root || entry.session === root) return true;
   // With a dedicated user only the uid counts, because another run could imitate this run's environment.
@@ -231,7 +235,7 @@ function isMarked(
   const directory = readWorkingDirectory(entry.pid);
   if (directory === marks.directory || directory?.startsWith(`${marks.directory}/`)) return true;
   const environment = readEnvironment(entry.pid);
-  see(environment?.length ?? 0);
+  onRead(environment?.length ?? 0);
   if (environment === null || !environment.includes(`FSCHED_RUN_ID=${marks.runId}\0`)) return false;
   if (!environment.includes(`FSCHED_ATTEMPT=${marks.attempt}\0`)) return false;
   // Another daemon on this machine may run the same attempt for the master of another term.

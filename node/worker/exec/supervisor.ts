@@ -7,7 +7,7 @@ import type { DiskWatch } from '../quota/disk-watch.ts';
 import type { ProcessExit, ProcessSpec } from './driver.ts';
 import { type AttemptMarks, killAttempt } from './reaper.ts';
 
-export interface CaredProgram extends ProcessSpec {
+export interface SupervisedProgram extends ProcessSpec {
   readonly pid: number;
   /** Its cgroup, if it has one. */
   readonly group: RunCgroup | null;
@@ -28,7 +28,7 @@ export class ProcessSupervisor {
   /** Aborts when the program is to end, on request or because it exceeds a disk or memory limit. */
   readonly kills: AbortSignal;
   readonly priority: ManagedProcess;
-  readonly #program: CaredProgram;
+  readonly #program: SupervisedProgram;
   readonly #deps: CareDependencies;
   readonly #unwatch: (() => void) | undefined;
   readonly #unwatchMemory: (() => void) | undefined;
@@ -36,7 +36,7 @@ export class ProcessSupervisor {
   #isOverMemory = false;
   #overDisk: string | null = null;
 
-  constructor(program: CaredProgram, dependencies: CareDependencies) {
+  constructor(program: SupervisedProgram, dependencies: CareDependencies) {
     this.#program = program;
     this.#deps = dependencies;
     const { order, directory, bytes, allowance, pid, group } = program;
@@ -122,8 +122,8 @@ export class ProcessSupervisor {
     const { group, onExit } = this.#program;
     this.#unwatchMemory?.();
     this.#deps.isolator.priority.remove(this.priority);
-    const [isAway] = await Promise.all([onExit(exit), group?.remove()]);
+    const [isCleared] = await Promise.all([onExit(exit), group?.remove()]);
     this.#unwatch?.();
-    return isAway;
+    return isCleared;
   }
 }

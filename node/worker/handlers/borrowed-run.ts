@@ -122,7 +122,7 @@ export class BorrowedRun {
     const startedAtMs = this.#clock.nowMs();
     deadlineMs = startedAtMs + order.timeLimitMs;
     if (!this.#isNew) process.drainOutput();
-    const ended = this.#conclude(process, output);
+    const ended = this.#finish(process, output);
     if (!this.#isNew) submit();
     process.countRun(this.#isWarm);
     return succeed({
@@ -167,7 +167,7 @@ export class BorrowedRun {
     return this.#process.overlaps !== this.#overlapsBefore;
   }
 
-  async #conclude(
+  async #finish(
     process: ResidentProcess,
     output: Record<OutputStream, RunOutput>,
   ): Promise<ProcessEnd | null> {

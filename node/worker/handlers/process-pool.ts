@@ -162,13 +162,13 @@ export class ProcessPool {
   /** Evicts unused processes until a user id is free. */
   async lendUser(runId: string, attempt: number): Promise<Outcome<LentUser, string>> {
     for (;;) {
-      const lent = await this.#deps.launcher.lendUser(runId, attempt);
-      if (lent.ok) return lent;
+      const allocated = await this.#deps.launcher.lendUser(runId, attempt);
+      if (allocated.ok) return allocated;
       // A process that is still starting may be waiting here too.
       const holders = this.#all().filter((each) => each.startupMs !== null || each.end !== null);
       const victim =
         holders.find(({ state }) => state === 'killed' || state === 'ended') ?? evictionOrder(holders)[0];
-      if (victim === undefined) return lent;
+      if (victim === undefined) return allocated;
       victim.kill(EVICTED);
       await victim.gone;
     }

@@ -129,11 +129,11 @@ export class Isolator implements AsyncDisposable {
   }
 
   /** Whether a run with this user and directory may start this program by its absolute path. */
-  allows(lent: LentUser, program: string, directory: string): boolean {
+  allows(lease: LentUser, program: string, directory: string): boolean {
     const { sandbox } = this.#parts;
     if (sandbox !== null) return sandbox.allows(program, directory);
     if (!this.#changesUser || isInside(program, directory)) return true;
-    return reach(program, lent.user) !== null;
+    return reach(program, lease.user) !== null;
   }
 
   get pins(): boolean {
@@ -146,7 +146,7 @@ export class Isolator implements AsyncDisposable {
 
   /** Builds the isolation part of the launcher's spec. The first word is the program's absolute path. */
   async order(
-    lent: LentUser,
+    lease: LentUser,
     cpus: readonly number[],
     directory: string,
     words: readonly [string, ...string[]],
@@ -158,7 +158,7 @@ export class Isolator implements AsyncDisposable {
     >
   > {
     const { sandbox } = this.#parts;
-    const view = await this.#view(lent, directory, words[0], access);
+    const view = await this.#view(lease, directory, words[0], access);
     const parents = (view?.mountParents ?? []).map((path) => [relative(directory, path), null] as const);
     return {
       ...(access.pending !== undefined && { entries: [...access.pending, ...parents] }),
@@ -166,8 +166,8 @@ export class Isolator implements AsyncDisposable {
       directory,
       cwd: access.cwd ?? directory,
       cpus,
-      user: this.ownerOf(lent),
-      limits: await this.#limits(lent, access),
+      user: this.ownerOf(lease),
+      limits: await this.#limits(lease, access),
       view,
       filter: sandbox?.filter ?? null,
     };
@@ -175,14 +175,14 @@ export class Isolator implements AsyncDisposable {
 
   /** Builds the complete command line for a node without the launcher. The program must have an absolute path. */
   async wrap(
-    lent: LentUser,
+    lease: LentUser,
     cpus: readonly number[],
     directory: string,
     program: readonly [string, ...string[]],
     access: RunAccess = {},
   ): Promise<readonly [string, ...string[]]> {
     const { chain, sandbox } = this.#parts;
-    const view = await this.#view(lent, directory, program[0], access);
+    const view = await this.#view(lease, directory, program[0], access);
     const by = (tool: string | null, args: readonly string[]) =>
       tool === null || args.length === 0 ? [] : [tool, ...args];
     // Limits are set inside the sandbox, because its user namespace counts only its own processes, and before the user
@@ -195,9 +195,9 @@ export class Isolator implements AsyncDisposable {
         : [sandbox.program, ...view.shared, ...view.own, '--']),
       ...by(
         chain.prlimit,
-        [...(await this.#limits(lent, access))].map(([name, value]) => `--${name}=${value}:${value}`),
+        [...(await this.#limits(lease, access))].map(([name, value]) => `--${name}=${value}:${value}`),
       ),
-      ...by(chain.setpriv, this.#privileges(lent)),
+      ...by(chain.setpriv, this.#privileges(lease)),
       ...program,
     ];
     return words as [string, ...string[]];
@@ -255,14 +255,14 @@ export class Isolator implements AsyncDisposable {
   }
 
   /** Describes the isolation of one run or, without a user, of runs in general. */
-  describe(lent: LentUser | null, access: RunAccess = {}): Omit<Isolation, 'pinned'> {
+  describe(lease: LentUser | null, access: RunAccess = {}): Omit<Isolation, 'pinned'> {
     const { identity, sandbox, cgroups, chain, launcher } = this.#parts;
     const { limits } = this.#options;
     const limited = Object.values(limits).some((limit) => limit !== null);
     const byTool = limited && (launcher ?? chain.prlimit) !== null ? 'prlimit' : 'none';
     return {
       user:
-        lent?.user.name ?? (identity.kind === 'own' ? formatUidRange(identity.range) : identity.user.name),
+        lease?.user.name ?? (identity.kind === 'own' ? formatUidRange(identity.range) : identity.user.name),
       ownUser: identity.kind === 'own',
       limits: cgroups?.limits === true ? 'cgroup' : byTool,
       sandbox: sandbox === null ? 'none' : sandbox.program === null ? 'launcher' : 'bubblewrap',
@@ -272,9 +272,9 @@ export class Isolator implements AsyncDisposable {
   }
 
   /** The lower of a run's reserved memory and the node's limit per run. Null if neither is set. */
-  memoryLimitBytes(kept = Number.POSITIVE_INFINITY): number | null {
-    const most = Math.min(kept, this.#options.limits.memoryBytes ?? Number.POSITIVE_INFINITY);
-    return Number.isFinite(most) ? most : null;
+  memoryLimitBytes(reservedBytes = Number.POSITIVE_INFINITY): number | null {
+    const limitBytes = Math.min(reservedBytes, this.#options.limits.memoryBytes ?? Number.POSITIVE_INFINITY);
+    return Number.isFinite(limitBytes) ? limitBytes : null;
   }
 
   /** Called when no program is left. */
@@ -285,7 +285,7 @@ export class Isolator implements AsyncDisposable {
   }
 
   async #view(
-    lent: LentUser,
+    lease: LentUser,
     directory: string,
     program: string,
     access: RunAccess,
@@ -295,7 +295,7 @@ export class Isolator implements AsyncDisposable {
     // Only the daemon can reach the run directory until the sandbox exists.
     for (const parent of view?.mountParents ?? []) {
       await mkdir(parent);
-      await giveTo(this.ownerOf(lent), parent);
+      await giveTo(this.ownerOf(lease), parent);
     }
     return view;
   }
@@ -314,7 +314,7 @@ export class Isolator implements AsyncDisposable {
    * The per-process and per-user resource limits (getrlimit(2)), named as in prlimit(1). Cgroups enforce the others.
    * Core dumps are disabled, because they would contain the program's memory and fill the disk.
    */
-  async #limits(lent: LentUser, access: RunAccess): Promise<ReadonlyMap<string, number>> {
+  async #limits(lease: LentUser, access: RunAccess): Promise<ReadonlyMap<string, number>> {
     const { openFiles, processes, fileBytes } = this.#options.limits;
     const limits: [string, number | null][] = [
       ['core', 0],
@@ -325,7 +325,7 @@ export class Isolator implements AsyncDisposable {
       ['nofile', openFiles && Math.min(Math.max(openFiles, access.openFiles ?? 0), this.#openFilesCeiling)],
     ];
     if (this.#parts.cgroups?.limits !== true) {
-      const counted = processes === null ? null : await this.#countTasks(lent, access);
+      const counted = processes === null ? null : await this.#countTasks(lease, access);
       if (processes !== null && counted !== null) limits.push(['nproc', processes + counted]);
     }
     return new Map(limits.flatMap(([name, value]) => (value === null ? [] : [[name, value] as const])));

@@ -30,7 +30,7 @@ export const UNFILTERED =
 
 const run = promisify(execFile);
 
-export interface IsolationPlace {
+export interface IsolationPaths {
   /** The search path for programs and tools, in the format of PATH. */
   readonly searchPath: string;
   /** The parent of the run directories. It is created if needed. */
@@ -55,7 +55,7 @@ export interface IsolationDependencies {
 /** @throws IsolationError if the requested isolation is unavailable */
 export async function openIsolation(
   options: IsolationOptions,
-  place: IsolationPlace,
+  place: IsolationPaths,
   dependencies: IsolationDependencies,
 ): Promise<Isolator> {
   const [chain, identity] = await Promise.all([
@@ -107,7 +107,7 @@ async function tryInGroup(isolator: Isolator, trial: Trial): Promise<Outcome<voi
   let group: RunCgroup | null = null;
   try {
     group = isolator.createGroup('probe');
-    return await tryOut(isolator, trial, group?.entrance);
+    return await probeIsolation(isolator, trial, group?.entrance);
   } catch (error) {
     return fail(error instanceof Error ? error.message : String(error));
   } finally {
@@ -118,7 +118,7 @@ async function tryInGroup(isolator: Isolator, trial: Trial): Promise<Outcome<voi
 /** The context in which the isolation mechanisms are tried, one after another. */
 interface Trial {
   readonly options: IsolationOptions;
-  readonly place: IsolationPlace;
+  readonly place: IsolationPaths;
   readonly parts: Omit<IsolationParts, 'sandbox' | 'users'>;
   readonly dependencies: IsolationDependencies;
   readonly notes: string[];
@@ -130,19 +130,19 @@ async function openSandboxed(trial: Trial): Promise<Isolator | null> {
   if (options.sandbox === 'off') return null;
   const { launcher } = trial.parts;
   const bubblewrap = await resolveProgram('bwrap', place.searchPath, '/');
-  const makers = [
+  const builders = [
     ...(launcher === null ? [] : [{ launcher, program: null }]),
     ...(bubblewrap.ok ? [{ launcher: null, program: bubblewrap.value }] : []),
   ];
   let refused: string | null = null;
-  if (makers.length > 0) {
+  if (builders.length > 0) {
     const root = await makeRoot(place.directory, 0o700);
     const program = filterFor(process.arch);
     for (const filtered of program === null ? [null] : [program, null]) {
       const filter = filtered && new FilterFile(root, filtered);
-      for (const maker of makers) {
-        const isolator = await sandboxBy(maker, trial, root, filter);
-        const tried = await tryOut(isolator, trial);
+      for (const builder of builders) {
+        const isolator = await sandboxedIsolator(builder, trial, root, filter);
+        const tried = await probeIsolation(isolator, trial);
         if (tried.ok) return isolator;
         refused ??= tried.error;
       }
@@ -173,7 +173,7 @@ async function openPlain(trial: Trial): Promise<Isolator> {
   // Other users must be able to traverse the directory, but not to list it.
   const root = changes ? await makeRoot(place.openDirectory, 0o711) : await makeRoot(place.directory, 0o700);
   const isolator = await isolatorOf(trial, null, root);
-  if (!changes || (await tryOut(isolator, trial)).ok) return isolator;
+  if (!changes || (await probeIsolation(isolator, trial)).ok) return isolator;
   const user = identity.kind === 'own' ? formatUidRange(identity.range) : `"${identity.user.name}"`;
   throw new IsolationError(
     'WORK_DIRECTORY',
@@ -182,7 +182,7 @@ async function openPlain(trial: Trial): Promise<Isolator> {
 }
 
 /** Creates an isolator whose sandbox is built by the launcher, or by bubblewrap as part of the exec chain. */
-async function sandboxBy(
+async function sandboxedIsolator(
   { launcher, program }: { readonly launcher: NativeLauncher | null; readonly program: string | null },
   trial: Trial,
   root: string,
@@ -235,13 +235,13 @@ async function openUsers({ place, parts, dependencies }: Trial, reachesShared: b
  * that the program runs, because a failed write would say nothing about the isolation. The error describes the failed
  * start, or is null if the cause is unknown.
  */
-async function tryOut(
+async function probeIsolation(
   isolator: Isolator,
   { place, parts, dependencies }: Trial,
   groupFile: string | null = null,
 ): Promise<Outcome<void, string | null>> {
-  const lent = forTrial(parts.identity);
-  const owner = isolator.ownerOf(lent);
+  const lease = probeUser(parts.identity);
+  const owner = isolator.ownerOf(lease);
   const { searchPath } = place;
   const { launcher } = isolator;
   if (owner !== null && launcher === null && parts.chain.setpriv === null) return fail(null);
@@ -256,14 +256,14 @@ async function tryOut(
     const program = [shell.value, '-c', script, ...args] as const;
     const environment = { PATH: searchPath };
     if (launcher !== null) {
-      const tried = await launcher.tries(
-        await isolator.order(lent, [], directory, program),
+      const tried = await launcher.probe(
+        await isolator.order(lease, [], directory, program),
         environment,
         groupFile,
       );
       return tried.ok ? tried : fail(tried.error && whyRefused(tried.error));
     }
-    const words = await isolator.wrap(lent, [], directory, program);
+    const words = await isolator.wrap(lease, [], directory, program);
     const enter = groupFile === null ? [] : [shell.value, '-c', 'echo $$ > "$0" && exec "$@"', groupFile];
     return (await succeeds([...enter, ...words], environment, directory, isolator.openFilter()))
       ? succeed(undefined)
@@ -288,7 +288,7 @@ async function tryOut(
 }
 
 /** Tests with the last uid of a range, because that is the first to be missing in a container with few ids. */
-function forTrial(identity: Identity): LentUser {
+function probeUser(identity: Identity): LentUser {
   const release = async () => undefined;
   if (identity.kind !== 'own') return { user: identity.user, own: false, release };
   const { last } = identity.range;

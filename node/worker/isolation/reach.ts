@@ -20,11 +20,11 @@ export const ANYBODY: Ids = { uid: -1, gid: -1 };
  * Resolves an absolute path. Null if it does not exist, or if the user cannot search a parent directory of the path or
  * of its target. Paths in /proc are always refused, because its links bypass directory permissions.
  */
-export function reach(path: string, who: Ids): string | null {
+export function reach(path: string, user: Ids): string | null {
   return orNull(() => {
     const real = realpathSync(path);
     const places = [path, real];
-    const open = places.every((place) => !isInside(place, '/proc') && isOpen(place, who));
+    const open = places.every((place) => !isInside(place, '/proc') && isOpen(place, user));
     return open ? real : null;
   });
 }
@@ -36,15 +36,15 @@ export function parentsOf(path: string): string[] {
   return parents;
 }
 
-const isOpen = (path: string, who: Ids): boolean =>
-  parentsOf(path).every((parent) => maySearch(statSync(parent), who));
+const isOpen = (path: string, user: Ids): boolean =>
+  parentsOf(path).every((parent) => maySearch(statSync(parent), user));
 
 /**
  * Follows the kernel's rule (path_resolution(7)): only the first matching class of owner, group and others applies.
  */
-function maySearch({ mode, uid, gid }: Stats, who: Ids): boolean {
-  if (who.uid === 0) return true;
-  if (who.uid === uid) return (mode & 0o100) !== 0;
-  if (who.gid === gid) return (mode & 0o010) !== 0;
+function maySearch({ mode, uid, gid }: Stats, user: Ids): boolean {
+  if (user.uid === 0) return true;
+  if (user.uid === uid) return (mode & 0o100) !== 0;
+  if (user.gid === gid) return (mode & 0o010) !== 0;
   return (mode & 0o001) !== 0;
 }

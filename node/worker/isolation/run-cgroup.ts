@@ -7,8 +7,8 @@ import type { Clock } from '../../lib/ports.ts';
 import type { RunLimits } from './types.ts';
 
 const PERIOD_US = 100_000;
-const LOOK_MS = 1;
-const GIVE_UP_MS = 5000;
+const POLL_MS = 1;
+const TIMEOUT_MS = 5000;
 
 export class RunCgroup {
   readonly #directory: string;
@@ -88,23 +88,23 @@ export class RunCgroup {
   async kill(): Promise<boolean> {
     if (!this.#isPopulated()) return true;
     orNull(() => this.#write('cgroup.kill', '1'));
-    const deadline = this.#clock.monotonicMs() + GIVE_UP_MS;
+    const deadline = this.#clock.monotonicMs() + TIMEOUT_MS;
     while (this.#isPopulated()) {
       if (this.#clock.monotonicMs() > deadline) return false;
-      await pause(this.#clock, LOOK_MS);
+      await pause(this.#clock, POLL_MS);
     }
     return true;
   }
 
   /** Returns false if the cgroup could not be removed. */
   async remove(): Promise<boolean> {
-    const deadline = this.#clock.monotonicMs() + GIVE_UP_MS;
+    const deadline = this.#clock.monotonicMs() + TIMEOUT_MS;
     while (this.#clock.monotonicMs() < deadline) {
       const code = this.#remove();
       if (code === null || code === 'ENOENT') return true;
       if (code !== 'EBUSY') return false;
       // Zombies belong to the cgroup until they are reaped.
-      await pause(this.#clock, LOOK_MS);
+      await pause(this.#clock, POLL_MS);
     }
     return false;
   }

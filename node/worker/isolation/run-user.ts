@@ -50,8 +50,8 @@ export function warningOf(identity: Identity, sandboxed: boolean): string | null
   if (identity.kind === 'own') return null;
   const { name, uid } = identity.user;
   if (identity.kind === 'other') {
-    const deeds = sandboxed ? '' : ', and can read, write and kill each other';
-    return `runs are not isolated from each other: all run as ${name}${deeds}; leave --run-as out`;
+    const consequence = sandboxed ? '' : ', and can read, write and kill each other';
+    return `runs are not isolated from each other: all run as ${name}${consequence}; leave --run-as out`;
   }
   if (sandboxed) return null;
   const rights =

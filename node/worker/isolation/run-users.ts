@@ -24,11 +24,11 @@ export interface RunUsers {
 
 /** One user for all runs. */
 export function oneUser(user: RunUser): RunUsers {
-  const lent = { user, own: false, release: async () => undefined };
-  return { lend: async () => lent, recover: async () => undefined, trouble: null, stop: () => undefined };
+  const lease = { user, own: false, release: async () => undefined };
+  return { lend: async () => lease, recover: async () => undefined, trouble: null, stop: () => undefined };
 }
 
-export interface OwnUsersOptions {
+export interface PerRunUsersOptions {
   readonly range: UidRange;
   /** An existing directory that only root can access. */
   readonly claimsDirectory: string;
@@ -37,7 +37,7 @@ export interface OwnUsersOptions {
   readonly reachesShared: boolean;
 }
 
-export interface OwnUsersDependencies {
+export interface PerRunUsersDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   /** @default userSweep */
@@ -50,7 +50,7 @@ export interface OwnUsersDependencies {
  */
 export async function recoverClaims(
   claims: UidClaims,
-  { sweep, logger }: Pick<Required<OwnUsersDependencies>, 'sweep' | 'logger'>,
+  { sweep, logger }: Pick<Required<PerRunUsersDependencies>, 'sweep' | 'logger'>,
 ): Promise<readonly Orphan[] | null> {
   try {
     // Whether those runs had a sandbox is unknown, so also clean the shared directories.
@@ -61,14 +61,14 @@ export async function recoverClaims(
   }
 }
 
-const AGAIN = { firstMs: 10_000, longestMs: 3_600_000 };
+const RETRY = { firstMs: 10_000, longestMs: 3_600_000 };
 const RETRIES_AT_A_TIME = 4;
 
 export class OwnUsers implements RunUsers {
-  readonly #options: OwnUsersOptions;
+  readonly #options: PerRunUsersOptions;
   readonly #pool: UidPool;
   readonly #claims: UidClaims;
-  readonly #deps: Required<OwnUsersDependencies>;
+  readonly #deps: Required<PerRunUsersDependencies>;
   /** Releases in progress, by uid. A second concurrent sweep could kill the user's next run. */
   readonly #releases = new Map<number, Promise<void>>();
   /** This daemon's users that could not be cleaned up. */
@@ -78,12 +78,12 @@ export class OwnUsers implements RunUsers {
   #recovery: Promise<void> | null = null;
   /** Resolves when the next release ends, including one that has not started yet. */
   #nextRelease = Promise.withResolvers<void>();
-  #trying: Promise<void> | null = null;
+  #retrying: Promise<void> | null = null;
   #failures = 0;
   #cancel: Cancel | null = null;
   #isStopped = false;
 
-  constructor(options: OwnUsersOptions, dependencies: OwnUsersDependencies) {
+  constructor(options: PerRunUsersOptions, dependencies: PerRunUsersDependencies) {
     this.#options = options;
     this.#pool = new UidPool(options.range);
     this.#claims = new UidClaims({ ...options, directory: options.claimsDirectory });
@@ -99,18 +99,18 @@ export class OwnUsers implements RunUsers {
   }
 
   async lend(directory: string): Promise<LentUser | null> {
-    const found = await this.#lend(directory);
+    const found = await this.#allocate(directory);
     if (found !== null) return found;
     // Another daemon may have crashed while holding many uids, and a cleanup that failed earlier may succeed now.
     await this.recover();
-    void this.#tryAgain();
+    void this.#retryStuck();
     for (;;) {
-      const freed = await this.#lend(directory);
+      const freed = await this.#allocate(directory);
       if (freed !== null) return freed;
       // Wait only for the first release, because one free uid is enough.
-      const underWay = [...this.#releases.values(), ...(this.#trying === null ? [] : [this.#trying])];
-      if (underWay.length === 0) return null;
-      await Promise.race([...underWay, this.#nextRelease.promise]);
+      const pending = [...this.#releases.values(), ...(this.#retrying === null ? [] : [this.#retrying])];
+      if (pending.length === 0) return null;
+      await Promise.race([...pending, this.#nextRelease.promise]);
     }
   }
 
@@ -132,7 +132,7 @@ export class OwnUsers implements RunUsers {
     this.#schedule();
   }
 
-  async #lend(directory: string): Promise<LentUser | null> {
+  async #allocate(directory: string): Promise<LentUser | null> {
     for (let left = this.#pool.size; left > 0; left--) {
       const uid = this.#pool.take();
       if (uid === null) break;
@@ -140,7 +140,7 @@ export class OwnUsers implements RunUsers {
       try {
         claimed = await this.#claims.claim({ uid, directory });
       } finally {
-        if (!claimed) this.#pool.give(uid);
+        if (!claimed) this.#pool.release(uid);
       }
       if (!claimed) continue;
       let released: Promise<void> | null = null;
@@ -158,9 +158,9 @@ export class OwnUsers implements RunUsers {
 
   #release(orphan: Orphan): Promise<void> {
     const { uid } = orphan;
-    const underWay = this.#releases.get(uid);
-    if (underWay !== undefined) return underWay;
-    const release = this.#giveBack(orphan).finally(() => {
+    const pending = this.#releases.get(uid);
+    if (pending !== undefined) return pending;
+    const release = this.#sweepAndFree(orphan).finally(() => {
       this.#releases.delete(uid);
       this.#nextRelease.resolve();
       this.#nextRelease = Promise.withResolvers();
@@ -170,13 +170,13 @@ export class OwnUsers implements RunUsers {
   }
 
   /** The uid returns to the pool only when all its processes and files are gone. */
-  async #giveBack(orphan: Orphan): Promise<void> {
+  async #sweepAndFree(orphan: Orphan): Promise<void> {
     const { uid } = orphan;
     try {
       if ((await this.#deps.sweep([orphan], this.#options.reachesShared)).length > 0) {
         await this.#claims.withdraw(uid);
         this.#stuck.delete(uid);
-        this.#pool.give(uid);
+        this.#pool.release(uid);
         return;
       }
     } catch (err) {
@@ -191,22 +191,22 @@ export class OwnUsers implements RunUsers {
     this.#schedule();
   }
 
-  #tryAgain(): Promise<void> {
+  #retryStuck(): Promise<void> {
     const stuck = [...this.#stuck.values()];
-    this.#trying ??= pMap(stuck, (orphan) => this.#release(orphan), { concurrency: RETRIES_AT_A_TIME })
+    this.#retrying ??= pMap(stuck, (orphan) => this.#release(orphan), { concurrency: RETRIES_AT_A_TIME })
       .then(() => undefined)
       .finally(() => {
-        this.#trying = null;
+        this.#retrying = null;
       });
-    return this.#trying;
+    return this.#retrying;
   }
 
   #schedule(): void {
     if (this.#isStopped || this.#cancel !== null) return;
     if (this.#stuck.size + this.#orphans.length === 0) return;
-    this.#cancel = this.#deps.clock.after(backOff(AGAIN, this.#failures++), () => {
+    this.#cancel = this.#deps.clock.after(backOff(RETRY, this.#failures++), () => {
       this.#cancel = null;
-      void this.recover().then(() => this.#tryAgain());
+      void this.recover().then(() => this.#retryStuck());
     });
   }
 }

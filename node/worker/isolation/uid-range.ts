@@ -33,12 +33,12 @@ export function findTaken(range: UidRange, { users, groups, subIds }: IdTables):
       const [name = '', , id = ''] = line.split(':');
       return isNumber(id) && overlaps(range, Number(id), 1) ? [`the ${what} "${name}" (${id})`] : [];
     });
-  const lent = subIds.split('\n').flatMap((line) => {
+  const subordinate = subIds.split('\n').flatMap((line) => {
     const [name = '', first = '', count = ''] = line.split(':');
     if (!isNumber(first) || !isNumber(count) || !overlaps(range, Number(first), Number(count))) return [];
     return [`the sub-ids of "${name}" (from ${first})`];
   });
-  return [...named('user', users), ...named('group', groups), ...lent][0] ?? null;
+  return [...named('user', users), ...named('group', groups), ...subordinate][0] ?? null;
 }
 
 const isNumber = (text: string): boolean => /^\d+$/.test(text);
@@ -62,7 +62,7 @@ export class UidPool {
     return this.#free.shift() ?? null;
   }
 
-  give(uid: number): void {
+  release(uid: number): void {
     this.#free.push(uid);
   }
 }

@@ -8,7 +8,7 @@ import type { Clock, Logger } from '../../lib/ports.ts';
 import { killUser } from '../exec/reaper.ts';
 import { removeTree } from '../workspace/remove-tree.ts';
 import { removeSecrets } from '../workspace/secret-files.ts';
-import { SharedPlaces } from './shared-places.ts';
+import { SharedDirectories } from './shared-directories.ts';
 import type { Orphan } from './uid-claims.ts';
 
 /**
@@ -21,7 +21,7 @@ const AT_A_TIME = 4;
 
 export function userSweep(dependencies: { readonly clock: Clock; readonly logger: Logger }): UserSweep {
   const { logger } = dependencies;
-  const places = new SharedPlaces();
+  const places = new SharedDirectories();
   /** Returns the orphans for which `task` succeeds. */
   const each = async (orphans: readonly Orphan[], task: (orphan: Orphan) => Promise<boolean>) => {
     const done = new Set<Orphan>();
@@ -44,18 +44,18 @@ export function userSweep(dependencies: { readonly clock: Clock; readonly logger
       orphans,
       async ({ uid, isGone }) => isGone === true || killUser({ uid, gid: uid }, dependencies),
     );
-    const homeless = await each(dead, async ({ directory, isGone }) => {
+    const withoutDirectory = await each(dead, async ({ directory, isGone }) => {
       if (isGone === true) return true;
       await removeSecrets(directory);
       await removeTree(directory);
       return true;
     });
-    if (!shared || homeless.length === 0) return homeless;
+    if (!shared || withoutDirectory.length === 0) return withoutDirectory;
     try {
-      const stuck = await places.remove(homeless.map(({ uid }) => ({ uid, gid: uid })));
+      const stuck = await places.remove(withoutDirectory.map(({ uid }) => ({ uid, gid: uid })));
       if (stuck.size > 0)
         logger.warn({ uids: [...stuck] }, 'files of runs remain in world-writable directories');
-      return homeless.filter(({ uid }) => !stuck.has(uid));
+      return withoutDirectory.filter(({ uid }) => !stuck.has(uid));
     } catch (err) {
       logger.warn({ err }, 'world-writable files of runs could not be removed');
       return [];

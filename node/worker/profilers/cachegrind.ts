@@ -88,7 +88,7 @@ class CachegrindInstrument implements Instrument {
   readonly #cache: { readonly bytes: number; readonly ways: number };
   readonly #hasHierarchy: boolean;
   #summaries: readonly CachegrindSummary[] = [];
-  #complaint: string | null = null;
+  #error: string | null = null;
 
   constructor(valgrind: string, { ways, wayBytes, hierarchy }: Measure) {
     this.#valgrind = valgrind;
@@ -141,21 +141,21 @@ class CachegrindInstrument implements Instrument {
       for (const name of names.filter((each) => each.endsWith('.out'))) {
         const ends = await readEnds(join(inside, name));
         const summary = ends && parseSummary(ends);
-        if (summary === null) this.#complaint = `${printable(name)} can't be read`;
+        if (summary === null) this.#error = `${printable(name)} can't be read`;
         else summaries.push(summary);
       }
       this.#summaries = summaries;
-      if (summaries.length > 0 || this.#complaint !== null) return;
+      if (summaries.length > 0 || this.#error !== null) return;
       const log = names.find((each) => each.endsWith('.log'));
-      if (log !== undefined) this.#complaint = complaintOf((await readEnds(join(inside, log)))?.tail ?? '');
+      if (log !== undefined) this.#error = lastMessageOf((await readEnds(join(inside, log)))?.tail ?? '');
     } catch (error) {
-      this.#complaint = error instanceof Error ? error.message : String(error);
+      this.#error = error instanceof Error ? error.message : String(error);
     }
   }
 
   reading(): Outcome<Measurement, string> {
     if (this.#summaries.length === 0) {
-      return fail(`valgrind left no counts${this.#complaint === null ? '' : ` (${this.#complaint})`}`);
+      return fail(`valgrind left no counts${this.#error === null ? '' : ` (${this.#error})`}`);
     }
     const { bytes, ways } = this.#cache;
     if (this.#summaries.some((summary) => summary.llBytes !== bytes || summary.llWays !== ways)) {
@@ -173,7 +173,7 @@ class CachegrindInstrument implements Instrument {
 }
 
 /** Returns the last line of Valgrind's log, without its `==PID==` prefix. */
-function complaintOf(log: string): string | null {
+function lastMessageOf(log: string): string | null {
   const lines = log.split('\n').map((line) => line.replace(/^(==|--)\d+(==|--)\s*/, '').trim());
   const last = lines.findLast((line) => line !== '');
   return last === undefined ? null : printable(last.slice(0, 200));

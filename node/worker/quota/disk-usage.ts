@@ -32,7 +32,7 @@ export interface Bounds {
 }
 
 /** A uid, and the name of the run that its files are charged to. */
-export interface Person {
+export interface RunOwner {
   readonly uid: number;
   readonly name: string;
 }
@@ -123,11 +123,11 @@ export async function measureUnlinked(
 /** Measures the files of each user in a world-writable directory. Null if `find` could not be run. */
 export async function measureShared(
   place: string,
-  people: readonly Person[],
+  owners: readonly RunOwner[],
   bounds: Bounds,
 ): Promise<ReadonlyMap<string, Count> | null> {
-  const sums = new Map(people.map(({ uid }) => [String(uid), new Sum()]));
-  const theirs = people.flatMap(({ uid }, index) => [...(index === 0 ? [] : ['-o']), '-uid', String(uid)]);
+  const sums = new Map(owners.map(({ uid }) => [String(uid), new Sum()]));
+  const theirs = owners.flatMap(({ uid }, index) => [...(index === 0 ? [] : ['-o']), '-uid', String(uid)]);
   const args = [place, '-xdev', '(', ...theirs, ')', '-printf', '%U %b %i\\n'];
   const ending = await find(
     '/',
@@ -142,7 +142,7 @@ export async function measureShared(
   );
   if (ending === 'failed') return null;
   return new Map(
-    people.map(({ uid, name }) => {
+    owners.map(({ uid, name }) => {
       const { bytes = 0, files = 0 } = sums.get(String(uid)) ?? {};
       return [name, { bytes, files, isWhole: ending === 'whole' }] as const;
     }),

@@ -15,10 +15,10 @@ import { basename, dirname } from 'node:path';
 import type { DiskReserve } from '../../disk/reserve.ts';
 import { mebibytes, type ReadSpace } from '../../disk/space.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
-import { SHARED_DIRECTORIES } from '../isolation/shared-places.ts';
-import { measureShared, type Person } from './disk-usage.ts';
-import { type MeasuredRun, RunCensus, type RunUsage } from './run-usage.ts';
-import { SharedCensus } from './shared-usage.ts';
+import { SHARED_DIRECTORIES } from '../isolation/shared-directories.ts';
+import { measureShared, type RunOwner } from './disk-usage.ts';
+import { type MeasuredRun, type RunUsage, RunUsageMeter } from './run-usage.ts';
+import { SharedUsageMeter } from './shared-usage.ts';
 
 export interface DiskLimits {
   /** Null means unlimited. */
@@ -42,7 +42,7 @@ export interface DiskWatchDependencies {
   readonly reserve: Pick<DiskReserve, 'look' | 'room'>;
   readonly readSpace: ReadSpace;
   /** @default measures the runs on this machine */
-  readonly measure?: RunCensus['measure'];
+  readonly measure?: RunUsageMeter['measure'];
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -54,7 +54,7 @@ interface Reading {
   readonly atMs: number;
 }
 
-const LOOK_MS = 250;
+const POLL_MS = 250;
 /** Runs are counted at least this often, because space freed by others can hide what a run consumed. */
 const COUNT_MS = 10_000;
 /** The count interval for idle processes. They are stopped, but could have left a child that writes. */
@@ -62,7 +62,7 @@ const IDLE_COUNT_MS = 300_000;
 /** A count starts two processes per run. With more runs than this, they take turns unless the disk is filling up. */
 const RUNS_PER_ROUND = 16;
 /** A smaller drop in free space does not justify a count. */
-const LEAST_STEP = { bytes: 16 * 1024 ** 2, files: 4_096 };
+const MIN_STEP = { bytes: 16 * 1024 ** 2, files: 4_096 };
 /** A run counts as growing once it uses this much more than before the disk became low. */
 const GROWTH_BYTES = 1024 ** 2;
 /**
@@ -75,9 +75,9 @@ const GROWTH_FILES = 256;
 const FALLING_BYTES = 16 * 1024 ** 2;
 const FALLING_MS = 10_000;
 /** Below this the disk counts as full, because the Raft log cannot continue. */
-const NOTHING_BYTES = 1024 ** 2;
+const FULL_BYTES = 1024 ** 2;
 /** A run is killed after this many consecutive incomplete counts. A single one may be due to a busy machine. */
-const CUTS = 2;
+const MAX_INCOMPLETE_COUNTS = 2;
 /** How long to wait for a killed run to free its space before killing the next. */
 const ENDING_MS = 2_000;
 
@@ -86,13 +86,13 @@ interface Entry {
   readonly name: string;
   usage: RunUsage;
   /** Its last usage before the disk became low. */
-  calm: RunUsage;
+  baseline: RunUsage;
   /** The monotonic start time of the count in progress, or null. */
   countedSinceMs: number | null;
   /** The monotonic time of its last count, or of when it was first watched. */
   countedAtMs: number;
   /** How many of its latest counts in a row were incomplete. */
-  cuts: number;
+  incompleteCounts: number;
   /** Whether the last count could not be started. */
   isUnknown: boolean;
   /** The monotonic time when it was killed, or null. */
@@ -102,10 +102,10 @@ interface Entry {
 export class DiskWatch {
   readonly #limits: DiskLimits;
   readonly #deps: Required<DiskWatchDependencies>;
-  readonly #shared: SharedCensus;
+  readonly #shared: SharedUsageMeter;
   readonly #entries = new Set<Entry>();
   #stop: Cancel | null = null;
-  #looking: Promise<void> | null = null;
+  #polling: Promise<void> | null = null;
   /** The free space at the last count of all runs, with the time of the last count of any run. */
   #counted: Reading | null = null;
   /** While the disk is low: the reading against which further filling is measured, and the latest reading. */
@@ -117,14 +117,14 @@ export class DiskWatch {
     };
     const { bytes, files } = limits;
     const step = {
-      bytes: Math.min(LEAST_STEP.bytes, (bytes ?? Number.POSITIVE_INFINITY) / 8),
-      files: Math.min(LEAST_STEP.files, (files ?? Number.POSITIVE_INFINITY) / 8),
+      bytes: Math.min(MIN_STEP.bytes, (bytes ?? Number.POSITIVE_INFINITY) / 8),
+      files: Math.min(MIN_STEP.files, (files ?? Number.POSITIVE_INFINITY) / 8),
     };
-    this.#shared = new SharedCensus(
+    this.#shared = new SharedUsageMeter(
       { places: SHARED_DIRECTORIES, files, step },
       { ...dependencies, onCounted, measure: measureShared },
     );
-    const census = new RunCensus({ files }, { shared: this.#shared });
+    const census = new RunUsageMeter({ files }, { shared: this.#shared });
     this.#limits = limits;
     this.#deps = { measure: census.measure.bind(census), ...dependencies };
   }
@@ -132,7 +132,7 @@ export class DiskWatch {
   /** A health warning for the operator, or null. */
   get trouble(): string | null {
     const unknown = [...this.#entries].filter(({ isUnknown }) => isUnknown).length;
-    if (unknown === 0) return this.#shared.trouble;
+    if (unknown === 0) return this.#shared.healthWarning;
     return `the disk usage of ${unknown} runs can't be counted, since find can't be started: check whether processes, descriptors or memory have run out`;
   }
 
@@ -143,15 +143,15 @@ export class DiskWatch {
       run,
       name: basename(run.directory),
       usage,
-      calm: usage,
+      baseline: usage,
       countedSinceMs: null,
       countedAtMs: this.#deps.clock.monotonicMs(),
-      cuts: 0,
+      incompleteCounts: 0,
       isUnknown: false,
       endedAtMs: null,
     };
     this.#entries.add(entry);
-    this.#stop ??= this.#deps.clock.every(LOOK_MS, () => void this.look());
+    this.#stop ??= this.#deps.clock.every(POLL_MS, () => void this.look());
     return () => {
       this.#entries.delete(entry);
       if (this.#entries.size > 0) return;
@@ -159,28 +159,32 @@ export class DiskWatch {
       this.#stop = null;
       this.#counted = null;
       this.#low = null;
-      void this.#shared.look([]);
+      void this.#shared.poll([]);
     };
   }
 
   /** Polls now, for example after a write found the disk full. It does not wait for the counts that it starts. */
   look(): Promise<void> {
-    this.#looking ??= this.#look()
+    this.#polling ??= this.#poll()
       .catch((error: unknown) => {
         this.#deps.logger.warn({ err: error }, 'the disk of runs could not be checked');
       })
       .finally(() => {
-        this.#looking = null;
+        this.#polling = null;
       });
-    return this.#looking;
+    return this.#polling;
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const [first] = this.#entries;
     if (first === undefined) return;
     const { reserve, readSpace, clock } = this.#deps;
     const root = dirname(first.run.directory);
-    const [space] = await Promise.all([readSpace(root), reserve.look(), this.#shared.look(this.#people())]);
+    const [space] = await Promise.all([
+      readSpace(root),
+      reserve.look(),
+      this.#shared.poll(this.#runOwners()),
+    ]);
     const now = {
       freeBytes: space?.freeBytes ?? Number.POSITIVE_INFINITY,
       freeFiles: space?.freeFiles ?? 0,
@@ -196,11 +200,11 @@ export class DiskWatch {
     if (isUrgent || before === null || now.atMs - before.atMs >= COUNT_MS)
       void this.#count(root, now, isUrgent);
     // Act on the latest known usage, because the disk could fill up during a slow count.
-    this.#relieve();
+    this.#freeSpace();
   }
 
   /** The users whose files are counted in world-writable directories. */
-  #people(): readonly Person[] {
+  #runOwners(): readonly RunOwner[] {
     return [...this.#entries].flatMap(({ run: { uid, reachesShared }, name, endedAtMs }) =>
       uid === null || !reachesShared || endedAtMs !== null ? [] : { uid, name },
     );
@@ -233,7 +237,7 @@ export class DiskWatch {
     try {
       await this.#deps.measure(root, runs, (name, usage) => {
         const entry = entries.get(name);
-        if (entry !== undefined) this.#judge(entry, usage);
+        if (entry !== undefined) this.#applyCount(entry, usage);
       });
     } catch (error) {
       this.#deps.logger.warn({ err: error }, 'disk usage of runs could not be counted');
@@ -242,17 +246,17 @@ export class DiskWatch {
       for (const entry of entries.values())
         if (entry.countedSinceMs === now.atMs) entry.countedSinceMs = null;
     }
-    this.#relieve();
+    this.#freeSpace();
   }
 
-  #judge(entry: Entry, usage: RunUsage | null): void {
+  #applyCount(entry: Entry, usage: RunUsage | null): void {
     entry.countedSinceMs = null;
     entry.isUnknown = usage === null;
     if (usage === null) return;
     entry.usage = usage;
     entry.countedAtMs = this.#deps.clock.monotonicMs();
-    entry.cuts = usage.isWhole ? 0 : entry.cuts + 1;
-    if (this.#low === null) entry.calm = usage;
+    entry.incompleteCounts = usage.isWhole ? 0 : entry.incompleteCounts + 1;
+    if (this.#low === null) entry.baseline = usage;
     const why = entry.endedAtMs === null ? this.#excess(entry) : null;
     if (why !== null) this.#end(entry, why);
   }
@@ -271,17 +275,17 @@ export class DiskWatch {
     const byBytes = step(
       bytes,
       usages.map((usage) => usage.bytes),
-      LEAST_STEP.bytes,
+      MIN_STEP.bytes,
     );
     const byFiles = step(
       files,
       usages.map((usage) => usage.files),
-      LEAST_STEP.files,
+      MIN_STEP.files,
     );
     return before.freeBytes - now.freeBytes >= byBytes || before.freeFiles - now.freeFiles >= byFiles;
   }
 
-  #excess({ usage: { bytes, files, isWhole }, cuts, run: { allowance } }: Entry): string | null {
+  #excess({ usage: { bytes, files, isWhole }, incompleteCounts, run: { allowance } }: Entry): string | null {
     const maxBytes = this.#limits.bytes && this.#limits.bytes + (allowance?.bytes ?? 0);
     const maxFiles = this.#limits.files && this.#limits.files + (allowance?.files ?? 0);
     const least = isWhole ? '' : 'at least ';
@@ -289,19 +293,19 @@ export class DiskWatch {
       return `the run stored more than ${mebibytes(maxBytes)} on disk (${least}${mebibytes(bytes)}), which is the limit on this node; write less, or raise --disk-limit`;
     if (maxFiles !== null && files > maxFiles)
       return `the run stored more than ${maxFiles} files (${least}${files}), which is the limit on this node; create fewer, or raise --file-limit`;
-    if (cuts >= CUTS && (maxBytes !== null || maxFiles !== null))
+    if (incompleteCounts >= MAX_INCOMPLETE_COUNTS && (maxBytes !== null || maxFiles !== null))
       return `the run's disk usage could not be counted in time (at least ${mebibytes(bytes)} in ${files} files); create fewer files and directories, and close or unmap deleted ones`;
     return null;
   }
 
   /** Kills one run at a time while the disk is low, because one may free enough space. */
-  #relieve(): void {
+  #freeSpace(): void {
     if (this.#low === null) return;
     const now = this.#deps.clock.monotonicMs();
     const entries = [...this.#entries];
     if (entries.some(({ endedAtMs }) => endedAtMs !== null && now - endedAtMs < ENDING_MS)) return;
-    const going = entries.filter(({ endedAtMs }) => endedAtMs === null);
-    const [largest] = going
+    const running = entries.filter(({ endedAtMs }) => endedAtMs === null);
+    const [largest] = running
       .filter(isGrowing)
       .toSorted(({ usage: left }, { usage: right }) =>
         left.bytes === right.bytes ? right.writtenBytes - left.writtenBytes : right.bytes - left.bytes,
@@ -312,28 +316,28 @@ export class DiskWatch {
         largest,
         `the run was stopped because the disk of its node was nearly full: it used the most of all runs that were still writing, ${kept}; write less, or free disk space on the node`,
       );
-    } else if (this.#fillsOn(this.#low)) this.#endUnseen(going, now);
+    } else if (this.#isStillFilling(this.#low)) this.#killLikeliest(running, now);
   }
 
   /** Whether the disk of the runs is full or still filling, after all runs have had time to be counted. */
-  #fillsOn({ since, now }: { readonly since: Reading; readonly now: Reading }): boolean {
+  #isStillFilling({ since, now }: { readonly since: Reading; readonly now: Reading }): boolean {
     const { room } = this.#deps.reserve;
     // It may be another disk that is nearly full.
     if (room === null || now.freeBytes > room.freeBytes + FALLING_BYTES) return false;
     if (now.atMs - since.atMs < ENDING_MS) return false;
-    return now.freeBytes < NOTHING_BYTES || since.freeBytes - now.freeBytes >= FALLING_BYTES;
+    return now.freeBytes < FULL_BYTES || since.freeBytes - now.freeBytes >= FALLING_BYTES;
   }
 
   /** Prefers a run whose count is slow, as the likeliest cause, and then the newest, which loses the least work. */
-  #endUnseen(going: readonly Entry[], now: number): void {
-    const lasts = going.filter(
-      ({ countedSinceMs, cuts }) =>
-        cuts > 0 || (countedSinceMs !== null && now - countedSinceMs >= ENDING_MS),
+  #killLikeliest(running: readonly Entry[], now: number): void {
+    const slow = running.filter(
+      ({ countedSinceMs, incompleteCounts }) =>
+        incompleteCounts > 0 || (countedSinceMs !== null && now - countedSinceMs >= ENDING_MS),
     );
-    const chosen = lasts.at(-1) ?? going.at(-1);
+    const chosen = slow.at(-1) ?? running.at(-1);
     if (chosen === undefined) return;
     this.#deps.logger.warn(
-      { run: chosen.name, runs: going.length },
+      { run: chosen.name, runs: running.length },
       'the disk keeps filling although no run is seen to write: runs are stopped one at a time, newest first',
     );
     this.#end(
@@ -351,7 +355,7 @@ export class DiskWatch {
   }
 }
 
-const isGrowing = ({ usage, calm }: Entry): boolean =>
-  usage.bytes - calm.bytes >= GROWTH_BYTES ||
-  usage.files - calm.files >= GROWTH_FILES ||
-  usage.writtenBytes - calm.writtenBytes >= WRITTEN_BYTES;
+const isGrowing = ({ usage, baseline }: Entry): boolean =>
+  usage.bytes - baseline.bytes >= GROWTH_BYTES ||
+  usage.files - baseline.files >= GROWTH_FILES ||
+  usage.writtenBytes - baseline.writtenBytes >= WRITTEN_BYTES;

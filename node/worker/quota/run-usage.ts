@@ -4,9 +4,9 @@ import { setImmediate as breathe } from 'node:timers/promises';
 import pMap from 'p-map';
 import { orNull } from '../../lib/or-null.ts';
 import { listProcesses, readOwner, readWrittenBytes } from '../../os/procfs.ts';
-import { SHARED_DIRECTORIES } from '../isolation/shared-places.ts';
+import { SHARED_DIRECTORIES } from '../isolation/shared-directories.ts';
 import { type Bounds, type Count, type DiskUsage, measureTree, measureUnlinked } from './disk-usage.ts';
-import type { SharedCensus } from './shared-usage.ts';
+import type { SharedUsageMeter } from './shared-usage.ts';
 
 /** The space that a run occupies, and the bytes that its processes have written anywhere. */
 export interface RunUsage extends Count {
@@ -30,23 +30,23 @@ export interface MeasuredRun {
 /** How many /proc files are read synchronously before yielding to the event loop. */
 const AT_A_TIME = 64;
 /** How many runs are counted concurrently, each by its own processes, so that a slow one does not block the others. */
-const LANES = 4;
+const CONCURRENCY = 4;
 /**
  * The timeout of a count. The permitted number of files takes far less time, even on a slow disk. Without a file limit
  * there may be many more, so the timeout is longer.
  */
 const LIMIT_MS = { limited: 10_000, unlimited: 60_000 };
 
-export interface RunCensusDependencies {
-  readonly shared: Pick<SharedCensus, 'of'>;
+export interface RunUsageMeterDependencies {
+  readonly shared: Pick<SharedUsageMeter, 'of'>;
 }
 
-export class RunCensus {
+export class RunUsageMeter {
   readonly #bounds: Bounds;
-  readonly #deps: RunCensusDependencies;
+  readonly #deps: RunUsageMeterDependencies;
 
   /** @param files the file limit of a run; counting stops once it is exceeded */
-  constructor({ files }: Pick<Bounds, 'files'>, dependencies: RunCensusDependencies) {
+  constructor({ files }: Pick<Bounds, 'files'>, dependencies: RunUsageMeterDependencies) {
     this.#bounds = { files, ms: files === null ? LIMIT_MS.unlimited : LIMIT_MS.limited };
     this.#deps = dependencies;
   }
@@ -66,7 +66,7 @@ export class RunCensus {
       async (run) => {
         onCounted(run.name, await this.#count(root, run, members.get(run.name) ?? []));
       },
-      { concurrency: LANES },
+      { concurrency: CONCURRENCY },
     );
   }
 

@@ -4,9 +4,9 @@
  */
 import type { DiskSpace, ReadSpace } from '../../disk/space.ts';
 import type { Clock } from '../../lib/ports.ts';
-import { type Bounds, type Count, type DiskUsage, measureShared, type Person } from './disk-usage.ts';
+import { type Bounds, type Count, type DiskUsage, measureShared, type RunOwner } from './disk-usage.ts';
 
-export interface SharedCensusOptions {
+export interface SharedUsageMeterOptions {
   readonly places: readonly string[];
   /** The file limit of a run, or null for none. */
   readonly files: number | null;
@@ -14,7 +14,7 @@ export interface SharedCensusOptions {
   readonly step: { readonly bytes: number; readonly files: number };
 }
 
-export interface SharedCensusDependencies {
+export interface SharedUsageMeterDependencies {
   /** Called after each count. */
   readonly onCounted: () => void;
   readonly readSpace: ReadSpace;
@@ -39,14 +39,14 @@ const EVERY_MS = 10_000;
 /** The timeout of a count, because other users can store any number of files there. */
 const LIMIT_MS = 10_000;
 /** The pause after a count, as a multiple of its duration. */
-const PAUSES = 4;
+const PAUSE_FACTOR = 4;
 
-export class SharedCensus {
-  readonly #options: SharedCensusOptions;
-  readonly #deps: Required<SharedCensusDependencies>;
+export class SharedUsageMeter {
+  readonly #options: SharedUsageMeterOptions;
+  readonly #deps: Required<SharedUsageMeterDependencies>;
   readonly #places: readonly Place[];
 
-  constructor(options: SharedCensusOptions, dependencies: SharedCensusDependencies) {
+  constructor(options: SharedUsageMeterOptions, dependencies: SharedUsageMeterDependencies) {
     this.#options = options;
     this.#deps = { measure: measureShared, ...dependencies };
     this.#places = options.places.map((path) => ({
@@ -70,20 +70,20 @@ export class SharedCensus {
   }
 
   /** A health warning for the operator, or null. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     const large = this.#places.filter(({ isLarge }) => isLarge);
     if (large.length === 0) return null;
     return `disk usage of runs in ${large.map(({ path }) => path).join(', ')} is only partly counted, because there are too many files: remove some, or enable the sandbox`;
   }
 
   /** Starts the counts that are due, without waiting for them. */
-  async look(people: readonly Person[]): Promise<void> {
-    await Promise.all(this.#places.map((place) => this.#look(place, people)));
+  async poll(owners: readonly RunOwner[]): Promise<void> {
+    await Promise.all(this.#places.map((place) => this.#poll(place, owners)));
   }
 
-  async #look(place: Place, people: readonly Person[]): Promise<void> {
+  async #poll(place: Place, owners: readonly RunOwner[]): Promise<void> {
     const { clock, readSpace } = this.#deps;
-    if (people.length === 0) {
+    if (owners.length === 0) {
       place.counts = new Map();
       place.isLarge = false;
       return;
@@ -91,30 +91,30 @@ export class SharedCensus {
     if (clock.monotonicMs() < place.earliestMs) return;
     const space = await readSpace(place.path);
     const nowMs = clock.monotonicMs();
-    if (nowMs < place.earliestMs || (nowMs < place.dueMs && !this.#hasGone(place.space, space))) return;
+    if (nowMs < place.earliestMs || (nowMs < place.dueMs && !this.#hasDropped(place.space, space))) return;
     place.space = space;
     place.earliestMs = Number.POSITIVE_INFINITY;
-    void this.#count(place, people);
+    void this.#count(place, owners);
   }
 
-  #hasGone(before: DiskSpace | null, now: DiskSpace | null): boolean {
+  #hasDropped(before: DiskSpace | null, now: DiskSpace | null): boolean {
     if (before === null || now === null) return false;
     const { bytes, files } = this.#options.step;
     return before.freeBytes - now.freeBytes >= bytes || before.freeFiles - now.freeFiles >= files;
   }
 
-  async #count(place: Place, people: readonly Person[]): Promise<void> {
+  async #count(place: Place, owners: readonly RunOwner[]): Promise<void> {
     const { clock, measure, onCounted } = this.#deps;
     const begunMs = clock.monotonicMs();
     const bounds: Bounds = { files: this.#options.files, ms: LIMIT_MS };
-    const counts = await measure(place.path, people, bounds);
+    const counts = await measure(place.path, owners, bounds);
     const endedMs = clock.monotonicMs();
     // An incomplete count is still used. If the count failed, the previous one stays.
     if (counts !== null) {
       place.counts = counts;
       place.isLarge = [...counts.values()].some(({ isWhole }) => !isWhole) && !this.#isExceeded(counts);
     }
-    place.earliestMs = endedMs + PAUSES * (endedMs - begunMs);
+    place.earliestMs = endedMs + PAUSE_FACTOR * (endedMs - begunMs);
     place.dueMs = Math.max(place.earliestMs, endedMs + EVERY_MS);
     onCounted();
   }

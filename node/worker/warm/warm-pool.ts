@@ -33,30 +33,30 @@ const DEFAULTS = { processes: 32, memoryBytes: totalmem() / 8, idleMs: 600_000 }
 /** The timeout of a warm-up. */
 const WARM_UP_MS = 30_000;
 /** After a failed warm-up or an eviction, a task gets no new processes for this long. */
-const REST_MS = 60_000;
-const LOOK_MS = 10_000;
+const COOLDOWN_MS = 60_000;
+const EXPIRY_CHECK_MS = 10_000;
 const LONG_AGO = Number.NEGATIVE_INFINITY;
-const YIELDED = Symbol('a run needs its resources');
+const EVICTED = Symbol('a run needs its resources');
 
-interface Standing {
+interface IdleProcess {
   readonly process: NativeProcess;
   readonly end: AbortController;
   readonly memoryBytes: number;
 }
 
 /** The processes for interchangeable runs. */
-interface Shelf {
+interface Bucket {
   readonly taskId: string;
-  readonly ready: Standing[];
+  readonly ready: IdleProcess[];
   warming: number;
   usedAtMs: number;
-  restsUntilMs: number;
+  cooldownUntilMs: number;
 }
 
 export class WarmPool {
   readonly #options: Required<WarmPoolOptions>;
   readonly #deps: WarmPoolDependencies;
-  readonly #shelves = new Map<string, Shelf>();
+  readonly #buckets = new Map<string, Bucket>();
   readonly #ends = new Map<AbortController, Promise<unknown>>();
   /** The controllers of the processes that are serving a run. */
   readonly #serving = new WeakSet<AbortController>();
@@ -73,9 +73,9 @@ export class WarmPool {
     order: LaunchOrder,
     kill: AbortSignal,
   ): Promise<Outcome<LaunchedProcess, LaunchFailure> | null> {
-    const standing = this.#shelves.get(kindOf(order))?.ready.shift();
-    if (standing === undefined) return null;
-    const { process, end } = standing;
+    const idle = this.#buckets.get(keyOf(order))?.ready.shift();
+    if (idle === undefined) return null;
+    const { process, end } = idle;
     this.#serving.add(end);
     if (process.standby !== undefined) process.standby.isIdle = false;
     const { clock, variablesOf } = this.#deps;
@@ -90,37 +90,37 @@ export class WarmPool {
     }
     process.priority?.begin(workOf(order), order.tenant);
     const request = { environment: variablesOf(order), arguments: [String(order.inputSize)] };
-    process.program.ask(JSON.stringify(request), order.parameters);
+    process.program.resume(JSON.stringify(request), order.parameters);
     return succeed({ ...process, isWarm: true, preparedAtMs, startedAtMs: clock.nowMs() });
   }
 
   /** Called after a launch. Starts processes until the task has as many as it requests. */
   refill(order: LaunchOrder): void {
     const nowMs = this.#deps.clock.monotonicMs();
-    const kind = kindOf(order);
-    const shelf = this.#shelves.get(kind) ?? newShelf(order);
-    this.#shelves.set(kind, shelf);
-    shelf.usedAtMs = nowMs;
-    this.#cancel ??= this.#deps.clock.every(LOOK_MS, () => this.#look());
-    if (this.#isStopped || nowMs < shelf.restsUntilMs) return;
-    while (shelf.ready.length + shelf.warming < (order.warm ?? 0)) void this.#warmUp(order, shelf);
+    const key = keyOf(order);
+    const bucket = this.#buckets.get(key) ?? newBucket(order);
+    this.#buckets.set(key, bucket);
+    bucket.usedAtMs = nowMs;
+    this.#cancel ??= this.#deps.clock.every(EXPIRY_CHECK_MS, () => this.#expire());
+    if (this.#isStopped || nowMs < bucket.cooldownUntilMs) return;
+    while (bucket.ready.length + bucket.warming < (order.warm ?? 0)) void this.#warmUp(order, bucket);
   }
 
   /** Stops the idle processes of a deleted task. */
   forget(taskId: string): void {
-    for (const shelf of this.#shelves.values()) if (shelf.taskId === taskId) shelf.usedAtMs = LONG_AGO;
-    this.#look();
+    for (const bucket of this.#buckets.values()) if (bucket.taskId === taskId) bucket.usedAtMs = LONG_AGO;
+    this.#expire();
   }
 
   /** Kills all idle processes, because a run needs their resources. */
   async yieldAll(): Promise<void> {
-    for (const shelf of this.#shelves.values()) {
-      shelf.restsUntilMs = this.#deps.clock.monotonicMs() + REST_MS;
-      shelf.ready.splice(0);
+    for (const bucket of this.#buckets.values()) {
+      bucket.cooldownUntilMs = this.#deps.clock.monotonicMs() + COOLDOWN_MS;
+      bucket.ready.splice(0);
     }
     const idle = [...this.#ends].filter(([end]) => !this.#serving.has(end));
-    for (const [end] of idle) end.abort(YIELDED);
-    await Promise.all(idle.map(([, isOver]) => isOver));
+    for (const [end] of idle) end.abort(EVICTED);
+    await Promise.all(idle.map(([, exited]) => exited));
   }
 
   /** Kills all processes. */
@@ -131,42 +131,42 @@ export class WarmPool {
     await Promise.all(this.#ends.values());
   }
 
-  async #warmUp(order: LaunchOrder, shelf: Shelf): Promise<void> {
+  async #warmUp(order: LaunchOrder, bucket: Bucket): Promise<void> {
     const { start, readMemoryBytes, clock, logger } = this.#deps;
     const end = new AbortController();
-    const isOver = Promise.withResolvers<void>();
-    this.#ends.set(end, isOver.promise);
-    shelf.warming += 1;
+    const exited = Promise.withResolvers<void>();
+    this.#ends.set(end, exited.promise);
+    bucket.warming += 1;
     const giveUp = clock.after(WARM_UP_MS, () => end.abort());
     const process = await start(order, end.signal);
     const isReady = process !== null && (await process.program.warmed);
     giveUp();
-    shelf.warming -= 1;
+    bucket.warming -= 1;
     if (isReady && !end.signal.aborted) {
-      const standing = { process, end, memoryBytes: readMemoryBytes(process.pid) };
-      shelf.ready.push(standing);
+      const idle = { process, end, memoryBytes: readMemoryBytes(process.pid) };
+      bucket.ready.push(idle);
       // An idle process can be killed from outside, for example when memory runs out.
-      void process.ended.then(() => remove(shelf.ready, standing));
+      void process.ended.then(() => remove(bucket.ready, idle));
       this.#trim();
-    } else if (!this.#isStopped && end.signal.reason !== YIELDED) {
-      shelf.restsUntilMs = clock.monotonicMs() + REST_MS;
+    } else if (!this.#isStopped && end.signal.reason !== EVICTED) {
+      bucket.cooldownUntilMs = clock.monotonicMs() + COOLDOWN_MS;
       const { taskId, command } = order;
       logger.warn({ taskId, command }, 'no process could be pre-warmed for a task: its runs start cold');
       end.abort();
     }
     await process?.ended;
     this.#ends.delete(end);
-    isOver.resolve();
+    exited.resolve();
   }
 
-  #look(): void {
+  #expire(): void {
     const nowMs = this.#deps.clock.monotonicMs();
-    for (const [kind, shelf] of this.#shelves) {
-      if (nowMs - shelf.usedAtMs < this.#options.idleMs) continue;
-      for (const { end } of shelf.ready.splice(0)) end.abort();
-      if (shelf.warming === 0) this.#shelves.delete(kind);
+    for (const [key, bucket] of this.#buckets) {
+      if (nowMs - bucket.usedAtMs < this.#options.idleMs) continue;
+      for (const { end } of bucket.ready.splice(0)) end.abort();
+      if (bucket.warming === 0) this.#buckets.delete(key);
     }
-    if (this.#shelves.size > 0) return;
+    if (this.#buckets.size > 0) return;
     this.#cancel?.();
     this.#cancel = null;
   }
@@ -174,27 +174,27 @@ export class WarmPool {
   /** Evicts idle processes beyond the limits, starting with the least recently used task. */
   #trim(): void {
     const { processes, memoryBytes } = this.#options;
-    const shelves = [...this.#shelves.values()].sort((a, b) => a.usedAtMs - b.usedAtMs);
-    const standing = shelves.flatMap((shelf) => shelf.ready.map((each) => ({ shelf, each })));
-    let bytes = standing.reduce((sum, { each }) => sum + each.memoryBytes, 0);
-    for (let count = standing.length; count > processes || bytes > memoryBytes; count--) {
-      const [first] = standing.splice(0, 1);
+    const buckets = [...this.#buckets.values()].sort((a, b) => a.usedAtMs - b.usedAtMs);
+    const idle = buckets.flatMap((bucket) => bucket.ready.map((each) => ({ shelf: bucket, each })));
+    let bytes = idle.reduce((sum, { each }) => sum + each.memoryBytes, 0);
+    for (let count = idle.length; count > processes || bytes > memoryBytes; count--) {
+      const [first] = idle.splice(0, 1);
       if (first === undefined) return;
       remove(first.shelf.ready, first.each);
-      first.shelf.restsUntilMs = this.#deps.clock.monotonicMs() + REST_MS;
+      first.shelf.cooldownUntilMs = this.#deps.clock.monotonicMs() + COOLDOWN_MS;
       first.each.end.abort();
       bytes -= first.each.memoryBytes;
     }
   }
 }
 
-const newShelf = ({ taskId }: LaunchOrder): Shelf => ({
+const newBucket = ({ taskId }: LaunchOrder): Bucket => ({
   ...{ taskId, ready: [], warming: 0 },
-  ...{ usedAtMs: LONG_AGO, restsUntilMs: LONG_AGO },
+  ...{ usedAtMs: LONG_AGO, cooldownUntilMs: LONG_AGO },
 });
 
 /** Runs with the same key differ only in their input. The task id suffices, because a task's file never changes. */
-const kindOf = ({ taskId, command, cpus, cpuLimit, memoryBytes }: LaunchOrder): string =>
+const keyOf = ({ taskId, command, cpus, cpuLimit, memoryBytes }: LaunchOrder): string =>
   JSON.stringify([taskId, command, cpus, cpuLimit, memoryBytes]);
 
 function remove<T>(list: T[], item: T): void {

@@ -17,7 +17,7 @@ export interface CleanupRetryDependencies {
   readonly remove?: (path: string) => Promise<void>;
 }
 
-const AGAIN = { firstMs: 10_000, longestMs: 3_600_000 };
+const RETRY = { firstMs: 10_000, longestMs: 3_600_000 };
 /** The name prefix of directories that were moved aside. A program cannot create such a name there. */
 const PREFIX = '.left-';
 /** The tree is moved below a directory that only the daemon can enter, because another run may soon get its uid. */
@@ -26,7 +26,7 @@ const TREE = 'tree';
 export class CleanupRetry {
   readonly #deps: Required<CleanupRetryDependencies>;
   /** Maps each leftover path to the timer of its next retry. */
-  readonly #left = new Map<string, Cancel>();
+  readonly #pending = new Map<string, Cancel>();
   #isStopped = false;
 
   constructor(dependencies: CleanupRetryDependencies) {
@@ -35,9 +35,9 @@ export class CleanupRetry {
 
   /** A health warning for the operator, or null if nothing is left over. */
   get trouble(): string | null {
-    const [first] = this.#left.keys();
+    const [first] = this.#pending.keys();
     if (first === undefined) return null;
-    const count = this.#left.size;
+    const count = this.#pending.size;
     const what = count === 1 ? 'a directory of a finished run' : `${count} directories of finished runs`;
     return `${what} can't be removed, such as ${first}: its log says why, and the node tries again`;
   }
@@ -59,14 +59,14 @@ export class CleanupRetry {
       { err: tree.reason, directory: path ?? directory },
       'working directory could not be removed',
     );
-    if (path === null) this.#moveAgain(directory, await identify(directory), 0);
-    else this.#again(path, 0);
+    if (path === null) this.#retryMove(directory, await identify(directory), 0);
+    else this.#retryRemove(path, 0);
     return path !== null;
   }
 
   stop(): void {
     this.#isStopped = true;
-    for (const cancel of this.#left.values()) cancel();
+    for (const cancel of this.#pending.values()) cancel();
   }
 
   async #removeAside(path: string): Promise<void> {
@@ -77,35 +77,35 @@ export class CleanupRetry {
   /**
    * Retries moving a directory aside, which can fail on a full disk. By then another attempt may be using its name.
    */
-  #moveAgain(directory: string, identity: string | null, failures: number): void {
+  #retryMove(directory: string, identity: string | null, failures: number): void {
     if (this.#isStopped) return;
-    const again = async (): Promise<void> => {
+    const retry = async (): Promise<void> => {
       if (identity !== null && (await identify(directory)) === identity) {
         const path = await moveAside(directory);
-        if (path === null) return this.#moveAgain(directory, identity, failures + 1);
-        this.#again(path, 0);
+        if (path === null) return this.#retryMove(directory, identity, failures + 1);
+        this.#retryRemove(path, 0);
       }
-      this.#left.delete(directory);
+      this.#pending.delete(directory);
     };
-    this.#left.set(
+    this.#pending.set(
       directory,
-      this.#deps.clock.after(backOff(AGAIN, failures), () => void again()),
+      this.#deps.clock.after(backOff(RETRY, failures), () => void retry()),
     );
   }
 
-  #again(path: string, failures: number): void {
+  #retryRemove(path: string, failures: number): void {
     const { clock, logger } = this.#deps;
     if (this.#isStopped) return;
-    const cancel = clock.after(backOff(AGAIN, failures), () => {
+    const cancel = clock.after(backOff(RETRY, failures), () => {
       void this.#removeAside(path).then(
         () => {
-          this.#left.delete(path);
+          this.#pending.delete(path);
           logger.info({ directory: path }, 'working directory removed on retry');
         },
-        () => this.#again(path, failures + 1),
+        () => this.#retryRemove(path, failures + 1),
       );
     });
-    this.#left.set(path, cancel);
+    this.#pending.set(path, cancel);
   }
 }
 

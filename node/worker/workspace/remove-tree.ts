@@ -10,7 +10,7 @@ import { actAs } from '../exec/act-as.ts';
 /**
  * Up to this many entries are removed in this process. For more, a helper process is cheaper than the system calls.
  */
-const FEW = 64;
+const MAX_INLINE_ENTRIES = 64;
 /** The timeout of a helper. The run's processes should be dead, so it finishes unless one of them stops it. */
 const CHILD_LIMIT_MS = 120_000;
 
@@ -23,7 +23,8 @@ export async function removeTree(path: string): Promise<void> {
   const found = await lstat(path).catch(nullIfGone);
   if (found === null) return;
   if (!found.isDirectory()) return void (await unlink(path).catch(nullIfGone));
-  const isGone = (await removeFew(path, found.uid, { left: FEW })) && (await removeIfEmpty(path));
+  const isGone =
+    (await removeFew(path, found.uid, { left: MAX_INLINE_ENTRIES })) && (await removeIfEmpty(path));
   if (isGone) return;
   await removeAsOwner(path, found);
   await rmdir(path).catch(nullIfGone);

@@ -9,7 +9,7 @@ import type { Secret } from '../../../protocols/schema/secret.ts';
 import { type Owner, tagOf } from './work-directory.ts';
 
 /** The candidate parents for the secrets of runs under `root`: in memory, or else beside the run directories. */
-const placesFor = (root: string): string[] => [
+const secretRootsFor = (root: string): string[] => [
   join('/dev/shm', `fsched-${tagOf(root)}`),
   join(root, '.secrets'),
 ];
@@ -23,7 +23,7 @@ export async function placeSecrets(
   secrets: readonly Secret[],
   owner: Owner,
 ): Promise<string> {
-  const path = join(await makePlace(dirname(directory)), basename(directory));
+  const path = join(await makeSecretRoot(dirname(directory)), basename(directory));
   await rm(path, { recursive: true, force: true });
   await mkdir(path, { mode: 0o700 });
   for (const { name, value } of secrets) {
@@ -41,19 +41,19 @@ export async function placeSecrets(
 
 /** Removes the secrets of a finished run, if it had any. */
 export async function removeSecrets(directory: string): Promise<void> {
-  for (const place of placesFor(dirname(directory)))
+  for (const place of secretRootsFor(dirname(directory)))
     if (await isOurs(place)) await rm(join(place, basename(directory)), { recursive: true, force: true });
 }
 
 /** Removes the secrets of all runs under `root`. None of them may still be running. */
 export async function clearSecrets(root: string): Promise<void> {
-  for (const place of placesFor(root))
+  for (const place of secretRootsFor(root))
     if (await isOurs(place)) await rm(place, { recursive: true, force: true });
 }
 
-async function makePlace(root: string): Promise<string> {
+async function makeSecretRoot(root: string): Promise<string> {
   let fault: unknown;
-  for (const place of placesFor(root)) {
+  for (const place of secretRootsFor(root)) {
     try {
       await mkdir(place).catch(async (error: unknown) => {
         if (!(await isOurs(place))) throw error;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { urgencyOf } from '../../../cli/api-command.ts';
+import { schedulingFieldsOf } from '../../../cli/api-command.ts';
 import { readRange } from '../../../cli/arrays/source.ts';
 
 const arrayOf = (range: string, parameters?: string) => readRange(range, parameters).items;
@@ -21,9 +21,9 @@ test('an empty, huge or malformed range is refused, as are parameters that canno
 });
 
 test('a blank --after, such as the output of a failed command, is refused', () => {
-  assert.throws(() => urgencyOf({ after: ' ' }), /at least one run/);
+  assert.throws(() => schedulingFieldsOf({ after: ' ' }), /at least one run/);
   assert.deepEqual(
-    [urgencyOf({ after: 'a' }).after, urgencyOf({ after: 'a,b\nc' }).after],
+    [schedulingFieldsOf({ after: 'a' }).after, schedulingFieldsOf({ after: 'a,b\nc' }).after],
     ['a', ['a', 'b', 'c']],
   );
 });

@@ -484,9 +484,9 @@ describe('other commands', () => {
     const done = await fsched(['members', 'transfer', 'beta'], answers(beta?.id, 4));
     assert.equal(done.stdout, 'beta is master now, in term 4\n');
     assert.deepEqual(JSON.parse(String(done.seen.at(-2)?.body)), { to: beta?.id });
-    const vain = await fsched(['members', 'transfer'], answers(alpha?.id, 3));
-    assert.equal(vain.exitCode, 7);
-    assert.match(vain.stderr, /beta .*\bnot\b.*alpha .*master/);
+    const failed = await fsched(['members', 'transfer'], answers(alpha?.id, 3));
+    assert.equal(failed.exitCode, 7);
+    assert.match(failed.stderr, /beta .*\bnot\b.*alpha .*master/);
   });
 });
 

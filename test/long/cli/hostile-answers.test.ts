@@ -16,15 +16,15 @@ const ESC = '\u001b';
  * Clears the screen, sets the title, queries the terminal (C1 CSI), reverses the direction, hides text and ends a
  * line.
  */
-const HARM = `${ESC}[2J${ESC}]0;owned\u0007\u009b6n\u202eexe\u2066\u200b\u200f\u061c\ufeff\u{e0041}\u007f\r\n\b`;
+const ESCAPES = `${ESC}[2J${ESC}]0;owned\u0007\u009b6n\u202eexe\u2066\u200b\u200f\u061c\ufeff\u{e0041}\u007f\r\n\b`;
 const HARMFUL_CHARACTERS =
   '\\u0000-\\u0009\\u000b-\\u001f\\u007f-\\u009f\\u061c\\u200b\\u200e\\u200f\\u2028-\\u202e\\u2060-\\u206f\\ufeff\\u{e0000}-\\u{e007f}';
 const HARMFUL = new RegExp(`[${HARMFUL_CHARACTERS}]`, 'u');
 
 /** Appends the escapes to every string. With `numbers`, numbers become such strings too. */
 function poison(value: unknown, numbers: boolean): unknown {
-  if (typeof value === 'string') return `${value}${HARM}`;
-  if (typeof value === 'number') return numbers ? `${value}${HARM}` : value;
+  if (typeof value === 'string') return `${value}${ESCAPES}`;
+  if (typeof value === 'number') return numbers ? `${value}${ESCAPES}` : value;
   if (Array.isArray(value)) return value.map((part) => poison(part, numbers));
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, poison(part, numbers)]));
@@ -52,7 +52,7 @@ const auditEntry = {
   action: 'DELETE /cluster/workers/:id',
   subject: 'y',
 };
-const SVG = `<svg>${HARM}</svg>`;
+const SVG = `<svg>${ESCAPES}</svg>`;
 const FACTS: Readonly<Record<string, unknown>> = {
   '/cluster': cluster,
   '/healthz': health,
@@ -83,8 +83,8 @@ class HostileServer implements AsyncDisposable {
     request.resume();
     const url = new URL(request.url ?? '', 'http://x');
     if (this.refuses) {
-      response.writeHead(409).end(JSON.stringify({ message: `no${HARM}`, code: `CONFLICT${HARM}` }));
-    } else if (url.pathname.endsWith('/output')) response.end(`out${HARM}`);
+      response.writeHead(409).end(JSON.stringify({ message: `no${ESCAPES}`, code: `CONFLICT${ESCAPES}` }));
+    } else if (url.pathname.endsWith('/output')) response.end(`out${ESCAPES}`);
     else if (url.pathname === '/events' && request.headers['last-event-id'] === undefined) {
       response.writeHead(200, { 'content-type': 'text/event-stream' });
       const event = { ...Object(poison(runEnded, this.numbers)), type: runEnded.type };
@@ -243,9 +243,9 @@ describe('untrusted output', { skip: hasTerminal ? false : 'there is no working 
 
   test('reaches a pipe byte for byte', async () => {
     Object.assign(hostile, { numbers: false, refuses: false });
-    assert.equal((await bundle.run(['logs', 'run123', '--api', hostile.url])).stdout, `out${HARM}`);
+    assert.equal((await bundle.run(['logs', 'run123', '--api', hostile.url])).stdout, `out${ESCAPES}`);
     const piped = await bundle.run(['run', 'sort', '1', '--api', hostile.url]);
-    assert.equal(piped.stdout, `${result.stdout}${HARM}`);
+    assert.equal(piped.stdout, `${result.stdout}${ESCAPES}`);
   });
 
   test('keeps text in any script, tabs and line breaks on a terminal', async () => {
@@ -253,8 +253,8 @@ describe('untrusted output', { skip: hasTerminal ? false : 'there is no working 
     assert.equal(printableLines(text), text);
     assert.equal(printableLines('a\r\nb\rc'), 'a\nb�c');
     assert.equal(printable(`${ESC}[31mred\u202e\u200b\u{e0041}`), '�[31mred���');
-    const json = JSON.stringify({ a: HARM });
+    const json = JSON.stringify({ a: ESCAPES });
     assert.doesNotMatch(printableJson(json), HARMFUL);
-    assert.deepEqual(JSON.parse(printableJson(json)), { a: HARM });
+    assert.deepEqual(JSON.parse(printableJson(json)), { a: ESCAPES });
   });
 });

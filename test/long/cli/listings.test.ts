@@ -112,18 +112,21 @@ describe('tables', () => {
     const race = {
       ...{ run_id: 's1', node: 'beta', after_seconds: 61, expected_seconds: 20, beaten_node: null },
     };
-    const tell = async (changes: object): Promise<string> => {
+    const describeSpeculation = async (changes: object): Promise<string> => {
       const answer = { ...run, race: { ...race, ...changes } };
       const { stdout } = await fsched(['runs', 'run123'], { 'GET /runs/run123': [200, answer] });
       return /^speculation +(.*)$/m.exec(stdout.replaceAll(/\n +/g, ' '))?.[1] ?? '';
     };
     const why = ' instead of the expected 20.0 s, so a speculative attempt started on beta: it';
     assert.equal(
-      await tell({ state: 'cancelled' }),
+      await describeSpeculation({ state: 'cancelled' }),
       `the run took 61.0 s${why} was cancelled as no longer needed`,
     );
-    assert.equal(await tell({ state: 'failed' }), `the run took 61.0 s${why} failed (fsched runs s1)`);
-    const won = await tell({ state: 'succeeded', beaten_node: 'alpha' });
+    assert.equal(
+      await describeSpeculation({ state: 'failed' }),
+      `the run took 61.0 s${why} failed (fsched runs s1)`,
+    );
+    const won = await describeSpeculation({ state: 'succeeded', beaten_node: 'alpha' });
     assert.equal(won, `the run took 61.0 s on alpha${why} succeeded first`);
   });
 

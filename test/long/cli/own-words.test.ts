@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { inOwnWords } from '../../../cli/own-words.ts';
+import { inOwnWords } from '../../../cli/endpoint-hints.ts';
 
 const ID = 'c0ffee00000000000000000000000001';
 const ROOT = join(import.meta.dirname, '../../..');

@@ -9,7 +9,7 @@ import { text } from 'node:stream/consumers';
 import { BUNDLE } from '../../support/daemon-process.ts';
 
 /** The only package that is not in the bundle. */
-const BESIDE = 'node_modules/classic-level';
+const UNBUNDLED = 'node_modules/classic-level';
 
 /**
  * The program that `npm test` has built, run with an empty home directory. It is copied away from this clone's
@@ -23,7 +23,7 @@ export class Bundle implements Disposable {
     const [dist, installed] = [dirname(BUNDLE), join(this.#folder, 'installed')];
     cpSync(dist, join(installed, 'dist'), { recursive: true });
     mkdirSync(join(installed, 'node_modules'));
-    symlinkSync(join(dirname(dist), BESIDE), join(installed, BESIDE));
+    symlinkSync(join(dirname(dist), UNBUNDLED), join(installed, UNBUNDLED));
     this.program = join(installed, 'dist/fsched.js');
   }
 

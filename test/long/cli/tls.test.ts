@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { after, before, describe, test } from 'node:test';
-import { Authority, type CertificateWishes, noCertificates } from '../../support/certificates.ts';
+import { Authority, type CertificateOptions, noCertificates } from '../../support/certificates.ts';
 import { health, model } from './fixtures.ts';
 import { Bundle, FakeNode } from './run-cli.ts';
 
@@ -20,8 +20,8 @@ describe('the CLI over HTTPS', { skip: noCertificates }, () => {
   });
 
   /** Runs `fsched model` against a server with such a certificate. */
-  async function ask(wishes: CertificateWishes, args: readonly string[], environment = {}) {
-    const { certFile, keyFile } = authority.issue(wishes);
+  async function ask(options: CertificateOptions, args: readonly string[], environment = {}) {
+    const { certFile, keyFile } = authority.issue(options);
     const server = createServer(
       { cert: readFileSync(certFile), key: readFileSync(keyFile) },
       (_request, response) => response.end(JSON.stringify(model)),
@@ -42,13 +42,16 @@ describe('the CLI over HTTPS', { skip: noCertificates }, () => {
     assert.equal((await ask({}, [], { FSCHED_CA_FILE: authority.caFile })).exitCode, 0);
   });
 
-  for (const [what, wishes, trusting, sentence] of [
+  for (const [what, options, trusting, sentence] of [
     ['has an untrusted issuer', {}, false, /not trusted .*--ca-file FILE/],
     ['has expired', { days: -1 }, true, /has expired: renew it/],
     ['is for another name', { names: 'DNS:other.example' }, true, /host name 127\.0\.0\.1/],
   ] as const) {
     test(`refuses a certificate that ${what}, and gives the reason`, async () => {
-      const { exitCode, stdout, stderr } = await ask(wishes, trusting ? ['--ca-file', authority.caFile] : []);
+      const { exitCode, stdout, stderr } = await ask(
+        options,
+        trusting ? ['--ca-file', authority.caFile] : [],
+      );
       assert.equal(exitCode, 3);
       assert.equal(stdout, '');
       assert.match(stderr, sentence);

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import displayWidth from 'string-width';
 import { drawFrame, type Frame, type Scene } from '../../../cli/top/frame.ts';
-import { FIRST_VIEW, press, type View, type Wish } from '../../../cli/top/keys.ts';
+import { type Action, FIRST_VIEW, press, type View } from '../../../cli/top/keys.ts';
 import type { Picture } from '../../../cli/top/picture.ts';
 import type { CallOverview, Run, Tenant } from '../../../client/index.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -88,9 +88,9 @@ function draw(view: Partial<View> = {}, size = AT_24, scene: Partial<Scene> = {}
 }
 
 /** Presses keys, which are given by name or as characters. */
-function type(keys: readonly string[], from = FIRST_VIEW): { view: View; wishes: readonly Wish[] } {
+function type(keys: readonly string[], from = FIRST_VIEW): { view: View; wishes: readonly Action[] } {
   let view = from;
-  const wishes: Wish[] = [];
+  const wishes: Action[] = [];
   for (const key of keys) {
     const isCharacter = key.length === 1;
     const named = { name: key.toLowerCase(), ctrl: false };
@@ -101,7 +101,7 @@ function type(keys: readonly string[], from = FIRST_VIEW): { view: View; wishes:
       draw(view),
     );
     view = step.view;
-    if (step.wish) wishes.push(step.wish);
+    if (step.action) wishes.push(step.action);
   }
   return { view, wishes };
 }
@@ -130,7 +130,7 @@ describe('the screen of fsched top', () => {
     const all = draw(type(['f']).view, { ...AT_24, height: 60 }, { picture }).lines.join('\n');
     assert.match(all, /^acme\/.* beta +0 +guaranteed +6 +3f +unenforced +2$/m);
     assert.match(all, /^resize: guarantee NOT enforced for 63 of 63/m);
-    assert.equal(type(['f', 'c']).view.doomed, null);
+    assert.equal(type(['f', 'c']).view.pendingCancel, null);
   });
 
   test('fits every terminal size, with the key help on the last line', () => {
@@ -173,11 +173,11 @@ describe('keys', () => {
 
   test('cancel a run only after confirmation, and never a finished one', () => {
     const asked = type(['j', 'c']);
-    assert.equal(asked.view.doomed, 'waits');
+    assert.equal(asked.view.pendingCancel, 'waits');
     assert.match(draw(asked.view).lines.at(-1) ?? '', /cancel run waits\? y or n/);
-    assert.deepEqual(type(['n'], asked.view), { view: { ...asked.view, doomed: null }, wishes: [] });
+    assert.deepEqual(type(['n'], asked.view), { view: { ...asked.view, pendingCancel: null }, wishes: [] });
     assert.deepEqual(type(['y'], asked.view).wishes, [{ type: 'cancel', run: 'waits' }]);
-    assert.equal(type(['G', 'c']).view.doomed, null);
+    assert.equal(type(['G', 'c']).view.pendingCancel, null);
   });
 
   test('are entered as text while a filter is being typed', () => {

@@ -38,7 +38,7 @@ const TIME_LIMIT_MS = 3_600_000;
 /** The time until a connection to a dead node is refused. */
 const REFUSAL_MS = 3;
 /** One notice in this many is encoded, to estimate the gossip volume. */
-const WEIGHED = 16;
+const SIZE_SAMPLE_INTERVAL = 16;
 /** A longer run gets spare ways from its node, so the planner adds none for generosity (`way-planner.ts`). */
 const LONG_MS = 2_000;
 
@@ -94,9 +94,9 @@ export class Cluster {
   readonly #deps: ClusterDependencies;
   readonly #stateStore = new WideStateStore();
   readonly #reconciler: Reconciler;
-  readonly #desk: ReportHandler;
+  readonly #reportHandler: ReportHandler;
   readonly #statusCache: NodeStatusCache;
-  readonly #outlook: ClusterCapacity;
+  readonly #capacity: ClusterCapacity;
   readonly #gossipers = new Map<string, Gossiper>();
   /** The work of unfinished runs, by run id. */
   readonly #work = new Map<string, Work>();
@@ -134,7 +134,7 @@ export class Cluster {
       random: { next: random.next, id: () => '' },
     });
     this.#reconciler = new Reconciler({ ...common, dispatcher });
-    this.#desk = new ReportHandler({
+    this.#reportHandler = new ReportHandler({
       outputs: { take: async () => succeed(null) },
       ...common,
       shelf: {
@@ -144,7 +144,7 @@ export class Cluster {
       replicate: async () => succeed(undefined),
       mayMove: (run, from) => this.scheduler.mayMove(run, from),
     });
-    this.#outlook = new ClusterCapacity({ self, clock, domains: () => this.scheduler.domains() });
+    this.#capacity = new ClusterCapacity({ self, clock, domains: () => this.scheduler.domains() });
   }
 
   start(): void {
@@ -155,7 +155,7 @@ export class Cluster {
     for (const id of tasks) this.#commit({ type: 'task-create', task: taskOf(id) });
     this.#stateStore.onApplied((command) => {
       const run = 'runId' in command ? this.#stateStore.run(command.runId) : undefined;
-      if (run !== undefined && isTerminal(run)) this.#over(run);
+      if (run !== undefined && isTerminal(run)) this.#onFinished(run);
     });
     for (const machine of this.machines.values()) this.#gossip(machine);
     this.scheduler.start();
@@ -197,7 +197,7 @@ export class Cluster {
   }
 
   #specOf(id: string, { taskId, tenant, lengthMs, slowdown }: Work): RunSpec {
-    const price = generosity(this.#outlook.view().freeWays);
+    const price = generosity(this.#capacity.view().freeWays);
     const choice = chooseWays({ slowdown, quantiles: [] }, lengthMs < LONG_MS ? { price } : {});
     const { needed, ways, expected, atMost } = choice;
     const sensitive = ways > 1 || gainsFromCache({ mode: 'BENCHMARKED', slowdown, quantiles: [] });
@@ -218,7 +218,7 @@ export class Cluster {
         return lengthMs * (slowdown[ways - 1] ?? 1);
       },
       report: (dispatch, startedAtMs, tookMs) =>
-        this.#desk.report(options.id, reportOf(dispatch, startedAtMs, tookMs)),
+        this.#reportHandler.report(options.id, reportOf(dispatch, startedAtMs, tookMs)),
     });
   }
 
@@ -233,16 +233,16 @@ export class Cluster {
         members: () => this.machines.size,
       },
       self: { capacity: () => machine.capacity(), digest: () => null },
-      mesh: { publishCapacity: (notice) => this.#weigh(notice), publishDigest: () => {} },
+      mesh: { publishCapacity: (notice) => this.#countGossip(notice), publishDigest: () => {} },
     });
     this.#gossipers.set(machine.options.id, gossiper);
     gossiper.start();
   }
 
-  #weigh(notice: CapacityNotice): void {
+  #countGossip(notice: CapacityNotice): void {
     this.gossip.messages += 1;
-    if (this.gossip.messages % WEIGHED === 0)
-      this.gossip.bytes += WEIGHED * encode(CapacityNotice, notice).length;
+    if (this.gossip.messages % SIZE_SAMPLE_INTERVAL === 0)
+      this.gossip.bytes += SIZE_SAMPLE_INTERVAL * encode(CapacityNotice, notice).length;
   }
 
   readonly #call: Mesh['call'] = async (to, request) => {
@@ -257,7 +257,7 @@ export class Cluster {
     return this.#stateStore.carryOut(command, this.#applied);
   }
 
-  #over(run: Run): void {
+  #onFinished(run: Run): void {
     const work = this.#work.get(run.spec.id);
     if (work === undefined) return;
     this.#work.delete(run.spec.id);

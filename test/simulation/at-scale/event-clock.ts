@@ -1,9 +1,9 @@
 /** A virtual clock for very many timers. Time jumps from one due timer to the next. */
-import { Heap, type Heaped } from '../../../node/lib/heap.ts';
+import { Heap, type HeapItem } from '../../../node/lib/heap.ts';
 import type { Cancel, Clock } from '../../../node/lib/ports.ts';
 import { settled } from '../../support/fake-clock.ts';
 
-interface Timer extends Heaped {
+interface Timer extends HeapItem {
   readonly atMs: number;
   /** Timers that are due at the same time fire in the order of their creation. */
   readonly number: number;

@@ -61,7 +61,7 @@ export class Machine {
   readonly #attempts = new Map<string, Attempt>();
   /** Finished attempts whose reports the master has not accepted yet. */
   readonly #reporting = new Set<Dispatch>();
-  #ways: WayState = nothingLent();
+  #ways: WayState = emptyWayState();
   #known = { state: this.#ways, free: largestAllocation(this.#ways, 0) };
   #bootedAtMs: number;
   #isUp = true;
@@ -86,7 +86,7 @@ export class Machine {
     for (const { end } of this.#attempts.values()) end();
     this.#attempts.clear();
     this.#reporting.clear();
-    this.#ways = nothingLent();
+    this.#ways = emptyWayState();
   }
 
   comeBack(): void {
@@ -145,16 +145,16 @@ export class Machine {
     const known = this.#attempts.get(runId);
     if (known?.dispatch.attempt === dispatch.attempt) return { type: 'ok' };
     this.#free(runId);
-    const loan = allocate(this.#ways, { id: runId, domain: 0, ways, sensitive });
-    if (!loan.ok || this.#attempts.size >= CPUS) {
-      const message = loan.ok ? 'all CPUs are taken' : loan.error.message;
+    const allocation = allocate(this.#ways, { id: runId, domain: 0, ways, sensitive });
+    if (!allocation.ok || this.#attempts.size >= CPUS) {
+      const message = allocation.ok ? 'all CPUs are taken' : allocation.error.message;
       return { type: 'refused', code: 'FULL', message };
     }
-    this.#ways = loan.value.state;
+    this.#ways = allocation.value.state;
     const shared = this.#ways.domains[0]?.pool?.count ?? 1;
     const { clock, lengthMs, report } = this.#deps;
     const startedAtMs = this.nowMs();
-    const lengthHereMs = lengthMs(runId, loan.value.span?.count ?? shared) * this.options.slowness;
+    const lengthHereMs = lengthMs(runId, allocation.value.span?.count ?? shared) * this.options.slowness;
     const tookMs = Math.min(dispatch.timeLimitMs, Math.ceil(lengthHereMs));
     const end = clock.after(tookMs, () => {
       this.#free(runId);
@@ -178,7 +178,7 @@ export class Machine {
   }
 }
 
-const nothingLent = (): WayState =>
+const emptyWayState = (): WayState =>
   openWays(CLOSIDS, [
     openDomain({
       ...{ id: 0, ways: WAYS, minBits: 1, ioMask: 0, foreignMask: 0, rootMask: 2 ** WAYS - 1 },

@@ -6,10 +6,10 @@ import type { Prng } from '../prng.ts';
 import type { WholeNode } from './node.ts';
 
 const COUNT = 3;
-const PATIENCE_MS = 2_000;
+const REQUEST_TIMEOUT_MS = 2_000;
 const PAUSE_MS = 50;
 /** The probability that a client repeats a write as if the response had been lost. */
-const FORGETFULNESS = 0.3;
+const RESEND_CHANCE = 0.3;
 /**
  * The key prefix of runs that allow speculative execution. The key decides, because a retry must be the same request.
  */
@@ -21,7 +21,7 @@ export class Clients {
   readonly #random: Prng;
   readonly #nodes: () => readonly WholeNode[];
   #keys = 0;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(clock: FakeClock, random: Prng, nodes: () => readonly WholeNode[]) {
     this.#clock = clock;
@@ -30,11 +30,11 @@ export class Clients {
   }
 
   start(): void {
-    for (let client = 0; client < COUNT; client += 1) void this.#live();
+    for (let client = 0; client < COUNT; client += 1) void this.#runClient();
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
   }
 
   /** Records a linearizable read in the history, unless it fails or times out. */
@@ -46,15 +46,15 @@ export class Clients {
     });
     if (run === null) return;
     const sight = { runId, via: node.id, beganAtMs, endedAtMs: this.#clock.monotonicMs() };
-    this.history.sights.push({ ...sight, run: run.found && seen(run.found) });
+    this.history.reads.push({ ...sight, run: run.found && seen(run.found) });
   }
 
-  async #live(): Promise<void> {
-    while (!this.#isOver) {
+  async #runClient(): Promise<void> {
+    while (!this.#isStopped) {
       this.#keys += 1;
       const key = `${this.#keys % 3 === 0 ? '' : RACE}${this.#keys}`;
       const runId = await this.#write(key);
-      if (this.#random.chance(FORGETFULNESS)) await this.#write(key);
+      if (this.#random.chance(RESEND_CHANCE)) await this.#write(key);
       for (const id of [runId, this.#random.pick(this.history.accepted).runId]) {
         const node = this.#pick();
         if (node !== undefined) await this.read(node, id);
@@ -94,7 +94,7 @@ export class Clients {
   /** Resolves to null on a timeout, such as when the node is paused or crashes. */
   #ask<T>(node: WholeNode, question: () => Promise<T | null>): Promise<T | null> {
     return new Promise((resolve) => {
-      const cancel = this.#clock.after(PATIENCE_MS, () => resolve(null));
+      const cancel = this.#clock.after(REQUEST_TIMEOUT_MS, () => resolve(null));
       void question().then((answer) =>
         node.clock.run(() => {
           cancel();

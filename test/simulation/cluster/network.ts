@@ -19,19 +19,19 @@ export interface Listener {
   onCall(from: string, request: ControlRequest): Promise<ControlResponse>;
 }
 
-export interface Weather {
+export interface NetworkFaults {
   readonly loss: number;
   readonly doubles: number;
   readonly slowestMs: number;
 }
-export const FAIR: Weather = { loss: 0, doubles: 0, slowestMs: 2 };
+export const NO_FAULTS: NetworkFaults = { loss: 0, doubles: 0, slowestMs: 2 };
 
 const CALL_TIMEOUT_MS = 5_000;
 /** The time until a connection to a dead node is refused. */
 const REFUSAL_MS = 2;
 
 export class Network {
-  weather: Weather = FAIR;
+  faults: NetworkFaults = NO_FAULTS;
   readonly #clock: Clock;
   readonly #random: Prng;
   readonly #listeners = new Map<string, Listener>();
@@ -56,7 +56,7 @@ export class Network {
     this.#cuts.add(`${from} ${to}`);
   }
 
-  mend(): void {
+  heal(): void {
     this.#cuts.clear();
   }
 
@@ -106,7 +106,7 @@ export class Network {
   }
 
   #carry(from: Listener, to: string, deliver: (listener: Listener) => void): void {
-    const { loss, doubles, slowestMs } = this.weather;
+    const { loss, doubles, slowestMs } = this.faults;
     const isLocal = from.id === to;
     if (!isLocal && (this.#cuts.has(`${from.id} ${to}`) || this.#random.chance(loss))) return;
     const times = !isLocal && this.#random.chance(doubles) ? 2 : 1;

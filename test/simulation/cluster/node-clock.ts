@@ -8,7 +8,7 @@ export class NodeClock implements Clock {
   readonly #aheadMs: number;
   /** The tasks that became due during a pause, without duplicates. Null while the process is running. */
   #due: Set<() => void> | null = null;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(world: Clock, aheadMs: number) {
     this.#world = new TimerScope(world);
@@ -37,7 +37,7 @@ export class NodeClock implements Clock {
 
   /** Runs the task now, or after the process resumes, or never if the process has ended. */
   run(task: () => void): void {
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     if (this.#due === null) task();
     else this.#due.add(task);
   }
@@ -57,7 +57,7 @@ export class NodeClock implements Clock {
   }
 
   end(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     this.#world.stop();
   }
 }

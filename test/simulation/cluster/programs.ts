@@ -7,8 +7,8 @@ import type { NodeClock } from './node-clock.ts';
 
 const LONGEST_MS = 3_000;
 /** The probability that a program is a straggler, which triggers speculative execution if the run allows it. */
-const DAWDLING = 0.1;
-const DAWDLE_MS = [8_000, 20_000] as const;
+const STRAGGLER_CHANCE = 0.1;
+const STRAGGLER_MS = [8_000, 20_000] as const;
 /** A program with this input size crashes its machine instead of exiting. */
 export const POISON = 666;
 
@@ -17,9 +17,9 @@ export class SimulatedPrograms {
   readonly #clock: NodeClock;
   readonly #random: Prng;
   readonly #onPoison: () => void;
-  #isOver = false;
+  #isStopped = false;
   /** The outputs of the programs that exited normally. */
-  readonly said = new Set<string>();
+  readonly outputs = new Set<string>();
 
   constructor(node: string, clock: NodeClock, random: Prng, onPoison: () => void) {
     this.#node = node;
@@ -32,13 +32,13 @@ export class SimulatedPrograms {
     const program = new FakeProgram(order, kill);
     const words = `${order.runId} ${order.attempt} on ${this.#node} at ${this.#clock.monotonicMs()}`;
     const random = this.#random;
-    const takesMs = random.chance(DAWDLING)
-      ? random.between(...DAWDLE_MS)
+    const takesMs = random.chance(STRAGGLER_CHANCE)
+      ? random.between(...STRAGGLER_MS)
       : random.between(1, order.deployment ? 10 : LONGEST_MS);
     this.#clock.after(takesMs, () => {
-      if (this.#isOver || kill.aborted) return;
+      if (this.#isStopped || kill.aborted) return;
       if (order.inputSize === POISON) return this.#onPoison();
-      this.said.add(words);
+      this.outputs.add(words);
       program.finish({ stdout: { bytes: Buffer.from(words), truncated: false } });
     });
     return succeed<LaunchedProcess>(program);
@@ -46,6 +46,6 @@ export class SimulatedPrograms {
 
   /** Called when the machine crashes. No program finishes afterwards. */
   end(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
   }
 }

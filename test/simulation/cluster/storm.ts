@@ -16,7 +16,7 @@ import { Violation } from '../checker.ts';
 import { type Prng, prng } from '../prng.ts';
 import { Clients } from './clients.ts';
 import { Callers, HANDLER_SETUP } from './instances.ts';
-import { FAIR, Network } from './network.ts';
+import { Network, NO_FAULTS } from './network.ts';
 import { WholeNode, type World } from './node.ts';
 import { POISON } from './programs.ts';
 import { SHORT_TASK, ShortRuns } from './short-runs.ts';
@@ -27,8 +27,8 @@ const LONGEST_ABSENCE_MS = 4_000;
 /**
  * The recovery deadline. A dead node is declared lost after ten seconds, and a run may wait for several such nodes.
  */
-const PEACE_MS = 120_000;
-const MOST_AHEAD_MS = 5_000;
+const RECOVERY_MS = 120_000;
+const MAX_CLOCK_SKEW_MS = 5_000;
 
 export interface StormResult {
   readonly accepted: number;
@@ -87,7 +87,7 @@ class Cluster {
   readonly #disks = new Map<string, MemoryDisk>();
   readonly #callers: Callers;
   readonly #shortRuns: ShortRuns;
-  readonly #said = new Set<string>();
+  readonly #outputs = new Set<string>();
   readonly #faults: Record<string, number> = {};
   readonly #trace: (line: string) => void;
 
@@ -97,7 +97,7 @@ class Cluster {
     this.#trace = trace;
     this.#network = new Network(this.#clock, random.fork());
     this.#ids = Array.from({ length: random.pick([3, 4, 5]) }, (_, at) => peerId(`N${at + 1}`));
-    this.#ahead = new Map(this.#ids.map((id) => [id, random.between(0, MOST_AHEAD_MS)]));
+    this.#ahead = new Map(this.#ids.map((id) => [id, random.between(0, MAX_CLOCK_SKEW_MS)]));
     this.#callers = new Callers(prng(seed).fork(), () => [...this.#nodes.values()]);
     this.#shortRuns = new ShortRuns(prng(seed + 1).fork(), () => [...this.#nodes.values()]);
     this.#world = {
@@ -138,17 +138,17 @@ class Cluster {
     const clients = new Clients(this.#clock, this.#random.fork(), () => [...this.#nodes.values()]);
     clients.start();
     await trouble();
-    this.#say('peace');
-    this.#network.mend();
-    this.#network.weather = FAIR;
+    this.#log('peace');
+    this.#network.heal();
+    this.#network.faults = NO_FAULTS;
     for (const node of this.#nodes.values()) node.clock.resume();
     for (const id of [...this.#disks.keys()]) await this.#start(id);
     await this.#clock.pass(3_000);
     clients.stop();
     if (this.#callers.violation !== null) throw this.#callers.violation;
-    await this.#until('end of all calls and instances', () => this.#callers.isQuiet, PEACE_MS);
+    await this.#until('end of all calls and instances', () => this.#callers.isQuiet, RECOVERY_MS);
     if (this.#callers.violation !== null) throw this.#callers.violation;
-    await this.#until('end of all runs', () => this.#isIdle(), PEACE_MS);
+    await this.#until('end of all runs', () => this.#isIdle(), RECOVERY_MS);
     return this.#judge(clients);
   }
 
@@ -164,7 +164,7 @@ class Cluster {
   async #storm(): Promise<void> {
     for (const endMs = this.#clock.monotonicMs() + STORM_MS; this.#clock.monotonicMs() < endMs; ) {
       await this.#clock.pass(this.#random.between(1, LONGEST_CALM_MS));
-      await this.#harm();
+      await this.#injectFault();
     }
   }
 
@@ -185,9 +185,9 @@ class Cluster {
     const { id } = answer.value.spec;
     const ended = (): Run | undefined =>
       [...this.#nodes.values()].flatMap(({ stateStore }) => stateStore.run(id) ?? []).find(isTerminal);
-    await this.#until('end of the run that kills', () => ended() !== undefined, PEACE_MS);
+    await this.#until('end of the run that kills', () => ended() !== undefined, RECOVERY_MS);
     const { state, error, attempts } = ended() ?? {};
-    this.#say(`${state} after ${attempts}: ${error}`);
+    this.#log(`${state} after ${attempts}: ${error}`);
     if (state !== 'failed') throw new Violation('what kills is found', `it is ${state}: ${error}`);
   }
 
@@ -195,7 +195,8 @@ class Cluster {
     const { history } = clients;
     const [node] = [...this.#nodes.values()].filter(({ master }) => master !== null);
     if (node === undefined) throw new Violation('liveness', 'no master in the end');
-    for (const { programs } of this.#nodes.values()) for (const words of programs.said) this.#said.add(words);
+    for (const { programs } of this.#nodes.values())
+      for (const words of programs.outputs) this.#outputs.add(words);
     const givenUp = new Set<string>();
     let [repeated, raced, overtaken] = [0, 0, 0];
     for (const runId of new Set(history.accepted.map((acceptance) => acceptance.runId))) {
@@ -208,7 +209,7 @@ class Cluster {
       // So may a run that random crashes made look like their cause.
       if (run?.state === 'failed' && run.deaths !== undefined && this.#faults.crash) givenUp.add(runId);
       const stdout = run?.result?.stdout;
-      if (stdout?.kind === 'inline' && !this.#said.has(stdout.data))
+      if (stdout?.kind === 'inline' && !this.#outputs.has(stdout.data))
         throw new Violation('results are true', `${runId} is to have said "${stdout.data}"`);
       await this.#during(clients.read(node, runId));
     }
@@ -241,7 +242,7 @@ class Cluster {
     return applied.size === 1 && nodes.every(({ stateStore }) => stateStore.activeRuns().length === 0);
   }
 
-  async #harm(): Promise<void> {
+  async #injectFault(): Promise<void> {
     const random = this.#random;
     const node = random.pick([...this.#nodes.values()]);
     const awayMs = random.between(100, LONGEST_ABSENCE_MS);
@@ -254,24 +255,24 @@ class Cluster {
       node.clock.pause();
       this.#clock.after(awayMs, () => node.clock.resume());
     } else if (kind === 'weather') {
-      this.#network.weather = {
+      this.#network.faults = {
         loss: random.pick([0, 0.01, 0.1]),
         doubles: random.pick([0, 0.05]),
         slowestMs: random.pick([2, 20, 200]),
       };
-    } else if (kind === 'mend') this.#network.mend();
+    } else if (kind === 'mend') this.#network.heal();
     else {
       for (const id of this.#ids.filter((other) => other !== node.id && random.chance(0.7))) {
         this.#network.cut(node.id, id);
         if (kind === 'cut') this.#network.cut(id, node.id);
       }
-      this.#clock.after(awayMs, () => this.#network.mend());
+      this.#clock.after(awayMs, () => this.#network.heal());
     }
   }
 
   #crash(node: WholeNode, awayMs: number, kind: string): void {
     this.#note(kind, node, awayMs);
-    for (const words of node.programs.said) this.#said.add(words);
+    for (const words of node.programs.outputs) this.#outputs.add(words);
     this.#disks.set(node.id, node.crash());
     this.#nodes.delete(node.id);
     this.#clock.after(awayMs, () => void this.#start(node.id));
@@ -279,7 +280,7 @@ class Cluster {
 
   #note(kind: string, { id }: WholeNode, awayMs: number): void {
     this.#faults[kind] = (this.#faults[kind] ?? 0) + 1;
-    this.#say(`${kind} ${id.slice(9, 12)} ${awayMs}`);
+    this.#log(`${kind} ${id.slice(9, 12)} ${awayMs}`);
   }
 
   async #start(id: string): Promise<void> {
@@ -310,7 +311,7 @@ class Cluster {
     return work;
   }
 
-  #say(what: string): void {
+  #log(what: string): void {
     this.#trace(`${Math.round(this.#clock.monotonicMs())} ${what}`);
   }
 }

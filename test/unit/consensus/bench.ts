@@ -9,7 +9,7 @@ import type {
   Persist,
   Proposed,
 } from '../../../node/consensus/messages.ts';
-import type { Objection } from '../../../node/consensus/protocol-violations.ts';
+import type { ViolationKind } from '../../../node/consensus/protocol-violations.ts';
 import { Replica } from '../../../node/consensus/replica.ts';
 import type { Configuration, Entry, NodeId } from '../../../node/consensus/types.ts';
 import { MemoryDisk } from '../../support/memory-log-store.ts';
@@ -26,7 +26,7 @@ export class BenchNode {
   readonly id: NodeId;
   readonly disk = new MemoryDisk();
   readonly applied: Entry[] = [];
-  readonly refused: Objection[] = [];
+  readonly refused: ViolationKind[] = [];
   behind: Behind | null = null;
   /** When false, writes wait for `sync`. */
   autoSync = true;

@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:net';
 import { describe, test } from 'node:test';
-import { judgeClock, judgeWayBack, type MemberAnswer } from '../../../node/doctor/check-members.ts';
+import {
+  checkClockSkew,
+  checkInboundConnections,
+  type MemberAnswer,
+} from '../../../node/doctor/check-members.ts';
 import { holderOf, listenersOf } from '../../../node/doctor/listeners.ts';
 import type { Inspection } from '../../../protocols/schema/views.ts';
 import { INSPECTION } from '../mesh/fleet.ts';
@@ -15,14 +19,14 @@ const ahead = (name: string, aheadMs: number): MemberAnswer => ({ view: viewOf(n
 
 describe('the checks that the doctor makes against other members', () => {
   test('the clock is compared with the median member', () => {
-    assert.equal(judgeClock([]).state, 'ok');
-    assert.match(judgeClock([]).message, /--join/);
-    const fine = judgeClock([ahead('a', 60_000), ahead('b', 40), ahead('c', -10)]);
+    assert.equal(checkClockSkew([]).state, 'ok');
+    assert.match(checkClockSkew([]).message, /--join/);
+    const fine = checkClockSkew([ahead('a', 60_000), ahead('b', 40), ahead('c', -10)]);
     assert.deepEqual([fine.state, fine.message], ['ok', 'within 0.0 s of b']);
-    const late = judgeClock([ahead('a', 60_000)]);
+    const late = checkClockSkew([ahead('a', 60_000)]);
     assert.equal(late.state, 'missing');
     assert.match(late.message, /^60\.0 s behind a: .*chrony/);
-    assert.match(judgeClock([ahead('a', -7_000)]).message, /^7\.0 s ahead of a/);
+    assert.match(checkClockSkew([ahead('a', -7_000)]).message, /^7\.0 s ahead of a/);
   });
 
   test('a member that cannot connect back to the node is named', () => {
@@ -42,9 +46,9 @@ describe('the checks that the doctor makes against other members', () => {
       }),
       aheadMs: 0,
     });
-    assert.equal(judgeWayBack(viewOf('here'), []), null, 'no member was queried');
-    assert.equal(judgeWayBack(viewOf('here'), [peer(true)])?.state, 'ok');
-    const cutOff = judgeWayBack(viewOf('here'), [peer(true), peer(false)]);
+    assert.equal(checkInboundConnections(viewOf('here'), []), null, 'no member was queried');
+    assert.equal(checkInboundConnections(viewOf('here'), [peer(true)])?.state, 'ok');
+    const cutOff = checkInboundConnections(viewOf('here'), [peer(true), peer(false)]);
     assert.equal(cutOff?.state, 'missing');
     assert.match(cutOff.message, /^other .* \[2001:db8::1\]:8300: .*--announce/);
   });

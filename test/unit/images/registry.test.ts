@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { OWN_ARCHITECTURE } from '../../../node/images/start.ts';
 import { parseImageReference } from '../../../protocols/schema/oci-image.ts';
 import { MockRegistry } from '../../support/oci-images.ts';
-import { contentOf, failure, storeBench, value } from './store-bench.ts';
+import { contentOf, failure, storeFixture, value } from './store-fixture.ts';
 
 const ME = { username: 'me', password: 'p:w' };
 
@@ -31,7 +31,7 @@ test("references follow Docker's rules", () => {
 });
 
 test('a token is fetched with the credentials, and again when it has expired', async () => {
-  await using bench = await storeBench();
+  await using bench = await storeFixture();
   const { registry } = bench;
   registry.login = 'me:p:w';
   const reference = registry.tag('v1', await registry.image([{ a: '1' }]));
@@ -47,7 +47,7 @@ test('a token is fetched with the credentials, and again when it has expired', a
 });
 
 test('an index gives the wanted architecture, and names the others', async () => {
-  await using bench = await storeBench();
+  await using bench = await storeFixture();
   const { registry } = bench;
   const config = { Cmd: ['run'], WorkingDir: 'app/', ExposedPorts: { '90/tcp': {}, '53/udp': {}, 80: {} } };
   const own = await registry.image([], { config });
@@ -66,7 +66,7 @@ test('an index gives the wanted architecture, and names the others', async () =>
 });
 
 test('manifests and layers must match their digests', async () => {
-  await using bench = await storeBench();
+  await using bench = await storeFixture();
   const { registry } = bench;
   const [image, other] = [await registry.image([{ a: '1' }]), await registry.image([{ a: '2' }])];
   const pull = await bench.pullOf(registry.tag('v1', image));
@@ -81,7 +81,7 @@ test('manifests and layers must match their digests', async () => {
 });
 
 test('a broken download is repeated', async () => {
-  await using bench = await storeBench();
+  await using bench = await storeFixture();
   const { registry } = bench;
   const pull = await bench.pullOf(registry.tag('v1', await registry.image([{ a: '1' }])));
   registry.intercept = (_request, response) => {
@@ -95,7 +95,7 @@ test('a broken download is repeated', async () => {
 test('registries, token services and redirects obey the dial rules, and a redirect gets no credentials', async () => {
   using storage = await MockRegistry.start();
   using closed = await MockRegistry.start();
-  await using bench = await storeBench({ registries: [storage.host] });
+  await using bench = await storeFixture({ registries: [storage.host] });
   const { registry } = bench;
   registry.login = 'me:p:w';
   const reference = registry.tag('v1', await registry.image([{ a: '1' }]));

@@ -7,10 +7,10 @@ import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { findProgram } from '../../../node/images/image-root.ts';
 import { OWN_ARCHITECTURE } from '../../../node/images/start.ts';
 import { digestOf, executable, ImageContent, link, tarOf } from '../../support/oci-images.ts';
-import { contentOf, failure, storeBench, value } from './store-bench.ts';
+import { contentOf, failure, storeFixture, value } from './store-fixture.ts';
 
 test('an untrusted layer writes nothing outside the root, and has no devices or setuid files', async () => {
-  await using bench = await storeBench();
+  await using bench = await storeFixture();
   const { registry } = bench;
   const outside = join(bench.directory, 'outside');
   mkdirSync(outside);
@@ -54,7 +54,7 @@ test('an untrusted layer writes nothing outside the root, and has no devices or 
 });
 
 test('zstd layers with several frames, and tar archives without an end marker, unpack', async () => {
-  await using bench = await storeBench();
+  await using bench = await storeFixture();
   const skippable = Buffer.from('502a4d1804000000aabbccdd', 'hex');
   const compress = (tar: Buffer) =>
     Buffer.concat([
@@ -89,7 +89,7 @@ function dockerSave(layers: readonly Buffer[], stored = layers, count = 1): Prom
 }
 
 test('archives of both formats load, and broken ones are refused', async () => {
-  await using bench = await storeBench();
+  await using bench = await storeFixture();
   const content = new ImageContent();
   const [own, other] = [await content.image([{ a: 'oci' }]), await content.image([{ a: 'other' }])];
   const unsaved = { ...own, digest: digestOf(Buffer.from('not saved')) };
@@ -112,7 +112,7 @@ test('archives of both formats load, and broken ones are refused', async () => {
 });
 
 test('images of one tenant share layers, and another tenant gains nothing from their digests', async () => {
-  await using bench = await storeBench();
+  await using bench = await storeFixture();
   const { registry } = bench;
   registry.login = 'me:pw';
   const me = { username: 'me', password: 'pw' };
@@ -138,7 +138,7 @@ test('images of one tenant share layers, and another tenant gains nothing from t
 });
 
 test('a cached image needs no registry after a restart or a reboot, and a damaged download is replaced', async () => {
-  await using bench = await storeBench();
+  await using bench = await storeFixture();
   const { registry } = bench;
   const pull = await bench.pullOf(registry.tag('v1', await registry.image([{ a: '1' }])));
   const first = value(await bench.acquire(pull));
@@ -164,7 +164,7 @@ test('a cached image needs no registry after a restart or a reboot, and a damage
 });
 
 test('the cache evicts whole idle images, and refuses what is too large or meets a full disk', async () => {
-  await using bench = await storeBench({ maxBytes: 2 ** 20 });
+  await using bench = await storeFixture({ maxBytes: 2 ** 20 });
   const { registry } = bench;
   const pull = async (data: Buffer) => bench.pull(registry.tag('v', await registry.image([{ data }])));
   const [used, idle] = [value(await pull(randomBytes(200_000))), value(await pull(randomBytes(200_000)))];

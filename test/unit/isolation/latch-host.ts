@@ -9,15 +9,15 @@ const directory = process.argv[2] as string;
 const filePath = join(directory, 'source');
 await writeFile(filePath, `: > ${join(directory, 'mark')}`);
 // Without util-linux, only the latch itself can make the shell exit.
-const launcher = new ProcessExecutor(
+const executor = new ProcessExecutor(
   { directory: join(directory, 'work'), searchPath: '/nowhere' },
   { clock: systemClock, logger: silentLogger },
 );
-await launcher.start();
+await executor.start();
 setInterval(() => undefined, 1000);
-const user = await launcher.lendUser('latched', 1);
+const user = await executor.lendUser('latched', 1);
 if (!user.ok) throw new Error(user.error);
-await launcher.launch(
+await executor.launch(
   {
     runId: 'latched',
     attempt: 1,

@@ -17,7 +17,7 @@ import { isAlive } from '../worker/launch-bench.ts';
 
 const HOST = fileURLToPath(new URL('./latch-host.ts', import.meta.url));
 
-async function withLauncher(
+async function withExecutor(
   task: (
     launch: (
       source: string,
@@ -28,19 +28,19 @@ async function withLauncher(
   ) => Promise<void>,
 ): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), 'fsched-latch-'));
-  const launcher = new ProcessExecutor(
+  const executor = new ProcessExecutor(
     { directory: join(directory, 'work'), searchPath: process.env.PATH ?? '' },
     { clock: systemClock, logger: silentLogger },
   );
-  await launcher.start();
+  await executor.start();
   try {
     await task(async (source, enter, options = {}) => {
       const { kill = new AbortController().signal, command = 'sh' } = options;
       const filePath = join(directory, 'source');
       await writeFile(filePath, source);
-      const user = await launcher.lendUser('latched', 1);
+      const user = await executor.lendUser('latched', 1);
       assert.ok(user.ok);
-      return launcher.launch(
+      return executor.launch(
         {
           runId: 'latched',
           attempt: 1,
@@ -63,14 +63,14 @@ async function withLauncher(
     }, directory);
     assert.deepEqual(await readdir(join(directory, 'work')), ['.pipes']);
   } finally {
-    await launcher.stop();
+    await executor.stop();
     await rm(directory, { recursive: true });
   }
 }
 
 describe('the latch', () => {
   test('starts the program only after it has entered its partition, with the same pid, environment and descriptors', () =>
-    withLauncher(async (launch, directory) => {
+    withExecutor(async (launch, directory) => {
       const mark = join(directory, 'mark');
       let entered = 0;
       let enteredAtNs = 0n;
@@ -112,7 +112,7 @@ describe('the latch', () => {
     }));
 
   test('starts nothing and leaves no shell if the process cannot enter its partition', () =>
-    withLauncher(async (launch, directory) => {
+    withExecutor(async (launch, directory) => {
       const mark = join(directory, 'mark');
       let entered = 0;
       const launched = await launch(`: > ${mark}`, async (pid) => {
@@ -127,7 +127,7 @@ describe('the latch', () => {
     }));
 
   test('does not start a program that is killed while it waits', () =>
-    withLauncher(async (launch, directory) => {
+    withExecutor(async (launch, directory) => {
       const mark = join(directory, 'mark');
       const kill = new AbortController();
       const launched = await launch(`: > ${mark}`, async () => kill.abort(), { kill: kill.signal });
@@ -145,8 +145,8 @@ describe('the latch', () => {
       assert.ok(isAlive(pid));
       host.kill('SIGKILL');
       await once(host, 'exit');
-      for (let look = 0; isAlive(pid); look++) {
-        assert.ok(look < 1000, 'the shell still waits');
+      for (let poll = 0; isAlive(pid); poll++) {
+        assert.ok(poll < 1000, 'the shell still waits');
         await new Promise<void>((resolve) => systemClock.after(2, resolve));
       }
       assert.equal(existsSync(join(directory, 'mark')), false);

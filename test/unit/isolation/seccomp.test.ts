@@ -4,7 +4,7 @@ import { describe, test } from 'node:test';
 import { assemble, type Statement } from '../../../node/worker/isolation/seccomp/bpf.ts';
 import {
   type Architecture,
-  JUDGED_CALLS,
+  CONDITIONAL_CALLS,
   LAST_CALL,
   REFUSED_CALLS,
 } from '../../../node/worker/isolation/seccomp/calls.ts';
@@ -81,7 +81,7 @@ for (const architecture of ['x64', 'arm64'] as const satisfies Architecture[]) {
     });
 
     test('allows creating processes and threads, but not namespaces', () => {
-      const { clone, clone3, unshare } = JUDGED_CALLS;
+      const { clone, clone3, unshare } = CONDITIONAL_CALLS;
       const [SIGCHLD, THREAD, FILES] = [17, 0x3d_0f00, 0x400];
       for (const flags of [SIGCHLD, THREAD]) assert.equal(verdict(clone[architecture], flags), ALLOWED);
       assert.equal(verdict(unshare[architecture], FILES), ALLOWED);
@@ -96,7 +96,7 @@ for (const architecture of ['x64', 'arm64'] as const satisfies Architecture[]) {
     });
 
     test('allows only four socket families and the default personality', () => {
-      const { socket, personality } = JUDGED_CALLS;
+      const { socket, personality } = CONDITIONAL_CALLS;
       for (const family of [1, 2, 10, 16]) assert.equal(verdict(socket[architecture], family), ALLOWED);
       for (const family of [0, 3, 17, 38, 40, 44])
         assert.equal(verdict(socket[architecture], family), EAFNOSUPPORT);
@@ -135,7 +135,7 @@ for (const [architecture, path] of [
     );
     const last = Math.max(...numbers.values());
     let compared = 0;
-    for (const [name, call] of Object.entries({ ...REFUSED_CALLS, ...JUDGED_CALLS })) {
+    for (const [name, call] of Object.entries({ ...REFUSED_CALLS, ...CONDITIONAL_CALLS })) {
       const number: number | null = call[architecture];
       // Headers may be older than the call.
       if (number !== null && number > last) continue;

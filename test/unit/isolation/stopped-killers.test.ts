@@ -37,7 +37,7 @@ const livingOf = async (uid: number): Promise<number[]> =>
     alive && readOwner(pid) === uid ? [pid] : [],
   );
 
-async function among(task: (user: { readonly uid: number; readonly gid: number }) => Promise<void>) {
+async function withStoppers(task: (user: { readonly uid: number; readonly gid: number }) => Promise<void>) {
   const { first: uid } = rangeOf(1);
   const become = ['--reuid', String(uid), '--regid', String(uid), '--clear-groups', '--'];
   const child = spawn('setpriv', [...become, '/usr/bin/python3', '-c', STOPPERS], {
@@ -67,13 +67,13 @@ describe('programs that send SIGSTOP to the helper that kills them', {
   timeout: HANG_MS,
 }, () => {
   test('are killed when their user is swept', () =>
-    among(async (user) => {
+    withStoppers(async (user) => {
       assert.equal(await killUser(user, ports), true);
       assert.deepEqual(await livingOf(user.uid), []);
     }));
 
   test('are killed at the end of their run', () =>
-    among(async (user) => {
+    withStoppers(async (user) => {
       const marks = { runId: 'stopper', attempt: 1, directory: '/none/stopper-1', root: null, user };
       assert.equal(await killAttempt(marks, ports), true);
       assert.deepEqual(await livingOf(user.uid), []);
@@ -86,7 +86,7 @@ describe('programs that send SIGSTOP to the helper that kills them', {
       stdio: 'ignore',
     });
     try {
-      await among(async (user) => {
+      await withStoppers(async (user) => {
         assert.equal(await killUser(user, ports), true);
         for (const { exitCode, signalCode } of [root, neighbour])
           assert.deepEqual([exitCode, signalCode], [null, null]);
@@ -100,7 +100,7 @@ describe('programs that send SIGSTOP to the helper that kills them', {
     const root = await mkdtemp(join(tmpdir(), 'fsched-stopped-'));
     await chmod(root, 0o711);
     try {
-      await among(async ({ uid }) => {
+      await withStoppers(async ({ uid }) => {
         const directory = join(root, 'work', 'stopper-1');
         await mkdir(join(directory, 'inside'), { recursive: true });
         for (const path of [join(directory, 'inside'), directory]) await chown(path, uid, uid);
@@ -108,12 +108,12 @@ describe('programs that send SIGSTOP to the helper that kills them', {
         await symlink(`1:1:another-boot:${directory}`, join(CLAIMS_DIRECTORY, String(uid)));
         const isolation = { ...PLAIN, runAs: { first: uid, last: uid } };
         const options = { directory: join(root, 'work'), searchPath: process.env.PATH ?? '', isolation };
-        const told: string[] = [];
-        const logger = { ...silentLogger, info: (_: object, message: string) => void told.push(message) };
+        const logged: string[] = [];
+        const logger = { ...silentLogger, info: (_: object, message: string) => void logged.push(message) };
         const launcher = new ProcessExecutor(options, { ...ports, logger });
         await launcher.start();
         assert.equal(launcher.trouble, null);
-        assert.deepEqual(told, ['programs are isolated'], 'the sweep of the user removed the directory');
+        assert.deepEqual(logged, ['programs are isolated'], 'the sweep of the user removed the directory');
         assert.deepEqual((await readdir(join(root, 'work'))).sort(), ['.pipes']);
         assert.deepEqual(await livingOf(uid), []);
         await launcher.stop();

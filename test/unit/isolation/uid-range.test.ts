@@ -39,8 +39,8 @@ describe('a range of user ids', () => {
   test('allocates the id that was released longest ago first', () => {
     const pool = new UidPool({ first: 5, last: 7 });
     assert.deepEqual([pool.take(), pool.take(), pool.take(), pool.take()], [5, 6, 7, null]);
-    pool.give(6);
-    pool.give(5);
+    pool.release(6);
+    pool.release(5);
     assert.equal(pool.size, 2);
     assert.deepEqual([pool.take(), pool.take(), pool.take()], [6, 5, null]);
   });

@@ -18,18 +18,18 @@ test('messages are parsed identically however the stream is split into chunks', 
     fc.property(
       fc.array(output, { maxLength: 20 }),
       fc.infiniteStream(fc.integer({ min: 1, max: 60 })),
-      (said, cuts) => {
-        const stream = Buffer.concat(said.map(({ id, bytes }) => frameOf(id, 'o', bytes)));
+      (sent, cuts) => {
+        const stream = Buffer.concat(sent.map(({ id, bytes }) => frameOf(id, 'o', bytes)));
         const reader = new AnswerReader();
-        const heard = [];
+        const received = [];
         for (let at = 0; at < stream.length; ) {
           const end = at + (cuts.next().value as number);
-          heard.push(...reader.read(stream.subarray(at, end)));
+          received.push(...reader.read(stream.subarray(at, end)));
           at = end;
         }
         assert.deepEqual(
-          heard,
-          said.map(({ id, bytes }) => ({ kind: 'stdout', id, bytes })),
+          received,
+          sent.map(({ id, bytes }) => ({ kind: 'stdout', id, bytes })),
         );
       },
     ),

@@ -1,10 +1,10 @@
 /** The conformance suite of test/resctrl on the emulator, as machines of several kinds. */
 import type { EmulatorOptions } from '../../../node/llc/emulator/emulator.ts';
 import { ProcProcesses } from '../../../node/llc/emulator/processes.ts';
-import type { Subject } from '../../resctrl/bench.ts';
 import { describeResctrl } from '../../resctrl/conformance.ts';
-import { emulate, SimulatedProcesses } from '../../resctrl/paper-machine.ts';
+import type { Subject } from '../../resctrl/fixture.ts';
 import { spawnProcess } from '../../resctrl/processes.ts';
+import { emulate, SimulatedProcesses } from '../../resctrl/simulated-machine.ts';
 
 const KIB = 1024;
 const twoSockets = [

@@ -10,7 +10,7 @@ import { ResctrlLock } from '../../../node/llc/resctrl/lock.ts';
 import { ResctrlError } from '../../../node/llc/resctrl/port.ts';
 import { RealResctrl } from '../../../node/llc/resctrl/real.ts';
 import { DirectoryFlock, FlockError } from '../../../node/os/flock.ts';
-import { refusal } from '../../resctrl/bench.ts';
+import { refusal } from '../../resctrl/fixture.ts';
 import { eventually } from '../../support/eventually.ts';
 import { settled } from '../../support/fake-clock.ts';
 

@@ -8,7 +8,7 @@ import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts
 import { Offers } from '../../../node/scheduler/capacity/offer-index.ts';
 import { type DomainOffer, offersOf } from '../../../node/scheduler/capacity/offers.ts';
 import type { WayDemand } from '../../../node/scheduler/demand.ts';
-import { type Holder, LentWays } from '../../../node/state/lent-ways.ts';
+import { AllocatedWays, type Holder } from '../../../node/state/lent-ways.ts';
 import { describeCapacity } from '../../../node/worker/capacity.ts';
 import { specOf } from '../../builders/nouns.ts';
 import { freeWaysOf, Rig, take, watched } from '../llc/partitions-rig.ts';
@@ -84,7 +84,7 @@ for (const [name, make] of NODES) {
             const [domain] = domains;
             assert.ok(domain);
             const notice = { node: 'n', domains: [{ ...domain, cpus: CPUS }], runs, takesRuns: true };
-            const [view] = offersOf([notice], [new LentWays(held.map(({ holder }) => holder))]);
+            const [view] = offersOf([notice], [new AllocatedWays(held.map(({ holder }) => holder))]);
             assert.ok(view);
             assert.equal(view.freeWays, freeWaysOf(partitions, 0), 'free ways');
             const demand = specOf(todo);
@@ -126,7 +126,7 @@ test('the master and the node agree that sixteen cache-insensitive runs share fo
       runs,
       takesRuns: true,
     };
-    return offersOf([notice], [new LentWays(held)]);
+    return offersOf([notice], [new AllocatedWays(held)]);
   };
   const demand = specOf({ ways: 1, sensitive: false });
   for (let run = 0; run < 16; run++) {

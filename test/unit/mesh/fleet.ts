@@ -181,7 +181,7 @@ export class Fleet implements AsyncDisposable {
     const shelf = new MemoryBlobStore();
     const mesh = await openMesh(
       { listen: ['/ip4/127.0.0.1/tcp/0'], ...rest, keyFile },
-      { clock, random: systemRandom, logger: silentLogger, shelf, door },
+      { clock, random: systemRandom, logger: silentLogger, shelf, authenticator: door },
     );
     const recorder = new Recorder();
     const node = { mesh, recorder, shelf, keyFile };

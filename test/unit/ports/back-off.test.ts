@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { backOff, spread } from '../../../node/lib/back-off.ts';
+import { backOff, withJitter } from '../../../node/lib/back-off.ts';
 
 const RANGE = { firstMs: 250, longestMs: 15_000 };
 
@@ -12,6 +12,6 @@ test('a delay doubles with each failure, from the first to the longest', () => {
 });
 
 test('a jittered delay is between half and all of the original', () => {
-  const at = (next: number) => spread(1000, { next: () => next, id: () => '' });
+  const at = (next: number) => withJitter(1000, { next: () => next, id: () => '' });
   assert.deepEqual([0, 0.5, 0.999].map(at), [500, 750, 999.5]);
 });

@@ -74,6 +74,6 @@ test("a shell's process substitution can be read as a file", () => {
     import { readSmallFile } from ${JSON.stringify(new URL('../../../node/os/small-file.ts', import.meta.url).href)};
     console.log(await readSmallFile(process.argv[1]));`;
   const command = `"$0" --import tsx --input-type=module -e "$1" <(sleep 0.1; echo a-token)`;
-  const heard = execFileSync('bash', ['-c', command, process.execPath, program], { encoding: 'utf8' });
-  assert.equal(heard, 'a-token\n\n');
+  const output = execFileSync('bash', ['-c', command, process.execPath, program], { encoding: 'utf8' });
+  assert.equal(output, 'a-token\n\n');
 });

@@ -20,11 +20,11 @@ const row = (local: string, remote: string, { state = '01', uid = 1234, inode = 
 
 async function ownerIn(rows: readonly string[], rows6: readonly string[] = []): Promise<number | null> {
   const folder = await mkdtemp(join(tmpdir(), 'fsched-sockets-'));
-  const stateStore = { ipv4: join(folder, 'tcp'), ipv6: join(folder, 'tcp6') };
-  await writeFile(stateStore.ipv4, HEAD + rows.join(''));
-  await writeFile(stateStore.ipv6, HEAD + rows6.join(''));
+  const tablePaths = { ipv4: join(folder, 'tcp'), ipv6: join(folder, 'tcp6') };
+  await writeFile(tablePaths.ipv4, HEAD + rows.join(''));
+  await writeFile(tablePaths.ipv6, HEAD + rows6.join(''));
   try {
-    return await new SocketOwners(stateStore).ownerOf(US, THEM);
+    return await new SocketOwners(tablePaths).ownerOf(US, THEM);
   } finally {
     await rm(folder, { recursive: true });
   }

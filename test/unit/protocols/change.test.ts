@@ -1,7 +1,7 @@
 /** Pins the results of the frozen rule 1 for detecting changes, on which every node's replicated state depends. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Change, changeOf, joinChanges } from '../../../protocols/schema/change.ts';
+import { type Change, changeOf, mergeChanges } from '../../../protocols/schema/change.ts';
 
 const series = (held: boolean, seconds: readonly number[]) => ({
   ways: 4,
@@ -44,15 +44,15 @@ test('the frozen rule 1 merges changes as recorded', () => {
     ...changes,
   });
   const known = change({});
-  assert.deepEqual(joinChanges(null, known), known);
-  assert.equal(joinChanges(known, change({ sinceMs: 20, beforeSeconds: 2, afterSeconds: 1.2 })), null);
+  assert.deepEqual(mergeChanges(null, known), known);
+  assert.equal(mergeChanges(known, change({ sinceMs: 20, beforeSeconds: 2, afterSeconds: 1.2 })), null);
   assert.deepEqual(
-    joinChanges(known, change({ sinceMs: 20, beforeSeconds: 2, afterSeconds: 4 })),
+    mergeChanges(known, change({ sinceMs: 20, beforeSeconds: 2, afterSeconds: 4 })),
     change({ sinceMs: 20, beforeSeconds: 1, afterSeconds: 4 }),
   );
   const elsewhere = change({ sinceMs: 20, ways: 8, afterSeconds: 3 });
-  assert.deepEqual(joinChanges(known, elsewhere), { ...elsewhere, sinceMs: 10 });
-  assert.deepEqual(joinChanges(known, { ...elsewhere, held: false }), known);
+  assert.deepEqual(mergeChanges(known, elsewhere), { ...elsewhere, sinceMs: 10 });
+  assert.deepEqual(mergeChanges(known, { ...elsewhere, held: false }), known);
   const faster = change({ sinceMs: 20, ways: 8, afterSeconds: 0.5 });
-  assert.deepEqual(joinChanges(known, faster), faster);
+  assert.deepEqual(mergeChanges(known, faster), faster);
 });

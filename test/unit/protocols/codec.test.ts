@@ -5,7 +5,7 @@ import { encode as encodeCbor } from 'cborg';
 import fc from 'fast-check';
 import type { TSchema } from 'typebox';
 import { decodeCommand, encodeCommand } from '../../../node/state/commands.ts';
-import { judgeDigest, judgeNotice, MAX_MESSAGE_BYTES } from '../../../protocols/gossip/index.ts';
+import { MAX_MESSAGE_BYTES, validateDigest, validateNotice } from '../../../protocols/gossip/index.ts';
 import { CapacityNotice, ClusterDigest } from '../../../protocols/schema/capacity.ts';
 import { check, isValid } from '../../../protocols/schema/check.ts';
 import { Command } from '../../../protocols/schema/command.ts';
@@ -205,16 +205,16 @@ test('a validation error names the invalid part and the expected value', () => {
 test('gossip is accepted only from the member that it describes', () => {
   const bytes = encode(CapacityNotice, notice('a', 1));
   const members = (id: string) => id !== 'stranger';
-  assert.deepEqual(judgeNotice('a', bytes, members), { verdict: 'accept', message: notice('a', 1) });
-  assert.equal(judgeNotice('b', bytes, members).verdict, 'reject');
-  assert.equal(judgeNotice('stranger', bytes, members).verdict, 'ignore');
-  const long = judgeNotice('a', new Uint8Array(MAX_MESSAGE_BYTES + 1), members);
+  assert.deepEqual(validateNotice('a', bytes, members), { verdict: 'accept', message: notice('a', 1) });
+  assert.equal(validateNotice('b', bytes, members).verdict, 'reject');
+  assert.equal(validateNotice('stranger', bytes, members).verdict, 'ignore');
+  const long = validateNotice('a', new Uint8Array(MAX_MESSAGE_BYTES + 1), members);
   assert.deepEqual(long, { verdict: 'reject', reason: 'too long' });
-  assert.equal(judgeNotice('a', new Uint8Array([255]), members).verdict, 'reject');
+  assert.equal(validateNotice('a', new Uint8Array([255]), members).verdict, 'reject');
   const versions = { members: 0, tasks: 0, profiles: 0, runs: 0, models: 0, observations: 0 };
   const digest = { term: 1, master: 'a', commitIndex: 0, versions, queued: 0, running: 0 };
-  assert.equal(judgeDigest('a', encode(ClusterDigest, digest), members).verdict, 'accept');
-  assert.equal(judgeDigest('b', encode(ClusterDigest, digest), members).verdict, 'reject');
+  assert.equal(validateDigest('a', encode(ClusterDigest, digest), members).verdict, 'accept');
+  assert.equal(validateDigest('b', encode(ClusterDigest, digest), members).verdict, 'reject');
 });
 
 test('a capacity notice with 1,024 runs fits in a gossip message', () => {

@@ -7,9 +7,9 @@ import fc from 'fast-check';
 import { requestJoin } from '../../../protocols/join/client.ts';
 import { serveJoin } from '../../../protocols/join/handler.ts';
 import { inviteAsDialler, proveAsDialler } from '../../../protocols/proof/client.ts';
-import { inviteAsAnswerer, proveAsAnswerer, readHello } from '../../../protocols/proof/handler.ts';
+import { inviteAsResponder, proveAsResponder, readHello } from '../../../protocols/proof/handler.ts';
 import {
-  type Known,
+  type KnownCredential,
   type LookUp,
   MAX_FRAME_BYTES,
   type ProofParties,
@@ -42,13 +42,13 @@ const judge = async (right: boolean) => (right ? null : ('WRONG_TOKEN' as const)
 
 /** The credential lookup of a member whose cluster has this token. */
 const knows =
-  (token: string, refusal: Known['refusal'] = null): LookUp =>
+  (token: string, refusal: KnownCredential['refusal'] = null): LookUp =>
   ({ type, id }) =>
     type === 'token' && id === tokenId(token) ? { key: joinKey(token), refusal } : null;
 
 async function answer(stream: Stream, lookUp: LookUp, ends: Partial<ProofParties> = {}) {
   const reader = new StreamReader(stream);
-  return proveAsAnswerer(stream, reader, await readHello(reader), lookUp, { ...PARTIES, ...ends }, judge);
+  return proveAsResponder(stream, reader, await readHello(reader), lookUp, { ...PARTIES, ...ends }, judge);
 }
 
 /** Runs both sides of the proof, and returns the refusal that each one sees, or null. */
@@ -103,7 +103,7 @@ test('a node that has not caught up responds NOT_READY, and counts no failed pro
     proveAsDialler(near, new StreamReader(near), BEARER, PARTIES),
     (async () => {
       const hello = await readHello(reader);
-      await proveAsAnswerer(
+      await proveAsResponder(
         far,
         reader,
         hello,
@@ -132,7 +132,7 @@ test('an inviting member and the invited node authenticate each other', async ()
         const hello = await readHello(reader);
         assert.equal(hello.bearer, null);
         const own = token === null ? null : joinCredential(token);
-        return inviteAsAnswerer(far, reader, hello, own, PARTIES, judge);
+        return inviteAsResponder(far, reader, hello, own, PARTIES, judge);
       })().catch(() => 'broken off'),
     ]);
     return [dialled.ok ? dialled.value : dialled.error, answered];

@@ -103,8 +103,8 @@ test('requests through a reverse proxy need a token, and foreign origins are sti
   ])
     assert.equal(await ask({ host: 'fsched.example.org', origin }), 403, origin);
   assert.equal(await ask({ host: 'evil.example' }), 403);
-  const said = await rest.call('GET', '/tasks', undefined, { host: 'evil.example' });
-  assert.match(String(said.json.message), /--allowed-host NAME/);
+  const refused = await rest.call('GET', '/tasks', undefined, { host: 'evil.example' });
+  assert.match(String(refused.json.message), /--allowed-host NAME/);
 });
 
 test('invalid HTTP gets 400 and the connection is closed', async () => {

@@ -12,7 +12,7 @@ import { SCOPES, type Scope } from '../../../protocols/schema/token.ts';
 import { localUser, nobodyTrusted, other, type Rest, sendRaw, startRest } from './harness.ts';
 import { SCOPE_OF } from './routes.ts';
 
-const strangers = () => startRest({}, undefined, { trusts: nobodyTrusted });
+const startUntrusting = () => startRest({}, undefined, { trusts: nobodyTrusted });
 const ROUTES = Object.entries(SCOPE_OF).flatMap(([route, needed]) => {
   const [first, path] = route.split(' ') as [string, string];
   return (first === 'GET' ? ['GET', 'HEAD'] : [first]).map((method) => ({
@@ -35,7 +35,7 @@ function assertUntouched({ backend }: Rest): void {
 
 describe('tokens', () => {
   test('an anonymous caller gets only the brief health status and the API description', async () => {
-    await using rest = await strangers();
+    await using rest = await startUntrusting();
     for (const { route, method, path, isOpen } of ROUTES) {
       const reply = await rest.call(method, path, method === 'POST' ? SUBMIT : undefined);
       assert.equal(reply.status, isOpen ? 200 : 401, route);
@@ -52,7 +52,7 @@ describe('tokens', () => {
   });
 
   test('every route enforces its scope, and a 403 names the missing one', async () => {
-    await using rest = await strangers();
+    await using rest = await startUntrusting();
     const headers = Object.fromEntries(SCOPES.map((scope) => [scope, rest.backend.addToken(scope, scope)]));
     for (const { route, method, path, needed, isOpen } of ROUTES) {
       for (const [rank, scope] of SCOPES.entries()) {
@@ -102,14 +102,14 @@ describe('tokens', () => {
   });
 
   test('a token in the URL is ignored', async () => {
-    await using rest = await strangers();
+    await using rest = await startUntrusting();
     rest.backend.addToken('secret', 'admin');
     for (const query of ['access_token=secret', 'token=secret', 'authorization=Bearer%20secret'])
       assert.equal((await rest.call('GET', `/tasks?${query}`)).status, 401, query);
   });
 
   test('with a token, any Host and Origin are accepted', async () => {
-    await using rest = await strangers();
+    await using rest = await startUntrusting();
     const headers = { host: 'node.example.org', origin: 'http://page.example.org' };
     const token = rest.backend.addToken('secret', 'read');
     assert.equal((await rest.call('GET', '/tasks', undefined, { ...headers, ...token })).status, 200);
@@ -139,8 +139,8 @@ describe('local users', () => {
       assert.equal(status, 200, host);
     }
     const twice = 'GET /tasks HTTP/1.1\r\nHost: localhost\r\n\r\n'.repeat(2);
-    const heard = await sendRaw(rest.port, twice, /200 OK.*200 OK/s);
-    assert.equal(heard.match(/200 OK/g)?.length, 2);
+    const received = await sendRaw(rest.port, twice, /200 OK.*200 OK/s);
+    assert.equal(received.match(/200 OK/g)?.length, 2);
   });
 
   test('the owner of a connection is looked up only once', async () => {
@@ -252,7 +252,7 @@ describe('local users', () => {
 describe('requests forwarded over the mesh', () => {
   /** Starts a master, and a member that forwards every request to it. */
   async function pair(from: string, atFollower: Scope = 'admin') {
-    const master = await strangers();
+    const master = await startUntrusting();
     const follower = await startRest();
     follower.backend.scopes.set('node-a', atFollower);
     const authority = other(master, 'node-m', from);
@@ -326,7 +326,7 @@ describe('requests forwarded over the mesh', () => {
   });
 
   test("no header can make a local request pass as a member's", async () => {
-    await using rest = await strangers();
+    await using rest = await startUntrusting();
     const headers = { 'fsched-served-by': 'node-a', 'fsched-not-master': '1', from: 'node-a' };
     assert.equal((await rest.call('POST', '/submit', SUBMIT, headers)).status, 401);
   });

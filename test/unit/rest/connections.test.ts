@@ -19,13 +19,13 @@ class Arrival extends EventEmitter {
   readonly remotePort = ++Arrival.#ports;
   readonly localAddress = '192.0.2.200';
   destroyed = false;
-  told = '';
+  response = '';
   constructor(address: string) {
     super();
     this.remoteAddress = address;
   }
   end(text: string): void {
-    this.told = text;
+    this.response = text;
   }
   destroy(): void {
     if (this.destroyed) return;
@@ -53,26 +53,26 @@ function setUp({ tls = false, maxConnections = 1000, maxConnectionsPerAddress = 
 describe('the per-network connection limit', () => {
   test('counts all addresses of an IPv6 /64 together', () => {
     const { arrive } = setUp();
-    const told = ['2001:db8::1', '2001:db8::2', '2001:db8:0:0:3::1', '2001:db8:0:1::1', '2001:db8::'].map(
-      (address) => arrive(address).told.slice(0, 12),
+    const response = ['2001:db8::1', '2001:db8::2', '2001:db8:0:0:3::1', '2001:db8:0:1::1', '2001:db8::'].map(
+      (address) => arrive(address).response.slice(0, 12),
     );
-    assert.deepEqual(told, ['', '', 'HTTP/1.1 503', '', 'HTTP/1.1 503']);
+    assert.deepEqual(response, ['', '', 'HTTP/1.1 503', '', 'HTTP/1.1 503']);
   });
 
   test('counts a TLS connection before its handshake and sends the refusal after it', () => {
     const { arrive, server, connections } = setUp({ tls: true });
     const held = [arrive('192.0.2.1'), arrive('192.0.2.1')];
     const refused = arrive('192.0.2.1');
-    assert.equal(refused.told, '', 'no HTTP is sent before the handshake');
+    assert.equal(refused.response, '', 'no HTTP is sent before the handshake');
     const secure = Object.assign(new Arrival('192.0.2.1'), { remotePort: refused.remotePort });
     server.emit('secureConnection', secure);
-    assert.match(secure.told, /^HTTP\/1\.1 503 /);
+    assert.match(secure.response, /^HTTP\/1\.1 503 /);
     assert.equal(connections.isRefused(secure as unknown as Socket), true);
     held[0]?.destroy();
     const next = arrive('192.0.2.1');
     const speaks = Object.assign(new Arrival('192.0.2.1'), { remotePort: next.remotePort });
     server.emit('secureConnection', speaks);
-    assert.equal(speaks.told, '');
+    assert.equal(speaks.response, '');
   });
 
   test('evicts the longest-idle connection of the same network, never a busy one', () => {
@@ -82,13 +82,13 @@ describe('the per-network connection limit', () => {
       connections.beginRequest(each as unknown as Socket),
     );
     for (const end of [endOther, endThird, endSecond]) end?.();
-    assert.equal(arrive('192.0.2.1').told, '');
+    assert.equal(arrive('192.0.2.1').response, '');
     assert.deepEqual(
       held.map(({ destroyed }) => destroyed),
       [false, false, false, true],
     );
     connections.beginRequest(held[2] as unknown as Socket);
-    assert.match(arrive('192.0.2.1').told, /^HTTP\/1\.1 503 /);
+    assert.match(arrive('192.0.2.1').response, /^HTTP\/1\.1 503 /);
   });
 
   test('bounds pending refusals and does not count them against other networks', async () => {
@@ -96,14 +96,14 @@ describe('the per-network connection limit', () => {
     const all = Array.from({ length: 2 + 64 + 36 }, () => arrive('192.0.2.1'));
     await settled();
     assert.equal(all.filter(({ destroyed }) => destroyed).length, 36, 'closed without a response');
-    assert.equal(all.filter(({ told }) => told !== '').length, 64);
+    assert.equal(all.filter(({ response }) => response !== '').length, 64);
     clock.advance(1000);
     assert.equal(
       all.filter(({ destroyed }) => destroyed).length,
       36 + 64,
       'a client that does not read the refusal is disconnected',
     );
-    assert.equal(arrive('192.0.2.2').told, '');
+    assert.equal(arrive('192.0.2.2').response, '');
   });
 });
 
@@ -183,8 +183,8 @@ describe('pipelined requests', () => {
       return { ok: true, value: stream };
     };
     await using rest = await startRest({}, backend);
-    const heard = await sendRaw(rest.port, follow + follow + follow, /said/);
-    assert.match(heard, /^HTTP\/1\.1 200 /);
+    const received = await sendRaw(rest.port, follow + follow + follow, /said/);
+    assert.match(received, /^HTTP\/1\.1 200 /);
     await until(() => followed.every(({ destroyed }) => destroyed));
     assert.equal(followed.length, 1, 'a disconnect leaves no request running');
   });
@@ -192,8 +192,8 @@ describe('pipelined requests', () => {
   test('get their responses in order', async () => {
     await using rest = await startRest();
     const close = health.replace('\r\n\r\n', '\r\nConnection: close\r\n\r\n');
-    const heard = await sendRaw(rest.port, health.repeat(7) + close);
-    assert.equal(heard.match(/HTTP\/1\.1 200 /g)?.length, 8);
+    const received = await sendRaw(rest.port, health.repeat(7) + close);
+    assert.equal(received.match(/HTTP\/1\.1 200 /g)?.length, 8);
   });
 
   test('close the connection when too many are waiting', { timeout: 60_000 }, async () => {

@@ -20,10 +20,10 @@ test('the dashboard needs no token or known host name, and may load nothing from
   const files = [...page.text.matchAll(/(?:src|href)="([^"]+)"/g)].map(([, address]) => address);
   assert.equal(files.length, 2);
   for (const file of files) {
-    const { status, headers: told } = await rest.call('GET', `/${file}`, undefined, headers);
+    const { status, headers: links } = await rest.call('GET', `/${file}`, undefined, headers);
     assert.equal(status, 200, file);
-    assert.equal(told['x-content-type-options'], 'nosniff');
-    assert.match(String(told['cache-control']), /immutable/);
+    assert.equal(links['x-content-type-options'], 'nosniff');
+    assert.match(String(links['cache-control']), /immutable/);
   }
   assert.equal((await rest.call('GET', '/tasks')).status, 401);
 });
@@ -34,8 +34,8 @@ test('the root path redirects browsers to the dashboard and gives other clients 
   assert.deepEqual([shown.status, shown.headers.location, shown.headers.vary], [302, 'ui', 'accept']);
   const back = await rest.call('GET', '/ui/', undefined, BROWSER);
   assert.deepEqual([back.status, back.headers.location], [302, '../ui']);
-  const told = await rest.call('GET', '/', undefined, { accept: '*/*' });
-  assert.equal((told.json.links as Record<string, string>).dashboard, '/ui');
+  const links = await rest.call('GET', '/', undefined, { accept: '*/*' });
+  assert.equal((links.json.links as Record<string, string>).dashboard, '/ui');
 });
 
 test('no file outside the dashboard build is served', async () => {

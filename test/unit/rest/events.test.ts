@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { describe, test } from 'node:test';
-import { HEARTBEAT_MS, tellEvents } from '../../../node/rest/event-streams.ts';
+import { HEARTBEAT_MS, streamEvents } from '../../../node/rest/event-streams.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { spec } from '../state/fixtures.ts';
 import { FakeBackend } from './fake-backend.ts';
-import { nobody, nobodyTrusted, type Rest, startRest, until } from './harness.ts';
+import { nobodyTrusted, noMasterAuthority, type Rest, startRest, until } from './harness.ts';
 
 /** Queues runs, each of which produces an event. */
 const queue = ({ log }: FakeBackend, ...ids: readonly string[]): void => {
@@ -15,7 +15,7 @@ const queue = ({ log }: FakeBackend, ...ids: readonly string[]): void => {
 };
 
 /** Parses the stream as `EventSource` does. */
-class Follower {
+class EventClient {
   text = '';
   ended = false;
   readonly response: IncomingMessage;
@@ -31,10 +31,10 @@ class Follower {
     });
   }
 
-  static async of({ port }: Rest, query = '', headers: Record<string, string> = {}): Promise<Follower> {
+  static async of({ port }: Rest, query = '', headers: Record<string, string> = {}): Promise<EventClient> {
     const asked = request({ port, host: '127.0.0.1', path: `/events${query}`, headers, agent: false }).end();
     const [response] = await once(asked, 'response');
-    const follower = new Follower(response);
+    const follower = new EventClient(response);
     if (response.statusCode === 200) await until(() => follower.text !== '', 'the stream to begin');
     return follower;
   }
@@ -48,7 +48,7 @@ class Follower {
   get lastId(): string {
     return /.*id: (\d+)\n/s.exec(this.text)?.[1] ?? '';
   }
-  async hears(count: number): Promise<string[]> {
+  async receives(count: number): Promise<string[]> {
     await until(() => this.events.length >= count, `${count} events`);
     return this.runs;
   }
@@ -57,13 +57,13 @@ class Follower {
 describe('the event stream', () => {
   test('sends new events even without a master, and resumes after Last-Event-ID', async () => {
     const backend = new FakeBackend();
-    backend.authorityNow = nobody;
+    backend.authorityNow = noMasterAuthority;
     await using rest = await startRest({}, backend);
     queue(backend, 'r1');
-    const first = await Follower.of(rest);
+    const first = await EventClient.of(rest);
     assert.equal(first.response.headers['content-type'], 'text/event-stream');
     queue(backend, 'r2');
-    assert.deepEqual(await first.hears(1), ['r2']);
+    assert.deepEqual(await first.receives(1), ['r2']);
     assert.deepEqual(first.events[0], {
       ...{ type: 'run-queued', id: 3, at: '1970-01-01T00:00:01.000Z', purpose: 'run' },
       ...{ run_id: 'r2', task_id: 'task-1', function_name: 'sort' },
@@ -71,25 +71,25 @@ describe('the event stream', () => {
     first.response.destroy();
     queue(backend, 'r3', 'r4');
     // A browser reconnects to the same URL, so the header must override the query.
-    const again = await Follower.of(rest, '?after=2', { 'last-event-id': first.lastId });
-    assert.deepEqual(await again.hears(2), ['r3', 'r4']);
-    const other = await Follower.of(rest, '?after=3&run=r4');
-    assert.deepEqual(await other.hears(1), ['r4']);
+    const again = await EventClient.of(rest, '?after=2', { 'last-event-id': first.lastId });
+    assert.deepEqual(await again.receives(2), ['r3', 'r4']);
+    const other = await EventClient.of(rest, '?after=3&run=r4');
+    assert.deepEqual(await other.receives(1), ['r4']);
   });
 
   test('waits until a lagging node reaches the requested id', async () => {
     await using rest = await startRest();
-    const ahead = await Follower.of(rest, '?after=3');
+    const ahead = await EventClient.of(rest, '?after=3');
     queue(rest.backend, 'r1', 'r2', 'r3');
-    assert.deepEqual(await ahead.hears(1), ['r3']);
+    assert.deepEqual(await ahead.receives(1), ['r3']);
   });
 
   test('reports events that the node has discarded', async () => {
     await using rest = await startRest();
     const ids = Array.from({ length: 9 }, (_, index) => `r${index}`);
     queue(rest.backend, ...ids);
-    const late = await Follower.of(rest, '?after=1&type=run-ended');
-    await late.hears(1);
+    const late = await EventClient.of(rest, '?after=1&type=run-ended');
+    await late.receives(1);
     assert.deepEqual(late.events, [{ type: 'events-missed', id: 6, at: null, after: 1 }]);
   });
 
@@ -109,7 +109,7 @@ describe('the event stream', () => {
 
   test('ends when the node stops', async () => {
     const rest = await startRest({ stopTimeoutMs: 60_000 });
-    const follower = await Follower.of(rest);
+    const follower = await EventClient.of(rest);
     await rest.server.stop();
     await until(() => follower.ended, 'the end of the answer');
   });
@@ -117,9 +117,9 @@ describe('the event stream', () => {
   test('sends nothing after its token is revoked', async () => {
     await using rest = await startRest({}, undefined, { trusts: nobodyTrusted });
     const headers = rest.backend.addToken('given', 'read');
-    const follower = await Follower.of(rest, '', headers);
+    const follower = await EventClient.of(rest, '', headers);
     queue(rest.backend, 'r1');
-    await follower.hears(1);
+    await follower.receives(1);
     rest.backend.authenticator.delete('given');
     queue(rest.backend, 'r2');
     await until(() => follower.ended, 'the end of the answer');
@@ -130,7 +130,7 @@ describe('the event stream', () => {
   test('is limited per caller, and frees its slot when it closes', async () => {
     await using rest = await startRest({ maxEventStreams: 5 }, undefined, { trusts: nobodyTrusted });
     const callers = ['a', 'b', 'c'].map((name) => rest.backend.addToken(name, 'read'));
-    const follow = async (caller: number) => (await Follower.of(rest, '', callers[caller])).response;
+    const follow = async (caller: number) => (await EventClient.of(rest, '', callers[caller])).response;
     const held = [await follow(0), await follow(0)];
     const refused = await rest.call('GET', '/events', undefined, callers[0]);
     assert.equal(refused.status, 503);
@@ -147,20 +147,20 @@ test('an idle event stream gets heartbeats that advance its position past filter
   const clock = new FakeClock();
   const controller = new AbortController();
   const filter = { type: 'run-ended', run: null, task: null, node: null, within: null } as const;
-  const told = tellEvents(
+  const stream = streamEvents(
     { after: null, filter },
     {
-      ...{ feed: backend.events, staleMs: () => 0, whyOver: () => null, clock },
-      ...{ mayStay: async () => true, signal: controller.signal },
+      ...{ feed: backend.events, staleMs: () => 0, endReason: () => null, clock },
+      ...{ isAuthorized: async () => true, signal: controller.signal },
     },
   );
-  assert.equal((await told.next()).value, 'retry: 1000\nid: 0\n\n');
-  const next = told.next();
+  assert.equal((await stream.next()).value, 'retry: 1000\nid: 0\n\n');
+  const next = stream.next();
   queue(backend, 'r1');
   await settled();
   await clock.pass(HEARTBEAT_MS + 100);
   assert.equal((await next).value, ':\nid: 2\n\n');
-  const last = told.next();
+  const last = stream.next();
   controller.abort();
   assert.equal((await last).done, true);
 });
@@ -168,9 +168,9 @@ test('an idle event stream gets heartbeats that advance its position past filter
 test('a removed node sends its remaining events and the reason, then ends the stream', async () => {
   const backend = new FakeBackend();
   await using rest = await startRest({}, backend);
-  const follower = await Follower.of(rest);
+  const follower = await EventClient.of(rest);
   queue(backend, 'r1');
-  await follower.hears(1);
+  await follower.receives(1);
   backend.removed = 'this node was removed from its cluster';
   queue(backend, 'r2');
   await until(() => follower.ended, 'the end of the stream');
@@ -179,7 +179,7 @@ test('a removed node sends its remaining events and the reason, then ends the st
   assert.deepEqual(end, { type: 'events-ended', id: last?.id, at: null, reason: backend.removed });
   // Browsers reconnect anyway, so the stream asks for a long delay.
   assert.match(follower.text, /retry: 60000\nid: \d+\ndata: .*events-ended/);
-  const again = await Follower.of(rest);
+  const again = await EventClient.of(rest);
   await until(() => again.ended, 'the end of a second stream');
 });
 
@@ -190,21 +190,21 @@ test('an event id from another log is distinguished from one that the node has n
   let stale: number | null = null;
   const filter = { type: null, run: null, task: null, node: null, within: null };
   const { signal } = new AbortController();
-  const mayStay = async () => true;
-  const told = tellEvents(
+  const isAuthorized = async () => true;
+  const stream = streamEvents(
     { after: 99, filter },
-    { feed: backend.events, staleMs: () => stale, whyOver: () => null, clock, mayStay, signal },
+    { feed: backend.events, staleMs: () => stale, endReason: () => null, clock, isAuthorized, signal },
   );
-  await told.next();
-  const heard = async () => {
-    const next = told.next();
+  await stream.next();
+  const received = async () => {
+    const next = stream.next();
     await settled();
     await clock.pass(HEARTBEAT_MS + 100);
     return (await next).value;
   };
-  assert.equal(await heard(), ':\nid: 99\n\n');
+  assert.equal(await received(), ':\nid: 99\n\n');
   stale = 200;
-  assert.equal(await heard(), 'id: 2\ndata: {"type":"events-missed","id":2,"at":null,"after":99}\n\n');
+  assert.equal(await received(), 'id: 2\ndata: {"type":"events-missed","id":2,"at":null,"after":99}\n\n');
   queue(backend, 'r2');
-  assert.match(await heard(), /"run_id":"r2"/);
+  assert.match(await received(), /"run_id":"r2"/);
 });

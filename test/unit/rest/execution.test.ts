@@ -447,8 +447,8 @@ test('binary output is also returned in base64, but text truncated inside a char
   };
   const outputs = async (stdout: Uint8Array, stderr: Uint8Array) => {
     rest.backend.stateStore.runs.set('b1', { run: { ...run, result }, stdout, stderr });
-    const told = (await rest.call('GET', '/runs/b1')).json.result as Record<string, unknown>;
-    return [told.stdout, told.stdout_base64, told.stderr, told.stderr_base64];
+    const shown = (await rest.call('GET', '/runs/b1')).json.result as Record<string, unknown>;
+    return [shown.stdout, shown.stdout_base64, shown.stderr, shown.stderr_base64];
   };
   const half = Buffer.from('aä').subarray(0, 2);
   assert.deepEqual(await outputs(half, half), ['a\ufffd', half.toString('base64'), 'a\ufffd', null]);

@@ -4,7 +4,7 @@ import { duplexPair, PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { systemClock } from '../../../node/os/adapters.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { nobody, other, startRest, until } from './harness.ts';
+import { noMasterAuthority, other, startRest, until } from './harness.ts';
 
 const RUN = '/controller/task/run';
 const body = { command: 'python3', task_id: 't1', input_size: 1 };
@@ -19,7 +19,7 @@ test('if the master is lost before it responds, the request is resent to the nex
   first.backend.onRun = () => new Promise(() => {});
   const pending = follower.call('POST', RUN, body);
   await until(() => first.backend.runRequests.length === 1);
-  follower.backend.authorityNow = nobody;
+  follower.backend.authorityNow = noMasterAuthority;
   old.streams[0]?.destroy();
   const asked = follower.backend.authorityAsked;
   await until(() => follower.backend.authorityAsked > asked + 2, 'a check for the next master');
@@ -141,7 +141,7 @@ test('a request forwarded to a deposed master is resent to its successor', async
   await using next = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(deposed, 'deposed');
-  deposed.backend.authorityNow = nobody;
+  deposed.backend.authorityNow = noMasterAuthority;
   const pending = follower.call('POST', RUN, body);
   await until(() => deposed.backend.authorityAsked > 0);
   follower.backend.authorityNow = other(next, 'next');
@@ -170,7 +170,7 @@ test('a master that discovers it was deposed does not serve reads from its state
   assert.deepEqual([reply.status, reply.headers['fsched-served-by']], [200, 'next']);
   deposed.backend.authorityNow = { kind: 'self' };
   deposed.backend.leadsNow = async () => {
-    deposed.backend.authorityNow = nobody;
+    deposed.backend.authorityNow = noMasterAuthority;
     return false;
   };
   const refused = await deposed.call('GET', '/runs/r1');
@@ -186,7 +186,7 @@ test('a request gets 503 with Retry-After if no master is elected in time', asyn
   first.backend.onRun = () => new Promise(() => {});
   const pending = follower.call('POST', RUN, body);
   await until(() => first.backend.runRequests.length === 1);
-  follower.backend.authorityNow = nobody;
+  follower.backend.authorityNow = noMasterAuthority;
   old.streams[0]?.destroy();
   const reply = await pending;
   assert.deepEqual([reply.status, reply.json.code, reply.headers['retry-after']], [503, 'NO_MASTER', '1']);
@@ -250,7 +250,7 @@ test('the wait for the next master starts when the old one is lost, however long
   const pending = follower.call('POST', RUN, body);
   await until(() => first.backend.runRequests.length === 1);
   skippedMs += 2 * masterWaitMs;
-  follower.backend.authorityNow = nobody;
+  follower.backend.authorityNow = noMasterAuthority;
   old.streams[0]?.destroy();
   const asked = follower.backend.authorityAsked;
   await until(() => follower.backend.authorityAsked > asked, 'a check for the next master');
@@ -264,11 +264,11 @@ test('a waiting request is sent as soon as the next master is known', async () =
   await using deposed = await startRest();
   await using silent = await startRest();
   await using next = await startRest();
-  deposed.backend.authorityNow = nobody;
+  deposed.backend.authorityNow = noMasterAuthority;
   follower.backend.authorityNow = other(deposed, 'deposed');
   const pending = follower.call('POST', RUN, body);
   await until(() => deposed.backend.authorityAsked > 0);
-  follower.backend.authorityNow = nobody;
+  follower.backend.authorityNow = noMasterAuthority;
   silent.backend.onRun = () => new Promise(() => {});
   follower.backend.authorityNow = other(silent, 'silent');
   await until(() => silent.backend.runRequests.length === 1);
@@ -282,7 +282,7 @@ test('requests wait during a short election, and fail immediately during a long 
   const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
   await using next = await startRest();
   await using node = await startRest({ electionGraceMs }, undefined, { clock });
-  node.backend.authorityNow = nobody;
+  node.backend.authorityNow = noMasterAuthority;
   const waiting = [node.call('GET', '/tasks'), node.call('POST', RUN, body)];
   const form = new FormData();
   form.set('file', new Blob(['print(1)']), 'a.py');
@@ -293,7 +293,7 @@ test('requests wait during a short election, and fail immediately during a long 
   for (const reply of await Promise.all([...waiting, uploading])) {
     assert.deepEqual([reply.status, reply.headers['fsched-served-by']], [200, 'next']);
   }
-  node.backend.authorityNow = nobody;
+  node.backend.authorityNow = noMasterAuthority;
   skippedMs += electionGraceMs;
   assert.equal((await node.call('GET', '/tasks')).status, 503);
   node.backend.authorityNow = { kind: 'self' };

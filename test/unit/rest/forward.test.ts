@@ -246,11 +246,11 @@ test('hop-by-hop headers are not forwarded', async () => {
       return stream;
     },
   };
-  const heard = await sendRaw(
+  const received = await sendRaw(
     follower.port,
     'GET /tasks HTTP/1.1\r\nHost: localhost\r\nConnection: x-private, close\r\nX-Private: 1\r\nTE: trailers\r\nKeep-Alive: 5\r\nX-Public: 2\r\n\r\n',
   );
-  assert.match(heard, /^HTTP\/1\.1 200 OK/);
+  assert.match(received, /^HTTP\/1\.1 200 OK/);
   assert.match(sent, /x-public: 2/i);
   assert.match(sent, /host: localhost/i);
   assert.doesNotMatch(sent, /x-private|te: trailers|keep-alive: 5/i);
@@ -262,11 +262,11 @@ test('headers named like Object.prototype members are forwarded and leak no stre
   const authority = other(master);
   follower.backend.authorityNow = authority;
   for (const name of ['constructor', '__proto__', 'toString']) {
-    const heard = await sendRaw(
+    const received = await sendRaw(
       follower.port,
       `GET /tasks HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n${name}: x\r\n${name}: y\r\n\r\n`,
     );
-    assert.match(heard, /^HTTP\/1\.1 200 OK/, name);
+    assert.match(received, /^HTTP\/1\.1 200 OK/, name);
   }
   await until(() => authority.streams.length === 3 && authority.streams.every((stream) => stream.destroyed));
 });

@@ -113,13 +113,13 @@ export async function startRest(
 export function sendRaw(port: number, bytes: string | Buffer, until?: RegExp): Promise<string> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1', () => socket.write(bytes));
-    let heard = '';
+    let received = '';
     socket.on('data', (chunk) => {
-      heard += chunk.toString('latin1');
-      if (until?.test(heard)) socket.destroy();
+      received += chunk.toString('latin1');
+      if (until?.test(received)) socket.destroy();
     });
     socket.on('error', () => {});
-    socket.on('close', () => resolve(heard));
+    socket.on('close', () => resolve(received));
   });
 }
 
@@ -150,4 +150,8 @@ export function other(
   };
 }
 
-export const nobody: Authority = { kind: 'none', reason: 'An election is going on.', retryAfterSeconds: 1 };
+export const noMasterAuthority: Authority = {
+  kind: 'none',
+  reason: 'An election is going on.',
+  retryAfterSeconds: 1,
+};

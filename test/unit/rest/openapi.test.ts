@@ -127,11 +127,11 @@ test('every JSON request and response schema is a named component', async () => 
 
 test('repeatable routes document the Idempotency-Key header', async () => {
   await using rest = await startRest();
-  const told = operations(await load(rest)).filter(({ operation }) =>
+  const keyed = operations(await load(rest)).filter(({ operation }) =>
     operation.parameters?.some(({ name }) => name === 'Idempotency-Key'),
   );
   assert.deepEqual(
-    told.map(({ path }) => path),
+    keyed.map(({ path }) => path),
     [
       '/functions/{name}',
       '/projects/{name}',

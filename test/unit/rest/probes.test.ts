@@ -1,12 +1,12 @@
 /** The health probes of load balancers and process supervisors, which have no token. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { nobody, nobodyTrusted, other, startRest, until } from './harness.ts';
+import { nobodyTrusted, noMasterAuthority, other, startRest, until } from './harness.ts';
 
-const startForStrangers = (options = {}) => startRest(options, undefined, { trusts: nobodyTrusted });
+const startUntrusting = (options = {}) => startRest(options, undefined, { trusts: nobodyTrusted });
 
 test('a node is live in any state, and ready only while it should get traffic', async () => {
-  await using rest = await startForStrangers();
+  await using rest = await startUntrusting();
   const { backend } = rest;
   const ask = async (path: string) => {
     const { status, json, headers } = await rest.call('GET', path);
@@ -21,13 +21,13 @@ test('a node is live in any state, and ready only while it should get traffic', 
   assert.deepEqual([await ask('/livez'), await ask('/readyz')], [good, [503, refusal, undefined]]);
 
   backend.leaving = null;
-  backend.authorityNow = nobody;
+  backend.authorityNow = noMasterAuthority;
   const noMaster = { message: 'An election is going on.', code: 'NO_MASTER' };
   assert.deepEqual([await ask('/livez'), await ask('/readyz')], [good, [503, noMaster, '1']]);
 });
 
 test('probes ignore their headers and are not rate-limited', async () => {
-  await using rest = await startForStrangers({ rateLimit: 1 });
+  await using rest = await startUntrusting({ rateLimit: 1 });
   for (const path of ['/livez', '/readyz/'])
     for (const headers of [
       { host: 'balancer.example.org' },
@@ -39,9 +39,9 @@ test('probes ignore their headers and are not rate-limited', async () => {
 });
 
 test('a short election does not make a node unready', async () => {
-  await using rest = await startForStrangers({ electionGraceMs: 600_000 });
+  await using rest = await startUntrusting({ electionGraceMs: 600_000 });
   await using master = await startRest();
-  rest.backend.authorityNow = nobody;
+  rest.backend.authorityNow = noMasterAuthority;
   const { authorityAsked } = rest.backend;
   const answer = rest.call('GET', '/readyz');
   await until(() => rest.backend.authorityAsked > authorityAsked);

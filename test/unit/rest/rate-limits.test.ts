@@ -6,7 +6,7 @@ import { nobodyTrusted, other, type Reply, type Rest, startRest } from './harnes
 
 /** This allows five requests per five-second window, which a test easily exceeds. */
 const FEW = { rateLimit: 1 };
-const MOST = 5;
+const LIMIT = 5;
 
 async function statuses(rest: Rest, times: number, headers = {}, path = '/tasks'): Promise<number[]> {
   const replies: Reply[] = [];
@@ -22,45 +22,49 @@ describe('rate limits', () => {
       rest.backend.addToken('a'.repeat(32), 'read'),
       rest.backend.addToken('b'.repeat(32), 'read'),
     ];
-    assert.deepEqual(await statuses(rest, MOST + 3, greedy), [...times(MOST, 200), ...times(3, 429)]);
+    assert.deepEqual(await statuses(rest, LIMIT + 3, greedy), [...times(LIMIT, 200), ...times(3, 429)]);
     const refused = await rest.call('GET', '/tasks', undefined, greedy);
     assert.equal(refused.json.code, 'RATE_LIMITED', 'distinct from a full queue');
     const wait = Number(refused.headers['retry-after']);
     assert.ok(wait >= 1 && wait <= 5, String(wait));
-    assert.deepEqual(await statuses(rest, MOST, modest), times(MOST, 200));
+    assert.deepEqual(await statuses(rest, LIMIT, modest), times(LIMIT, 200));
   });
 
   test('a caller over its limit can still reach the monitoring routes', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     const greedy = rest.backend.addToken('a'.repeat(32), 'read');
-    await statuses(rest, MOST + 1, greedy);
-    assert.deepEqual(await statuses(rest, MOST, greedy, '/healthz'), times(MOST, 200));
+    await statuses(rest, LIMIT + 1, greedy);
+    assert.deepEqual(await statuses(rest, LIMIT, greedy, '/healthz'), times(LIMIT, 200));
     assert.equal((await rest.call('GET', '/healthz', undefined, greedy)).status, 429, 'which is counted too');
   });
 
   test('an anonymous flood behind a proxy does not fail its health checks', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
-    assert.deepEqual(await statuses(rest, 3 * MOST, {}, '/healthz'), times(3 * MOST, 200));
+    assert.deepEqual(await statuses(rest, 3 * LIMIT, {}, '/healthz'), times(3 * LIMIT, 200));
     const wrong = { authorization: `Bearer ${'x'.repeat(20)}` };
     assert.deepEqual(
-      (await statuses(rest, MOST + 1, wrong, '/healthz')).at(-1),
+      (await statuses(rest, LIMIT + 1, wrong, '/healthz')).at(-1),
       429,
       'an invalid token is still counted',
     );
     assert.deepEqual(await statuses(rest, 1, {}, '/healthz'), [200]);
-    assert.deepEqual((await statuses(rest, MOST + 1, {}, '/openapi.json')).at(-1), 429);
+    assert.deepEqual((await statuses(rest, LIMIT + 1, {}, '/openapi.json')).at(-1), 429);
   });
 
   test('anonymous requests and invalid tokens are counted by address and do not block valid tokens', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     const guess = (index: number) => ({ authorization: `Bearer ${'x'.repeat(20)}${index}` });
-    const heard: number[] = [];
-    for (let index = 0; index < MOST + 2; index += 1)
-      heard.push((await rest.call('GET', '/tasks', undefined, guess(index))).status);
-    assert.deepEqual(heard, [...times(MOST, 401), 429, 429], 'varying the token does not evade the limit');
+    const received: number[] = [];
+    for (let index = 0; index < LIMIT + 2; index += 1)
+      received.push((await rest.call('GET', '/tasks', undefined, guess(index))).status);
+    assert.deepEqual(
+      received,
+      [...times(LIMIT, 401), 429, 429],
+      'varying the token does not evade the limit',
+    );
     assert.deepEqual(await statuses(rest, 1), [429]);
     const right = rest.backend.addToken('a'.repeat(32), 'read');
-    assert.deepEqual(await statuses(rest, MOST, right), times(MOST, 200), 'from the same address');
+    assert.deepEqual(await statuses(rest, LIMIT, right), times(LIMIT, 200), 'from the same address');
   });
 
   test('an unknown token is counted once, before the node waits for it to replicate', async () => {
@@ -72,8 +76,8 @@ describe('rate limits', () => {
       return fail('UNKNOWN_TOKEN');
     };
     const guess = { authorization: `Bearer ${'x'.repeat(20)}` };
-    assert.deepEqual(await statuses(rest, MOST + 2, guess), [...times(MOST, 401), 429, 429]);
-    assert.equal(waited, MOST);
+    assert.deepEqual(await statuses(rest, LIMIT + 2, guess), [...times(LIMIT, 401), 429, 429]);
+    assert.equal(waited, LIMIT);
   });
 
   test('a token that cannot be verified yet is not reported as invalid', async () => {
@@ -86,7 +90,7 @@ describe('rate limits', () => {
   test('requests for unknown paths are counted too', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     const token = rest.backend.addToken('a'.repeat(32), 'read');
-    assert.deepEqual(await statuses(rest, MOST + 1, token, '/nowhere'), [...times(MOST, 404), 429]);
+    assert.deepEqual(await statuses(rest, LIMIT + 1, token, '/nowhere'), [...times(LIMIT, 404), 429]);
   });
 
   test('malformed paths and overlong ids are authenticated, rate-limited and measured', async () => {
@@ -97,7 +101,7 @@ describe('rate limits', () => {
       [`/tasks/${'x'.repeat(600)}`, 1, 404],
     ] as const) {
       assert.equal((await rest.call('GET', path)).status, 401);
-      assert.deepEqual(await statuses(rest, MOST + 1, tokens[index], path), [...times(MOST, status), 429]);
+      assert.deepEqual(await statuses(rest, LIMIT + 1, tokens[index], path), [...times(LIMIT, status), 429]);
     }
     const { text } = await rest.call('GET', '/metrics', undefined, tokens[2]);
     assert.match(text, /request_duration_seconds_count\{method="GET",route="unknown",status="400"\} 5/);
@@ -105,10 +109,10 @@ describe('rate limits', () => {
 
   test('trusted local users are exempt, and a null limit exempts everyone', async () => {
     await using rest = await startRest(FEW);
-    assert.deepEqual(await statuses(rest, 3 * MOST), times(3 * MOST, 200));
+    assert.deepEqual(await statuses(rest, 3 * LIMIT), times(3 * LIMIT, 200));
     await using free = await startRest({ rateLimit: null }, new FakeBackend(), { trusts: nobodyTrusted });
     const token = free.backend.addToken('a'.repeat(32), 'read');
-    assert.deepEqual(await statuses(free, 3 * MOST, token), times(3 * MOST, 200));
+    assert.deepEqual(await statuses(free, 3 * LIMIT, token), times(3 * LIMIT, 200));
   });
 });
 
@@ -116,7 +120,7 @@ test('the limit can be changed while the server runs', async () => {
   await using rest = await startRest({ rateLimit: null }, new FakeBackend(), { trusts: nobodyTrusted });
   const token = rest.backend.addToken('a'.repeat(32), 'read');
   rest.server.limitRate(FEW.rateLimit);
-  assert.deepEqual(await statuses(rest, MOST + 1, token), [...times(MOST, 200), 429]);
+  assert.deepEqual(await statuses(rest, LIMIT + 1, token), [...times(LIMIT, 200), 429]);
   rest.server.limitRate(null);
   assert.deepEqual(await statuses(rest, 1, token), [200]);
 });
@@ -129,7 +133,7 @@ describe('rate limits of forwarded requests', () => {
     backend.authorityNow = other(master);
     const token = master.backend.addToken('a'.repeat(32), 'read');
     backend.addToken('a'.repeat(32), 'read');
-    assert.deepEqual(await statuses(node, 2 * MOST, token), times(2 * MOST, 200));
+    assert.deepEqual(await statuses(node, 2 * LIMIT, token), times(2 * LIMIT, 200));
   });
 
   test('a flooding member is eventually refused, whichever tokens it forwards', async () => {
@@ -137,13 +141,13 @@ describe('rate limits of forwarded requests', () => {
     const backend = new FakeBackend();
     await using node = await startRest({ rateLimit: null }, backend, { trusts: nobodyTrusted });
     backend.authorityNow = other(master);
-    const heard: number[] = [];
-    for (let index = 0; index < 20 * MOST + 2; index += 1) {
+    const received: number[] = [];
+    for (let index = 0; index < 20 * LIMIT + 2; index += 1) {
       const token = `${'a'.repeat(20)}${index}`;
       const headers = backend.addToken(token, 'read');
       master.backend.addToken(token, 'read');
-      heard.push((await node.call('GET', '/tasks', undefined, headers)).status);
+      received.push((await node.call('GET', '/tasks', undefined, headers)).status);
     }
-    assert.deepEqual(heard, [...times(20 * MOST, 200), 429, 429]);
+    assert.deepEqual(received, [...times(20 * LIMIT, 200), 429, 429]);
   });
 });

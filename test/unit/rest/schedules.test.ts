@@ -50,10 +50,10 @@ test('a schedule is created with the requested fields and defaults for the other
   const { by: first, ...request } = rest.backend.scheduleRequests[0] ?? {};
   assert.deepEqual(request, plain);
   assert.equal(typeof first, 'string');
-  const said = { timezone: 'Europe/Berlin', parameters: [1], missed: 'all', overlap: 'skip' };
-  await rest.call('POST', '/schedules', { ...BODY, ...said, max_slowdown: 2 });
+  const explicit = { timezone: 'Europe/Berlin', parameters: [1], missed: 'all', overlap: 'skip' };
+  await rest.call('POST', '/schedules', { ...BODY, ...explicit, max_slowdown: 2 });
   const { by: _, ...second } = rest.backend.scheduleRequests[1] ?? {};
-  assert.deepEqual(second, { ...plain, ...said, parameters: '[1]', maxSlowdown: 2 });
+  assert.deepEqual(second, { ...plain, ...explicit, parameters: '[1]', maxSlowdown: 2 });
 });
 
 test('a malformed schedule is refused and never reaches the backend', async () => {

@@ -11,21 +11,21 @@ import { Authority, noCertificates } from '../../support/certificates.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { nobodyTrusted, other, sendRaw, startRest, until } from './harness.ts';
 
-const QUICK = { bodyPatienceMs: 200, answerPatienceMs: 200, slowestBytesPerSecond: 500 };
+const QUICK = { requestRateWindowMs: 200, responseRateWindowMs: 200, slowestBytesPerSecond: 500 };
 
 /** Sends one byte every 20 ms, and resolves with everything received until the connection closes. */
 function drip(socket: Socket, head: string): Promise<string> {
   return new Promise((resolve) => {
-    let heard = '';
+    let received = '';
     socket.write(head);
     const timer = setInterval(() => socket.write('x'), 20);
     socket.on('data', (chunk) => {
-      heard += chunk.toString('latin1');
+      received += chunk.toString('latin1');
     });
     socket.on('error', () => {});
     socket.on('close', () => {
       clearInterval(timer);
-      resolve(heard);
+      resolve(received);
     });
   });
 }
@@ -91,10 +91,10 @@ describe('a slow request body', () => {
       await gate;
       return create(upload);
     };
-    let looks = 0;
+    let checks = 0;
     const every: Clock['every'] = (periodMs, task) =>
       systemClock.every(periodMs, () => {
-        looks += 1;
+        checks += 1;
         task();
       });
     await using rest = await startRest(QUICK, backend, { clock: { ...systemClock, every } });
@@ -102,7 +102,7 @@ describe('a slow request body', () => {
     form.set('file', new Blob([new Uint8Array(8 * 1024 * 1024)]), 'a.py');
     const asked = rest.form(form);
     // A client may be silent for four checks.
-    await until(() => looks >= 12, 'checks for slow clients');
+    await until(() => checks >= 12, 'checks for slow clients');
     take();
     assert.equal((await asked).status, 200);
   });

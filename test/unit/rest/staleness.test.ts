@@ -1,14 +1,14 @@
 /** Stale reads are served only on request, and report their age. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { nobody, other, startRest } from './harness.ts';
+import { noMasterAuthority, other, startRest } from './harness.ts';
 
 const allows = (directive: string) => ({ 'cache-control': directive });
 
 test('without a master, a node serves reads from local state if the client allows staleness', async () => {
   await using rest = await startRest();
   const { backend } = rest;
-  backend.authorityNow = nobody;
+  backend.authorityNow = noMasterAuthority;
   backend.stale = 61_900;
   assert.equal((await rest.call('GET', '/runs')).status, 503);
   const old = await rest.call('GET', '/runs', undefined, allows('max-stale'));

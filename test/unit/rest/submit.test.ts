@@ -59,12 +59,18 @@ test('a run reports its speculative attempt and which attempt won', async () => 
     rest.backend.stateStore.runs.set('r1', { run: aRun('r1', run), stdout: null, stderr: null });
     return (await rest.call('GET', '/runs/r1')).json.race;
   };
-  const told = { run_id: 's1', node: 'n2', after_seconds: 60.5, expected_seconds: 20, beaten_node: null };
+  const expectedRace = {
+    run_id: 's1',
+    node: 'n2',
+    after_seconds: 60.5,
+    expected_seconds: 20,
+    beaten_node: null,
+  };
   assert.equal(await raceOf({}), null);
-  assert.deepEqual(await raceOf({ state: 'running', rival }), { ...told, state: 'running' });
-  assert.deepEqual(await raceOf({ rival }), { ...told, state: 'cancelled' });
-  assert.deepEqual(await raceOf({ rival: { ...rival, ended: 'lost' } }), { ...told, state: 'lost' });
-  const won = { ...told, state: 'succeeded', beaten_node: 'n1' };
+  assert.deepEqual(await raceOf({ state: 'running', rival }), { ...expectedRace, state: 'running' });
+  assert.deepEqual(await raceOf({ rival }), { ...expectedRace, state: 'cancelled' });
+  assert.deepEqual(await raceOf({ rival: { ...rival, ended: 'lost' } }), { ...expectedRace, state: 'lost' });
+  const won = { ...expectedRace, state: 'succeeded', beaten_node: 'n1' };
   assert.deepEqual(await raceOf({ rival: { ...rival, beaten } }), won);
   await raceOf({ spec: { ...aRun('r1').spec, rivalOf: { runId: 'r0', expectedMs: 1 } } });
   assert.equal((await rest.call('GET', '/runs/r1')).json.rival_of, 'r0');

@@ -23,8 +23,8 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
   after(() => authority[Symbol.dispose]());
 
   async function start(tls: NonNullable<RestOptions['tls']>, options: Partial<RestOptions> = {}) {
-    const said: { level: string; message: string }[] = [];
-    const say = (level: string) => (_fields: object, message: string) => said.push({ level, message });
+    const logged: { level: string; message: string }[] = [];
+    const say = (level: string) => (_fields: object, message: string) => logged.push({ level, message });
     const logger: Logger = { ...silentLogger, error: say('error'), warn: say('warn'), info: say('info') };
     const server = createRestServer(
       { port: 0, tls, stopTimeoutMs: 200, ...options },
@@ -37,7 +37,7 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
       },
     );
     const { port } = await server.start();
-    return { server, port, said, [Symbol.asyncDispose]: () => server.stop() };
+    return { server, port, logged, [Symbol.asyncDispose]: () => server.stop() };
   }
 
   async function open(port: number, options: ConnectionOptions = {}): Promise<TLSSocket> {
@@ -113,7 +113,7 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
       writeFileSync(live.keyFile, good.key);
       breaks();
       await reload(rest.server);
-      const last = rest.said.at(-1);
+      const last = rest.logged.at(-1);
       assert.equal(last?.level, 'error');
       assert.match(last?.message ?? '', new RegExp(what));
       assert.equal(await shown(rest.port), first, what);
@@ -129,14 +129,14 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
   test('warns before its certificate expires', async () => {
     await using soon = await start(authority.issue({ days: 3 }));
     assert.match(soon.server.certificateTrouble() ?? '', /expires at .*SIGHUP/);
-    assert.equal(soon.said.at(-1)?.level, 'warn');
+    assert.equal(soon.logged.at(-1)?.level, 'warn');
     // The node can still run functions, so it starts, but it logs an error.
     await using late = await start(authority.issue({ days: -1 }));
     assert.match(late.server.certificateTrouble() ?? '', /expired at/);
-    assert.equal(late.said.at(-1)?.level, 'error');
+    assert.equal(late.logged.at(-1)?.level, 'error');
     await using fine = await start(authority.issue());
     assert.equal(fine.server.certificateTrouble(), null);
-    assert.deepEqual(fine.said, []);
+    assert.deepEqual(fine.logged, []);
   });
 
   test('a certificate causes a warning two weeks before it expires, and before it becomes valid', async () => {

@@ -95,7 +95,7 @@ describe('tokens', () => {
 });
 
 describe('the audit trail', () => {
-  const DEEDS: readonly [string, string, unknown, string, string][] = [
+  const AUDITED_REQUESTS: readonly [string, string, unknown, string, string][] = [
     ['DELETE', '/cluster/workers/node-b', undefined, 'DELETE /cluster/workers/:id', 'node-b'],
     ['POST', '/cluster/worker/add', { host: '10.0.0.7' }, 'POST /cluster/worker/add', '10.0.0.7'],
     ['POST', '/predictor/model/select', { version: 3 }, 'POST /predictor/model/select', 'version 3'],
@@ -108,10 +108,10 @@ describe('the audit trail', () => {
   test('records the caller, action, subject and node, but no reads or submissions', async () => {
     await using rest = await startRest();
     const token = rest.backend.addToken('of-a-person', 'admin');
-    for (const [method, path, body] of DEEDS) await rest.call(method, path, body, token);
+    for (const [method, path, body] of AUDITED_REQUESTS) await rest.call(method, path, body, token);
     assert.deepEqual(
       rest.backend.deeds,
-      DEEDS.map(([, , , action, subject]) => ({
+      AUDITED_REQUESTS.map(([, , , action, subject]) => ({
         who: 'bearer of admin',
         tokenId: tokenId('of-a-person'),
         node: 'node-a',
@@ -126,7 +126,7 @@ describe('the audit trail', () => {
       ['POST', '/tokens', { kind: 'none' }],
     ] as const)
       await rest.call(method, path, body, token);
-    assert.equal(rest.backend.deeds.length, DEEDS.length);
+    assert.equal(rest.backend.deeds.length, AUDITED_REQUESTS.length);
   });
 
   test('refuses an action that cannot be recorded', async () => {
@@ -137,7 +137,7 @@ describe('the audit trail', () => {
       retryAfterSeconds: 1,
     });
     rest.backend.removeWorker = rest.backend.addWorker = () => assert.fail('done');
-    for (const [method, path, body] of DEEDS)
+    for (const [method, path, body] of AUDITED_REQUESTS)
       assert.equal((await rest.call(method, path, body)).status, 503, path);
     assert.deepEqual([rest.backend.selected, rest.backend.tokenRequests], [[], []]);
   });

@@ -158,21 +158,21 @@ test('an oversized Content-Length gets 413 before the body is read', async () =>
 test('a client that sends Expect with an allowed size gets 100 Continue', async () => {
   await using rest = await startRest();
   const form = filePart('a.py') + end;
-  const heard = await sendRaw(
+  const received = await sendRaw(
     rest.port,
     `POST ${NEW} HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Type: multipart/form-data; boundary=${BOUNDARY}\r\nContent-Length: ${form.length}\r\n\r\n${form}`,
     /task_id/,
   );
-  assert.match(heard, /^HTTP\/1\.1 100 Continue\r\n\r\nHTTP\/1\.1 200 OK/);
+  assert.match(received, /^HTTP\/1\.1 100 Continue\r\n\r\nHTTP\/1\.1 200 OK/);
 });
 
 test('an oversized chunked upload gets a readable 413 as soon as it passes the limit', async () => {
   await using rest = await startRest({ maxUploadBytes: MiB });
   const chunk = Buffer.alloc(64 * 1024, 'x');
   const socket = connect(rest.port, '127.0.0.1');
-  let heard = '';
+  let received = '';
   socket.on('data', (data) => {
-    heard += data.toString('latin1');
+    received += data.toString('latin1');
   });
   const closed = new Promise((resolve) => socket.on('close', resolve));
   socket.on('error', () => {});
@@ -191,8 +191,8 @@ test('an oversized chunked upload gets a readable 413 as soon as it passes the l
   await send(Buffer.from(filePart('a.py', '').slice(0, -2)));
   // Send twice the limit without ending the body, so the client is still sending when it is refused.
   for (let sent = 0; sent < 32; sent += 1) await send(chunk);
-  await until(() => heard.includes('TOO_LARGE'), 'the refusal');
-  assert.match(heard, /^HTTP\/1\.1 413 /);
+  await until(() => received.includes('TOO_LARGE'), 'the refusal');
+  assert.match(received, /^HTTP\/1\.1 413 /);
   await until(() => rest.backend.uploads[0]?.failed === true, 'the upload to fail');
   // The server stops reading the rest after a while.
   await closed;

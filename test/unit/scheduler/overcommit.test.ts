@@ -5,7 +5,7 @@ import { Offers } from '../../../node/scheduler/capacity/offer-index.ts';
 import { offersOf } from '../../../node/scheduler/capacity/offers.ts';
 import type { Step } from '../../../node/scheduler/plan.ts';
 import { Scheduler } from '../../../node/scheduler/scheduler.ts';
-import { type Holder, holderOf, LentWays } from '../../../node/state/lent-ways.ts';
+import { AllocatedWays, type Holder, holderOf } from '../../../node/state/lent-ways.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { domainOf, noticeOf, specOf } from '../../builders/nouns.ts';
@@ -44,7 +44,7 @@ class Domain {
   offers(): Offers {
     const ids = Array.from({ length: this.#cpus }, (_, i) => i);
     const domains = [domainOf({ id: 0, ways: WAYS, freeWays: WAYS, cpus: ids })];
-    const lent = new LentWays([...this.running.values()].map(({ holder }) => holder));
+    const lent = new AllocatedWays([...this.running.values()].map(({ holder }) => holder));
     return new Offers(offersOf([noticeOf('n1', { domains })], [lent]));
   }
 

@@ -17,7 +17,7 @@ import { Scheduler } from '../../../node/scheduler/scheduler.ts';
 import { spread } from '../../../node/scheduler/scores/spread.ts';
 import { select } from '../../../node/scheduler/select.ts';
 import type { ClusterView, Cost } from '../../../node/scheduler/types.ts';
-import { type Holder, holderOf, LentWays } from '../../../node/state/lent-ways.ts';
+import { AllocatedWays, type Holder, holderOf } from '../../../node/state/lent-ways.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import { StateStore } from '../../../node/state/state-store.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
@@ -196,7 +196,7 @@ describe('a run that is measured in a partition', () => {
     );
   const geometry = [0, 1].map((id) => domainOf({ id, ways: 12, freeWays: 12, wayBytes: 1, cpus: [0, 1, 2] }));
   const view = (held: readonly Holder[], runs: Parameters<typeof offersOf>[0][0]['runs'] = []) =>
-    offersOf([{ node: 'a', domains: geometry, runs, takesRuns: true }], [new LentWays(held)]);
+    offersOf([{ node: 'a', domains: geometry, runs, takesRuns: true }], [new AllocatedWays(held)]);
   const plan = (queue: Parameters<typeof planQueue>[0], domains: readonly DomainOffer[]) =>
     planQueue(queue, domains, options).map(({ run, placement }) => `${run.spec.id}@${placement.domain}`);
 
@@ -242,7 +242,7 @@ test("a node's reserved ways are never allocated", () => {
   const runs = [shareOf({ ways: 4 })];
   const [view] = offersOf(
     [{ node: 'a', domains, runs, takesRuns: true }],
-    [new LentWays([{ node: 'a', domain: 0, ways: 4 }])],
+    [new AllocatedWays([{ node: 'a', domain: 0, ways: 4 }])],
   );
   assert.deepEqual([view?.ways, view?.freeWays], [14, 10]);
 });
@@ -306,7 +306,7 @@ test('no plan allocates a way or a CPU twice', () => {
           { node: 'a', domains: geometry, runs: [], takesRuns: true },
           { node: 'b', domains: geometry, runs: [], takesRuns: true },
         ],
-        [new LentWays(lent)],
+        [new AllocatedWays(lent)],
       );
       const plan = planQueue(
         ways.map((count, i) => queuedRun(`r${i}`, count, i)),

@@ -19,8 +19,8 @@ test('keys are persisted in order, in a file that only the owner can read', asyn
   const file = join(folder, 'order');
   const ring = await KeyRing.open(file);
   assert.deepEqual(ring.ids(), []);
-  await Promise.all([ring.keep(key(1)), ring.keep(key(2)), ring.keep(key(1))]);
-  await ring.keep(key(3), { isOld: true });
+  await Promise.all([ring.add(key(1)), ring.add(key(2)), ring.add(key(1))]);
+  await ring.add(key(3), { isOld: true });
   const again = await KeyRing.open(file);
   assert.deepEqual(again.ids(), [id(3), id(1), id(2)]);
   assert.deepEqual(again.key(id(2)), key(2));
@@ -31,7 +31,7 @@ test('keys are persisted in order, in a file that only the owner can read', asyn
 test('old keys are dropped once nothing is sealed under them, but a future key never is', async () => {
   const file = join(folder, 'old');
   const ring = await KeyRing.open(file);
-  for (const n of [1, 2, 3, 4]) await ring.keep(key(n));
+  for (const n of [1, 2, 3, 4]) await ring.add(key(n));
   await ring.forgetOld(id(9), new Set());
   assert.equal(ring.ids().length, 4);
   await ring.forgetOld(id(3), new Set([id(2)]));
@@ -48,7 +48,7 @@ test('a key that could not be written is not held', async () => {
   await assert.rejects(KeyRing.open(file));
   const ring = await KeyRing.open(join(folder, 'later', 'keys'));
   await writeFile(join(folder, 'later'), '');
-  await assert.rejects(ring.keep(key(1)));
+  await assert.rejects(ring.add(key(1)));
   assert.equal(ring.key(id(1)), null);
 });
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { keyOfDue } from '../../../protocols/schema/schedule.ts';
+import { occurrenceKey } from '../../../protocols/schema/schedule.ts';
 import { scheduleOf } from '../../builders/nouns.ts';
 import { spec, stateWithTask } from './fixtures.ts';
 
@@ -14,7 +14,7 @@ function withSchedule() {
   const run = (runId: string, dueAtMs: number, of = id) =>
     apply({
       type: 'run-create',
-      spec: spec(runId, { idempotencyKey: keyOfDue(of, dueAtMs) }),
+      spec: spec(runId, { idempotencyKey: occurrenceKey(of, dueAtMs) }),
       assignment: null,
     });
   const state = () => stateStore.schedules.named('nightly', 'default');

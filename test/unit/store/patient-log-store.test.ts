@@ -7,7 +7,7 @@ import { type LogStore, LogStoreError, type LogWrite } from '../../../node/conse
 import type { Entry } from '../../../node/consensus/types.ts';
 import { systemClock } from '../../../node/os/adapters.ts';
 import { openLevelLogStore } from '../../../node/store/level-log-store.ts';
-import { openPatientLogStore, type PatientLogStore } from '../../../node/store/patient-log-store.ts';
+import { openPatientLogStore, type RetryingLogStore } from '../../../node/store/retrying-log-store.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { MemoryDisk, MemoryLogStore } from '../../support/memory-log-store.ts';
@@ -130,7 +130,7 @@ test('LevelDB loses nothing on a disk that repeatedly fills up', { skip: NO_SMAL
   using disk = new SmallDisk(24 * 1024 ** 2);
   const hog = join(disk.path, 'hog');
   const directory = join(disk.path, 'log');
-  const open = (onFull: () => void): Promise<PatientLogStore> =>
+  const open = (onFull: () => void): Promise<RetryingLogStore> =>
     openPatientLogStore({
       open: () => openLevelLogStore({ directory }),
       onFull,

@@ -26,8 +26,15 @@ test('finished spans are exported with their preassigned ids, even if they preda
   const run = tracing.ofRun({ id: RUN });
   assert.equal(run, `00-${RUN}-0000000000000001-01`);
   const part = tracing.within(run);
-  tracing.tell({ at: part, cause: run, name: 'queue', fromMs: 1_000_000.25, toMs: 1_000_002 });
-  tracing.tell({ at: run, cause: null, name: 'run', fromMs: 1_000_000, toMs: 1_000_003, error: 'it failed' });
+  tracing.record({ at: part, cause: run, name: 'queue', fromMs: 1_000_000.25, toMs: 1_000_002 });
+  tracing.record({
+    at: run,
+    cause: null,
+    name: 'run',
+    fromMs: 1_000_000,
+    toMs: 1_000_003,
+    error: 'it failed',
+  });
   await tracing[Symbol.asyncDispose]();
   const [queue, whole] = collector.spans;
   assert.ok(queue && whole);
@@ -66,7 +73,7 @@ test('a failing collector causes one warning, and does not block shutdown', asyn
   const warnings: string[] = [];
   const tracing = tracingTo(collector.url, warnings);
   const at = tracing.within(null);
-  tracing.tell({ at, cause: null, name: 'nothing', fromMs: 1, toMs: 2 });
+  tracing.record({ at, cause: null, name: 'nothing', fromMs: 1, toMs: 2 });
   await tracing[Symbol.asyncDispose]();
   assert.deepEqual(warnings, ['trace export failed']);
 });
@@ -76,7 +83,7 @@ test('a step is traced whether it succeeds, fails or throws, and still runs with
   const tracing = {
     within: () => CLIENT,
     ofRun: () => null,
-    tell: ({ name, error = null }: Span) => void told.push({ name, error }),
+    record: ({ name, error = null }: Span) => void told.push({ name, error }),
   };
   const deps = { tracing, clock: systemClock };
   assert.equal(await traced(deps, { cause: CLIENT, name: 'well' }, async () => 1), 1);
@@ -132,7 +139,7 @@ test('OTEL_EXPORTER_OTLP_TRACES_ENDPOINT is used as given, and a base URL gets /
   ]) {
     const received = once(server, 'request');
     const tracing = tracingTo(base + given);
-    tracing.tell({ at: CLIENT, cause: null, name: 'run', fromMs: 1, toMs: 2 });
+    tracing.record({ at: CLIENT, cause: null, name: 'run', fromMs: 1, toMs: 2 });
     await tracing[Symbol.asyncDispose]();
     assert.equal((await received)[0].url, path);
   }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Domain } from '../../../client/index.ts';
-import { ioWays, lendable, segmentsOf } from '../../../node/ui/segments.ts';
+import { ioWays, segmentsOf, wayAllocation } from '../../../node/ui/segments.ts';
 
 type Runs = Domain['runs'];
 
@@ -58,7 +58,7 @@ test('the I/O ways are reported by first way and count', () => {
 test('the allocatable ways exclude the reserve and foreign ways', () => {
   const full = { ways: 8, masks: { ...masks, pool: 0b1, reserve: 0b1000_0000, foreign: 0b100_0000 } };
   assert.deepEqual(
-    lendable([
+    wayAllocation([
       { ...full, runs: [run('a', { mask: 0b110 })] },
       { ways: 4, masks, runs: [] },
     ]),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type DrawnRun, laneKey, layOut, lentShare, ticksOf } from '../../../node/ui/timeline-layout.ts';
+import { allocatedShare, type DrawnRun, laneKey, layOut, ticksOf } from '../../../node/ui/timeline-layout.ts';
 
 const at = (seconds: number): string => new Date(seconds * 1000).toISOString();
 const run = (run_id: string, ways: number, from: number | null, to: number | null): DrawnRun => ({
@@ -49,7 +49,7 @@ test('a lane is as high as its cache unless more ways were allocated at once', (
 
 test('the allocated share is the area of the bars', () => {
   const [lane] = layOut([run('a', 4, 5, 15), run('b', 8, 15, 17)], domains, window);
-  assert.equal(lentShare(lane?.bars ?? [], 8, window), (4 * 5 + 8 * 2) / 80);
+  assert.equal(allocatedShare(lane?.bars ?? [], 8, window), (4 * 5 + 8 * 2) / 80);
 });
 
 test('the axis has round times, no more than the requested number', () => {

@@ -21,7 +21,7 @@ describe('an archive', () => {
   after(() => rm(folder, { recursive: true }));
 
   let count = 0;
-  const order = async (content: Uint8Array, fileName: string) => {
+  const optionsFor = async (content: Uint8Array, fileName: string) => {
     const path = join(folder, `${++count}`);
     await writeFile(path, content);
     const directory = join(folder, `${count}.d`);
@@ -31,17 +31,17 @@ describe('an archive', () => {
   };
   /** Returns the error, after checking that validation without unpacking gives the same one. */
   const refused = async (content: Uint8Array, fileName = 'a.tar') => {
-    const given = await order(content, fileName);
-    const [done, looked] = [await unpack(given), await unpack({ ...given, directory: null })];
-    assert.ok(!done.ok && !looked.ok);
-    assert.equal(done.error, looked.error);
+    const given = await optionsFor(content, fileName);
+    const [done, validated] = [await unpack(given), await unpack({ ...given, directory: null })];
+    assert.ok(!done.ok && !validated.ok);
+    assert.equal(done.error, validated.error);
     return done.error;
   };
 
   /** Validates without unpacking, so that the test does not fill the disk. */
-  const seen = async (content: Uint8Array, fileName: string) => {
-    const looked = await unpack({ ...(await order(content, fileName)), directory: null });
-    return looked.ok ? 'taken' : looked.error;
+  const validate = async (content: Uint8Array, fileName: string) => {
+    const validated = await unpack({ ...(await optionsFor(content, fileName)), directory: null });
+    return validated.ok ? 'taken' : validated.error;
   };
 
   const MEMBERS = [
@@ -61,7 +61,7 @@ describe('an archive', () => {
       ['a.tar.gz', gzipSync(tar)],
       ['a.zip', zip],
     ] as const) {
-      const given = await order(content, name);
+      const given = await optionsFor(content, name);
       const done = await unpack(given);
       assert.ok(done.ok, done.ok ? '' : done.error);
       assert.deepEqual([String(Buffer.from(done.value.head)), done.value.bytes > 16], ['print(1)', true]);
@@ -80,14 +80,14 @@ describe('an archive', () => {
       file('real', '#!/bin/sh', { mtime }),
       file('hard', '', { type: 'link', linkname: 'real' }),
     ]);
-    const given = await order(tar, 'a.tar');
+    const given = await optionsFor(tar, 'a.tar');
     assert.deepEqual(await unpack(given), { ok: true, value: { bytes: 9, head: Buffer.from('#!/bin/sh') } });
     const started = await stat(join(given.directory, 'src/main.py'));
     assert.deepEqual([started.mtime, started.nlink, started.mode & 0o777], [mtime, 2, 0o700]);
   });
 
   test('returns the first 256 KiB of its entry file', async () => {
-    const done = await unpack(await order(storedZip({ 'src/main.py': 'x'.repeat(300_000) }), 'a.zip'));
+    const done = await unpack(await optionsFor(storedZip({ 'src/main.py': 'x'.repeat(300_000) }), 'a.zip'));
     assert.equal(done.ok && done.value.head.length, 256 * 1024);
   });
 
@@ -118,7 +118,7 @@ describe('an archive', () => {
 
   test('is rejected if it unpacks to too much or is corrupt', async () => {
     const many = Array.from({ length: 10_001 }, (_, at) => file(`f${at}`));
-    assert.match(await seen(await packTar(many), 'a.tar'), /more than 10000 files/);
+    assert.match(await validate(await packTar(many), 'a.tar'), /more than 10000 files/);
     // A gzip file may consist of several concatenated members.
     const zeros = Buffer.alloc(60 * 1024 ** 2);
     const body = gzipSync(zeros, { level: 1 });
@@ -128,7 +128,7 @@ describe('an archive', () => {
       pieces.push(gzipSync(tar.subarray(0, 512)), body);
     }
     const large = Buffer.concat(pieces);
-    assert.match(await seen(large, 'a.tgz'), /more than 512 MiB unpacked/);
+    assert.match(await validate(large, 'a.tgz'), /more than 512 MiB unpacked/);
     const tar = await packTar(MEMBERS);
     assert.match(await refused(tar.subarray(0, 1100)), /can't be read/);
     assert.match(await refused(gzipSync(tar).subarray(0, 100), 'a.tgz'), /can't be read/);
@@ -137,7 +137,7 @@ describe('an archive', () => {
   });
 
   test("is not reported as invalid when unpacking fails because of the node's disk", async () => {
-    const given = await order(await packTar(MEMBERS), 'a.tar');
+    const given = await optionsFor(await packTar(MEMBERS), 'a.tar');
     const check = () => {
       throw new Error('the disk is full');
     };

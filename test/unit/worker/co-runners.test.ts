@@ -5,11 +5,11 @@ import { FakeClock } from '../../support/fake-clock.ts';
 
 test('co-runners are averaged over the time that they share the cache, including those that start later', () => {
   const clock = new FakeClock();
-  const company = new CoRunnerTracker(clock);
-  const [long, elsewhere] = [company.enter(0), company.enter(1)];
+  const coRunners = new CoRunnerTracker(clock);
+  const [long, elsewhere] = [coRunners.enter(0), coRunners.enter(1)];
   clock.advance(100);
-  const short = company.enter(0);
-  assert.equal(company.enter(0)(), 2, 'a program of zero duration gets the current count');
+  const short = coRunners.enter(0);
+  assert.equal(coRunners.enter(0)(), 2, 'a program of zero duration gets the current count');
   clock.advance(100);
   assert.equal(short(), 1);
   clock.advance(200);

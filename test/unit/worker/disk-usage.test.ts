@@ -29,7 +29,7 @@ import { MAPPER, NO_MAPPINGS } from '../../support/mapped-file.ts';
 const MIB = 1024 ** 2;
 const BOUNDS = { files: null, ms: 60_000 };
 
-async function rooted<T>(work: (root: string) => Promise<T>): Promise<T> {
+async function withRoot<T>(work: (root: string) => Promise<T>): Promise<T> {
   const root = await mkdtemp(join(tmpdir(), 'fsched-usage-'));
   try {
     return await work(root);
@@ -45,7 +45,7 @@ describe('the disk use of a run', {
   skip: !(await canMeasure()) && 'there is no find of findutils',
 }, () => {
   test('counts allocated blocks once per file, counts every name, and does not follow links', () =>
-    rooted(async (root) => {
+    withRoot(async (root) => {
       for (const run of ['a-1', 'b-1', 'c-1']) mkdirSync(join(root, run));
       await writeFile(join(root, 'large'), Buffer.alloc(8 * MIB));
       await writeFile(join(root, 'a-1/file'), Buffer.alloc(2 * MIB));
@@ -62,7 +62,7 @@ describe('the disk use of a run', {
     }));
 
   test('is counted in trees deeper than PATH_MAX', () =>
-    rooted(async (root) => {
+    withRoot(async (root) => {
       const script = `
         const fs = require('node:fs');
         process.chdir(process.argv[1]);
@@ -78,7 +78,7 @@ describe('the disk use of a run', {
     }));
 
   test('is counted in directories that the program made unreadable', () =>
-    rooted(async (root) => {
+    withRoot(async (root) => {
       mkdirSync(join(root, 'r-1/closed/inside'), { recursive: true });
       await writeFile(join(root, 'r-1/closed/inside/file'), Buffer.alloc(2 * MIB));
       chmodSync(join(root, 'r-1/closed/inside'), 0);
@@ -88,7 +88,7 @@ describe('the disk use of a run', {
     }));
 
   test('counts a deleted file that is still open, only once', () =>
-    rooted(async (root) => {
+    withRoot(async (root) => {
       const path = join(root, 'file');
       await writeFile(path, Buffer.alloc(2 * MIB));
       const [one, other] = [openSync(path, 'r'), openSync(path, 'r')];
@@ -104,7 +104,7 @@ describe('the disk use of a run', {
     }));
 
   test('counts a deleted file that is only memory-mapped', { skip: NO_MAPPINGS }, () =>
-    rooted(async (root) => {
+    withRoot(async (root) => {
       const child = spawn('python3', ['-c', MAPPER, join(root, 'file'), '3']);
       try {
         await once(child.stdout, 'data');
@@ -118,7 +118,7 @@ describe('the disk use of a run', {
   );
 
   test('stops counting at the file limit, even if all names are links to one file', () =>
-    rooted(async (root) => {
+    withRoot(async (root) => {
       mkdirSync(join(root, 'r-1'));
       await writeFile(join(root, 'r-1/file'), '');
       for (let i = 0; i < 2_000; i += 1) linkSync(join(root, 'r-1/file'), join(root, `r-1/${i}`));
@@ -126,8 +126,8 @@ describe('the disk use of a run', {
       assert.deepEqual([bounded?.isWhole, bounded?.files], [false, 101]);
       const whole = await measureTree(root, 'r-1', BOUNDS);
       assert.deepEqual([whole?.isWhole, whole?.files], [true, 2_002]);
-      const people = [{ uid: process.geteuid?.() ?? 0, name: 'r-1' }];
-      const shared = await measureShared(root, people, { files: 100, ms: 60_000 });
+      const owners = [{ uid: process.geteuid?.() ?? 0, name: 'r-1' }];
+      const shared = await measureShared(root, owners, { files: 100, ms: 60_000 });
       assert.deepEqual([shared?.get('r-1')?.isWhole, shared?.get('r-1')?.files], [false, 101]);
     }));
 
@@ -135,8 +135,8 @@ describe('the disk use of a run', {
     // Walking /proc certainly takes longer than this timeout.
     const bounds = { files: null, ms: 5 };
     assert.equal((await measureTree('/', 'proc', bounds))?.isWhole, false);
-    const people = [{ uid: process.geteuid?.() ?? 0, name: 'r-1' }];
-    assert.equal((await measureShared('/proc', people, bounds))?.get('r-1')?.isWhole, false);
+    const owners = [{ uid: process.geteuid?.() ?? 0, name: 'r-1' }];
+    assert.equal((await measureShared('/proc', owners, bounds))?.get('r-1')?.isWhole, false);
   });
 });
 

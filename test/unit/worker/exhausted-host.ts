@@ -11,24 +11,24 @@ import { DirectoryFlock } from '../../../node/os/flock.ts';
 import { succeeds } from '../../../node/worker/exec/spawn/exec-chain.ts';
 import { PipePool } from '../../../node/worker/exec/spawn/pipe-pool.ts';
 import { measureTree } from '../../../node/worker/quota/disk-usage.ts';
-import { RunCensus } from '../../../node/worker/quota/run-usage.ts';
+import { RunUsageMeter } from '../../../node/worker/quota/run-usage.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'fsched-exhausted-'));
 await mkdir(join(directory, 'run'));
 const pool = new PipePool(join(directory, 'pipes'));
 const run = { name: 'run', pid: process.pid, uid: 1, reachesShared: true, readWrittenBytes: () => 0 };
 const shared = { of: () => ({ bytes: 0, files: 0 }) };
-const census = new RunCensus({ files: null }, { shared });
+const meter = new RunUsageMeter({ files: null }, { shared });
 
 async function countRun(): Promise<unknown> {
   let counted: unknown = 'nothing';
-  await census.measure(directory, [run], (_name, usage) => {
+  await meter.measure(directory, [run], (_name, usage) => {
     counted = usage;
   });
   return counted;
 }
 
-const deeds: Record<string, () => Promise<unknown>> = {
+const operations: Record<string, () => Promise<unknown>> = {
   usage: () => measureTree(directory, 'run', { files: null, ms: 10_000 }),
   census: countRun,
   pipes: () => pool.take(),
@@ -37,13 +37,13 @@ const deeds: Record<string, () => Promise<unknown>> = {
 };
 
 /** Returns the result of an operation, or its error message. */
-async function attempt(deed: () => Promise<unknown>): Promise<unknown> {
-  return deed().catch((error: Error) => error.message);
+async function attempt(operation: () => Promise<unknown>): Promise<unknown> {
+  return operation().catch((error: Error) => error.message);
 }
 
 const [, , name = ''] = process.argv;
-const deed = deeds[name];
-if (deed === undefined) throw new Error(`there is no operation ${name}`);
+const operation = operations[name];
+if (operation === undefined) throw new Error(`there is no operation ${name}`);
 // Start one process first, because Node loads more code at the first spawn.
 await succeeds(['/bin/true'], {});
 const taken: number[] = [];
@@ -52,7 +52,7 @@ try {
 } catch {
   // All descriptors are in use.
 }
-const without = await attempt(deed);
+const without = await attempt(operation);
 for (let turn = 0; turn < 20; turn++) await breathe();
 for (const fd of taken) closeSync(fd);
 await rm(directory, { recursive: true });

@@ -24,10 +24,10 @@ const USE: CacheUse = {
 };
 
 /** Notes what is asked of it and holds nothing. */
-class NotedPartitions extends UnenforcedPartitions {
+class RecordingPartitions extends UnenforcedPartitions {
   readonly calls: string[] = [];
   failure: Error | null = null;
-  asked: PartitionRequest['slowdowns'];
+  requestedSlowdowns: PartitionRequest['slowdowns'];
 
   constructor() {
     super({ reason: 'noted' }, { topology: { domains: [{ id: 0, cpus: [], ways: 64, wayBytes: 1 }] } });
@@ -39,7 +39,7 @@ class NotedPartitions extends UnenforcedPartitions {
     const lease = HeldLease.of(answer.value);
     lease.join('partition', 'a-group', null, unenforced('noted'));
     lease.bandwidthPercent = lease.neededBandwidth;
-    this.asked = request.slowdowns;
+    this.requestedSlowdowns = request.slowdowns;
     Object.defineProperty(lease, 'usualWays', { value: 7 });
     return answer;
   }
@@ -65,7 +65,7 @@ class NotedPartitions extends UnenforcedPartitions {
 
 describe('a run in its partition', () => {
   test('enters before its program starts, is recorded as it was held, and gives the ways back', async () => {
-    const partitions = new NotedPartitions();
+    const partitions = new RecordingPartitions();
     await using bench = await LaunchBench.create({ partitions });
     const slowdowns = [2, 1];
     const known = { domain: 0, bandwidthBytesPerSecond: 30, slowdowns };
@@ -73,14 +73,14 @@ describe('a run in its partition', () => {
     assert.deepEqual(partitions.calls, [`enter ${report.runId} true`, 'observe', `release ${report.runId}`]);
     assert.deepEqual(report.result?.cacheUse, USE);
     assert.equal(report.result?.bandwidthPercent, 30);
-    assert.deepEqual([partitions.asked, report.result?.usualWays], [slowdowns, 7]);
+    assert.deepEqual([partitions.requestedSlowdowns, report.result?.usualWays], [slowdowns, 7]);
     assert.equal(report.stdout, `${report.result?.pid}\n`);
     assert.deepEqual([report.result?.enforcement, report.result?.enforcementReason], ['unenforced', 'noted']);
     assert.equal(freeWaysOf(partitions, 0), 64);
   });
 
   test('fails with a sentence when its process can not be put in, and gives the ways back', async () => {
-    const partitions = new NotedPartitions();
+    const partitions = new RecordingPartitions();
     partitions.failure = new Error('the group has vanished');
     await using bench = await LaunchBench.create({ partitions });
     const report = await bench.run('console.log(1)', { domain: 0 });

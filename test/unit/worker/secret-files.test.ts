@@ -34,7 +34,7 @@ const secrets = [
   { name: 'DB_PASSWORD', value: new TextEncoder().encode(VALUE) },
 ];
 
-const LOOK = `import os
+const READ_SECRETS = `import os
 d = os.environ['FSCHED_SECRETS_DIR']
 print(sorted(os.listdir(d)))
 print(open(d + '/BINARY', 'rb').read())
@@ -42,7 +42,7 @@ print(open(d + '/DB_PASSWORD').read())
 print([oct(os.stat(d + '/' + name).st_mode & 0o777) for name in sorted(os.listdir(d))])
 print('in the environment', any(${JSON.stringify(VALUE)} in value for value in os.environ.values()))
 print('in the work directory', os.path.realpath(d).startswith(os.getcwd()))`;
-const SEEN = [
+const EXPECTED = [
   "['BINARY', 'DB_PASSWORD']",
   "b'\\x00\\xff\\n'",
   VALUE,
@@ -63,8 +63,8 @@ describe('the secrets of a run', () => {
       skip,
     }, async () => {
       await using worker = await bench(isolation);
-      const report = await worker.run(LOOK, { command: '/usr/bin/python3', secrets });
-      assert.equal(report.stdout, SEEN, `${report.error} ${report.stderr}`);
+      const report = await worker.run(READ_SECRETS, { command: '/usr/bin/python3', secrets });
+      assert.equal(report.stdout, EXPECTED, `${report.error} ${report.stderr}`);
       assert.ok(isThere(memoryOf(worker)));
       assert.equal(isThere(memoryOf(worker), `${report.runId}-1`), false);
       const none = await worker.run('echo "<$FSCHED_SECRETS_DIR>"; ls /run/secrets', { command: 'sh' });

@@ -1,11 +1,11 @@
 /** Tests when world-writable directories are counted, and which results are retained. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { SharedCensus } from '../../../node/worker/quota/shared-usage.ts';
+import { SharedUsageMeter } from '../../../node/worker/quota/shared-usage.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 const MIB = 1024 ** 2;
-const PEOPLE = [{ uid: 60_800, name: 'a' }];
+const OWNERS = [{ uid: 60_800, name: 'a' }];
 
 class Bench {
   readonly clock = new FakeClock();
@@ -14,14 +14,14 @@ class Bench {
     ['/small', 1000 * MIB],
   ]);
   readonly counts: string[] = [];
-  told = 0;
+  notifications = 0;
   isWhole = true;
-  readonly census = new SharedCensus(
+  readonly meter = new SharedUsageMeter(
     { places: ['/large', '/small'], files: 1000, step: { bytes: MIB, files: 100 } },
     {
       clock: this.clock,
       onCounted: () => {
-        this.told += 1;
+        this.notifications += 1;
       },
       readSpace: async (path) => ({
         sizeBytes: 2000 * MIB,
@@ -29,19 +29,19 @@ class Bench {
         files: 0,
         freeFiles: 0,
       }),
-      measure: async (place, people) => {
+      measure: async (place, owners) => {
         this.counts.push(place);
         const isLarge = place === '/large';
         // Other users have filled it, so the count is slow.
         if (isLarge) await new Promise<void>((resolve) => this.clock.after(10_000, resolve));
         const isWhole = !isLarge || this.isWhole;
-        return new Map(people.map(({ name }) => [name, { bytes: MIB, files: 1, isWhole }]));
+        return new Map(owners.map(({ name }) => [name, { bytes: MIB, files: 1, isWhole }]));
       },
     },
   );
 
   constructor() {
-    this.clock.every(250, () => void this.census.look(PEOPLE));
+    this.clock.every(250, () => void this.meter.poll(OWNERS));
   }
 }
 
@@ -49,12 +49,12 @@ test('a slow directory does not delay the others, and its incomplete count is st
   const bench = new Bench();
   bench.isWhole = false;
   await bench.clock.pass(300);
-  assert.deepEqual([bench.census.of('a').bytes, bench.told], [MIB, 1]);
+  assert.deepEqual([bench.meter.of('a').bytes, bench.notifications], [MIB, 1]);
   await bench.clock.pass(10_000);
-  assert.equal(bench.census.of('a').bytes, 2 * MIB);
-  assert.match(bench.census.trouble ?? '', /in \/large is only partly counted/);
-  await bench.census.look([]);
-  assert.deepEqual([bench.census.of('a').bytes, bench.census.trouble], [0, null]);
+  assert.equal(bench.meter.of('a').bytes, 2 * MIB);
+  assert.match(bench.meter.healthWarning ?? '', /in \/large is only partly counted/);
+  await bench.meter.poll([]);
+  assert.deepEqual([bench.meter.of('a').bytes, bench.meter.healthWarning], [0, null]);
 });
 
 test('a shared directory is counted when its free space drops, and otherwise periodically', async () => {

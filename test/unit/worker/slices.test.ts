@@ -17,12 +17,12 @@ import { silentLogger } from '../../support/silent-logger.ts';
 const MIB = 1024 ** 2;
 
 /** Spies on a function of a built-in module, including its named imports. */
-function watch(context: TestContext, what: object, name: string, see: (result: unknown) => void): void {
+function watch(context: TestContext, what: object, name: string, onResult: (result: unknown) => void): void {
   const object = what as Record<string, (...args: unknown[]) => unknown>;
   const original = object[name] as (...args: unknown[]) => unknown;
   object[name] = (...args) => {
     const result = original.apply(object, args);
-    see(result);
+    onResult(result);
     return result;
   };
   syncBuiltinESMExports();
@@ -47,7 +47,7 @@ async function mostInOneTurn(work: () => Promise<unknown>, count: { value: numbe
 }
 
 /** Starts sleeping processes with 1.8 MiB of environment each, split because a variable is limited to 128 KiB. */
-async function crowd(size: number): Promise<ChildProcess[]> {
+async function startSleepers(size: number): Promise<ChildProcess[]> {
   const env: Record<string, string> = { PATH: process.env.PATH ?? '' };
   for (let i = 0; i < 15; i += 1) env[`LARGE_${i}`] = 'x'.repeat(120 * 1024);
   const children = Array.from({ length: size }, () => spawn('sleep', ['1000'], { env, stdio: 'ignore' }));
@@ -58,7 +58,7 @@ async function crowd(size: number): Promise<ChildProcess[]> {
 describe('the event loop is blocked only briefly', () => {
   test('by a scan of processes with large environments, of which only the start is read', async (context) => {
     const size = 40;
-    const children = await crowd(size);
+    const children = await startSleepers(size);
     try {
       const read = { value: 0 };
       let total = 0;
@@ -67,8 +67,8 @@ describe('the event loop is blocked only briefly', () => {
         total += bytes as number;
       });
       const marks = { runId: 'none', attempt: 1, directory: '/none/none-1', root: null, user: null };
-      const look = () => killAttempt(marks, { clock: systemClock, logger: silentLogger });
-      const most = await mostInOneTurn(look, read);
+      const scan = () => killAttempt(marks, { clock: systemClock, logger: silentLogger });
+      const most = await mostInOneTurn(scan, read);
       assert.ok(total > (size * MIB) / 8, `the environments were read: ${total}`);
       assert.ok(most <= 1.5 * MIB, `${most} bytes in one turn`);
     } finally {

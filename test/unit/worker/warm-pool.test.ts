@@ -21,20 +21,20 @@ const orderOf = (taskId: string, changes: Partial<LaunchOrder> = {}): LaunchOrde
 function setUp(options: WarmPoolOptions = {}) {
   const clock = new FakeClock();
   /** The live processes, by pid. */
-  const living = new Map<number, { readonly taskId: string; readonly asked: string[] }>();
+  const living = new Map<number, { readonly taskId: string; readonly requests: string[] }>();
   const world = { canWarm: true, started: 0 };
   const pool = new WarmPool(options, {
     start: async ({ taskId }, end) => {
       world.started += 1;
       const pid = world.started;
-      const asked: string[] = [];
+      const requests: string[] = [];
       const ended = Promise.withResolvers<unknown>();
-      living.set(pid, { taskId, asked });
+      living.set(pid, { taskId, requests });
       end.addEventListener('abort', () => {
         living.delete(pid);
         ended.resolve(null);
       });
-      const program = { warmed: Promise.resolve(world.canWarm), ask: (text: string) => asked.push(text) };
+      const program = { warmed: Promise.resolve(world.canWarm), ask: (text: string) => requests.push(text) };
       return { pid, program, ended: ended.promise } as unknown as NativeProcess;
     },
     variablesOf: ({ runId }) => ({ RUN: runId }),
@@ -62,7 +62,7 @@ test("a run gets a pre-warmed process of its task, which receives the run's requ
   const launched = await pool.launch(order, kill.signal);
   assert.ok(launched?.ok && launched.value.isWarm);
   const request = { environment: { RUN: 'r7' }, arguments: ['5'] };
-  assert.deepEqual(living.get(launched.value.pid)?.asked, [JSON.stringify(request)]);
+  assert.deepEqual(living.get(launched.value.pid)?.requests, [JSON.stringify(request)]);
   kill.abort();
   assert.deepEqual(tasks(), ['a'], 'killing the run kills its process');
   await pool.stop();

@@ -34,21 +34,21 @@ async function coldAndWarm(bench: LaunchBench, source: string, changes: Partial<
   return { cold, warm };
 }
 
-const OWN_USERS = () => {
+const randomUidRange = () => {
   const first = 1_900_000_000 + randomInt(40_000_000);
   return { first, last: first + 7 };
 };
-const WAYS: readonly [string, () => Partial<IsolationOptions>, string | false][] = [
+const MODES: readonly [string, () => Partial<IsolationOptions>, string | false][] = [
   ['without a sandbox', () => ({}), false],
   [
     'in a sandbox, with users of their own',
-    () => ({ sandbox: 'on', runAs: OWN_USERS() }),
+    () => ({ sandbox: 'on', runAs: randomUidRange() }),
     process.geteuid?.() === 0 ? false : 'only root can give runs users of their own',
   ],
 ];
 
 describe('a run in a pre-warmed process', () => {
-  for (const [name, isolation, skip] of WAYS) {
+  for (const [name, isolation, skip] of MODES) {
     test(`sees the same as in a cold start, ${name}`, { skip }, async () => {
       await using bench = await LaunchBench.create({ isolation: { limits: UNLIMITED, ...isolation() } });
       for (const [fileName, command, source] of [
@@ -93,7 +93,7 @@ describe('a run in a pre-warmed process', () => {
 
   const skip = process.geteuid?.() === 0 ? false : 'only root can give runs users of their own';
   test('releases its idle user when another run needs one and none is free', { skip }, async () => {
-    const { first } = OWN_USERS();
+    const { first } = randomUidRange();
     const isolation = { limits: UNLIMITED, sandbox: 'on' as const, runAs: { first, last: first + 2 } };
     await using bench = await LaunchBench.create({ isolation });
     await coldAndWarm(bench, 'pass', { fileName: 'a.py', command: 'python3' });

@@ -9,7 +9,7 @@
  */
 import { once, setMaxListeners } from 'node:events';
 import type { Trigger } from '../../../../protocols/schema/trigger.ts';
-import { backOff, spread } from '../../../lib/back-off.ts';
+import { backOff, withJitter } from '../../../lib/back-off.ts';
 import { pause } from '../../../lib/pause.ts';
 import type { Logger } from '../../../lib/ports.ts';
 import {
@@ -108,7 +108,7 @@ export class QueueConsumer {
       if (reason !== this.#connectionError) this.#logger.warn({ reason }, 'trigger is disconnected');
       this.#connectionError = reason;
       if (clock.monotonicMs() - startedMs > RETRY.longestMs) failures = 0;
-      await pause(clock, spread(backOff(RETRY, failures), random), signal);
+      await pause(clock, withJitter(backOff(RETRY, failures), random), signal);
     }
   }
 

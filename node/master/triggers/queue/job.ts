@@ -4,7 +4,7 @@
  */
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
 import type { Trigger } from '../../../../protocols/schema/trigger.ts';
-import { type BackOffRange, backOff, spread } from '../../../lib/back-off.ts';
+import { type BackOffRange, backOff, withJitter } from '../../../lib/back-off.ts';
 import { pause } from '../../../lib/pause.ts';
 import type { Clock, Random } from '../../../lib/ports.ts';
 import { type Delivery, reasonOf } from '../../../net/broker.ts';
@@ -70,7 +70,7 @@ export class Job {
       } catch (error) {
         this.stall = error;
       }
-      await pause(clock, spread(backOff(RETRY, failures), random), signal);
+      await pause(clock, withJitter(backOff(RETRY, failures), random), signal);
     }
   }
 }

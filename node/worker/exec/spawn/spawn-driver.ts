@@ -24,7 +24,7 @@ import { type CareDependencies, ProcessSupervisor } from '../supervisor.ts';
 import { Capture } from './capture.ts';
 import type { PipePool } from './pipe-pool.ts';
 import { type OutputPipe, openStreams, type ProgramStreams } from './program-streams.ts';
-import { latched, StartLatch } from './start-latch.ts';
+import { StartLatch, withLatch } from './start-latch.ts';
 
 interface StartDependencies extends CareDependencies {
   readonly pipes: PipePool;
@@ -88,7 +88,7 @@ async function spawnProgram(
   });
   const group = isolator.createGroup(basename(directory), order);
   const held = group !== null || order.enter != null;
-  const [file, ...args] = held ? latched(shell, words) : words;
+  const [file, ...args] = held ? withLatch(shell, words) : words;
   let streams: ProgramStreams | null = null;
   try {
     streams = await openStreams(pipes, {
@@ -151,36 +151,36 @@ function supervise(
   const recorded = recordRoot(directory, root).catch((error: unknown) => {
     logger.warn({ err: error, runId }, 'process of a run could not be recorded');
   });
-  const care = new ProcessSupervisor({ ...spec, pid, group }, dependencies);
-  const sweep = () => care.sweep(root);
+  const supervisor = new ProcessSupervisor({ ...spec, pid, group }, dependencies);
+  const sweep = () => supervisor.sweep(root);
   let killing: Promise<unknown> = Promise.resolve();
-  const exited = watchExit(child, care.kills, startedAtNs, isolator.sandboxed, () => {
+  const exited = watchExit(child, supervisor.kills, startedAtNs, isolator.sandboxed, () => {
     killing = sweep();
   });
-  const conclude = async (): Promise<ProcessEnd> => {
+  const finish = async (): Promise<ProcessEnd> => {
     const exit = await exited;
     // Wait for both sweeps, because one that is still running would kill a later start of the same attempt.
     await Promise.all([sweep(), killing]);
-    const { outOfMemoryAtBytes } = care;
+    const { outOfMemoryAtBytes } = supervisor;
     const [out, err] = await Promise.all([
       stdout.drain(clock),
       stderr.drain(clock),
-      recorded.then(() => care.end({ isRemoved: false, wasStopped: exit.killed })),
+      recorded.then(() => supervisor.end({ isRemoved: false, wasStopped: exit.killed })),
     ]);
     return {
       ...exit,
       stdout: out,
       stderr: err,
       outOfMemoryAtBytes,
-      overDisk: care.overDisk,
+      overDisk: supervisor.overDisk,
       isGone: false,
       usage: null,
     };
   };
   return {
     output: (stream, offset) => (stream === 'stdout' ? stdout : stderr).from(offset),
-    priority: care.priority,
-    ended: conclude(),
+    priority: supervisor.priority,
+    ended: finish(),
   };
 }
 
@@ -220,6 +220,6 @@ function readExit(
   sandboxed: boolean,
 ): Pick<Exit, 'exitStatus' | 'signal'> {
   if (code === null) return { exitStatus: 128 + (signal === null ? 0 : constants.signals[signal]), signal };
-  const told = Object.entries(constants.signals).find(([, number]) => sandboxed && number === code - 128);
-  return { exitStatus: code, signal: told?.[0] ?? null };
+  const reported = Object.entries(constants.signals).find(([, number]) => sandboxed && number === code - 128);
+  return { exitStatus: code, signal: reported?.[0] ?? null };
 }

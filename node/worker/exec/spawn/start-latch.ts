@@ -23,7 +23,7 @@ export async function findLatchShell(searchPath: string): Promise<string> {
 }
 
 /** Wraps a command in a latch. */
-export function latched(shell: string, words: readonly string[]): readonly [string, ...string[]] {
+export function withLatch(shell: string, words: readonly string[]): readonly [string, ...string[]] {
   return [shell, '-c', SCRIPT, 'latch', ...words];
 }
 

@@ -18,22 +18,23 @@ export type Statement =
 const CODES = { load: 0x20, equal: 0x15, above: 0x25, anyBit: 0x45, goto: 0x05, return: 0x06 } as const;
 const INSTRUCTION_BYTES = 8;
 /** The offset of a conditional jump has eight bits. */
-const FARTHEST = 255;
+const MAX_JUMP = 255;
 /** BPF_MAXINSNS. */
-const MOST = 4096;
+const MAX_INSTRUCTIONS = 4096;
 
 /** @throws RangeError if a jump goes backwards, to a missing label or too far, which the kernel would also reject */
 export function assemble(statements: readonly Statement[]): Uint8Array {
   const instructions = statements.filter(({ kind }) => kind !== 'label');
-  if (instructions.length > MOST) throw new RangeError(`more than ${MOST} instructions`);
-  const places = placesOf(statements);
+  if (instructions.length > MAX_INSTRUCTIONS)
+    throw new RangeError(`more than ${MAX_INSTRUCTIONS} instructions`);
+  const offsets = labelOffsetsOf(statements);
   const bytes = new Uint8Array(instructions.length * INSTRUCTION_BYTES);
   const view = new DataView(bytes.buffer);
   for (const [at, statement] of instructions.entries()) {
     if (statement.kind === 'label') continue;
-    const distance = 'to' in statement ? distanceTo(statement.to, at, places) : 0;
+    const distance = 'to' in statement ? distanceTo(statement.to, at, offsets) : 0;
     const conditional = statement.kind !== 'goto';
-    if (conditional && distance > FARTHEST) throw new RangeError(`a jump over ${distance} instructions`);
+    if (conditional && distance > MAX_JUMP) throw new RangeError(`a jump over ${distance} instructions`);
     const offset = at * INSTRUCTION_BYTES;
     // Both supported architectures are little-endian.
     view.setUint16(offset, CODES[statement.kind], true);
@@ -43,19 +44,19 @@ export function assemble(statements: readonly Statement[]): Uint8Array {
   return bytes;
 }
 
-function placesOf(statements: readonly Statement[]): ReadonlyMap<string, number> {
-  const places = new Map<string, number>();
+function labelOffsetsOf(statements: readonly Statement[]): ReadonlyMap<string, number> {
+  const offsets = new Map<string, number>();
   let at = 0;
   for (const statement of statements) {
     if (statement.kind !== 'label') at++;
-    else if (places.has(statement.name)) throw new RangeError(`two places are called ${statement.name}`);
-    else places.set(statement.name, at);
+    else if (offsets.has(statement.name)) throw new RangeError(`two places are called ${statement.name}`);
+    else offsets.set(statement.name, at);
   }
-  return places;
+  return offsets;
 }
 
-function distanceTo(label: string, from: number, places: ReadonlyMap<string, number>): number {
-  const distance = (places.get(label) ?? Number.NEGATIVE_INFINITY) - from - 1;
+function distanceTo(label: string, from: number, offsets: ReadonlyMap<string, number>): number {
+  const distance = (offsets.get(label) ?? Number.NEGATIVE_INFINITY) - from - 1;
   if (distance < 0) throw new RangeError(`no way leads to ${label}`);
   return distance;
 }

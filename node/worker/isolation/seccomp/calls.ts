@@ -89,7 +89,7 @@ export const REFUSED_CALLS: Readonly<Record<string, Numbers>> = {
 };
 
 /** Calls that are filtered by their arguments, or that fail with ENOSYS. */
-export const JUDGED_CALLS = {
+export const CONDITIONAL_CALLS = {
   clone: call(56, 220),
   clone3: onBoth(435),
   unshare: call(272, 97),

@@ -3,7 +3,7 @@
  * newer than the list fail with ENOSYS, as on an older kernel. Pure.
  */
 import { assemble, type Statement } from './bpf.ts';
-import { type Architecture, JUDGED_CALLS, LAST_CALL, REFUSED_CALLS } from './calls.ts';
+import { type Architecture, CONDITIONAL_CALLS, LAST_CALL, REFUSED_CALLS } from './calls.ts';
 
 /** The descriptor from which bubblewrap reads the filter. Descriptor 3 belongs to the start latch. */
 export const FILTER_DESCRIPTOR = 4;
@@ -42,8 +42,8 @@ export function filterFor(architecture: string): Uint8Array | null {
 
 function filterOf(architecture: Architecture): Statement[] {
   const numbers = Object.values(REFUSED_CALLS).flatMap((call) => call[architecture] ?? []);
-  const to = (name: keyof typeof JUDGED_CALLS, label: string) =>
-    when('equal', JUDGED_CALLS[name][architecture], label);
+  const to = (name: keyof typeof CONDITIONAL_CALLS, label: string) =>
+    when('equal', CONDITIONAL_CALLS[name][architecture], label);
   return [
     load(ARCHITECTURE),
     when('equal', AUDIT[architecture], 'ours'),

@@ -30,25 +30,25 @@ async function setUp() {
   const clock = new FakeClock();
   const down = new Set<string>();
   const rings = new Map<string, KeyRing>();
-  const keepers = new Map<string, KeySync>();
-  const asked: string[] = [];
+  const keySyncs = new Map<string, KeySync>();
+  const requests: string[] = [];
   const ids = Object.fromEntries(NAMES.map((name) => [name, peerId(name)])) as Record<Name, string>;
   for (const name of NAMES)
     apply({ type: 'member-put', member: memberOf(ids[name], { mayVote: name !== 'w' }) });
   /** The master continues once a majority has the key, so cleanup must wait for the remaining writes. */
-  const underWay = new Set<Promise<unknown>>();
-  const noted = <T>(work: Promise<T>): Promise<T> => {
-    underWay.add(work);
+  const pendingWrites = new Set<Promise<unknown>>();
+  const track = <T>(work: Promise<T>): Promise<T> => {
+    pendingWrites.add(work);
     return work;
   };
   const callFrom =
     (from: string): Mesh['call'] =>
     async (to, request: ControlRequest) => {
-      const keeper = keepers.get(to);
-      if (down.has(to) || !keeper) return fail({ code: 'UNREACHABLE', message: `${to} is down` });
-      asked.push(`${request.type} ${from}>${to}`);
-      if (request.type === 'cluster-key-keep') return succeed(await noted(keeper.keep(request.key)));
-      if (request.type === 'cluster-key-ask') return succeed(keeper.give(from, request.id));
+      const keySync = keySyncs.get(to);
+      if (down.has(to) || !keySync) return fail({ code: 'UNREACHABLE', message: `${to} is down` });
+      requests.push(`${request.type} ${from}>${to}`);
+      if (request.type === 'cluster-key-keep') return succeed(await track(keySync.keep(request.key)));
+      if (request.type === 'cluster-key-ask') return succeed(keySync.give(from, request.id));
       return assert.fail(request.type);
     };
   const status = { ...emptyStatus(ids.a), leader: ids.a };
@@ -57,7 +57,7 @@ async function setUp() {
     const keys = await KeyRing.open(join(folder, name));
     rings.set(id, keys);
     const mesh = { id, call: callFrom(id) };
-    keepers.set(
+    keySyncs.set(
       id,
       new KeySync({
         keys,
@@ -70,7 +70,7 @@ async function setUp() {
     );
   }
   const ring = (name: Name): KeyRing => rings.get(ids[name]) ?? assert.fail(name);
-  const keeper = (name: Name): KeySync => keepers.get(ids[name]) ?? assert.fail(name);
+  const keySync = (name: Name): KeySync => keySyncs.get(ids[name]) ?? assert.fail(name);
   const masterOf = (name: Name): SecretService =>
     new SecretService({
       self: ids[name],
@@ -100,10 +100,10 @@ async function setUp() {
   };
   const opened = (master = vault) => master.open(OWNER, stateStore.task('t2')?.secrets ?? []);
   return {
-    ...{ stateStore, apply, clock, down, ids, asked, ring, keeper, masterOf, vault },
+    ...{ stateStore, apply, clock, down, ids, requests, ring, keySync, masterOf, vault },
     ...{ until, current, holders, upload, opened },
     [Symbol.asyncDispose]: async () => {
-      await Promise.all(underWay);
+      await Promise.all(pendingWrites);
       await rm(folder, { recursive: true, force: true });
     },
   };
@@ -112,22 +112,22 @@ async function setUp() {
 describe('the first secret', () => {
   test('the first secret creates a key that a majority stores before use, and workers never receive it', async () => {
     await using cluster = await setUp();
-    const { vault, upload, holders, stateStore, opened, until, keeper } = cluster;
+    const { vault, upload, holders, stateStore, opened, until, keySync } = cluster;
     assert.deepEqual(await vault.seal(OWNER, []), succeed([]));
     assert.equal(stateStore.clusterKey.current, null);
     assert.deepEqual(await upload(), { ok: true });
     assert.ok(holders().length >= 2, holders());
     assert.deepEqual(opened(), succeed([SECRET]));
-    for (const name of NAMES) keeper(name).start();
+    for (const name of NAMES) keySync(name).start();
     await until('every possible master has the key', () => holders() === 'abcd');
     assert.ok(
-      !cluster.asked.some((call) => call.includes(cluster.ids.w)),
+      !cluster.requests.some((call) => call.includes(cluster.ids.w)),
       'the worker takes part in no key exchange',
     );
-    assert.equal(keeper('d').give(cluster.ids.w, cluster.current()).type, 'refused');
-    assert.equal(keeper('d').give(peerId('stranger'), cluster.current()).type, 'refused');
-    assert.equal(keeper('d').give(cluster.ids.b, cluster.current()).type, 'cluster-key');
-    assert.equal((await keeper('w').keep(new Uint8Array(32))).type, 'refused');
+    assert.equal(keySync('d').give(cluster.ids.w, cluster.current()).type, 'refused');
+    assert.equal(keySync('d').give(peerId('stranger'), cluster.current()).type, 'refused');
+    assert.equal(keySync('d').give(cluster.ids.b, cluster.current()).type, 'cluster-key');
+    assert.equal((await keySync('w').keep(new Uint8Array(32))).type, 'refused');
   });
 
   test('sealing fails without a majority, and the retry reuses the same key', async () => {
@@ -148,7 +148,7 @@ describe('the first secret', () => {
 describe('a member without the key', () => {
   test('a member without the key reports NO_KEY, and fetches the key once another member responds', async () => {
     await using cluster = await setUp();
-    const { upload, opened, ids, down, ring, keeper, masterOf, until, current } = cluster;
+    const { upload, opened, ids, down, ring, keySync, masterOf, until, current } = cluster;
     down.add(ids.c);
     await upload();
     const late = masterOf('c');
@@ -160,17 +160,17 @@ describe('a member without the key', () => {
       }),
     );
     for (const id of [ids.a, ids.b, ids.d]) down.add(id);
-    keeper('c').start();
-    await until('a health warning', () => /lacks the key/.test(keeper('c').trouble ?? ''));
+    keySync('c').start();
+    await until('a health warning', () => /lacks the key/.test(keySync('c').trouble ?? ''));
     down.clear();
     await until('the key has arrived', () => ring('c').key(current()) !== null);
     assert.deepEqual(opened(late), succeed([SECRET]));
-    await until('the health warning has cleared', () => keeper('c').trouble === null);
+    await until('the health warning has cleared', () => keySync('c').trouble === null);
   });
 
   test('a master without the key creates a new one, and reseals old secrets once it has the old key', async () => {
     await using cluster = await setUp();
-    const { upload, ids, down, ring, keeper, masterOf, until, current, opened, apply, stateStore } = cluster;
+    const { upload, ids, down, ring, keySync, masterOf, until, current, opened, apply, stateStore } = cluster;
     down.add(ids.c);
     await upload();
     const [before, late] = [current(), masterOf('c')];
@@ -178,7 +178,7 @@ describe('a member without the key', () => {
     assert.ok(sealed.ok && sealed.value[0]?.sealed?.keyId === current() && current() !== before);
     apply({ type: 'run-create', spec: spec('r', { secrets: sealed.value }), assignment: null });
     late.start();
-    keeper('c').start();
+    keySync('c').start();
     await until('it is resealed', () => stateStore.task('t2')?.secrets[0]?.sealed?.keyId === current());
     assert.deepEqual(opened(late), succeed([SECRET]));
     await until('the old key is forgotten', () => ring('c').ids().length === 1);
@@ -189,10 +189,10 @@ describe('a member without the key', () => {
 describe('when a member is removed', () => {
   test('removing a member rotates the key, reseals task secrets and deletes the old key', async () => {
     await using cluster = await setUp();
-    const { upload, apply, vault, ids, stateStore, ring, keeper, until, current, opened, holders } = cluster;
+    const { upload, apply, vault, ids, stateStore, ring, keySync, until, current, opened, holders } = cluster;
     await upload();
     const before = current();
-    for (const name of NAMES) keeper(name).start();
+    for (const name of NAMES) keySync(name).start();
     await until('all have it', () => holders() === 'abcd');
     const own = await vault.seal('run r', [SECRET]);
     assert.ok(own.ok);
@@ -204,12 +204,12 @@ describe('when a member is removed', () => {
     await until('all others have it', () => holders() === 'abc');
     assert.deepEqual(opened(), succeed([SECRET]));
     assert.equal(ring('d').key(current()), null);
-    assert.equal(keeper('a').give(ids.d, current()).type, 'refused');
+    assert.equal(keySync('a').give(ids.d, current()).type, 'refused');
     assert.notEqual(ring('b').key(before), null, 'an unfinished run still needs the old key');
     assert.deepEqual(vault.open('run r', stateStore.run('r')?.spec.secrets ?? []), succeed([SECRET]));
     apply({ type: 'run-cancel', runId: 'r', atMs: 1 });
     await until('all have forgotten the old key', () => holders(before) === 'd');
-    keeper('d').forget();
+    keySync('d').forget();
     await until('the removed member has deleted its keys', () => ring('d').ids().length === 0);
     const token = joinTokenOf('for the removed member', { createdAtMs: 2 });
     apply({ type: 'join-token-put', token, replaces: null });
@@ -220,13 +220,13 @@ describe('when a member is removed', () => {
 
   test('webhook secrets are resealed after a rotation, and the old key is retained until then', async () => {
     await using cluster = await setUp();
-    const { apply, vault, ids, stateStore, keeper, until, current, holders } = cluster;
+    const { apply, vault, ids, stateStore, keySync, until, current, holders } = cluster;
     const owner = `webhook ${webhookOf('ci').id}` as const;
     const sealed = await vault.seal(owner, [SECRET]);
     assert.ok(sealed.ok);
     apply({ type: 'webhook-put', webhook: webhookOf('ci', { secrets: sealed.value }) });
     const before = current();
-    for (const name of NAMES) keeper(name).start();
+    for (const name of NAMES) keySync(name).start();
     await until('all have it', () => holders() === 'abcd');
     apply({ type: 'member-remove', id: ids.d, atMs: 1 });
     await vault.seal('run r', [SECRET]);
@@ -240,12 +240,12 @@ describe('when a member is removed', () => {
 
   test('a removed voter that is still in the Raft configuration does not receive the new key', async () => {
     await using cluster = await setUp();
-    const { upload, apply, vault, ids, asked, ring, current } = cluster;
+    const { upload, apply, vault, ids, requests, ring, current } = cluster;
     await upload();
     apply({ type: 'member-remove', id: ids.b, atMs: 1 });
-    asked.length = 0;
+    requests.length = 0;
     assert.ok((await vault.seal('run r', [SECRET])).ok);
-    assert.ok(!asked.some((call) => call.endsWith(ids.b)), String(asked));
+    assert.ok(!requests.some((call) => call.endsWith(ids.b)), String(requests));
     assert.equal(ring('b').key(current()), null);
   });
 

@@ -21,12 +21,12 @@ function setUp() {
   });
   return { stateStore, apply, service };
 }
-const LIKE = { weight: 2, limits: NO_LIMITS };
+const SETTINGS = { weight: 2, limits: NO_LIMITS };
 
 test('tenants are listed with their usage, including the implicit default tenant', async () => {
   const { service, apply } = setUp();
-  assert.ok((await service.put('acme', LIKE)).ok);
-  assert.ok((await service.put('acme.web', LIKE)).ok);
+  assert.ok((await service.put('acme', SETTINGS)).ok);
+  assert.ok((await service.put('acme.web', SETTINGS)).ok);
   apply({ type: 'task-create', task: { ...TASK, id: 't', tenant: 'acme.web', size: 70 } });
   assert.deepEqual(
     service.list().map(({ tenant, storedBytes, queued }) => [tenant.name, storedBytes, queued]),
@@ -39,16 +39,16 @@ test('tenants are listed with their usage, including the implicit default tenant
 });
 
 test('a sub-tenant needs an existing parent', async () => {
-  const orphan = await setUp().service.put('acme.web', LIKE);
+  const orphan = await setUp().service.put('acme.web', SETTINGS);
   assert.ok(!orphan.ok && orphan.error.code === 'CONFLICT');
   assert.match(orphan.error.message, /\bacme .*acme\.web/);
 });
 
 test("an update keeps a tenant's creation time, and a tenant in use cannot be deleted", async () => {
   const { service, stateStore, apply } = setUp();
-  await service.put('acme', LIKE);
+  await service.put('acme', SETTINGS);
   const made = stateStore.tenants.get('acme')?.createdAtMs;
-  await service.put('acme', { ...LIKE, weight: 9 });
+  await service.put('acme', { ...SETTINGS, weight: 9 });
   assert.deepEqual(
     [stateStore.tenants.get('acme')?.createdAtMs, stateStore.tenants.get('acme')?.weight],
     [made, 9],

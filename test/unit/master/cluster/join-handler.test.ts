@@ -27,7 +27,7 @@ const nonce = new Uint8Array(32);
 const NOW_MS = new FakeClock().nowMs();
 
 /** The token proof that a joining node presents to `answerer` when it requests this row. */
-function shown(answerer: string, member: NewMember, token = TOKEN): ShownProof {
+function proofFor(answerer: string, member: NewMember, token = TOKEN): ShownProof {
   const credential = joinCredential(token);
   const parties = { dialler: member.id, answerer, ...purposeOf({ type: 'join', member }) };
   const nonces = { dialler: nonce, answerer: nonce };
@@ -37,48 +37,48 @@ function shown(answerer: string, member: NewMember, token = TOKEN): ShownProof {
     signature: signatureOf(credential, transcriptOf('dialler', parties, nonces)),
   };
 }
-const joined = (answerer: string, member: NewMember, token = TOKEN) =>
-  ({ type: 'admit-joiner', member, proof: shown(answerer, member, token) }) as const;
+const joinRequest = (answerer: string, member: NewMember, token = TOKEN) =>
+  ({ type: 'admit-joiner', member, proof: proofFor(answerer, member, token) }) as const;
 
 function setUp(token: Partial<Parameters<typeof joinTokenOf>[1]> = {}) {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const propose = async (command: Command) => succeed(apply(command));
-  const admission = new JoinHandler({ mesh: { id: MASTER }, stateStore, propose, clock });
+  const joinHandler = new JoinHandler({ mesh: { id: MASTER }, stateStore, propose, clock });
   apply({ type: 'join-token-put', token: joinTokenOf(TOKEN, token), replaces: null });
   for (const id of [FRIEND, LIAR]) apply({ type: 'member-put', member: memberOf(id) });
   /** Returns `ok`, or the code of the refusal. */
-  const ask = async (from: string, request: Extract<ControlRequest, { type: 'admit' | 'admit-joiner' }>) => {
-    const answer = await admission.answer(from, request);
+  const send = async (from: string, request: Extract<ControlRequest, { type: 'admit' | 'admit-joiner' }>) => {
+    const answer = await joinHandler.answer(from, request);
     return answer.type === 'refused' ? answer.code : answer.type;
   };
-  return { stateStore, apply, admission, ask, clock, propose };
+  return { stateStore, apply, joinHandler, send, clock, propose };
 }
 
 test('a member can change its own name and addresses, and the founder can add itself', async () => {
-  const { ask, stateStore } = setUp();
-  assert.equal(await ask(FRIEND, { type: 'admit', member: row(FRIEND, { name: 'new' }) }), 'ok');
+  const { send, stateStore } = setUp();
+  assert.equal(await send(FRIEND, { type: 'admit', member: row(FRIEND, { name: 'new' }) }), 'ok');
   assert.equal(stateStore.member(FRIEND)?.name, 'new');
-  assert.equal(await ask(MASTER, { type: 'admit', member: row(MASTER) }), 'ok');
+  assert.equal(await send(MASTER, { type: 'admit', member: row(MASTER) }), 'ok');
 });
 
 test('a member can neither change the row of another nor admit a node without a token proof', async () => {
-  const { ask, stateStore } = setUp();
+  const { send, stateStore } = setUp();
   const before = stateStore.fingerprint();
   for (const id of [FRIEND, MASTER, STRANGER]) {
-    assert.equal(await ask(LIAR, { type: 'admit', member: row(id) }), 'NOT_YOURSELF', id);
+    assert.equal(await send(LIAR, { type: 'admit', member: row(id) }), 'NOT_YOURSELF', id);
     // A member knows only the token's key, which is not enough to sign a proof.
-    const made = { ...shown(LIAR, row(id)), signature: new Uint8Array(64).fill(1) };
-    assert.equal(await ask(LIAR, { type: 'admit-joiner', member: row(id), proof: made }), 'NOT_PROVED', id);
-    const own = { ...shown(LIAR, row(id)), bearer: { type: 'peer', id: LIAR } as const };
-    assert.equal(await ask(LIAR, { type: 'admit-joiner', member: row(id), proof: own }), 'NOT_PROVED', id);
+    const made = { ...proofFor(LIAR, row(id)), signature: new Uint8Array(64).fill(1) };
+    assert.equal(await send(LIAR, { type: 'admit-joiner', member: row(id), proof: made }), 'NOT_PROVED', id);
+    const own = { ...proofFor(LIAR, row(id)), bearer: { type: 'peer', id: LIAR } as const };
+    assert.equal(await send(LIAR, { type: 'admit-joiner', member: row(id), proof: own }), 'NOT_PROVED', id);
   }
   assert.equal(stateStore.fingerprint(), before);
 });
 
 test('a removed member cannot rejoin by announcing itself', async () => {
-  const { ask, apply, stateStore } = setUp();
-  assert.equal(await ask(STRANGER, { type: 'admit', member: row(STRANGER) }), 'NOT_YOURSELF');
+  const { send, apply, stateStore } = setUp();
+  assert.equal(await send(STRANGER, { type: 'admit', member: row(STRANGER) }), 'NOT_YOURSELF');
   // An address update may still be in flight when the member is removed.
   apply({ type: 'member-remove', id: FRIEND, atMs: 5 });
   const late = apply({ type: 'member-put', member: memberOf(FRIEND, { name: 'late' }) });
@@ -87,14 +87,14 @@ test('a removed member cannot rejoin by announcing itself', async () => {
 });
 
 test('a join proof is valid only for its own node, addresses and relaying member', async () => {
-  const { ask, stateStore } = setUp();
-  const request = joined(FRIEND, row(STRANGER));
-  assert.equal(await ask(LIAR, request), 'NOT_PROVED', 'the proof was made for another relaying member');
-  assert.equal(await ask(FRIEND, { ...request, member: row(MASTER) }), 'NOT_PROVED', 'for another node');
+  const { send, stateStore } = setUp();
+  const request = joinRequest(FRIEND, row(STRANGER));
+  assert.equal(await send(LIAR, request), 'NOT_PROVED', 'the proof was made for another relaying member');
+  assert.equal(await send(FRIEND, { ...request, member: row(MASTER) }), 'NOT_PROVED', 'for another node');
   const moved = row(STRANGER, { addresses: ['/ip4/192.0.2.66/tcp/1'] });
-  assert.equal(await ask(FRIEND, { ...request, member: moved }), 'NOT_PROVED', 'for another address');
-  assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER), 'another join token')), 'NOT_PROVED');
-  assert.equal(await ask(FRIEND, request), 'ok');
+  assert.equal(await send(FRIEND, { ...request, member: moved }), 'NOT_PROVED', 'for another address');
+  assert.equal(await send(FRIEND, joinRequest(FRIEND, row(STRANGER), 'another join token')), 'NOT_PROVED');
+  assert.equal(await send(FRIEND, request), 'ok');
   assert.deepEqual(
     stateStore.member(STRANGER),
     memberOf(STRANGER, { joinedBy: tokenId(TOKEN), joinedAtMs: NOW_MS }),
@@ -102,37 +102,37 @@ test('a join proof is valid only for its own node, addresses and relaying member
 });
 
 test('when two nodes race for the last use of a token, only one is admitted', async () => {
-  const { ask, stateStore } = setUp({ uses: 1 });
+  const { send, stateStore } = setUp({ uses: 1 });
   const other = peerId('other');
   const answers = await Promise.all([
-    ask(FRIEND, joined(FRIEND, row(STRANGER))),
-    ask(LIAR, joined(LIAR, row(other))),
+    send(FRIEND, joinRequest(FRIEND, row(STRANGER))),
+    send(LIAR, joinRequest(LIAR, row(other))),
   ]);
   assert.deepEqual(answers.sort(), ['USED_UP', 'ok']);
   assert.equal(stateStore.members().length, 3);
 });
 
 test('a repeated join succeeds without using the token again', async () => {
-  const { ask, stateStore, clock } = setUp({ uses: 1, role: 'worker', expiresAtMs: NOW_MS + 100 });
-  assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER))), 'ok');
+  const { send, stateStore, clock } = setUp({ uses: 1, role: 'worker', expiresAtMs: NOW_MS + 100 });
+  assert.equal(await send(FRIEND, joinRequest(FRIEND, row(STRANGER))), 'ok');
   const first = stateStore.member(STRANGER);
   clock.advance(200);
-  assert.equal(await ask(LIAR, joined(LIAR, row(STRANGER, { name: 'again' }))), 'ok');
+  assert.equal(await send(LIAR, joinRequest(LIAR, row(STRANGER, { name: 'again' }))), 'ok');
   assert.deepEqual(stateStore.member(STRANGER), first, 'a repeated join does not update the row');
-  assert.equal(await ask(STRANGER, { type: 'admit', member: row(STRANGER, { name: 'again' }) }), 'ok');
+  assert.equal(await send(STRANGER, { type: 'admit', member: row(STRANGER, { name: 'again' }) }), 'ok');
   assert.deepEqual(stateStore.member(STRANGER), { ...first, name: 'again' });
   assert.equal(stateStore.tokens.join(tokenId(TOKEN))?.used, 1);
 });
 
 test("replaying a join proof does not roll back a member's row", async () => {
-  const { ask, apply, stateStore, admission } = setUp();
-  const proved = joined(LIAR, row(STRANGER, { apiToken: '1'.repeat(64) }));
-  assert.equal(await ask(LIAR, proved), 'ok');
+  const { send, apply, stateStore, joinHandler } = setUp();
+  const proved = joinRequest(LIAR, row(STRANGER, { apiToken: '1'.repeat(64) }));
+  assert.equal(await send(LIAR, proved), 'ok');
   const moved = row(STRANGER, { addresses: ['/ip4/192.0.2.9/tcp/1'], apiToken: '2'.repeat(64) });
-  assert.equal(await ask(STRANGER, { type: 'admit', member: moved }), 'ok');
+  assert.equal(await send(STRANGER, { type: 'admit', member: moved }), 'ok');
   const before = stateStore.fingerprint();
-  assert.equal(await ask(LIAR, proved), 'ok');
-  assert.ok((await admission.invited(tokenId(TOKEN), row(STRANGER))).ok);
+  assert.equal(await send(LIAR, proved), 'ok');
+  assert.ok((await joinHandler.admitInvited(tokenId(TOKEN), row(STRANGER))).ok);
   const late = {
     type: 'member-admit',
     member: memberOf(STRANGER),
@@ -144,23 +144,23 @@ test("replaying a join proof does not roll back a member's row", async () => {
 });
 
 test("changes to a member's row are limited to a burst of four, then one per 30 s", async () => {
-  const { ask, clock, stateStore } = setUp();
+  const { send, clock, stateStore } = setUp();
   let changes = 0;
   const change = async (): Promise<string> => {
     const name = `name ${++changes}`;
-    return ask(LIAR, { type: 'admit', member: row(LIAR, { name }) });
+    return send(LIAR, { type: 'admit', member: row(LIAR, { name }) });
   };
   const answers: string[] = [];
   for (let call = 0; call < 100; call++) answers.push(await change());
   assert.deepEqual(new Set(answers.slice(4)), new Set(['TOO_OFTEN']));
   assert.equal(stateStore.member(LIAR)?.name, 'name 4');
   assert.equal(
-    await ask(LIAR, { type: 'admit', member: row(LIAR, { name: 'name 4' }) }),
+    await send(LIAR, { type: 'admit', member: row(LIAR, { name: 'name 4' }) }),
     'ok',
     'nothing new',
   );
   assert.equal(
-    await ask(FRIEND, { type: 'admit', member: row(FRIEND, { name: 'x' }) }),
+    await send(FRIEND, { type: 'admit', member: row(FRIEND, { name: 'x' }) }),
     'ok',
     'another member',
   );
@@ -169,15 +169,16 @@ test("changes to a member's row are limited to a burst of four, then one per 30 
 });
 
 test("the number and length of a member's addresses are limited", () => {
-  const isTold = (addresses: readonly string[]): boolean => isValid(NewMember, row(FRIEND, { addresses }));
+  const isAccepted = (addresses: readonly string[]): boolean =>
+    isValid(NewMember, row(FRIEND, { addresses }));
   const long = `/dns4/${'a'.repeat(253)}/tcp/65535`;
-  assert.ok(isTold(Array.from({ length: 16 }, () => long)));
-  assert.ok(!isTold(Array.from({ length: 17 }, () => long)));
-  assert.ok(!isTold([`/dns4/${'a'.repeat(500)}/tcp/65535`]));
+  assert.ok(isAccepted(Array.from({ length: 16 }, () => long)));
+  assert.ok(!isAccepted(Array.from({ length: 17 }, () => long)));
+  assert.ok(!isAccepted([`/dns4/${'a'.repeat(500)}/tcp/65535`]));
 });
 
 test('concurrent admissions never exceed the member limit', async () => {
-  const { stateStore, apply, clock, ask } = setUp();
+  const { stateStore, apply, clock, send } = setUp();
   for (let at = stateStore.members().length; at < MAX_MEMBERS - 1; at++)
     apply({ type: 'member-put', member: memberOf(peerId(`member${at}e`)) });
   const begun: (() => void)[] = [];
@@ -185,16 +186,16 @@ test('concurrent admissions never exceed the member limit', async () => {
     await new Promise<void>((go) => begun.push(go));
     return succeed(apply(command));
   };
-  const admission = new JoinHandler({ mesh: { id: MASTER }, stateStore, propose, clock });
+  const joinHandler = new JoinHandler({ mesh: { id: MASTER }, stateStore, propose, clock });
   const late = ['one', 'two', 'three'].map((name) =>
-    admission.answer(FRIEND, joined(FRIEND, row(peerId(name)))),
+    joinHandler.answer(FRIEND, joinRequest(FRIEND, row(peerId(name)))),
   );
   assert.equal(begun.length, 3, 'all passed the check before the commit');
   for (const go of begun) go();
   assert.deepEqual((await Promise.all(late)).map(({ type }) => type).sort(), ['ok', 'refused', 'refused']);
   assert.equal(stateStore.members().length, MAX_MEMBERS);
   assert.equal(stateStore.tokens.join(tokenId(TOKEN))?.used, 1);
-  assert.equal(await ask(FRIEND, joined(FRIEND, row(peerId('four')))), 'CONFLICT');
+  assert.equal(await send(FRIEND, joinRequest(FRIEND, row(peerId('four')))), 'CONFLICT');
   assert.deepEqual(apply({ type: 'member-put', member: memberOf(peerId('five')) }), {
     ok: false,
     code: 'FULL',
@@ -207,59 +208,63 @@ for (const [code, token] of [
   ['USED_UP', { uses: 1, used: 1 }],
 ] as const) {
   test(`a token that is ${code} when its entry is applied admits no node`, async () => {
-    const { admission } = setUp(token);
-    const answer = await admission.answer(FRIEND, joined(FRIEND, row(STRANGER)));
+    const { joinHandler } = setUp(token);
+    const answer = await joinHandler.answer(FRIEND, joinRequest(FRIEND, row(STRANGER)));
     assert.ok(answer.type === 'refused' && answer.code === code, JSON.stringify(answer));
     assert.match(answer.message, /fsched token create --join/);
   });
 }
 
 test('a removed member cannot rejoin with an old proof or an old token', async () => {
-  const { ask, apply } = setUp();
-  const old = joined(FRIEND, row(STRANGER));
-  assert.equal(await ask(FRIEND, old), 'ok');
+  const { send, apply } = setUp();
+  const old = joinRequest(FRIEND, row(STRANGER));
+  assert.equal(await send(FRIEND, old), 'ok');
   const spare = 'a token of the same day';
   apply({ type: 'join-token-put', token: joinTokenOf(spare), replaces: null });
   apply({ type: 'member-remove', id: STRANGER, atMs: 5 });
-  assert.equal(await ask(FRIEND, old), 'REVOKED', 'a replayed proof');
-  assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER), spare)), 'REMOVED');
-  assert.equal(await ask(FRIEND, joined(FRIEND, row(peerId('new')))), 'REVOKED', 'under another peer id');
+  assert.equal(await send(FRIEND, old), 'REVOKED', 'a replayed proof');
+  assert.equal(await send(FRIEND, joinRequest(FRIEND, row(STRANGER), spare)), 'REMOVED');
+  assert.equal(
+    await send(FRIEND, joinRequest(FRIEND, row(peerId('new')))),
+    'REVOKED',
+    'under another peer id',
+  );
   // Log order decides which token is newer, regardless of the masters' clocks.
   const next = 'a token for it';
   apply({ type: 'join-token-put', token: joinTokenOf(next, { createdAtMs: 1 }), replaces: null });
-  assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER), next)), 'ok');
+  assert.equal(await send(FRIEND, joinRequest(FRIEND, row(STRANGER), next)), 'ok');
 });
 
 test('a rotation during a join invalidates the old token, and the new one works at once', async () => {
-  const { ask, apply } = setUp();
-  const [begun, next] = [joined(FRIEND, row(STRANGER)), 'the next join token'];
+  const { send, apply } = setUp();
+  const [begun, next] = [joinRequest(FRIEND, row(STRANGER)), 'the next join token'];
   apply({ type: 'join-token-put', token: joinTokenOf(next), replaces: tokenId(TOKEN) });
-  assert.equal(await ask(FRIEND, begun), 'REVOKED');
-  assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER), next)), 'ok');
+  assert.equal(await send(FRIEND, begun), 'REVOKED');
+  assert.equal(await send(FRIEND, joinRequest(FRIEND, row(STRANGER), next)), 'ok');
 });
 
 test('a worker token creates non-voting members, by join or by invitation', async () => {
-  const { ask, admission, stateStore } = setUp({ role: 'worker' });
-  assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER))), 'ok');
+  const { send, joinHandler, stateStore } = setUp({ role: 'worker' });
+  assert.equal(await send(FRIEND, joinRequest(FRIEND, row(STRANGER))), 'ok');
   const invited = peerId('invited');
-  assert.ok((await admission.invited(tokenId(TOKEN), row(invited))).ok);
+  assert.ok((await joinHandler.admitInvited(tokenId(TOKEN), row(invited))).ok);
   for (const id of [STRANGER, invited]) assert.equal(stateStore.member(id)?.mayVote, false);
   // Announcing a change does not grant a vote either.
-  assert.equal(await ask(STRANGER, { type: 'admit', member: row(STRANGER, { name: 'x' }) }), 'ok');
+  assert.equal(await send(STRANGER, { type: 'admit', member: row(STRANGER, { name: 'x' }) }), 'ok');
   assert.equal(stateStore.member(STRANGER)?.mayVote, false);
 });
 
 test('an invitation with a revoked token is refused with a remedy', async () => {
-  const { admission } = setUp({ revokedAtMs: 3 });
-  const answer = await admission.invited(tokenId(TOKEN), row(STRANGER));
+  const { joinHandler } = setUp({ revokedAtMs: 3 });
+  const answer = await joinHandler.admitInvited(tokenId(TOKEN), row(STRANGER));
   assert.ok(!answer.ok && answer.error.code === 'CONFLICT');
   assert.match(answer.error.message, /revoked.*token create --join/);
 });
 
 test('member addresses must be TCP multiaddrs', async () => {
-  const { ask } = setUp();
+  const { send } = setUp();
   const judged = (addresses: readonly string[]) =>
-    ask(FRIEND, { type: 'admit', member: row(FRIEND, { addresses }) });
+    send(FRIEND, { type: 'admit', member: row(FRIEND, { addresses }) });
   for (const good of [
     '/ip4/192.0.2.1/tcp/8300',
     '/ip6/2001:db8::1/tcp/1',
@@ -285,20 +290,20 @@ test('member addresses must be TCP multiaddrs', async () => {
 });
 
 test('an invitation with an invalid address is refused', async () => {
-  const { admission, stateStore } = setUp();
-  const answer = await admission.invited(tokenId(TOKEN), row(STRANGER, { addresses: ['garbage'] }));
+  const { joinHandler, stateStore } = setUp();
+  const answer = await joinHandler.admitInvited(tokenId(TOKEN), row(STRANGER, { addresses: ['garbage'] }));
   assert.ok(!answer.ok && answer.error.code === 'CONFLICT');
   assert.match(answer.error.message, /multiaddr/);
   assert.equal(stateStore.member(STRANGER), undefined);
 });
 
 test('a full cluster refuses new members but accepts updates of existing ones', async () => {
-  const { ask, apply, stateStore } = setUp();
+  const { send, apply, stateStore } = setUp();
   for (let index = stateStore.members().length; index < MAX_MEMBERS; index += 1)
     apply({ type: 'member-put', member: memberOf(peerId(`n${index}z`)) });
-  assert.equal(await ask(FRIEND, joined(FRIEND, row(STRANGER))), 'CONFLICT');
+  assert.equal(await send(FRIEND, joinRequest(FRIEND, row(STRANGER))), 'CONFLICT');
   assert.equal(stateStore.members().length, MAX_MEMBERS);
-  assert.equal(await ask(FRIEND, { type: 'admit', member: row(FRIEND, { name: 'new' }) }), 'ok');
+  assert.equal(await send(FRIEND, { type: 'admit', member: row(FRIEND, { name: 'new' }) }), 'ok');
 });
 
 test('the founding token is committed only to a log without join tokens, with its lifetime', async () => {
@@ -323,16 +328,16 @@ test('the founding token is committed only to a log without join tokens, with it
 });
 
 test('removing the founder, or a member that predates tokens, revokes the founding token', async () => {
-  const { apply, ask, stateStore } = setUp();
+  const { apply, send, stateStore } = setUp();
   assert.equal(stateStore.member(FRIEND)?.joinedBy, null);
   apply({ type: 'member-remove', id: FRIEND, atMs: 9 });
   assert.equal(stateStore.tokens.join(tokenId(TOKEN))?.revokedAtMs, 9);
-  assert.equal(await ask(LIAR, joined(LIAR, row(STRANGER))), 'REVOKED');
+  assert.equal(await send(LIAR, joinRequest(LIAR, row(STRANGER))), 'REVOKED');
 });
 
 test('a node below the feature level is refused, even if the raise overtakes its admission', async () => {
-  const { stateStore, apply, ask, admission, clock } = setUp();
-  const request = joined(FRIEND, row(STRANGER));
+  const { stateStore, apply, send, joinHandler, clock } = setUp();
+  const request = joinRequest(FRIEND, row(STRANGER));
   const propose = async (command: Command) => {
     apply({ type: 'feature-level', level: 2, members: [FRIEND, LIAR] });
     return succeed(apply(command));
@@ -343,11 +348,11 @@ test('a node below the feature level is refused, even if the raise overtakes its
   );
   assert.ok(overtaken.type === 'refused' && overtaken.code === 'OUTDATED');
   assert.match(overtaken.message, /level 1\b.*level 2\b/);
-  assert.equal(await ask(FRIEND, request), 'OUTDATED');
-  assert.equal((await admission.invited(tokenId(TOKEN), row(STRANGER))).ok, false);
+  assert.equal(await send(FRIEND, request), 'OUTDATED');
+  assert.equal((await joinHandler.admitInvited(tokenId(TOKEN), row(STRANGER))).ok, false);
   assert.deepEqual(
     [stateStore.member(STRANGER), stateStore.tokens.join(tokenId(TOKEN))?.used],
     [undefined, 0],
   );
-  assert.equal(await ask(FRIEND, { ...request, featureLevel: 2 }), 'ok');
+  assert.equal(await send(FRIEND, { ...request, featureLevel: 2 }), 'ok');
 });

@@ -13,15 +13,15 @@ function setUp(runs: number) {
     apply({ type: 'run-create', spec: spec(id), assignment: null });
   };
   for (let index = 0; index < runs; index++) start(`r${index}`);
-  const state = { onPropose: () => {}, together: 0, mostTogether: 0 };
+  const state = { onPropose: () => {}, concurrent: 0, maxConcurrent: 0 };
   const propose: Propose = async (command) => {
     state.onPropose();
     return succeed(apply(command));
   };
   const cancel = async (runId: string): Promise<Answer<Run>> => {
-    state.mostTogether = Math.max(state.mostTogether, ++state.together);
+    state.maxConcurrent = Math.max(state.maxConcurrent, ++state.concurrent);
     await null;
-    state.together -= 1;
+    state.concurrent -= 1;
     const { ok } = apply({ type: 'run-cancel', runId, atMs: 5 });
     const run = stateStore.run(runId);
     return ok && run ? succeed(run) : fail({ code: 'CONFLICT', message: 'it is over' });
@@ -60,7 +60,7 @@ test('a forced deletion cancels runs in batches, including runs that arrive mean
     if (late < 2) start(`late${late++}`);
   };
   assert.equal(await remove(true), 152);
-  assert.equal(state.mostTogether, 64);
+  assert.equal(state.maxConcurrent, 64);
   assert.equal(stateStore.task(TASK.id), undefined);
   assert.ok([...stateStore.runs()].every((run) => run.state === 'cancelled'));
 });

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { requirementOf } from '../../../../node/lib/interpreter-choice.ts';
 import { patchConfig } from '../../../../node/master/functions/deploy-changes.ts';
 import { inspectBundle } from '../../../../node/master/functions/inspect-bundle.ts';
-import { chooseRealInstrument } from '../../../../node/master/profiling/profiler-choice.ts';
+import { chooseHardwareProfiler } from '../../../../node/master/profiling/profiler-choice.ts';
 import type { DomainOffer } from '../../../../node/scheduler/capacity/offers.ts';
 import {
   type FunctionConfig,
@@ -78,7 +78,7 @@ test('the default concurrency follows the kind of function through updates, and 
 test('a server is measured, and never simulated', () => {
   const domains = [{ node: 'a', ways: 8, freeWays: 8, cpus: 1, freeCpus: 1 } as DomainOffer];
   const choose = (wanted: 'auto' | 'cachegrind', ...available: string[]) => {
-    const choice = chooseRealInstrument('a server', wanted, domains, () => available);
+    const choice = chooseHardwareProfiler('a server', wanted, domains, () => available);
     return choice.ok ? [choice.value.profiler, choice.value.note !== null] : choice.error.code;
   };
   assert.deepEqual(choose('auto', 'resctrl', 'cachegrind', 'wallclock'), ['resctrl', false]);

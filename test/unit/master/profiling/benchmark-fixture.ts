@@ -33,7 +33,7 @@ export const DOMAIN: DomainOffer = {
 };
 export const CACHEGRIND = ['cachegrind', 'wallclock'];
 
-export interface Ending {
+export interface RunOutcome {
   readonly state?: RunState;
   readonly seconds?: number;
   readonly calls?: number;
@@ -59,7 +59,7 @@ export class Bench {
   readonly clock = new FakeClock();
   readonly state = stateWithTask();
   domains: readonly DomainOffer[] = [DOMAIN];
-  carryOut: (measure: Measure | null, inputSize: number) => Ending | 'never' = () => ({});
+  execute: (measure: Measure | null, inputSize: number) => RunOutcome | 'never' = () => ({});
   /** A predictor without prior knowledge: any way count that no measured point decides may be too few. */
   predict = ([known]: readonly MeasuredCurve[], { ways }: CacheGeometry): Prediction => {
     const full = known?.points.at(-1)?.seconds[0] ?? 1;
@@ -79,7 +79,7 @@ export class Bench {
     };
   };
   readonly #statusCache = new NodeStatusCache({ clock: this.clock, logger: silentLogger });
-  readonly #runs = new Map<string, { run: Run; ending: Ending | 'never' }>();
+  readonly #runs = new Map<string, { run: Run; ending: RunOutcome | 'never' }>();
   readonly #service: BenchmarkService;
 
   constructor(profilers: Readonly<Record<string, readonly string[]>> = { a: CACHEGRIND }) {
@@ -144,7 +144,7 @@ export class Bench {
       spec(`run${this.plans.length}`, { ...plan, inputSize, purpose: 'benchmark' }),
       null,
     );
-    this.#runs.set(run.spec.id, { run, ending: this.carryOut(plan.measure ?? null, inputSize) });
+    this.#runs.set(run.spec.id, { run, ending: this.execute(plan.measure ?? null, inputSize) });
     return succeed(run);
   }
 
@@ -190,7 +190,7 @@ export const CURVE = [...Array.from({ length: 20 }, (_, i) => i + 1), 30].map((w
   seconds: i < 6 ? 3 : 1,
   llMisses: 1000,
 }));
-export const tellCurve = (measure: Measure | null): Ending => ({
+export const withCurve = (measure: Measure | null): RunOutcome => ({
   seconds: 0.5,
   ...(measure?.wantsCurve && { curve: CURVE }),
 });

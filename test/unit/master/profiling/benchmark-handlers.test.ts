@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { TASK } from '../../state/fixtures.ts';
-import { Bench, MIB, tellCurve } from './benchmark-fixture.ts';
+import { Bench, MIB, withCurve } from './benchmark-fixture.ts';
 
 const deployment = {
   handler: { runtime: 'python', file: 'app.py', name: 'handler' },
@@ -21,7 +21,7 @@ function withHandler(level: number, changes: Partial<Task> = {}): Bench {
 
 async function benchmarkHandler(level: number, calls?: number) {
   const bench = withHandler(level);
-  bench.carryOut = (measure) => ({ ...tellCurve(measure), enforcement: 'enforced', ...(calls && { calls }) });
+  bench.execute = (measure) => ({ ...withCurve(measure), enforcement: 'enforced', ...(calls && { calls }) });
   const answer = await bench.benchmark({
     taskId: 'handler',
     command: 'python3',
@@ -53,7 +53,7 @@ test('below feature level 3 no new field reaches the log', async () => {
 });
 
 async function fromEvent(bench: Bench, parameters: string) {
-  bench.carryOut = (measure) => ({ ...tellCurve(measure), enforcement: 'enforced' });
+  bench.execute = (measure) => ({ ...withCurve(measure), enforcement: 'enforced' });
   const request = { taskId: 'handler', command: null, inputSize: null, profiler: 'cachegrind' } as const;
   const answer = await bench.benchmark({ ...request, parameters });
   if (!answer.ok) return answer.error.code;

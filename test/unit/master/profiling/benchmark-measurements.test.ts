@@ -3,13 +3,13 @@ import { describe, test } from 'node:test';
 import type { Measure } from '../../../../protocols/schema/task.ts';
 import { memberOf, peerId } from '../../../builders/nouns.ts';
 import { TASK } from '../../state/fixtures.ts';
-import { Bench, CACHEGRIND, DOMAIN, type Ending, message, tellCurve } from './benchmark-fixture.ts';
+import { Bench, CACHEGRIND, DOMAIN, message, type RunOutcome, withCurve } from './benchmark-fixture.ts';
 
 test('each profile records the memory pages of its baseline run', async () => {
   const bench = new Bench({ a: CACHEGRIND, [peerId('b')]: [] });
   bench.state.apply({ type: 'member-put', member: memberOf(peerId('b')) });
-  bench.carryOut = (measure, size) => ({
-    ...tellCurve(measure),
+  bench.execute = (measure, size) => ({
+    ...withCurve(measure),
     pages: measure === null ? 30 * size : 9000,
   });
   const answer = await bench.benchmark({ inputSize: 10 });
@@ -21,15 +21,15 @@ test('each profile records the memory pages of its baseline run', async () => {
 
 describe('calibrating the cost of a simulated miss', () => {
   const all = ['resctrl', ...CACHEGRIND];
-  const carryOut = (measure: Measure | null): Ending => ({
-    ...tellCurve(measure),
+  const carryOut = (measure: Measure | null): RunOutcome => ({
+    ...withCurve(measure),
     ...(measure?.profiler === 'resctrl' && { enforcement: 'enforced', seconds: 4 / measure.ways }),
   });
   const request = { profiler: 'cachegrind', inputSize: 1 } as const;
 
   test('two runs with enforced ways calibrate the miss cost, and form a profile of their own', async () => {
     const bench = new Bench({ a: all });
-    bench.carryOut = carryOut;
+    bench.execute = carryOut;
     const answer = await bench.benchmark(request);
     assert.ok(answer.ok && answer.value.profiler === 'cachegrind', message(answer));
     assert.deepEqual(bench.measured, [null, 20, 1, 16]);
@@ -57,7 +57,7 @@ describe('calibrating the cost of a simulated miss', () => {
     ];
     busy.domains = [{ ...DOMAIN, freeWays: 15 }];
     for (const bench of [unheld, busy, frugal]) {
-      bench.carryOut = carryOut;
+      bench.execute = carryOut;
       assert.ok((await bench.benchmark({ ...request, ...(bench === frugal && { executions: 1 }) })).ok);
       assert.deepEqual(bench.measured, [null, 20]);
     }
@@ -65,7 +65,7 @@ describe('calibrating the cost of a simulated miss', () => {
 
   test('a failed calibration run does not fail the benchmark', async () => {
     const bench = new Bench({ a: all });
-    bench.carryOut = (measure) => (measure?.profiler === 'resctrl' ? { state: 'failed' } : carryOut(measure));
+    bench.execute = (measure) => (measure?.profiler === 'resctrl' ? { state: 'failed' } : carryOut(measure));
     assert.ok((await bench.benchmark(request)).ok);
     assert.deepEqual(
       bench.state.stateStore.profiles(TASK.id).map(({ profiler }) => profiler),
@@ -77,7 +77,7 @@ describe('calibrating the cost of a simulated miss', () => {
 describe('half the input size', () => {
   const setUp = (): Bench => {
     const bench = new Bench({ a: CACHEGRIND });
-    bench.carryOut = tellCurve;
+    bench.execute = withCurve;
     return bench;
   };
   const kept = ({ state }: Bench): string[] =>
@@ -135,9 +135,9 @@ describe('half the input size', () => {
       assert.equal(bench.sizes.includes(350), isHalved, profiler);
       // The same holds if another benchmark stores that profile during the measurement.
       const raced = setUp();
-      raced.carryOut = (measure, inputSize) => {
+      raced.execute = (measure, inputSize) => {
         if (inputSize === 350) raced.state.apply({ type: 'profile-put', profile: known });
-        return tellCurve(measure);
+        return withCurve(measure);
       };
       assert.ok((await raced.benchmark({ inputSize: 700 })).ok);
       const last = isHalved
@@ -149,8 +149,8 @@ describe('half the input size', () => {
 
   test('a failure at half the size becomes a note in the requested profile', async () => {
     const bench = setUp();
-    bench.carryOut = (measure, inputSize) =>
-      inputSize === 350 ? { state: 'failed', error: 'an even number is needed' } : tellCurve(measure);
+    bench.execute = (measure, inputSize) =>
+      inputSize === 350 ? { state: 'failed', error: 'an even number is needed' } : withCurve(measure);
     const answer = await bench.benchmark({ inputSize: 700 });
     assert.ok(answer.ok, message(answer));
     assert.match(
@@ -163,8 +163,8 @@ describe('half the input size', () => {
   test('a client that disconnects during the half-size run cancels the benchmark, and no profile is stored', async () => {
     const bench = setUp();
     const client = new AbortController();
-    bench.carryOut = (measure, inputSize) => {
-      if (inputSize !== 350) return tellCurve(measure);
+    bench.execute = (measure, inputSize) => {
+      if (inputSize !== 350) return withCurve(measure);
       setImmediate(() => client.abort());
       return 'never';
     };
@@ -189,7 +189,7 @@ describe('the memory bandwidth of a point', () => {
   test("with resctrl, a point's bandwidth is the median of the counter readings", async () => {
     const bench = new Bench({ a: ['resctrl'] });
     const said = [70, 10, undefined, 30, 90, 20, 80];
-    bench.carryOut = () => {
+    bench.execute = () => {
       const bandwidth = said[bench.plans.length - 1];
       return { enforcement: 'enforced', ...(bandwidth !== undefined && { bandwidth }) };
     };
@@ -203,7 +203,7 @@ describe('the memory bandwidth of a point', () => {
 
   test("with cachegrind, a point's bandwidth is its misses divided by the baseline duration", async () => {
     const bench = new Bench();
-    bench.carryOut = (measure) =>
+    bench.execute = (measure) =>
       measure ? { seconds: 50, llMisses: measure.ways < 20 ? 3000 : 1000, bandwidth: 7 } : { seconds: 0.5 };
     assert.deepEqual(await bandwidths(bench), [
       [1, 384_000],
@@ -213,7 +213,7 @@ describe('the memory bandwidth of a point', () => {
 
   test('a wallclock profile has no bandwidth', async () => {
     const timed = new Bench({ a: ['wallclock'] });
-    timed.carryOut = () => ({ bandwidth: 7 });
+    timed.execute = () => ({ bandwidth: 7 });
     assert.deepEqual(await bandwidths(timed), [
       [1, undefined],
       [16, undefined],

@@ -7,15 +7,15 @@ import {
   CACHEGRIND,
   CURVE,
   DOMAIN,
-  type Ending,
   MIB,
   message,
-  tellCurve,
+  type RunOutcome,
+  withCurve,
 } from './benchmark-fixture.ts';
 
 test('a benchmark fails when its node is drained, and a retry uses another node', async () => {
   const bench = new Bench({ a: CACHEGRIND, b: CACHEGRIND });
-  const drain = (): Ending => {
+  const drain = (): RunOutcome => {
     const isLate = bench.plans.length >= 2;
     bench.domains = [
       { ...DOMAIN, takesRuns: isLate },
@@ -24,7 +24,7 @@ test('a benchmark fails when its node is drained, and a retry uses another node'
     return {};
   };
   drain();
-  bench.carryOut = drain;
+  bench.execute = drain;
   const outcome = await bench.benchmark();
   assert.deepEqual([outcome.ok, !outcome.ok && outcome.error.code], [false, 'UNAVAILABLE']);
   assert.match((!outcome.ok && outcome.error.message) || '', /no longer accepts runs/);
@@ -35,7 +35,7 @@ test('a benchmark fails when its node is drained, and a retry uses another node'
 describe('a benchmark', () => {
   test('a cachegrind benchmark reserves one real way, and runs only as often as the curve needs', async () => {
     const bench = new Bench();
-    bench.carryOut = (measure) => ({ seconds: measure && measure.ways < 7 ? 3 : 1 });
+    bench.execute = (measure) => ({ seconds: measure && measure.ways < 7 ? 3 : 1 });
     const answer = await bench.benchmark();
     assert.ok(answer.ok, message(answer));
     const { points, measuredAtMs: _, ...profile } = answer.value;
@@ -63,7 +63,7 @@ describe('a benchmark', () => {
 
   test('a benchmark needs one execution if that yields the whole curve', async () => {
     const bench = new Bench({ a: CACHEGRIND });
-    bench.carryOut = tellCurve;
+    bench.execute = withCurve;
     for (const inputSize of [1, 0]) {
       const answer = await bench.benchmark({ inputSize });
       assert.ok(answer.ok, message(answer));
@@ -87,7 +87,7 @@ describe('a benchmark', () => {
       [6, 2],
     ] as const) {
       const bench = new Bench();
-      bench.carryOut = (measure) => ({ seconds: measure && measure.ways < edge ? 3 : 1 });
+      bench.execute = (measure) => ({ seconds: measure && measure.ways < edge ? 3 : 1 });
       const answer = await bench.benchmark({ executions });
       assert.ok(answer.ok, message(answer));
       const ways = answer.value.points.map((point) => point.ways);
@@ -101,7 +101,7 @@ describe('a benchmark', () => {
 
   test('a benchmark of a command that starts other programs notes what was measured', async () => {
     const bench = new Bench();
-    bench.carryOut = () => ({ processes: { count: 31, mostly: '/bin/bash /shims/python3', share: 0.704 } });
+    bench.execute = () => ({ processes: { count: 31, mostly: '/bin/bash /shims/python3', share: 0.704 } });
     const answer = await bench.benchmark();
     assert.ok(answer.ok, message(answer));
     assert.match(answer.value.note ?? '', /^31 .*70 %.*\/bin\/bash \/shims\/python3/);
@@ -124,7 +124,7 @@ describe('a benchmark', () => {
       [2, 1_000, 100_000],
     ] as const) {
       const bench = new Bench();
-      bench.carryOut = () => ({ seconds: alone });
+      bench.execute = () => ({ seconds: alone });
       await bench.benchmark({ timeLimitMs });
       assert.equal(bench.plans[0]?.timeLimitMs, timeLimitMs ?? 60_000);
       assert.equal(bench.plans[1]?.timeLimitMs, expected);
@@ -171,7 +171,7 @@ describe('the auto profiler', () => {
 
   test('auto times a program that valgrind cannot run, and notes why', async () => {
     const bench = new Bench();
-    bench.carryOut = (measure) =>
+    bench.execute = (measure) =>
       measure?.profiler === 'cachegrind' ? { state: 'failed', error: 'Illegal instruction.' } : {};
     await wallclock(bench, {}, /cachegrind.*Illegal instruction/);
   });
@@ -179,7 +179,7 @@ describe('the auto profiler', () => {
   test('auto accepts resctrl results only if the partition was enforced, and otherwise falls back', async () => {
     const profilers = { a: ['resctrl', ...CACHEGRIND] };
     const held = new Bench(profilers);
-    held.carryOut = () => ({ enforcement: 'enforced' });
+    held.execute = () => ({ enforcement: 'enforced' });
     const answer = await held.benchmark();
     assert.ok(answer.ok);
     assert.deepEqual([answer.value.profiler, answer.value.note], ['resctrl', null]);
@@ -196,7 +196,7 @@ describe('the auto profiler', () => {
 
   test('auto times a program that would take too long to simulate, and notes why', async () => {
     const bench = new Bench();
-    bench.carryOut = () => ({ seconds: 7 });
+    bench.execute = () => ({ seconds: 7 });
     await wallclock(bench, {}, /\b7\.0 s\b/);
     const named = await bench.benchmark({ profiler: 'cachegrind' });
     assert.ok(named.ok && named.value.profiler === 'cachegrind');
@@ -213,14 +213,14 @@ describe('a failed benchmark', () => {
 
   test('a benchmark stores nothing if the baseline run fails', async () => {
     const bench = new Bench();
-    bench.carryOut = () => ({ state: 'failed', error: 'The program ended with exit status 3.' });
+    bench.execute = () => ({ state: 'failed', error: 'The program ended with exit status 3.' });
     await refused(bench, 'UNPROCESSABLE', /run1 with 1 ways failed .*status 3/);
     assert.equal(bench.plans.length, 1);
   });
 
   test('a benchmark stores nothing if the requested profiler fails or is unavailable', async () => {
     const bench = new Bench();
-    bench.carryOut = (measure) => (measure ? { state: 'timed_out', error: 'Too slow.' } : {});
+    bench.execute = (measure) => (measure ? { state: 'timed_out', error: 'Too slow.' } : {});
     await refused(bench, 'UNPROCESSABLE', /not under cachegrind.*timed out/, { profiler: 'cachegrind' });
     const none = /resctrl now; .*: cachegrind, wallclock/;
     await refused(new Bench(), 'UNPROCESSABLE', none, { profiler: 'resctrl' });
@@ -229,7 +229,7 @@ describe('a failed benchmark', () => {
   test('a benchmark stores nothing if one of its runs is cancelled or lost', async () => {
     for (const state of ['cancelled', 'lost'] as const) {
       const bench = new Bench();
-      bench.carryOut = (measure) => (measure?.ways === 1 ? { state } : {});
+      bench.execute = (measure) => (measure?.ways === 1 ? { state } : {});
       await refused(bench, 'UNAVAILABLE', new RegExp(`the benchmark stopped.*${state}`));
       assert.equal(bench.plans.length, 3);
     }
@@ -238,7 +238,7 @@ describe('a failed benchmark', () => {
   test('a client that disconnects cancels the current benchmark run, and no other starts', async () => {
     const bench = new Bench();
     const client = new AbortController();
-    bench.carryOut = (measure) => {
+    bench.execute = (measure) => {
       if (measure?.ways !== 1) return {};
       setImmediate(() => client.abort());
       return 'never';

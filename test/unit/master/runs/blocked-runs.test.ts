@@ -16,11 +16,11 @@ function errorOf(level: number, hasFailed: boolean): string {
     stateStore,
     clock: { nowMs: () => 5000 },
     propose: async (command) => succeed(apply(command)),
-    holds: () => null,
+    blockReason: () => null,
     onReady: () => {},
   });
-  blocked.take(stateStore.run('r') ?? assert.fail());
-  blocked.look();
+  blocked.block(stateStore.run('r') ?? assert.fail());
+  blocked.checkDue();
   assert.equal(stateStore.run('r')?.state, 'timed_out');
   return stateStore.run('r')?.error ?? '';
 }

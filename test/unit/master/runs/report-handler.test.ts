@@ -19,18 +19,18 @@ const { runId, attempt, term } = dispatchOf();
 const FENCE = { runId, attempt, term, atMs: 1 };
 const REPORT: AttemptReport = { ...FENCE, state: 'succeeded', result: null, error: null };
 
-const noise = (byte: number) => ({ bytes: new Uint8Array(100_000).fill(byte), truncated: false });
-const loud = (byte: number, fence = FENCE): AttemptReport => ({
+const largeOutput = (byte: number) => ({ bytes: new Uint8Array(100_000).fill(byte), truncated: false });
+const largeReport = (byte: number, fence = FENCE): AttemptReport => ({
   ...{ ...fence, state: 'succeeded', error: null },
-  result: { ...resultOf(), stdout: noise(byte), stderr: noise(byte + 100) },
+  result: { ...resultOf(), stdout: largeOutput(byte), stderr: largeOutput(byte + 100) },
 });
 
 /** A handler with one run that is placed on WORKER. `replicate` can be made to block or to fail. */
-function deskWith(replicate: ReportHandlerDependencies['replicate'], mayMove = false) {
+function handlerWith(replicate: ReportHandlerDependencies['replicate'], mayMove = false) {
   const { stateStore, apply } = stateWithTask();
   const proposed: string[] = [];
   const ingested: string[] = [];
-  const desk = new ReportHandler({
+  const handler = new ReportHandler({
     outputs: { take: async () => succeed(null) },
     stateStore,
     propose: async (command: Command) => {
@@ -54,11 +54,11 @@ function deskWith(replicate: ReportHandlerDependencies['replicate'], mayMove = f
   });
   const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
   apply({ type: 'run-create', spec: spec(runId), assignment });
-  return { desk, stateStore, apply, proposed, ingested };
+  return { handler, stateStore, apply, proposed, ingested };
 }
 
 test('a successful speculative attempt finishes the run, and a failed one does not affect it', async () => {
-  const { desk, stateStore, apply } = deskWith(async () => succeed(undefined));
+  const { handler, stateStore, apply } = handlerWith(async () => succeed(undefined));
   const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
   for (const [id, state] of [
     ['lucky', 'succeeded'],
@@ -68,7 +68,7 @@ test('a successful speculative attempt finishes the run, and a failed one does n
     apply({ type: 'run-create', spec: spec(id, { race: true }), assignment: first });
     const rival = spec(`rival of ${id}`, { rivalOf: { runId: id, expectedMs: 1 } });
     apply({ type: 'run-create', spec: rival, assignment });
-    const told = await desk.report(WORKER, { ...REPORT, runId: rival.id, state });
+    const told = await handler.report(WORKER, { ...REPORT, runId: rival.id, state });
     assert.equal(told.type, 'ok');
     assert.equal(stateStore.run(rival.id)?.state, state);
   }
@@ -76,38 +76,38 @@ test('a successful speculative attempt finishes the run, and a failed one does n
     [stateStore.run('lucky')?.state, stateStore.run('unlucky')?.state],
     ['succeeded', 'assigned'],
   );
-  assert.equal((await desk.report(LIAR, { ...REPORT, runId: 'lucky' })).type, 'refused');
+  assert.equal((await handler.report(LIAR, { ...REPORT, runId: 'lucky' })).type, 'refused');
 });
 
 test('a stale report is neither stored nor proposed', async () => {
-  const { desk, apply, proposed, ingested } = deskWith(async () => succeed(undefined));
+  const { handler, apply, proposed, ingested } = handlerWith(async () => succeed(undefined));
   const late = { ...FENCE, term: term + 1 };
-  assert.equal((await desk.started(WORKER, late)).type, 'refused');
-  assert.equal((await desk.report(WORKER, loud(1, late))).type, 'refused');
-  assert.equal((await desk.started(WORKER, FENCE)).type, 'ok');
-  assert.equal((await desk.started(WORKER, FENCE)).type, 'refused');
+  assert.equal((await handler.started(WORKER, late)).type, 'refused');
+  assert.equal((await handler.report(WORKER, largeReport(1, late))).type, 'refused');
+  assert.equal((await handler.started(WORKER, FENCE)).type, 'ok');
+  assert.equal((await handler.started(WORKER, FENCE)).type, 'refused');
   assert.deepEqual([proposed, ingested], [['run-start'], []]);
   apply({ type: 'run-requeue', runId, attempt: FENCE.attempt, reason: 'node lost', atMs: 3 });
-  assert.equal((await desk.report(WORKER, loud(1))).type, 'refused');
+  assert.equal((await handler.report(WORKER, largeReport(1))).type, 'refused');
   assert.deepEqual([proposed, ingested], [['run-start'], []]);
 });
 
 test('the output of a cancelled run is recorded once, and the run stays cancelled', async () => {
-  const { desk, stateStore, apply, proposed } = deskWith(async () => succeed(undefined), true);
-  assert.equal((await desk.started(WORKER, FENCE)).type, 'ok');
+  const { handler, stateStore, apply, proposed } = handlerWith(async () => succeed(undefined), true);
+  assert.equal((await handler.started(WORKER, FENCE)).type, 'ok');
   apply({ type: 'run-cancel', runId, atMs: 3 });
   const cancelled = stateStore.run(runId);
-  assert.equal((await desk.started(WORKER, FENCE)).type, 'refused');
-  assert.equal((await desk.givenBack(WORKER, FENCE)).type, 'refused');
-  assert.equal((await desk.report(LIAR, loud(1))).type, 'refused');
+  assert.equal((await handler.started(WORKER, FENCE)).type, 'refused');
+  assert.equal((await handler.givenBack(WORKER, FENCE)).type, 'refused');
+  assert.equal((await handler.report(LIAR, largeReport(1))).type, 'refused');
   assert.equal(
-    (await desk.report(WORKER, { ...REPORT, state: 'cancelled' })).type,
+    (await handler.report(WORKER, { ...REPORT, state: 'cancelled' })).type,
     'refused',
     'a report without a result adds nothing',
   );
-  const report = { ...loud(1), state: 'cancelled', elsewhere: true } as const;
-  assert.equal((await desk.report(WORKER, report)).type, 'ok');
-  assert.equal((await desk.report(WORKER, report)).type, 'refused');
+  const report = { ...largeReport(1), state: 'cancelled', elsewhere: true } as const;
+  assert.equal((await handler.report(WORKER, report)).type, 'ok');
+  assert.equal((await handler.report(WORKER, report)).type, 'refused');
   const run = stateStore.run(runId);
   assert.equal(run?.result?.stdout.kind, 'blob');
   const { result, startedAtMs } = run ?? assert.fail();
@@ -118,8 +118,8 @@ test('the output of a cancelled run is recorded once, and the run stays cancelle
 test('a run that a node could not start moves to another node if possible, without using an attempt', async () => {
   const report = { ...REPORT, state: 'failed', error: 'no python3', elsewhere: true } as const;
   for (const mayMove of [true, false]) {
-    const { desk, stateStore, proposed } = deskWith(async () => succeed(undefined), mayMove);
-    assert.equal((await desk.report(WORKER, report)).type, 'ok');
+    const { handler, stateStore, proposed } = handlerWith(async () => succeed(undefined), mayMove);
+    assert.equal((await handler.report(WORKER, report)).type, 'ok');
     const run = stateStore.run(runId);
     assert.deepEqual(proposed, [mayMove ? 'run-requeue' : 'run-finish']);
     assert.equal(run?.error, 'no python3');
@@ -129,14 +129,14 @@ test('a run that a node could not start moves to another node if possible, witho
 });
 
 test("a run's timestamps stay in order when the clocks of its node and masters differ", async () => {
-  const { desk, stateStore, apply } = deskWith(async () => succeed(undefined));
+  const { handler, stateStore, apply } = handlerWith(async () => succeed(undefined));
   const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
   const createdAtMs = new FakeClock().nowMs() + 60_000;
   apply({ type: 'run-create', spec: spec('later', { createdAtMs }), assignment });
   const fence = { ...FENCE, runId: 'later' };
-  assert.equal((await desk.started(WORKER, fence)).type, 'ok');
+  assert.equal((await handler.started(WORKER, fence)).type, 'ok');
   assert.equal(stateStore.run('later')?.startedAtMs, createdAtMs);
-  assert.equal((await desk.report(WORKER, loud(1, fence))).type, 'ok');
+  assert.equal((await handler.report(WORKER, largeReport(1, fence))).type, 'ok');
   const run = stateStore.run('later');
   const times = [run?.startedAtMs, run?.result?.startedAtMs, run?.finishedAtMs];
   assert.deepEqual(times, [createdAtMs, createdAtMs, createdAtMs]);
@@ -145,13 +145,13 @@ test("a run's timestamps stay in order when the clocks of its node and masters d
 test("clock skew on a node shifts a run's timestamps but not its durations", async () => {
   const now = new FakeClock().nowMs();
   const told = async (result: Partial<RunResult>) => {
-    const { desk, stateStore, apply } = deskWith(async () => succeed(undefined));
+    const { handler, stateStore, apply } = handlerWith(async () => succeed(undefined));
     const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: now - 100 };
     apply({ type: 'run-create', spec: spec('timed', { createdAtMs: now - 200 }), assignment });
-    const report = loud(1, { ...FENCE, runId: 'timed' });
+    const report = largeReport(1, { ...FENCE, runId: 'timed' });
     const { stdout, stderr } = report.result ?? assert.fail();
     const whole = { ...resultOf({ executionTimeNs: 50e6, ...result }), stdout, stderr };
-    assert.equal((await desk.report(WORKER, { ...report, result: whole })).type, 'ok');
+    assert.equal((await handler.report(WORKER, { ...report, result: whole })).type, 'ok');
     const run = stateStore.run('timed');
     assert.deepEqual([run?.startedAtMs, run?.finishedAtMs], [run?.result?.startedAtMs, now]);
     return [run?.result?.preparedAtMs, run?.result?.startedAtMs].map((atMs) => (atMs ?? Number.NaN) - now);
@@ -169,18 +169,18 @@ test("clock skew on a node shifts a run's timestamps but not its durations", asy
 });
 
 test('only the assigned node can return a run, which is requeued without using an attempt', async () => {
-  const { desk, stateStore } = deskWith(async () => succeed(undefined));
-  assert.equal((await desk.givenBack(LIAR, FENCE)).type, 'refused');
-  assert.equal((await desk.givenBack(WORKER, FENCE)).type, 'ok');
+  const { handler, stateStore } = handlerWith(async () => succeed(undefined));
+  assert.equal((await handler.givenBack(LIAR, FENCE)).type, 'refused');
+  assert.equal((await handler.givenBack(WORKER, FENCE)).type, 'ok');
   const run = stateStore.run(runId);
   assert.deepEqual([run?.state, run?.attempts, run?.excused], ['queued', 1, 1]);
 });
 
 test('only one of several concurrent reports for a run is handled', async () => {
   const gate = Promise.withResolvers<void>();
-  const { desk, proposed, ingested } = deskWith(async () => succeed(await gate.promise));
-  const first = desk.report(WORKER, loud(0));
-  const others = await Promise.all([1, 2, 3, 4].map((byte) => desk.report(WORKER, loud(byte))));
+  const { handler, proposed, ingested } = handlerWith(async () => succeed(await gate.promise));
+  const first = handler.report(WORKER, largeReport(0));
+  const others = await Promise.all([1, 2, 3, 4].map((byte) => handler.report(WORKER, largeReport(byte))));
   assert.ok(others.every(({ type }) => type === 'not-master'));
   gate.resolve();
   assert.equal((await first).type, 'ok');
@@ -188,21 +188,22 @@ test('only one of several concurrent reports for a run is handled', async () => 
 });
 
 test('a report is not proposed if the run was requeued while its output was being stored', async () => {
-  const { desk, apply, proposed } = deskWith(async () => {
+  const { handler, apply, proposed } = handlerWith(async () => {
     apply({ type: 'run-requeue', runId, attempt: FENCE.attempt, reason: 'node lost', atMs: 3 });
     return succeed(undefined);
   });
-  assert.equal((await desk.report(WORKER, loud(0))).type, 'refused');
+  assert.equal((await handler.report(WORKER, largeReport(0))).type, 'refused');
   assert.deepEqual(proposed, []);
 });
 
 test('while replication fails, a worker may repeat its report but cannot keep storing new outputs', async () => {
   let isFull = true;
   const full = fail({ code: 'UNAVAILABLE', message: 'full', retryAfterSeconds: 1 } as const);
-  const { desk, ingested } = deskWith(async () => (isFull ? full : succeed(undefined)));
-  for (let i = 0; i < 20; i++) assert.equal((await desk.report(WORKER, loud(0))).type, 'not-master');
+  const { handler, ingested } = handlerWith(async () => (isFull ? full : succeed(undefined)));
+  for (let i = 0; i < 20; i++)
+    assert.equal((await handler.report(WORKER, largeReport(0))).type, 'not-master');
   assert.equal(new Set(ingested).size, 1);
-  for (let i = 1; i < 100; i++) await desk.report(WORKER, loud(i));
+  for (let i = 1; i < 100; i++) await handler.report(WORKER, largeReport(i));
   assert.ok(new Set(ingested).size <= 3, `${new Set(ingested).size} outputs of one attempt were stored`);
   isFull = false;
 });
@@ -214,7 +215,7 @@ test('only the assigned node can report on an attempt', async () => {
     proposed.push(command.type);
     return succeed(apply(command));
   };
-  const desk = new ReportHandler({
+  const handler = new ReportHandler({
     outputs: { take: async () => succeed(null) },
     stateStore,
     propose,
@@ -226,26 +227,26 @@ test('only the assigned node can report on an attempt', async () => {
   });
   const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
   apply({ type: 'run-create', spec: spec(runId), assignment });
-  for (const answer of [await desk.started(LIAR, FENCE), await desk.report(LIAR, REPORT)])
+  for (const answer of [await handler.started(LIAR, FENCE), await handler.report(LIAR, REPORT)])
     assert.ok(answer.type === 'refused' && answer.code === 'STALE');
   for (const other of [attempt - 1, attempt + 1]) {
     const answers = [
-      await desk.started(WORKER, { ...FENCE, attempt: other }),
-      await desk.report(WORKER, { ...REPORT, attempt: other }),
+      await handler.started(WORKER, { ...FENCE, attempt: other }),
+      await handler.report(WORKER, { ...REPORT, attempt: other }),
     ];
     for (const answer of answers) assert.ok(answer.type === 'refused' && answer.code === 'STALE');
   }
   assert.deepEqual([proposed, stateStore.run(runId)?.state], [[], 'assigned']);
-  assert.equal((await desk.started(WORKER, FENCE)).type, 'ok');
-  assert.equal((await desk.report(WORKER, REPORT)).type, 'ok');
+  assert.equal((await handler.started(WORKER, FENCE)).type, 'ok');
+  assert.equal((await handler.report(WORKER, REPORT)).type, 'ok');
   assert.equal(stateStore.run(runId)?.state, 'succeeded');
 });
 
 test('the number of co-running runs is stored with the result', async () => {
-  const { desk, stateStore } = deskWith(async () => succeed(undefined));
-  await desk.report(WORKER, {
-    ...loud(1),
-    result: { ...(loud(1).result ?? assert.fail()), neighbours: 1.5 },
+  const { handler, stateStore } = handlerWith(async () => succeed(undefined));
+  await handler.report(WORKER, {
+    ...largeReport(1),
+    result: { ...(largeReport(1).result ?? assert.fail()), neighbours: 1.5 },
   });
   assert.deepEqual(
     [stateStore.run(runId)?.state, stateStore.run(runId)?.result?.neighbours],

@@ -9,7 +9,7 @@ test('a run and its speculative attempt each get one span, whichever ends first'
   const { stateStore, apply } = stateWithTask();
   const spans: Span[] = [];
   const place = `00-${'1'.repeat(32)}-${'2'.repeat(16)}-01`;
-  const tracing = { within: () => place, ofRun: () => place, tell: (span: Span) => void spans.push(span) };
+  const tracing = { within: () => place, ofRun: () => place, record: (span: Span) => void spans.push(span) };
   const traces = new RunTraces({ stateStore, tracing, clock: new FakeClock() });
   traces.start();
   const told = (...ends: readonly Parameters<typeof apply>[0][]) => {

@@ -7,7 +7,7 @@ import { peerId } from '../../../builders/nouns.ts';
 import type { emptyVault } from '../../../support/empty-vault.ts';
 import { settled } from '../../../support/fake-clock.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
-import { hungry, NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
+import { bestFit, NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
 test("a dispatch carries the run's predicted slowdowns, so that the node can lend spare ways", async () => {
   const { scheduler, calls } = setUp({ nodes: [notice(NODE_A)] });
@@ -102,7 +102,7 @@ describe('a node that overstates its capacity', () => {
   test('a node that never responds gets at most 64 runs, and the rest go elsewhere', async () => {
     const { scheduler, answers, dispatched } = setUp({
       queueLimit: 1000,
-      nodes: [notice(NODE_B, 64, 1000), { ...BLACK_HOLE, domains: BLACK_HOLE.domains.map(hungry) }],
+      nodes: [notice(NODE_B, 64, 1000), { ...BLACK_HOLE, domains: BLACK_HOLE.domains.map(bestFit) }],
     });
     const never = new Promise<ControlResponse>(() => {});
     answers.set(NODE_A, () => never as unknown as ControlResponse);
@@ -152,44 +152,44 @@ describe('the secrets of a run', () => {
     apply({ type: 'cluster-key-put', id: keyIdOf(KEY), removals: 0 });
     const secrets = ['A', 'B'].map((name) => seal(KEY, `task ${TASK.id}`, secret(name, 'shared')));
     apply({ type: 'task-secrets', taskId: TASK.id, secrets });
-    const handed = () =>
+    const dispatchedSecrets = () =>
       bench.calls.flatMap(({ request }) => (request.type === 'dispatch' ? [request.dispatch.secrets] : []));
-    return { ...bench, handed };
+    return { ...bench, dispatchedSecrets };
   }
   const opener: typeof emptyVault.open = (owner, sealed) =>
     succeed(sealed.map((each) => open(KEY, owner, each) ?? assert.fail(`${each.name} is not for ${owner}`)));
 
   test("secrets are dispatched decrypted, and a run's secret overrides the task's of the same name", async () => {
-    const { scheduler, handed } = withSecrets(opener);
+    const { scheduler, dispatchedSecrets } = withSecrets(opener);
     await scheduler.admit(spec('r', { secrets: ownSecrets }));
-    assert.deepEqual(handed(), [[secret('B', 'shared'), secret('A', 'own')]]);
+    assert.deepEqual(dispatchedSecrets(), [[secret('B', 'shared'), secret('A', 'own')]]);
   });
 
   test('a dispatch waits for a missing cluster key without using up attempts', async () => {
     let hasKey = false;
-    const { scheduler, handed, reconciler, stateStore, clock, answers } = withSecrets((owner, sealed) =>
-      hasKey ? opener(owner, sealed) : fail({ code: 'NO_KEY', message: 'not yet' }),
+    const { scheduler, dispatchedSecrets, reconciler, stateStore, clock, answers } = withSecrets(
+      (owner, sealed) => (hasKey ? opener(owner, sealed) : fail({ code: 'NO_KEY', message: 'not yet' })),
     );
     answers.set(NODE_A, ({ type }) => (type === 'held' ? { type, attempts: [] } : { type: 'ok' }));
     await scheduler.admit(spec('r', { secrets: ownSecrets }));
     reconciler.start();
     await clock.pass(10_000);
     assert.deepEqual(
-      [handed(), stateStore.run('r')?.state, stateStore.run('r')?.attempts],
+      [dispatchedSecrets(), stateStore.run('r')?.state, stateStore.run('r')?.attempts],
       [[], 'assigned', 1],
     );
     hasKey = true;
     await clock.pass(1_500);
-    assert.equal(handed().length, 1);
+    assert.equal(dispatchedSecrets().length, 1);
     reconciler.stop();
   });
 
   test('a damaged secret ends the run with an error that names it', async () => {
     const damaged = { code: 'DAMAGED', message: 'the secret A is damaged: submit it again' } as const;
-    const { scheduler, stateStore, clock, handed } = withSecrets(() => fail(damaged));
+    const { scheduler, stateStore, clock, dispatchedSecrets } = withSecrets(() => fail(damaged));
     await scheduler.admit(spec('r', { secrets: ownSecrets }));
     await clock.pass(5_000);
-    assert.deepEqual([stateStore.run('r')?.state, handed()], ['lost', []]);
+    assert.deepEqual([stateStore.run('r')?.state, dispatchedSecrets()], ['lost', []]);
     assert.match(stateStore.run('r')?.error ?? '', /the secret A is damaged/);
   });
 

@@ -113,7 +113,7 @@ export function setUp(
 }
 
 /** Makes the domain the best fit for every run. */
-export const hungry = (domain: CapacityNotice['domains'][number]): CapacityNotice['domains'][number] => ({
+export const bestFit = (domain: CapacityNotice['domains'][number]): CapacityNotice['domains'][number] => ({
   ...domain,
   ways: 63,
   freeWays: 63,

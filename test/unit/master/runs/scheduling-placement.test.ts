@@ -27,7 +27,7 @@ test('a run waits for a node with the labels that it requires, and others pass',
 
 describe('memory and CPUs that a run needs', () => {
   const GIB = 1024 ** 3;
-  const told = (node: string, more: Partial<CapacityNotice> = {}): CapacityNotice => ({
+  const nodeWithMemory = (node: string, more: Partial<CapacityNotice> = {}): CapacityNotice => ({
     ...notice(node),
     ...{ memoryBytes: 10 * GIB, mostMemoryBytes: null, ...more },
   });
@@ -35,7 +35,7 @@ describe('memory and CPUs that a run needs', () => {
     ids.map((id) => stateStore.run(id)?.assignment?.node ?? stateStore.run(id)?.state);
 
   test("a run's memory is reserved until it finishes, and other runs get the rest", async () => {
-    const bench = setUp({ nodes: [told(NODE_A)] });
+    const bench = setUp({ nodes: [nodeWithMemory(NODE_A)] });
     const { scheduler, apply, clock } = bench;
     const memory = (id: string, gib: number) =>
       spec(id, { ways: 1, needs: { memoryBytes: gib * GIB }, createdAtMs: clock.nowMs() });
@@ -50,14 +50,16 @@ describe('memory and CPUs that a run needs', () => {
   });
 
   test('reserved CPUs also limit runs that request nothing', async () => {
-    const bench = setUp({ nodes: [told(NODE_A)] });
+    const bench = setUp({ nodes: [nodeWithMemory(NODE_A)] });
     await bench.scheduler.admit(spec('r1', { ways: 1, needs: { cpus: 3 } }));
     for (const id of ['r2', 'r3']) await bench.scheduler.admit(spec(id, { ways: 1 }));
     assert.deepEqual(states(bench, 'r1', 'r2', 'r3'), [NODE_A, NODE_A, 'queued']);
   });
 
   test('a run is placed only on nodes whose per-run memory limit allows it', async () => {
-    const bench = setUp({ nodes: [told(NODE_A, { mostMemoryBytes: 2 * GIB }), told(NODE_B)] });
+    const bench = setUp({
+      nodes: [nodeWithMemory(NODE_A, { mostMemoryBytes: 2 * GIB }), nodeWithMemory(NODE_B)],
+    });
     for (const id of ['r1', 'r2', 'r3'])
       await bench.scheduler.admit(spec(id, { ways: 1, needs: { memoryBytes: 4 * GIB } }));
     assert.deepEqual(states(bench, 'r1', 'r2', 'r3'), [NODE_B, NODE_B, 'queued']);
@@ -67,7 +69,7 @@ describe('memory and CPUs that a run needs', () => {
   });
 
   test('a large run eventually starts although small runs keep arriving', async () => {
-    const bench = setUp({ nodes: [told(NODE_A)], queueLimit: 100 });
+    const bench = setUp({ nodes: [nodeWithMemory(NODE_A)], queueLimit: 100 });
     const { scheduler, apply, clock, hearAll } = bench;
     for (const id of ['s1', 's2', 's3', 's4']) await scheduler.admit(spec(id, { ways: 1 }));
     await scheduler.admit(spec('large', { ways: 1, needs: { cpus: 4 }, createdAtMs: clock.nowMs() }));
@@ -93,10 +95,10 @@ describe('choosing among nodes with capacity', () => {
     });
     let made = 0;
     /** @returns the letter of each run's node, or a dash for a queued run */
-    const place = async (count: number, wish: Partial<RunSpec>): Promise<string> => {
+    const place = async (count: number, options: Partial<RunSpec>): Promise<string> => {
       let letters = '';
       while (letters.length < count) {
-        await bench.scheduler.admit(spec(`r${++made}`, { ways: 1, ...wish }));
+        await bench.scheduler.admit(spec(`r${++made}`, { ways: 1, ...options }));
         const node = bench.stateStore.run(`r${made}`)?.assignment?.node;
         letters += node === undefined ? '-' : node === NODE_A ? 'a' : 'b';
       }
@@ -157,8 +159,8 @@ function named(...changes: readonly Partial<CapacityNotice>[]) {
     bench.apply({ type: 'member-put', member: { ...memberOf(node), name } });
   let made = 0;
   /** @returns the placement reason, or why the run is queued */
-  const place = async (wish: Partial<RunSpec> = {}): Promise<string> => {
-    const answer = await bench.scheduler.admit(spec(`r${++made}`, { ways: 1, ...wish }));
+  const place = async (options: Partial<RunSpec> = {}): Promise<string> => {
+    const answer = await bench.scheduler.admit(spec(`r${++made}`, { ways: 1, ...options }));
     assert.ok(answer.ok);
     return answer.value.assignment?.reason ?? bench.scheduler.waitOf(answer.value)?.why ?? '';
   };

@@ -7,7 +7,7 @@ import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
 
 describe('deadlines and wait reasons', () => {
-  const told = notice(NODE_A);
+  const nodeStatus = notice(NODE_A);
   const put = (name: string, limits: Partial<TenantLimits>) =>
     ({
       type: 'tenant-put',
@@ -15,7 +15,7 @@ describe('deadlines and wait reasons', () => {
     }) as const;
 
   test("a deadline ends a run's wait in the queue, and shortens its time limit", async () => {
-    const { scheduler, stateStore, clock, calls, hearAll } = setUp({ nodes: [told] });
+    const { scheduler, stateStore, clock, calls, hearAll } = setUp({ nodes: [nodeStatus] });
     const now = clock.nowMs();
     await scheduler.admit(spec('first', { ways: 16, finishByMs: now + 2_000, timeLimitMs: 60_000 }));
     await scheduler.admit(spec('late', { startByMs: now + 1_000 }));
@@ -36,7 +36,7 @@ describe('deadlines and wait reasons', () => {
   });
 
   test('a queued run reports its position and what it waits for', async () => {
-    const { scheduler, stateStore, apply } = setUp({ nodes: [told], queueLimit: 100 });
+    const { scheduler, stateStore, apply } = setUp({ nodes: [nodeStatus], queueLimit: 100 });
     apply(put('a', { runs: 1, queued: 2 }));
     await scheduler.admit(spec('a1', { tenant: 'a', ways: 10 }));
     await scheduler.admit(spec('a2', { tenant: 'a', ways: 1 }));
@@ -64,11 +64,11 @@ describe('deadlines and wait reasons', () => {
 });
 
 describe('runs with parents', () => {
-  const told = [notice(NODE_A)];
+  const nodeStatus = [notice(NODE_A)];
   const after = (runId: string, succeeded = true) => ({ ways: 1, after: { runId, succeeded } });
 
   test('a run starts once its parent has succeeded, also under a new master', async () => {
-    const { scheduler, stateStore, apply, clock } = setUp({ nodes: told });
+    const { scheduler, stateStore, apply, clock } = setUp({ nodes: nodeStatus });
     await scheduler.admit(spec('first', { ways: 1 }));
     await scheduler.admit(spec('second', after('first')));
     await scheduler.admit(spec('third', after('second')));
@@ -95,7 +95,7 @@ describe('runs with parents', () => {
   });
 
   test('a run with several parents starts after the last, and is cancelled by the first failure', async () => {
-    const nodes = told;
+    const nodes = nodeStatus;
     const { scheduler, stateStore, apply, clock } = setUp({ nodes });
     const afterAll = (others: string[], succeeded = true) => ({
       ways: 1,
@@ -129,7 +129,7 @@ describe('runs with parents', () => {
   });
 
   test('a failed parent cancels all its descendants, except those that accept any outcome', async () => {
-    const { scheduler, stateStore, apply, clock } = setUp({ nodes: told });
+    const { scheduler, stateStore, apply, clock } = setUp({ nodes: nodeStatus });
     await scheduler.admit(spec('first', { ways: 1 }));
     await scheduler.admit(spec('second', after('first')));
     await scheduler.admit(spec('third', after('second')));
@@ -223,11 +223,11 @@ describe("a function's concurrency limit", () => {
 });
 
 describe('a tenant that floods the queue', () => {
-  const told = notice(NODE_A);
+  const nodeStatus = notice(NODE_A);
   const tenant = { weight: 1, limits: NO_LIMITS, createdAtMs: 1 };
 
   test('one tenant cannot fill the whole queue', async () => {
-    const { scheduler, apply, stateStore } = setUp({ nodes: [told], queueLimit: 8 });
+    const { scheduler, apply, stateStore } = setUp({ nodes: [nodeStatus], queueLimit: 8 });
     for (const name of ['a', 'b']) apply({ type: 'tenant-put', tenant: { name, ...tenant } });
     await scheduler.admit(spec('first', { ways: 16 }));
     const many = Array.from({ length: 12 }, (_, at) =>

@@ -21,9 +21,9 @@ const SECONDS = 10;
 
 /** Three runs of the function took ten seconds each, and a fourth is on node A. Each node fits one run. */
 async function setUp(
-  options: { readonly nodes?: readonly string[]; readonly asked?: Partial<RunSpec> } = {},
+  options: { readonly nodes?: readonly string[]; readonly overrides?: Partial<RunSpec> } = {},
 ) {
-  const { nodes = [A, B], asked = { race: true } } = options;
+  const { nodes = [A, B], overrides = { race: true } } = options;
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
@@ -56,13 +56,13 @@ async function setUp(
     { queueLimit: 10 },
     { ...common, consensus, dispatcher, expected: () => null },
   );
-  const stragglers = new Speculation({ ...common, scheduler });
+  const speculation = new Speculation({ ...common, scheduler });
   scheduler.start();
-  stragglers.start();
+  speculation.start();
   apply({
     type: 'run-create',
-    spec: spec('r', { createdAtMs: clock.nowMs(), ...asked }),
-    assignment: assignment({ node: A, atMs: clock.nowMs(), ways: asked.ways ?? 4 }),
+    spec: spec('r', { createdAtMs: clock.nowMs(), ...overrides }),
+    assignment: assignment({ node: A, atMs: clock.nowMs(), ways: overrides.ways ?? 4 }),
   });
   const pass = async (seconds: number) => {
     for (let at = 0; at < seconds; at += 1) {
@@ -94,7 +94,7 @@ describe('a speculative attempt', () => {
   });
 
   test('a speculative attempt avoids the original node even if that is the best fit', async () => {
-    const { stateStore, pass } = await setUp({ asked: { race: true, ways: 1 } });
+    const { stateStore, pass } = await setUp({ overrides: { race: true, ways: 1 } });
     await pass(3 * SECONDS);
     assert.equal(stateStore.run('r')?.rival?.node, B);
   });
@@ -127,9 +127,9 @@ describe('a speculative attempt', () => {
   });
 
   for (const [why, options] of [
-    ['without opt-in', { asked: {} }],
-    ['if the usual duration is unknown', { asked: { race: true, inputSize: 1_000_000 } }],
-    ['on the same node', { nodes: [A], asked: { race: true, ways: 1 } }],
+    ['without opt-in', { overrides: {} }],
+    ['if the usual duration is unknown', { overrides: { race: true, inputSize: 1_000_000 } }],
+    ['on the same node', { nodes: [A], overrides: { race: true, ways: 1 } }],
   ] as const)
     test(`no speculative attempt starts ${why}`, async () => {
       const { stateStore, scheduler, pass } = await setUp(options);

@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { commandFor, flawOf, functionNameOf, inputSizeOf } from '../../../../node/master/runs/submission.ts';
+import {
+  commandFor,
+  encodingProblem,
+  functionNameOf,
+  inputSizeOf,
+} from '../../../../node/master/runs/submission.ts';
 
 test('a function is named after its file, without the extension', () => {
   assert.equal(functionNameOf('page_rank.py'), 'page_rank');
@@ -27,10 +32,10 @@ test('a command comes from the extension, from the #! line, or is the compiled p
 
 test('a script with an encoding or line ending that its interpreter cannot read is detected', () => {
   const flaw = (text: string | Buffer, command: string | null = null): string | null =>
-    flawOf('a', Buffer.from(text), command);
+    encodingProblem('a', Buffer.from(text), command);
   assert.match(flaw(Buffer.from('\ufeff#!/bin/sh\n', 'utf16le')) ?? '', /UTF-16.* save a as UTF-8/);
   const utf16 = Buffer.from('\ufeffprint()\n', 'utf16le');
-  assert.match(flawOf('a.py', utf16, 'python3') ?? '', /UTF-16/);
+  assert.match(encodingProblem('a.py', utf16, 'python3') ?? '', /UTF-16/);
   assert.match(flaw(Buffer.from('\ufeff#!/bin/sh\n', 'utf16le').swap16()) ?? '', /UTF-16/);
   assert.match(flaw('\ufeff#!/bin/sh\n') ?? '', /byte order mark comes before its #! line/);
   assert.match(flaw('#!/bin/sh -e\r\nls\r\n', '/bin/sh -e') ?? '', /CR LF.* sh /);
@@ -38,7 +43,7 @@ test('a script with an encoding or line ending that its interpreter cannot read 
     assert.match(flaw(`\ufeff${line}\n`, 'sh') ?? '', /byte order/);
   assert.equal(flaw('\ufeffprint()\r\n', 'python3'), null, 'Python reads both');
   assert.equal(flaw('#!/bin/sh\nprintf "\r\n"\n', 'sh'), null);
-  assert.equal(flawOf('a.csv', utf16, 'iconv -f UTF-16'), null, 'data');
+  assert.equal(encodingProblem('a.csv', utf16, 'iconv -f UTF-16'), null, 'data');
   assert.equal(flaw('1;2\r\n', "sh -c 'wc $0'"), null, 'data');
   assert.equal(flaw('PK\0\r\n', 'sh'), null, 'an archive');
 });

@@ -5,7 +5,7 @@ import { createRun } from '../../../../node/state/run-lifecycle.ts';
 import type { Run, RunResult } from '../../../../protocols/schema/run.ts';
 import { resultOf, specOf } from '../../../builders/nouns.ts';
 
-const BELIEVED = {
+const CURVE = {
   slowdown: [4, 2, 1.5, 1],
   quantiles: [
     { level: 0.05, slowdown: [3, 1.5, 1.2, 1] },
@@ -22,10 +22,12 @@ const ran = (changes: Partial<RunResult>): Run => ({
 });
 
 function alone(changes: Partial<RunResult>, isKnown = true) {
-  const receipt = receiptOf(ran(changes), () => (isKnown ? BELIEVED : undefined));
+  const estimate = receiptOf(ran(changes), () => (isKnown ? CURVE : undefined));
   return (
-    receipt &&
-    [receipt.leastSeconds, receipt.aloneSeconds, receipt.mostSeconds].map((each) => Number(each.toFixed(9)))
+    estimate &&
+    [estimate.leastSeconds, estimate.aloneSeconds, estimate.mostSeconds].map((each) =>
+      Number(each.toFixed(9)),
+    )
   );
 }
 
@@ -47,7 +49,7 @@ describe('the slowdown estimate of a run', () => {
 
   test('a simulated curve scales only the CPU time of a run', () => {
     const usage = { userNs: 3e9, systemNs: 1e9, minorFaults: 1, peakMemoryBytes: 1 };
-    const simulated = { ...BELIEVED, calibration: { price: 1, aim: 0.5, runs: 0 } };
+    const simulated = { ...CURVE, calibration: { price: 1, aim: 0.5, runs: 0 } };
     assert.equal(receiptOf(ran({ enforcement: 'enforced', usage }), () => simulated)?.aloneSeconds, 10);
   });
 
@@ -55,7 +57,7 @@ describe('the slowdown estimate of a run', () => {
     assert.equal(alone({ enforcement: 'enforced' }, false), null);
     assert.equal(alone({ enforcement: 'unenforced' }), null, 'its node did not report the neighbours');
     assert.equal(
-      receiptOf({ ...ran({ enforcement: 'enforced' }), state: 'timed_out' }, () => BELIEVED),
+      receiptOf({ ...ran({ enforcement: 'enforced' }), state: 'timed_out' }, () => CURVE),
       null,
     );
   });

@@ -104,7 +104,7 @@ function setUp(predictor: Predictor = new FakePredictor()) {
   return { stateStore, apply, planner, service, admitted, warnings, ran, state, request };
 }
 
-const question = { command: null, inputSize: 100, maxSlowdown: null };
+const wayRequest = { command: null, inputSize: 100, maxSlowdown: null };
 
 test("a function that was only timed gets an equal share, regardless of the model's prediction", () => {
   const predictor = new FakePredictor();
@@ -117,7 +117,7 @@ test("a function that was only timed gets an equal share, regardless of the mode
     const { apply, planner, state } = setUp(predictor);
     state.free = 0;
     apply({ type: 'profile-put', profile: { ...PROFILE, profiler } });
-    const plan = planner.plan(TASK, question);
+    const plan = planner.plan(TASK, wayRequest);
     const hasCurve = profiler !== 'wallclock';
     assert.deepEqual(
       [plan.ways, plan.choice !== null, plan.prediction.slowdown.length > 0],
@@ -134,7 +134,7 @@ test('only a guarantee allows for the system reserve', () => {
   state.domains = [{ ...DOMAIN, reservedWays: 2 }];
   apply({ type: 'profile-put', profile: PROFILE });
   const needed = (maxSlowdown: number | null) =>
-    planner.plan(TASK, { ...question, maxSlowdown }).choice?.needed;
+    planner.plan(TASK, { ...wayRequest, maxSlowdown }).choice?.needed;
   assert.deepEqual([needed(null), needed(1.05)], [12, 14]);
 });
 
@@ -171,7 +171,7 @@ test('the expected bandwidth comes from the next smaller cache size, at the near
 describe('how many ways', () => {
   test('a function that was never benchmarked gets an equal share, and runs only through submit', async () => {
     const { planner, service, admitted, request } = setUp();
-    const plan = planner.plan(TASK, question);
+    const plan = planner.plan(TASK, wayRequest);
     assert.deepEqual([plan.mode, plan.ways, plan.choice], ['INOP', 4, null]);
     assert.match(plan.why, /never benchmarked/);
     assert.deepEqual(await service.run({ ...request, maxSlowdown: null }), succeed(null));
@@ -191,11 +191,11 @@ describe('how many ways', () => {
   test('only runs with enforced ways, at two way counts, give a task a prediction', async () => {
     const { planner, ran } = setUp();
     for (const ways of [4, 8]) ran(1, 'unenforced', ways);
-    assert.equal(planner.plan(TASK, question).mode, 'INOP');
+    assert.equal(planner.plan(TASK, wayRequest).mode, 'INOP');
     ran(2, 'enforced', 4);
-    assert.equal(planner.plan(TASK, question).mode, 'INOP', 'one point has no slope');
+    assert.equal(planner.plan(TASK, wayRequest).mode, 'INOP', 'one point has no slope');
     ran(1, 'enforced', 8);
-    const plan = planner.plan(TASK, question);
+    const plan = planner.plan(TASK, wayRequest);
     assert.equal(plan.mode, 'ASSISTED');
     assert.ok(plan.choice && plan.ways > 4);
   });
@@ -204,9 +204,9 @@ describe('how many ways', () => {
     const predictor = new FakePredictor();
     predictor.prediction = { mode: 'BENCHMARKED', slowdown: [1], quantiles: [], fullCacheSeconds: 1 };
     const { planner, apply } = setUp(predictor);
-    assert.equal(planner.plan(TASK, question).mode, 'ASSISTED');
+    assert.equal(planner.plan(TASK, wayRequest).mode, 'ASSISTED');
     apply({ type: 'profile-put', profile: PROFILE });
-    assert.equal(planner.plan(TASK, question).mode, 'BENCHMARKED');
+    assert.equal(planner.plan(TASK, wayRequest).mode, 'BENCHMARKED');
     assert.equal(predictor.asked.at(-1)?.known[0]?.origin, 'benchmark');
   });
 
@@ -233,21 +233,21 @@ describe('how many ways', () => {
   test("before any node has reported, the benchmark's cache geometry is used", async () => {
     const { planner, apply, state } = setUp();
     state.domains = [];
-    assert.deepEqual(planner.plan(TASK, question).geometry, { ways: 1, wayBytes: 1 });
+    assert.deepEqual(planner.plan(TASK, wayRequest).geometry, { ways: 1, wayBytes: 1 });
     apply({ type: 'profile-put', profile: { ...PROFILE, ways: 12 } });
-    assert.deepEqual(planner.plan(TASK, question).geometry, { ways: 12, wayBytes: 1024 });
+    assert.deepEqual(planner.plan(TASK, wayRequest).geometry, { ways: 12, wayBytes: 1024 });
   });
 
   test('a drift is logged once, and runs with another command do not count towards it', async () => {
     const { planner, apply, ran, warnings } = setUp();
     apply({ type: 'profile-put', profile: PROFILE });
     for (const seconds of [1, 2]) for (let i = 0; i < 6; i += 1) ran(seconds, 'enforced');
-    const plan = planner.plan(TASK, question);
-    planner.plan(TASK, question);
+    const plan = planner.plan(TASK, wayRequest);
+    planner.plan(TASK, wayRequest);
     assert.equal(plan.evidence.drift?.afterSeconds, 2);
     assert.equal(warnings.length, 1);
     assert.match(JSON.stringify(warnings[0]), /2 times as slow/);
-    assert.equal(planner.plan(TASK, { ...question, command: 'pypy' }).evidence.drift, null);
+    assert.equal(planner.plan(TASK, { ...wayRequest, command: 'pypy' }).evidence.drift, null);
   });
 
   test('a repeated key returns an unpredicted run regardless of the slowdown limit', async () => {
@@ -275,16 +275,16 @@ test('a dispatch carries slowdowns only if they are known and more ways would he
     ...{ needed: 4, ways: 4, expectedSlowdown: 1.6, atMost: 1.6, maxSlowdown: 2 },
     ...{ model: 'test', modelVersion: null },
   };
-  const told = (profiler: Profile['profiler'], ways: number, more: Partial<RunSpec> = {}) => {
+  const slowdownsOf = (profiler: Profile['profiler'], ways: number, more: Partial<RunSpec> = {}) => {
     const { apply, planner } = setUp(predictor);
     apply({ type: 'profile-put', profile: { ...PROFILE, profiler } });
     return planner.slowdowns(spec('r', { choice, sensitive: true, ...more }), ways, DOMAIN);
   };
-  assert.deepEqual(told('cachegrind', 4), slowdown);
-  assert.equal(told('cachegrind', 9), null, 'more ways would not help');
-  assert.equal(told('wallclock', 4), null, 'it was only timed');
-  assert.equal(told('cachegrind', 4, { sensitive: false }), null, 'it shares the pool');
-  assert.equal(told('cachegrind', 4, { choice: null }), null, 'a benchmark, or nothing is known');
+  assert.deepEqual(slowdownsOf('cachegrind', 4), slowdown);
+  assert.equal(slowdownsOf('cachegrind', 9), null, 'more ways would not help');
+  assert.equal(slowdownsOf('wallclock', 4), null, 'it was only timed');
+  assert.equal(slowdownsOf('cachegrind', 4, { sensitive: false }), null, 'it shares the pool');
+  assert.equal(slowdownsOf('cachegrind', 4, { choice: null }), null, 'a benchmark, or nothing is known');
 });
 
 test('a run is best effort unless it has both a slowdown limit and a cache curve', async () => {
@@ -311,7 +311,7 @@ test('a guarantee gets a partition even if one way is enough, and the predictor 
   state.domains = [{ ...DOMAIN, ...geometry }];
   apply({ type: 'profile-put', profile: PROFILE });
   assert.deepEqual(
-    [null, 1.05].map((maxSlowdown) => planner.plan(TASK, { ...question, maxSlowdown }).sensitive),
+    [null, 1.05].map((maxSlowdown) => planner.plan(TASK, { ...wayRequest, maxSlowdown }).sensitive),
     [false, true],
   );
   assert.deepEqual(predictor.asked.at(-1)?.geometry, geometry);
@@ -326,7 +326,7 @@ test('a run that is long enough to borrow spare ways is allocated only the ways 
     predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds };
     const { apply, planner } = setUp(predictor);
     apply({ type: 'profile-put', profile: PROFILE });
-    return planner.plan(TASK, { ...question, maxSlowdown: 1.8 }).ways;
+    return planner.plan(TASK, { ...wayRequest, maxSlowdown: 1.8 }).ways;
   };
   assert.deepEqual([ways(10), ways(0.1)], [5, 16]);
 });

@@ -195,7 +195,7 @@ describe('a scheduled run that cannot be created', () => {
     state.refusal = { code: 'NOT_FOUND', message: 'there is no function "sort"' };
     await pass(5 * MINUTE);
     assert.equal(now()?.lastSkipped?.reason, 'there is no function "sort"');
-    assert.equal(master.troubleOf(now()?.schedule.id ?? ''), null);
+    assert.equal(master.lastErrorOf(now()?.schedule.id ?? ''), null);
     state.refusal = null;
     await pass(5 * MINUTE);
     assert.deepEqual(runs(), ['12:10']);
@@ -207,14 +207,14 @@ describe('a scheduled run that cannot be created', () => {
     const refusal = { code: 'QUEUE_FULL', message: 'the queue is full', retryAfterSeconds: 5 } as const;
     state.refusal = refusal;
     await pass(4.5 * MINUTE + 20_000);
-    assert.equal(master.troubleOf(schedule.id), 'the queue is full');
+    assert.equal(master.lastErrorOf(schedule.id), 'the queue is full');
     state.refusal = null;
     await pass(5000);
-    assert.deepEqual([runs(), master.troubleOf(schedule.id)], [['12:05'], null]);
+    assert.deepEqual([runs(), master.lastErrorOf(schedule.id)], [['12:05'], null]);
     state.refusal = refusal;
     await pass(7 * MINUTE);
     assert.equal(now()?.lastSkipped?.reason, 'the queue is full', 'a minute later it is missed');
-    assert.equal(master.troubleOf(schedule.id), null);
+    assert.equal(master.lastErrorOf(schedule.id), null);
   });
 });
 
@@ -224,5 +224,5 @@ test('an exception in one schedule affects neither other schedules nor the maste
   const master = newMaster();
   await pass(5 * MINUTE);
   assert.deepEqual(runs(), ['12:05']);
-  assert.match(master.troubleOf(schedule.id) ?? '', /its log has the cause/);
+  assert.match(master.lastErrorOf(schedule.id) ?? '', /its log has the cause/);
 });

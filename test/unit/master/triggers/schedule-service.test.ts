@@ -25,7 +25,7 @@ function setUp() {
     stateStore,
     clock,
     random: { next: () => 0, id: () => `s${++ids}` },
-    cronRunner: { troubleOf: () => null },
+    cronRunner: { lastErrorOf: () => null },
     statusCache: { get: () => undefined },
     propose: async (command) => succeed(apply(command)),
   });
@@ -33,7 +33,7 @@ function setUp() {
     service.create({ ...REQUEST, ...changes }, 'root');
   return { stateStore, apply, clock, service, create };
 }
-function granted<T>(answer: Answer<T>): T {
+function unwrap<T>(answer: Answer<T>): T {
   assert.ok(answer.ok, JSON.stringify(answer));
   return answer.value;
 }
@@ -42,12 +42,12 @@ const refusal = (answer: Answer<unknown>) => (answer.ok ? null : answer.error);
 test('a schedule reports its next due time, except while it is paused', async () => {
   const { create, service } = setUp();
   // The fake clock starts on the evening of 14 November 2023.
-  const made = granted(await create());
+  const made = unwrap(await create());
   assert.equal(made.nextAtMs, Date.parse('2023-11-15T01:30:00Z'));
   assert.deepEqual([made.schedule.parameters, made.schedule.createdBy], ['{"input_size":5}', 'root']);
-  assert.equal(granted(await service.pause({ tenant: 'default', name: 'nightly' }, true)).nextAtMs, null);
+  assert.equal(unwrap(await service.pause({ tenant: 'default', name: 'nightly' }, true)).nextAtMs, null);
   assert.equal(
-    granted(await service.pause({ tenant: 'default', name: 'nightly' }, false)).nextAtMs,
+    unwrap(await service.pause({ tenant: 'default', name: 'nightly' }, false)).nextAtMs,
     made.nextAtMs,
   );
 });
@@ -57,20 +57,20 @@ test('run options need feature level 3, and distinguish schedules', async () => 
   const withLabel = (label: string) => create({ options: { requires: [label] } });
   assert.equal(refusal(await withLabel('gpu'))?.code, 'CONFLICT');
   apply({ type: 'feature-level', level: 3, members: [] });
-  assert.deepEqual(granted(await withLabel('gpu')).schedule.options, { requires: ['gpu'] });
-  granted(await withLabel('gpu'));
+  assert.deepEqual(unwrap(await withLabel('gpu')).schedule.options, { requires: ['gpu'] });
+  unwrap(await withLabel('gpu'));
   assert.equal(refusal(await withLabel('ssd'))?.code, 'CONFLICT');
   assert.equal(refusal(await create())?.code, 'CONFLICT');
 });
 
 test('a repeated request returns the existing schedule, and a different one with that name conflicts', async () => {
   const { create, service, stateStore } = setUp();
-  const { schedule } = granted(await create());
-  assert.equal(granted(await create()).schedule, schedule);
+  const { schedule } = unwrap(await create());
+  assert.equal(unwrap(await create()).schedule, schedule);
   assert.equal(refusal(await create({ cron: '@daily' }))?.code, 'CONFLICT');
   assert.equal(refusal(await create({ parameters: null }))?.code, 'CONFLICT');
-  granted(await service.delete({ tenant: 'default', name: 'nightly' }));
-  assert.notEqual(granted(await create({ cron: '@daily' })).schedule.id, schedule.id);
+  unwrap(await service.delete({ tenant: 'default', name: 'nightly' }));
+  assert.notEqual(unwrap(await create({ cron: '@daily' })).schedule.id, schedule.id);
   assert.equal(stateStore.schedules.all().length, 1);
 });
 
@@ -96,7 +96,7 @@ test('a schedule that could never run is refused at creation, with a remedy', as
 
 test('the number of schedules is limited, and an unknown schedule is not found', async () => {
   const { create, service } = setUp();
-  for (let made = 0; made < 1000; made++) granted(await create({ name: `n${made}` }));
+  for (let made = 0; made < 1000; made++) unwrap(await create({ name: `n${made}` }));
   const full = refusal(await create());
   assert.equal(full?.code, 'CONFLICT');
   assert.match(full.message, /\b1000\b/);
@@ -110,10 +110,10 @@ test('the number of schedules is limited, and an unknown schedule is not found',
 test("another tenant's name is a conflict below tenantNames, and free from then on", async () => {
   const { create, apply } = setUp();
   apply({ type: 'task-create', task: { ...TASK, id: 'red', tenant: 'red' } });
-  const { schedule } = granted(await create({ tenant: 'red' }));
+  const { schedule } = unwrap(await create({ tenant: 'red' }));
   assert.equal(schedule.tenantScoped, undefined);
   assert.match(refusal(await create())?.message ?? '', /nightly.*level 2\b/);
   apply({ type: 'feature-level', level: 2, members: [] });
-  assert.notEqual(granted(await create()).schedule.id, schedule.id);
-  assert.equal(granted(await create({ tenant: 'red' })).schedule.id, schedule.id);
+  assert.notEqual(unwrap(await create()).schedule.id, schedule.id);
+  assert.equal(unwrap(await create({ tenant: 'red' })).schedule.id, schedule.id);
 });

@@ -21,12 +21,18 @@ function setUp(response: Partial<PostFailure> = {}) {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const sent: Sent[] = [];
-  const state = { answer: null as string | null, mayCommit: true, hasKey: true, together: 0, most: 0 };
+  const state = {
+    answer: null as string | null,
+    mayCommit: true,
+    hasKey: true,
+    concurrent: 0,
+    maxConcurrent: 0,
+  };
   const post: Post = async (url, headers, body) => {
     sent.push({ url, headers, body });
-    state.most = Math.max(state.most, ++state.together);
+    state.maxConcurrent = Math.max(state.maxConcurrent, ++state.concurrent);
     await settled();
-    state.together -= 1;
+    state.concurrent -= 1;
     return state.answer === null ? succeed(undefined) : fail({ message: state.answer, ...response });
   };
   const newMaster = () => {
@@ -62,20 +68,20 @@ function setUp(response: Partial<PostFailure> = {}) {
       for (let turn = 0; turn < 40; turn++) await settled();
     }
   };
-  const left = () => stateStore.webhooks.all()[0]?.pending.length;
-  const told = () => sent.map(({ headers }) => headers['webhook-id']);
-  return { stateStore, apply, clock, sent, state, newMaster, end, pass, left, told };
+  const pendingCount = () => stateStore.webhooks.all()[0]?.pending.length;
+  const deliveredIds = () => sent.map(({ headers }) => headers['webhook-id']);
+  return { stateStore, apply, clock, sent, state, newMaster, end, pass, pendingCount, deliveredIds };
 }
 
 test('a finished run is delivered once, with a Standard Webhooks signature', async () => {
-  const { newMaster, end, pass, sent, left, clock } = setUp();
+  const { newMaster, end, pass, sent, pendingCount, clock } = setUp();
   newMaster();
   end('a');
   await pass(1000);
   await pass(10_000);
   assert.equal(sent.length, 1);
   const [{ url, headers, body } = { url: '', headers: {}, body: '' }] = sent;
-  assert.deepEqual([url, body, left()], ['https://example.com/hook', 'event of a', 0]);
+  assert.deepEqual([url, body, pendingCount()], ['https://example.com/hook', 'event of a', 0]);
   const timestamp = headers['webhook-timestamp'];
   assert.ok(Math.abs(Number(timestamp) * 1000 - clock.nowMs()) < 60_000);
   const expected = createHmac('sha256', SECRET).update(`a.${timestamp}.event of a`).digest('base64');
@@ -83,24 +89,24 @@ test('a finished run is delivered once, with a Standard Webhooks signature', asy
 });
 
 test('a failed delivery is retried with backoff for a day, and then dropped with the reason', async () => {
-  const { newMaster, end, pass, state, told, stateStore } = setUp();
+  const { newMaster, end, pass, state, deliveredIds, stateStore } = setUp();
   const master = newMaster();
   state.answer = 'it answered 500';
   end('a');
   await pass(1000);
-  assert.equal(master.troubleOf('id-of-ci'), 'it answered 500');
+  assert.equal(master.lastErrorOf('id-of-ci'), 'it answered 500');
   await pass(4000);
-  assert.equal(told().length, 1);
+  assert.equal(deliveredIds().length, 1);
   await pass(1000);
-  assert.equal(told().length, 2);
+  assert.equal(deliveredIds().length, 2);
   for (let hour = 0; hour < 26; hour++) await pass(3_600_000);
-  assert.ok(told().length < 45, String(told().length));
+  assert.ok(deliveredIds().length < 45, String(deliveredIds().length));
   const [webhook] = stateStore.webhooks.all();
   assert.deepEqual([webhook?.pending, webhook?.lastGivenUp?.reason], [[], 'it answered 500']);
 });
 
 test('a failing event does not block others, and at most eight are delivered at once', async () => {
-  const { newMaster, end, pass, state, told, left } = setUp();
+  const { newMaster, end, pass, state, deliveredIds, pendingCount } = setUp();
   newMaster();
   state.answer = 'it answered 500';
   end('bad');
@@ -108,13 +114,13 @@ test('a failing event does not block others, and at most eight are delivered at 
   state.answer = null;
   for (let run = 0; run < 20; run++) end(`r${run}`);
   await pass(1000);
-  assert.deepEqual([told().length, left(), state.most], [21, 1, 8]);
+  assert.deepEqual([deliveredIds().length, pendingCount(), state.maxConcurrent], [21, 1, 8]);
   await pass(10_000);
-  assert.equal(left(), 0);
+  assert.equal(pendingCount(), 0);
 });
 
 test('a new master repeats a delivery that its predecessor could not commit', async () => {
-  const { newMaster, end, pass, state, told, left } = setUp();
+  const { newMaster, end, pass, state, deliveredIds, pendingCount } = setUp();
   const first = newMaster();
   end('a');
   state.mayCommit = false;
@@ -122,22 +128,22 @@ test('a new master repeats a delivery that its predecessor could not commit', as
   first.stop();
   state.mayCommit = true;
   await pass(5000);
-  assert.deepEqual([told(), left()], [['a'], 1]);
+  assert.deepEqual([deliveredIds(), pendingCount()], [['a'], 1]);
   newMaster();
   await pass(1000);
-  assert.deepEqual([told(), left()], [['a', 'a'], 0]);
+  assert.deepEqual([deliveredIds(), pendingCount()], [['a', 'a'], 0]);
 });
 
 test('no event is sent without the signing key, and the event of an expired run is dropped', async () => {
-  const { newMaster, end, pass, state, told, left, apply, clock, stateStore } = setUp();
+  const { newMaster, end, pass, state, deliveredIds, pendingCount, apply, clock, stateStore } = setUp();
   const master = newMaster();
   state.hasKey = false;
   end('a');
   await pass(1000);
-  assert.deepEqual([told(), left(), master.troubleOf('id-of-ci')], [[], 1, 'no key yet']);
+  assert.deepEqual([deliveredIds(), pendingCount(), master.lastErrorOf('id-of-ci')], [[], 1, 'no key yet']);
   apply({ type: 'runs-forget', endedBeforeMs: clock.nowMs(), keep: 0 });
   await pass(10_000);
-  assert.deepEqual([told(), left()], [[], 0]);
+  assert.deepEqual([deliveredIds(), pendingCount()], [[], 0]);
   assert.match(stateStore.webhooks.all()[0]?.lastGivenUp?.reason ?? '', /expired/);
 });
 
@@ -155,7 +161,7 @@ test('a webhook that is deleted during a backlog gets no further requests', asyn
 });
 
 test('410 disables a webhook, also under the next master', async () => {
-  const { newMaster, end, pass, state, sent, left } = setUp({ status: 410 });
+  const { newMaster, end, pass, state, sent, pendingCount } = setUp({ status: 410 });
   const first = newMaster();
   state.answer = 'it answered 410';
   for (let run = 0; run < 20; run++) end(`r${run}`);
@@ -164,8 +170,8 @@ test('410 disables a webhook, also under the next master', async () => {
   const next = newMaster();
   end('later');
   await pass(60_000);
-  assert.deepEqual([sent.length, left()], [8, 0]);
-  assert.match(next.troubleOf('id-of-ci') ?? '', /disabled .* 410/);
+  assert.deepEqual([sent.length, pendingCount()], [8, 0]);
+  assert.match(next.lastErrorOf('id-of-ci') ?? '', /disabled .* 410/);
 });
 
 for (const [response, pauseMs] of [
@@ -173,14 +179,14 @@ for (const [response, pauseMs] of [
   [{ status: 429 }, 5000],
 ] as const)
   test(`${JSON.stringify(response)} pauses all events of a webhook`, async () => {
-    const { newMaster, end, pass, state, sent, left } = setUp(response);
+    const { newMaster, end, pass, state, sent, pendingCount } = setUp(response);
     newMaster();
     state.answer = 'busy';
     for (let run = 0; run < 20; run++) end(`r${run}`);
     await pass(1000);
     state.answer = null;
     await pass(pauseMs - 1000);
-    assert.deepEqual([sent.length, left()], [8, 20]);
+    assert.deepEqual([sent.length, pendingCount()], [8, 20]);
     await pass(2000);
-    assert.deepEqual([sent.length, left()], [28, 0]);
+    assert.deepEqual([sent.length, pendingCount()], [28, 0]);
   });

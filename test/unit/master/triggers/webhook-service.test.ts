@@ -18,7 +18,7 @@ function setUp() {
     stateStore,
     clock: new FakeClock(),
     random: { next: () => 0, id: () => `w${++ids}` },
-    webhookSender: { troubleOf: () => null },
+    webhookSender: { lastErrorOf: () => null },
     vault: { seal: async (owner, secrets) => succeed(secrets.map((secret) => seal(KEY, owner, secret))) },
     statusCache: { get: () => undefined },
     propose: async (command) => succeed(apply(command)),

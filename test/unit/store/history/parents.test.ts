@@ -49,16 +49,16 @@ test('at level 1, an evicted parent counts as succeeded only for a master that s
       stateStore,
       clock: new FakeClock(),
       propose: async (command) => succeed(apply(command)),
-      holds: () => null,
+      blockReason: () => null,
       onReady: (run) => ready.push(run.spec.id),
     });
-    assert.ok(deferred.take(stateStore.run('c') ?? assert.fail()));
+    assert.ok(deferred.block(stateStore.run('c') ?? assert.fail()));
     return deferred;
   };
   const witness = newMaster();
   for (const id of 'pq') {
     apply(finish(id));
-    witness.over(id);
+    witness.onFinished(id);
   }
   assert.deepEqual(ready, ['c']);
   newMaster();

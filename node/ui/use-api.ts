@@ -1,14 +1,14 @@
 /** Loads data for one view: when it opens, when a dependency changes, and optionally at intervals. */
 import { useEffect, useState } from 'preact/hooks';
-import { type Call, told, wordsOf } from './api.ts';
-import { isHeld } from './state.ts';
+import { bodyOf, type Call, messageOf } from './api.ts';
+import { isPaused } from './state.ts';
 
 export const POLL_MS = 2_000;
 
-export interface Wanted<T> {
+export interface Loaded<T> {
   /** Null until the first response. The previous value stays while the next one loads. */
   readonly value: T | null;
-  readonly trouble: string | null;
+  readonly error: string | null;
 }
 
 /**
@@ -16,26 +16,26 @@ export interface Wanted<T> {
  * @param dependencies must include everything that `ask` uses
  * @param pollMs the pause between a response and the next request, while the page is visible and not paused
  */
-export function useTold<T>(
+export function useApi<T>(
   ask: ((signal: AbortSignal) => Call<T>) | null,
   dependencies: readonly unknown[],
   pollMs?: number,
-): Wanted<T> {
-  const [wanted, setWanted] = useState<Wanted<T>>({ value: null, trouble: null });
+): Loaded<T> {
+  const [wanted, setWanted] = useState<Loaded<T>>({ value: null, error: null });
   useEffect(() => {
     if (ask === null) return;
     const gone = new AbortController();
     let timer = 0;
     const schedule = (): void => {
       if (pollMs === undefined || gone.signal.aborted) return;
-      timer = window.setTimeout(() => (document.hidden || isHeld.value ? schedule() : void load()), pollMs);
+      timer = window.setTimeout(() => (document.hidden || isPaused.value ? schedule() : void load()), pollMs);
     };
     const load = async (): Promise<void> => {
       try {
-        const value = await told(ask(gone.signal));
-        if (!gone.signal.aborted) setWanted({ value, trouble: null });
+        const value = await bodyOf(ask(gone.signal));
+        if (!gone.signal.aborted) setWanted({ value, error: null });
       } catch (error) {
-        if (!gone.signal.aborted) setWanted(({ value }) => ({ value, trouble: wordsOf(error) }));
+        if (!gone.signal.aborted) setWanted(({ value }) => ({ value, error: messageOf(error) }));
       }
       schedule();
     };

@@ -49,7 +49,7 @@ interface BenchOptions {
   readonly registries?: readonly string[];
 }
 
-export async function storeBench({ maxBytes = 2 ** 26, mountPoints, registries = [] }: BenchOptions = {}) {
+export async function storeFixture({ maxBytes = 2 ** 26, mountPoints, registries = [] }: BenchOptions = {}) {
   const directory = mkdtempSync(join(tmpdir(), 'fsched-images-'));
   const registry = await MockRegistry.start();
   const disk = { shortage: null as string | null };

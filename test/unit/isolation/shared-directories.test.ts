@@ -5,7 +5,7 @@ import { chmod, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { SharedPlaces } from '../../../node/worker/isolation/shared-places.ts';
+import { SharedDirectories } from '../../../node/worker/isolation/shared-directories.ts';
 import { NEEDS_ROOT, rangeOf } from './machine.ts';
 
 const as = (uid: number, script: string, cwd: string) =>
@@ -20,7 +20,7 @@ const idsOf = (uid: number) => ({ uid, gid: uid });
 async function withPlace(
   task: (own: {
     readonly place: string;
-    readonly shared: SharedPlaces;
+    readonly shared: SharedDirectories;
     readonly x: number;
     readonly y: number;
   }) => Promise<void>,
@@ -29,7 +29,7 @@ async function withPlace(
   const { first: x, last: y } = rangeOf(2);
   try {
     await chmod(place, 0o1777);
-    await task({ place, shared: new SharedPlaces({ places: [place] }), x, y });
+    await task({ place, shared: new SharedDirectories({ places: [place] }), x, y });
   } finally {
     await rm(place, { recursive: true });
   }
@@ -37,13 +37,13 @@ async function withPlace(
 
 describe('the cleanup of world-writable directories', () => {
   test('uses one scan for all waiting users, and removes nothing for users without files', async () => {
-    const looks: (readonly number[])[] = [];
+    const scans: (readonly number[])[] = [];
     const began = Promise.withResolvers<void>();
     const free = Promise.withResolvers<void>();
-    const shared = new SharedPlaces({
+    const shared = new SharedDirectories({
       places: ['/'],
       findOwners: async (_, uids) => {
-        looks.push(uids);
+        scans.push(uids);
         began.resolve();
         await free.promise;
         return new Set();
@@ -56,11 +56,11 @@ describe('the cleanup of world-writable directories', () => {
     const others = uids.map((uid) => shared.remove([idsOf(uid)]));
     free.resolve();
     for (const left of await Promise.all([first, ...others])) assert.equal(left.size, 0);
-    assert.deepEqual(looks, [[1], uids]);
+    assert.deepEqual(scans, [[1], uids]);
   });
 
   test('fails if the directories cannot be scanned', async () => {
-    const shared = new SharedPlaces({ places: ['/'], findOwners: async () => null });
+    const shared = new SharedDirectories({ places: ['/'], findOwners: async () => null });
     await assert.rejects(shared.remove([idsOf(1_900_000_000)]), /can't be listed/);
   });
 

@@ -6,7 +6,7 @@
 import type { Logger } from '../node/lib/ports.ts';
 import { EXIT } from './exit-codes.ts';
 
-export function endOnMistakes(logger: Pick<Logger, 'error'>): void {
+export function exitOnUncaughtErrors(logger: Pick<Logger, 'error'>): void {
   process.on('uncaughtException', (error, origin) => {
     try {
       logger.error(

@@ -29,8 +29,8 @@ const requeue = (runId: string): Command => ({
 /** A straggler on node-a with a speculative attempt on node-b. */
 function race(changes: Partial<RunSpec> = {}) {
   const made = stateWithTask();
-  const wish = spec('r', { race: true, ...changes });
-  made.apply({ type: 'run-create', spec: wish, assignment: FIRST });
+  const runSpec = spec('r', { race: true, ...changes });
+  made.apply({ type: 'run-create', spec: runSpec, assignment: FIRST });
   assert.deepEqual(made.apply(enter), { ok: true, runId: 's' });
   const statesOf = () => ['r', 's'].map((id) => made.stateStore.run(id)?.state);
   return { ...made, statesOf };

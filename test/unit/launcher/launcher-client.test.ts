@@ -149,17 +149,20 @@ describe('the launcher', () => {
     const program = await start(launcher, { ...shell(script), isWarm: true });
     assert.equal(await program.warmed, true);
     const warmUpSeconds = Number(/^0m([\d.]+)s/.exec(written(program))?.[1]);
-    program.ask('a question, ', 'what it reads;');
+    program.resume('a question, ', 'what it reads;');
     const ending = await program.ended;
     assert.match(written(program), /s\na question, what it reads;what it reads;$/);
     assert.ok(ending);
     assert.ok(ending.usage.userNs < (warmUpSeconds * 1e9) / 2, JSON.stringify([ending, warmUpSeconds]));
     const unready = await start(launcher, { ...shell('exit 3'), isWarm: true });
     assert.deepEqual([await unready.warmed, (await unready.ended)?.exitStatus], [false, 3]);
-    const unasked = await start(launcher, { ...shell('kill -STOP $$'), isWarm: true });
-    await unasked.warmed;
-    unasked.kill();
-    assert.deepEqual([(await unasked.ended)?.isContained, (await unasked.ended)?.signal], [true, 9]);
+    const neverResumed = await start(launcher, { ...shell('kill -STOP $$'), isWarm: true });
+    await neverResumed.warmed;
+    neverResumed.kill();
+    assert.deepEqual(
+      [(await neverResumed.ended)?.isContained, (await neverResumed.ended)?.signal],
+      [true, 9],
+    );
   });
 
   test('ignores a SIGTERM sent to the whole service, which programs still receive', async () => {
@@ -171,8 +174,8 @@ describe('the launcher', () => {
     await eventually('its handler', () => written(program).includes('up'));
     const ready = await program.ready;
     assert.ok(ready.ok);
-    const keeper = readProcess(ready.value)?.parent ?? 0;
-    for (const pid of [readProcess(keeper)?.parent ?? 0, keeper, ready.value]) process.kill(pid, 'SIGTERM');
+    const init = readProcess(ready.value)?.parent ?? 0;
+    for (const pid of [readProcess(init)?.parent ?? 0, init, ready.value]) process.kill(pid, 'SIGTERM');
     assert.equal((await program.ended)?.exitStatus, 7);
     assert.equal(written(program), 'up\ntold\n');
   });
@@ -193,8 +196,8 @@ describe('the launcher', () => {
     const ready = await program.ready;
     assert.ok(ready.ok);
     await program.begun;
-    const keeper = readProcess(ready.value)?.parent ?? 0;
-    process.kill(readProcess(keeper)?.parent ?? 0, 'SIGKILL');
+    const init = readProcess(ready.value)?.parent ?? 0;
+    process.kill(readProcess(init)?.parent ?? 0, 'SIGKILL');
     assert.equal(await program.ended, null);
     await eventually('its end', () => !isAlive(ready.value));
     assert.equal((await (await start(launcher)).ended)?.exitStatus, 0);

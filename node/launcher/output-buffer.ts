@@ -1,5 +1,5 @@
 /** Collects the captured chunks of an output stream. */
-export class KeptOutput {
+export class OutputBuffer {
   #chunks: Uint8Array[] = [];
 
   append(bytes: Uint8Array): void {

@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { NODE, SQUARES } from '../cluster/programs.ts';
 import { type DaemonProcess, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
-import type { Battlefield } from './attacks.ts';
+import type { AttackTarget } from './attacks.ts';
 import { HostilePeer } from './hostile-peer.ts';
 
 /** A daemon normally uses a fifth of this. */
@@ -14,14 +14,14 @@ const SUM_OF_100 = '328350\n';
 export async function prepare(
   stack: AsyncDisposableStack,
   flags: readonly string[] = [],
-): Promise<Battlefield> {
+): Promise<AttackTarget> {
   const cluster = stack.use(await TestCluster.of(3, flags));
   const nodes = [...cluster.nodes];
-  const traitor = stack.use(await HostilePeer.member(cluster));
+  const attacker = stack.use(await HostilePeer.member(cluster));
   const taskId = await cluster.first.upload('squares.mjs', SQUARES, { command: NODE });
   const runId = await runOnce(cluster.first);
   const { clusterId } = (await cluster.first.get('/cluster')).json;
-  return { cluster, nodes, clusterId, taskId, runId, traitor };
+  return { cluster, nodes, clusterId, taskId, runId, attacker };
 }
 
 /** Retries until a run succeeds, and returns its id. */
@@ -29,8 +29,8 @@ async function runOnce(node: DaemonProcess): Promise<string> {
   return eventually('a run', async () => {
     const body = { function_name: 'squares', parameters: { input_size: 100 } };
     const reply = await node.post('/submit?wait=60', body);
-    const isWell = reply.status === 200 && reply.json.result?.stdout === SUM_OF_100;
-    if (!isWell) throw new Error(`${reply.status}: ${JSON.stringify(reply.json)}`);
+    const isCorrect = reply.status === 200 && reply.json.result?.stdout === SUM_OF_100;
+    if (!isCorrect) throw new Error(`${reply.status}: ${JSON.stringify(reply.json)}`);
     return reply.json.run_id as string;
   });
 }
@@ -38,7 +38,7 @@ async function runOnce(node: DaemonProcess): Promise<string> {
 /**
  * Asserts that all three daemons are alive, within the memory bound, voting under one master, and able to serve a run.
  */
-export async function assertWell({ nodes, traitor, cluster }: Battlefield): Promise<void> {
+export async function assertHealthy({ nodes, attacker, cluster }: AttackTarget): Promise<void> {
   for (const node of nodes) assert.ok(node.isUp, `${node.name} has ended:\n${node.logs.slice(-4000)}`);
   await eventually('an agreed master and three voters', async () => {
     const views = await Promise.all(nodes.map(async (node) => (await node.get('/cluster')).json));
@@ -51,7 +51,7 @@ export async function assertWell({ nodes, traitor, cluster }: Battlefield): Prom
         ids.includes(master) &&
         view.voters.length === 3 &&
         view.members.length === cluster.nodes.length &&
-        view.voters.every((voter: string) => voter !== traitor.id),
+        view.voters.every((voter: string) => voter !== attacker.id),
     );
   });
   for (const node of nodes) {

@@ -13,47 +13,51 @@ import { type Assignment, isPlaced, isTerminal, type Run, type RunSpec } from '.
 import { finishRun } from './run-lifecycle.ts';
 
 /** Returns the original run, linked to its new speculative attempt. */
-export function enterRace(first: Run, spec: RunSpec, assignment: Assignment | null): Run | null {
+export function startSpeculation(original: Run, spec: RunSpec, assignment: Assignment | null): Run | null {
   const { rivalOf, createdAtMs } = spec;
-  if (!isPlaced(first) || first.assignment === null || assignment === null || rivalOf === undefined)
+  if (!isPlaced(original) || original.assignment === null || assignment === null || rivalOf === undefined)
     return null;
-  if (first.spec.race !== true || first.rival !== undefined) return null;
+  if (original.spec.race !== true || original.rival !== undefined) return null;
   // The clock of a new master may be behind that of the previous one.
-  const afterMs = Math.max(0, createdAtMs - first.assignment.atMs);
+  const afterMs = Math.max(0, createdAtMs - original.assignment.atMs);
   const { expectedMs } = rivalOf;
-  return { ...first, rival: { runId: spec.id, node: assignment.node, afterMs, expectedMs } };
+  return { ...original, rival: { runId: spec.id, node: assignment.node, afterMs, expectedMs } };
 }
 
 /** Returns the original run, finished with the result of its speculative attempt, which counts as one more attempt. */
-export function overtake(first: Run, rival: Run, step: Extract<Command, { type: 'run-finish' }>): Run | null {
-  const won = step.state === 'succeeded' ? finishRun(rival, step) : null;
-  if (won === null || won.assignment === null || isTerminal(first)) return null;
-  if (first.rival?.runId !== rival.spec.id || first.assignment === null) return null;
-  const attempts = first.attempts + 1;
+export function finishWithSpeculative(
+  original: Run,
+  speculative: Run,
+  step: Extract<Command, { type: 'run-finish' }>,
+): Run | null {
+  const won = step.state === 'succeeded' ? finishRun(speculative, step) : null;
+  if (won === null || won.assignment === null || isTerminal(original)) return null;
+  if (original.rival?.runId !== speculative.spec.id || original.assignment === null) return null;
+  const attempts = original.attempts + 1;
   const { state, startedAtMs, finishedAtMs, result, error } = won;
   return {
-    ...first,
+    ...original,
     ...{ state, startedAtMs, finishedAtMs, result, error, attempts },
     assignment: { ...won.assignment, attempt: attempts },
-    rival: { ...first.rival, beaten: first.assignment },
+    rival: { ...original.rival, beaten: original.assignment },
   };
 }
 
 /** Ends the speculative attempt of a finished run: as succeeded if it won, and otherwise as cancelled. */
-export function endWith(first: Run, rival: Run): Run | null {
-  if (isTerminal(rival)) return null;
-  const { startedAtMs, finishedAtMs, result } = first;
-  return first.rival?.beaten === undefined
-    ? { ...rival, state: 'cancelled', finishedAtMs, error: 'the run that it raced was over first' }
-    : { ...rival, state: 'succeeded', startedAtMs, finishedAtMs, result };
+export function endSpeculative(original: Run, speculative: Run): Run | null {
+  if (isTerminal(speculative)) return null;
+  const { startedAtMs, finishedAtMs, result } = original;
+  return original.rival?.beaten === undefined
+    ? { ...speculative, state: 'cancelled', finishedAtMs, error: 'the run that it raced was over first' }
+    : { ...speculative, state: 'succeeded', startedAtMs, finishedAtMs, result };
 }
 
 /** Records in the original run that its speculative attempt ended without success. */
-export const noteEnd = (first: Run, { state }: Run): Run | null =>
-  isTerminal(first) || first.rival === undefined
+export const recordSpeculativeEnd = (original: Run, { state }: Run): Run | null =>
+  isTerminal(original) || original.rival === undefined
     ? null
-    : { ...first, rival: { ...first.rival, ended: state } };
+    : { ...original, rival: { ...original.rival, ended: state } };
 
 /** The run with its original assignment, for accounting. The speculative attempt is charged through its own record. */
-export const heldBy = (run: Run): Run =>
+export const withOriginalAssignment = (run: Run): Run =>
   run.rival?.beaten === undefined ? run : { ...run, assignment: run.rival.beaten };

@@ -37,13 +37,13 @@ const TRIES_BEFORE_ROOM_IS_MADE = 3;
 /** Waits while the disk is too full to open the store. @throws LogStoreError with any code except FULL */
 export async function openPatientLogStore(
   dependencies: RetryingLogStoreDependencies,
-): Promise<PatientLogStore> {
-  const store = new PatientLogStore(dependencies);
+): Promise<RetryingLogStore> {
+  const store = new RetryingLogStore(dependencies);
   await store.open();
   return store;
 }
 
-export class PatientLogStore implements LogStore {
+export class RetryingLogStore implements LogStore {
   readonly #deps: RetryingLogStoreDependencies;
   readonly #givenUp = new AbortController();
   #store: LogStore | null = null;

@@ -26,7 +26,7 @@ export const GROUP_PREFIX = 'fsched-conformance-';
 /** An RMID leaves limbo once its lines are evicted from the cache, which is slow on an idle machine. */
 const RMID_ATTEMPTS = 60;
 
-export class Bench implements AsyncDisposable {
+export class ConformanceFixture implements AsyncDisposable {
   readonly fs: ResctrlFs;
   readonly topology: ResctrlTopology;
   /** The mask of all ways. */
@@ -53,14 +53,14 @@ export class Bench implements AsyncDisposable {
     this.#rootSchemata = facts.rootSchemata;
   }
 
-  static async open(subject: Subject): Promise<Bench> {
+  static async open(subject: Subject): Promise<ConformanceFixture> {
     const { fs } = subject;
     await removeOurGroups(fs);
     const topology = await readResctrlTopology(fs, { domains: [] });
     if (!topology.ok) throw new Error(topology.error.message);
     const info = `info/${topology.value.caches[0]}`;
     const sparse = await readIfThere(fs, `${info}/sparse_masks`);
-    return new Bench(subject, topology.value, {
+    return new ConformanceFixture(subject, topology.value, {
       rootSchemata: await fs.read('schemata'),
       fullMask: Number.parseInt(await fs.read(`${info}/cbm_mask`), 16),
       // Kernels without this file allow gaps only on AMD, which is recognized by its minimum of 0 bits.

@@ -2,17 +2,17 @@
 import { formatAge } from '../lib/format.ts';
 import { cluster, link } from './state.ts';
 
-const MOST_REASONS = 4;
+const MAX_REASONS = 4;
 
-export function Trouble() {
+export function WarningBanner() {
   const { members = [], health } = cluster.value ?? {};
-  const told = link.value;
-  if (told.state === 'lost') {
+  const connection = link.value;
+  if (connection.state === 'lost') {
     const others = members.filter(({ host }) => host !== location.hostname);
     return (
       <section class="trouble" role="alert">
         <p>
-          <strong>{told.message}.</strong> Reconnecting. The data shown may be out of date.
+          <strong>{connection.message}.</strong> Reconnecting. The data shown may be out of date.
         </p>
         {members.length > 1 && (
           <p>
@@ -30,21 +30,21 @@ export function Trouble() {
     );
   }
   const reasons = health?.reasons ?? [];
-  if (told.state !== 'old' && reasons.length === 0) return null;
+  if (connection.state !== 'old' && reasons.length === 0) return null;
   return (
     <section class="trouble" aria-label="Health warnings">
-      {told.state === 'old' && (
+      {connection.state === 'old' && (
         <p role="status">
           <strong>The cluster has no master.</strong> This is the node's local data,{' '}
-          {told.ageSeconds > 1e6 ? 'of unknown age' : `from ${formatAge(told.ageSeconds * 1000)}`}. Updates
-          resume when a quorum of voters is up.
+          {connection.ageSeconds > 1e6 ? 'of unknown age' : `from ${formatAge(connection.ageSeconds * 1000)}`}
+          . Updates resume when a quorum of voters is up.
         </p>
       )}
-      <Reasons reasons={reasons.slice(0, MOST_REASONS)} />
-      {reasons.length > MOST_REASONS && (
+      <Reasons reasons={reasons.slice(0, MAX_REASONS)} />
+      {reasons.length > MAX_REASONS && (
         <details>
-          <summary>and {reasons.length - MOST_REASONS} more</summary>
-          <Reasons reasons={reasons.slice(MOST_REASONS)} />
+          <summary>and {reasons.length - MAX_REASONS} more</summary>
+          <Reasons reasons={reasons.slice(MAX_REASONS)} />
         </details>
       )}
     </section>

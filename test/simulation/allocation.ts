@@ -46,11 +46,11 @@ const WORKERS: readonly Worker[] = [
 const MEMBERS_PER_WAY = 4;
 const POOL_MEMBERS = 16;
 const TASK = 'task';
-const MOST_ACTIVE = 40;
+const MAX_ACTIVE = 40;
 /** The starvation threshold. In this workload, time is counted in commands and not in milliseconds. */
 const STARVATION = 60;
 
-export class LendingMachine implements SimMachine {
+export class AllocationMachine implements SimMachine {
   readonly stateStore = new StateStore({ keptFinishedRuns: 20 });
   readonly #random: Prng;
   /** The placements that this node has proposed as master of `#term` and not yet applied. */
@@ -67,7 +67,7 @@ export class LendingMachine implements SimMachine {
     const command = decodeCommand(data);
     if (command?.type === 'run-create') this.#pending.delete(command.spec.id);
     if (command?.type === 'run-assign') this.#pending.delete(command.runId);
-    checkLending(this.stateStore.activeRuns());
+    checkAllocations(this.stateStore.activeRuns());
     return result;
   }
 
@@ -144,7 +144,7 @@ export class LendingMachine implements SimMachine {
     if (stateStore.task(TASK) === undefined) return { type: 'task-create', task: TASK_ROW };
     const active = stateStore.activeRuns();
     const waiting = active.filter((run) => !isPlaced(run) && !this.#pending.has(run.spec.id));
-    if (active.length + this.#pending.size < MOST_ACTIVE && this.#random.chance(0.4)) {
+    if (active.length + this.#pending.size < MAX_ACTIVE && this.#random.chance(0.4)) {
       const spec = this.#drawSpec(atMs);
       const candidate = createRun(spec, null);
       const placement = this.#plan([...waiting, candidate], atMs).find(
@@ -232,7 +232,7 @@ function endOf(run: Run, atMs: number): Command {
 }
 
 /** Recounts the allocations in the cluster state, independently of the scheduler's sums. */
-function checkLending(active: readonly Run[]): void {
+function checkAllocations(active: readonly Run[]): void {
   const placed = active.filter(isPlaced);
   for (const run of placed) {
     const { assignment } = run;
@@ -261,11 +261,11 @@ function checkLending(active: readonly Run[]): void {
         (sum, { spec, assignment }) => sum + (spec.sensitive === false ? 0 : (assignment?.ways ?? 0)),
         0,
       );
-      const lent = own + (sharing === 0 ? 0 : Math.max(minWays, Math.ceil(sharing / MEMBERS_PER_WAY)));
-      if (lent > lendable || sharing > POOL_MEMBERS)
+      const allocated = own + (sharing === 0 ? 0 : Math.max(minWays, Math.ceil(sharing / MEMBERS_PER_WAY)));
+      if (allocated > lendable || sharing > POOL_MEMBERS)
         throw new Violation(
           'no way is lent twice',
-          `${lent} of ${lendable} ways of ${where}, ${sharing} runs share`,
+          `${allocated} of ${lendable} ways of ${where}, ${sharing} runs share`,
         );
       if (here.length > most)
         throw new Violation('no CPU is lent twice', `${here.length} of ${most} of ${where}`);

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
-import { wordsOf } from './api.ts';
+import { messageOf } from './api.ts';
 
-interface AskButtonProps {
+interface RequestButtonProps {
   readonly label: string;
   /** A fuller description, for buttons that share a label. */
   readonly title?: string;
@@ -9,12 +9,12 @@ interface AskButtonProps {
 }
 
 /** A button that sends one API request. An error is shown beside it; a success shows up in the page's data. */
-export function AskButton({ label, title, ask }: AskButtonProps) {
+export function RequestButton({ label, title, ask }: RequestButtonProps) {
   const [isBusy, setBusy] = useState(false);
   const [refusal, setRefusal] = useState<string | null>(null);
   const press = async (): Promise<void> => {
     setBusy(true);
-    setRefusal(await ask().then(() => null, wordsOf));
+    setRefusal(await ask().then(() => null, messageOf));
     setBusy(false);
   };
   return (

@@ -8,9 +8,9 @@ import { describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 
 /** Runs all test files in the directory named after `file`: `mesh.test.ts` runs those in `mesh/`. */
-export function testRoom(file: string): void {
+export function testModule(file: string): void {
   const parent = dirname(file);
-  const room = basename(file, '.test.ts');
+  const moduleName = basename(file, '.test.ts');
   const names = readdirSync(parent, { withFileTypes: true });
   for (const entry of names.filter((entry) => entry.isDirectory())) {
     if (!names.some(({ name }) => name === `${entry.name}.test.ts`))
@@ -19,10 +19,10 @@ export function testRoom(file: string): void {
       );
   }
   // An async suite starts its tests only after its body resolves, so loading cannot stall a running test.
-  describe(room, async () => {
-    const files = readdirSync(join(parent, room), { recursive: true, encoding: 'utf8' });
+  describe(moduleName, async () => {
+    const files = readdirSync(join(parent, moduleName), { recursive: true, encoding: 'utf8' });
     for (const name of files.filter((name) => name.endsWith('.test.ts')).sort()) {
-      await import(pathToFileURL(join(parent, room, name)).href).catch((error) => {
+      await import(pathToFileURL(join(parent, moduleName, name)).href).catch((error) => {
         test(`${name} can be loaded`, () => {
           throw error;
         });

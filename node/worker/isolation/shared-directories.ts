@@ -16,22 +16,22 @@ const IPC_TABLES = [
 const LIMIT_MS = 120_000;
 const USERS_AT_A_TIME = 4;
 
-export interface SharedPlacesDependencies {
+export interface SharedDirectoriesDependencies {
   /** @default SHARED_DIRECTORIES */
   readonly places?: readonly string[];
   /** @default runs `find` */
   readonly findOwners?: typeof findOwners;
 }
 
-export class SharedPlaces {
+export class SharedDirectories {
   readonly #places: readonly string[];
   readonly #findOwners: typeof findOwners;
   /** The uids that the next scan searches for. */
-  readonly #asked = new Set<number>();
+  readonly #pendingUids = new Set<number>();
   #next: Promise<ReadonlySet<number>> | null = null;
-  readonly #looks = new Mutex();
+  readonly #scans = new Mutex();
 
-  constructor(dependencies: SharedPlacesDependencies = {}) {
+  constructor(dependencies: SharedDirectoriesDependencies = {}) {
     this.#places = dependencies.places ?? SHARED_DIRECTORIES;
     this.#findOwners = dependencies.findOwners ?? findOwners;
   }
@@ -42,7 +42,7 @@ export class SharedPlaces {
    * @throws if the directories cannot be scanned
    */
   async remove(users: readonly Ids[]): Promise<ReadonlySet<number>> {
-    let left = await this.#ofWhom(users);
+    let left = await this.#withFiles(users);
     const places = await this.#present();
     for (const opened of [false, true]) {
       await pMap(
@@ -53,7 +53,7 @@ export class SharedPlaces {
         },
         { concurrency: USERS_AT_A_TIME },
       );
-      left = left.length === 0 ? left : await this.#ofWhom(left);
+      left = left.length === 0 ? left : await this.#withFiles(left);
     }
     const stuck = new Set(left.map(({ uid }) => uid));
     await pMap(
@@ -71,16 +71,16 @@ export class SharedPlaces {
    * are costly and disturb measurements on this machine. Root only reads here: if it removed files, another user could
    * redirect it by swapping a path.
    */
-  async #ofWhom(users: readonly Ids[]): Promise<readonly Ids[]> {
-    for (const { uid } of users) this.#asked.add(uid);
-    this.#next ??= this.#looks.take(() => this.#look());
+  async #withFiles(users: readonly Ids[]): Promise<readonly Ids[]> {
+    for (const { uid } of users) this.#pendingUids.add(uid);
+    this.#next ??= this.#scans.take(() => this.#scan());
     const owners = await this.#next;
     return users.filter(({ uid }) => owners.has(uid));
   }
 
-  async #look(): Promise<ReadonlySet<number>> {
-    const uids = [...this.#asked];
-    this.#asked.clear();
+  async #scan(): Promise<ReadonlySet<number>> {
+    const uids = [...this.#pendingUids];
+    this.#pendingUids.clear();
     this.#next = null;
     const owners = await this.#findOwners(await this.#present(), uids);
     if (owners === null)
@@ -117,10 +117,10 @@ async function open(user: Ids, places: readonly string[]): Promise<void> {
 }
 
 /** Ignores the exit status of `find`, which fails on any directory that the user cannot read. */
-async function findAs(user: Ids, places: readonly string[], deeds: readonly string[]): Promise<void> {
+async function findAs(user: Ids, places: readonly string[], actions: readonly string[]): Promise<void> {
   if (places.length === 0) return;
   const own = ['-xdev', '-mindepth', '1', '-uid', String(user.uid)];
-  await actAs(user, ['find', ...places, ...own, ...deeds], { cwd: '/', timeoutMs: LIMIT_MS });
+  await actAs(user, ['find', ...places, ...own, ...actions], { cwd: '/', timeoutMs: LIMIT_MS });
 }
 
 /** Returns false if some IPC objects remain. */
