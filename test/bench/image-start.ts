@@ -1,6 +1,6 @@
 /**
- * What fsched adds to a cold start from a cached image: from a call until its first response, against starting the same
- * server directly. Run `node test/bench/image-start.ts` after `npm run build`.
+ * What fsched adds to a cold start from a cached image: from a call until its first response, against starting the
+ * same server directly. Run `node test/bench/image-start.ts` after `npm run build`.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';

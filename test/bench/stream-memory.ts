@@ -1,4 +1,6 @@
-/** The resident memory of two daemons while large bodies stream through them: node test/bench/stream-memory.ts [MIB] */
+/**
+ * The resident memory of two daemons while large bodies stream through them: node test/bench/stream-memory.ts [MIB]
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { json } from 'node:stream/consumers';

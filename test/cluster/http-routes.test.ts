@@ -1,4 +1,6 @@
-/** Route sets and URL settings, from the command line to a handler. test/unit/rest/http-routes.test.ts has the details. */
+/**
+ * Route sets and URL settings, from the command line to a handler. test/unit/rest/http-routes.test.ts has the details.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TestCluster } from '../support/daemon-process.ts';

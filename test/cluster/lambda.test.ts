@@ -1,4 +1,6 @@
-/** AWS's clients, runtimes and adapters against one cluster. This installs packages from PyPI and the Go module proxy. */
+/**
+ * AWS's clients, runtimes and adapters against one cluster. This installs packages from PyPI and the Go module proxy.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

@@ -1,4 +1,6 @@
-/** Web servers on a real daemon. unit/runtimes/server-bridge.test.ts has the details, and external/ real frameworks. */
+/**
+ * Web servers on a real daemon. unit/runtimes/server-bridge.test.ts has the details, and external/ real frameworks.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { TestCluster } from '../support/daemon-process.ts';

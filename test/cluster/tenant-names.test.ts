@@ -1,6 +1,6 @@
 /**
- * The operator, two tenants and a sub-tenant use the same names on one real daemon. The tests share that daemon and run
- * in order, which is why all routes and CLI verbs are in one file.
+ * The operator, two tenants and a sub-tenant use the same names on one real daemon. The tests share that daemon and
+ * run in order, which is why all routes and CLI verbs are in one file.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';

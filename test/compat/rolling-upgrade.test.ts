@@ -1,4 +1,7 @@
-/** Release b2ef38a6 reserves a CPU for each instance, and this build grants blocks of processes. They must interoperate. */
+/**
+ * Release b2ef38a6 reserves a CPU for each instance, and this build grants blocks of processes. They must
+ * interoperate.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';

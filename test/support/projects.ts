@@ -32,7 +32,9 @@ export function committedFiles(directory: string): FileContents {
   return Object.fromEntries(paths.map((path) => [path, readFileSync(join(directory, path))]));
 }
 
-/** Detects and builds the dependencies as a deployment does. Rejects with the refusal or the log of the failed step. */
+/**
+ * Detects and builds the dependencies as a deployment does. Rejects with the refusal or the log of the failed step.
+ */
 export async function deployed(t: TestContext, files: FileContents, entry: string, options: BuilderOptions) {
   const runtime = entry.endsWith('.py') ? 'python' : 'node';
   const code = directoryWith(t, files);

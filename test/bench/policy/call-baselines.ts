@@ -1,4 +1,6 @@
-/** The policies for calls that fsched is compared with. Any call may run on any domain at once, and may use every way. */
+/**
+ * The policies for calls that fsched is compared with. Any call may run on any domain at once, and may use every way.
+ */
 import { noPartitions } from './baselines.ts';
 import type { CallPolicyFactory } from './simulate-calls.ts';
 

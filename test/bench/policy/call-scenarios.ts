@@ -5,7 +5,9 @@ import { type Job, MEAN_WORK_MS, type Scenario, sensitiveOf, TARGETS } from './s
 
 export const DURATION_MS = 60_000;
 const FUNCTIONS = 100;
-/** The share of the cores that calls would use without interference. Batch runs offer the rest of a scenario's load. */
+/**
+ * The share of the cores that calls would use without interference. Batch runs offer the rest of a scenario's load.
+ */
 const CALL_LOAD = 0.3;
 const CORES_PER_GUARANTEE = 10;
 /** Every fourth function gets its calls in bursts of this size. */
@@ -36,8 +38,8 @@ export interface Traffic {
 }
 
 /**
- * The CPU time of functions follows Zipf's law, so most are called rarely. Every fifth from the fourth busiest on has a
- * guarantee, until there is one per ten cores. They make about a tenth of the calls.
+ * The CPU time of functions follows Zipf's law, so most are called rarely. Every fifth from the fourth busiest on has
+ * a guarantee, until there is one per ten cores. They make about a tenth of the calls.
  */
 export function trafficOf(
   { server, load, streaming }: Scenario,

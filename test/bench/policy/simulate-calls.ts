@@ -1,6 +1,6 @@
 /**
- * Plays direct calls and batch runs against one policy in virtual time. Under every policy, calls have CPU priority over
- * runs, and the tasks of one priority take turns on the cores of their domain.
+ * Plays direct calls and batch runs against one policy in virtual time. Under every policy, calls have CPU priority
+ * over runs, and the tasks of one priority take turns on the cores of their domain.
  */
 import { EventClock } from '../../simulation/at-scale/event-clock.ts';
 import { settled } from '../../support/fake-clock.ts';

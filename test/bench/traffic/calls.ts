@@ -66,8 +66,8 @@ export async function call(
 }
 
 /**
- * An open loop: calls go to the nodes in turn, and never wait for earlier ones. Latency counts from when a call was due,
- * so a late generator cannot hide a delay. Outcomes are in the order of `arrivals`, which must be sorted by time.
+ * An open loop: calls go to the nodes in turn, and never wait for earlier ones. Latency counts from when a call was
+ * due, so a late generator cannot hide a delay. Outcomes are in the order of `arrivals`, which must be sorted by time.
  */
 export async function replay(
   nodes: readonly DaemonProcess[],

@@ -1,6 +1,6 @@
 /**
- * Many functions on three nodes, in an open loop. Rates follow Zipf's law. Five functions in six wait for 20 ms to 1 s,
- * and the others compute for 2 to 10 ms. Every five seconds, a random function gets 10 to 30 calls at once.
+ * Many functions on three nodes, in an open loop. Rates follow Zipf's law. Five functions in six wait for 20 ms to 1
+ * s, and the others compute for 2 to 10 ms. Every five seconds, a random function gets 10 to 30 calls at once.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Prng, prng } from '../../simulation/prng.ts';

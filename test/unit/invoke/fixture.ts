@@ -1,6 +1,6 @@
 /**
- * Real routers, hosts, process pools, autoscaler and scheduler over one state and a fake clock. An event is its duration
- * in ms. A function whose name starts with "compute" is always on a CPU; any other only waits.
+ * Real routers, hosts, process pools, autoscaler and scheduler over one state and a fake clock. An event is its
+ * duration in ms. A function whose name starts with "compute" is always on a CPU; any other only waits.
  */
 import { Invocations } from '../../../node/invoke/invocations.ts';
 import { invokeByName } from '../../../node/invoke/invoke-by-name.ts';

@@ -41,7 +41,11 @@ export const variablesOf = (text: string | Buffer, options?: Options) =>
 
 export const refusal = (message: RegExp) => ({ name: 'ProjectError', message });
 
-/** A template with the function Fn. @param properties lines of its Properties. @param rest more resources, then sections */
+/**
+ * A template with the function Fn.
+ * @param properties lines of its Properties.
+ * @param rest more resources, then sections
+ */
 export const sam = (properties: readonly string[], rest = ''): string =>
   `Resources:
   Fn:
