@@ -1,4 +1,4 @@
-/** Tables at feature level 2, with an archiver that tests drive by hand. */
+/** A state store at feature level 2, with an archiver that tests drive by hand. */
 import assert from 'node:assert/strict';
 import { Archiver, type ArchiverOptions } from '../../../../node/master/archive/archiver.ts';
 import { StateStore } from '../../../../node/state/state-store.ts';
@@ -26,7 +26,7 @@ export function setUp(changes: Partial<ArchiverOptions> = {}) {
     clock.advance(ms);
     await archiver.work();
   };
-  /** Of runs with one-letter ids, those that can be read. The others must be reported as expired. */
+  /** Takes one-letter run ids and returns those that can be read. The others must be reported as expired. */
   const kept = async (ids: string): Promise<string> => {
     const results = await archive.history.findMany([...ids]);
     assert.ok(results.every(({ status }) => status !== 'unknown'));
