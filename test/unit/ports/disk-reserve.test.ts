@@ -38,8 +38,8 @@ function spaceOf(sizeBytes: number, freeBytes = sizeBytes, freeFiles = 1e6): Dis
   return { sizeBytes, freeBytes, files: 1e6, freeFiles };
 }
 
-describe('the reserve of a disk', () => {
-  test('is a share of it, and at least so much', async () => {
+describe('the disk reserve', () => {
+  test('is a share of the disk, with a minimum size', async () => {
     for (const [size, reserveBytes] of [
       [100 * GIB, 5 * GIB],
       [GIB, 64 * MIB],
@@ -51,7 +51,7 @@ describe('the reserve of a disk', () => {
     }
   });
 
-  test('closes the node to runs and uploads, and opens it again only when there is clearly more', async () => {
+  test('blocks runs and uploads when space is low, until free space is clearly above the reserve', async () => {
     const bench = new Bench();
     await bench.reserve.start();
     assert.deepEqual([bench.reserve.shortage, bench.changes], [null, 0]);
@@ -69,7 +69,7 @@ describe('the reserve of a disk', () => {
     assert.deepEqual(bench.clock.pending(), []);
   });
 
-  test('is one of files, too, and of each disk that the node works on', async () => {
+  test('also covers inodes, and every disk that the node uses', async () => {
     const bench = new Bench();
     bench.disks.set('/data', spaceOf(100 * GIB, 100 * GIB, 1000));
     await bench.reserve.look();
@@ -81,7 +81,7 @@ describe('the reserve of a disk', () => {
     assert.match(bench.reserve.shortage ?? '', /the disk of \/work is full/);
   });
 
-  test('of a disk that tells nothing closes nothing', async () => {
+  test('blocks nothing if the free space is unknown', async () => {
     const bench = new Bench();
     bench.disks.clear();
     await bench.reserve.look();
@@ -107,7 +107,7 @@ describe('the ballast', () => {
       { readSpace: async () => spaceOf(GIB, free), logger: silentLogger },
     );
 
-  test('takes up room where there is more than the reserve, and is given up once', () =>
+  test('is created only if space exceeds the reserve, and is released only once', () =>
     inDirectory(async (path) => {
       const ballast = open(path);
       await ballast.start();
@@ -116,7 +116,7 @@ describe('the ballast', () => {
       ballast.keep(null);
       assert.equal(await ballast.giveUp(), false);
       ballast.keep(roomy);
-      assert.equal(await ballast.giveUp(), true, 'also when it is just being made');
+      assert.equal(await ballast.giveUp(), true, 'it is released even while it is being created');
       assert.equal(await ballast.giveUp(), false);
       ballast.keep(roomy);
       await ballast.stop();
@@ -124,7 +124,7 @@ describe('the ballast', () => {
       assert.equal(statSync(path).size, 3 * MIB + 5);
     }));
 
-  test('of an earlier start is kept, made again when a crash left half of it, and given up on a full disk', () =>
+  test('survives a restart, is recreated if a crash truncated it, and is released on a full disk', () =>
     inDirectory(async (path) => {
       await writeFile(path, 'half');
       const first = open(path);
