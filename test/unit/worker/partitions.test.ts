@@ -1,4 +1,4 @@
-/** The worker between its launcher and whatever holds the ways. */
+/** Tests how the worker coordinates the executor and the cache partitions. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, test } from 'node:test';
@@ -23,7 +23,7 @@ const USE: CacheUse = {
   localBandwidthBytesPerSecond: null,
 };
 
-/** Notes what is asked of it and holds nothing. */
+/** Records its calls and enforces nothing. */
 class RecordingPartitions extends UnenforcedPartitions {
   readonly calls: string[] = [];
   failure: Error | null = null;
@@ -45,7 +45,8 @@ class RecordingPartitions extends UnenforcedPartitions {
   }
 
   override async enter(lease: Lease, pid: number): Promise<EnforcementStatus> {
-    // Whether what will be the program is still something else. Others than root may not ask what it executes.
+    // Records whether the exec is still to come. It reads cmdline, because only root may read the process's `exe`
+    // link.
     const [command] = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
     this.calls.push(`enter ${lease.runId} ${command !== process.execPath}`);
     if (this.failure !== null) throw this.failure;
@@ -64,7 +65,7 @@ class RecordingPartitions extends UnenforcedPartitions {
 }
 
 describe('a run in its partition', () => {
-  test('enters before its program starts, is recorded as it was held, and gives the ways back', async () => {
+  test('enters it before the program starts, reports its enforcement, and releases the ways', async () => {
     const partitions = new RecordingPartitions();
     await using bench = await LaunchBench.create({ partitions });
     const slowdowns = [2, 1];
@@ -79,7 +80,7 @@ describe('a run in its partition', () => {
     assert.equal(freeWaysOf(partitions, 0), 64);
   });
 
-  test('fails with a sentence when its process can not be put in, and gives the ways back', async () => {
+  test('fails with the reason if its process cannot enter it, and releases the ways', async () => {
     const partitions = new RecordingPartitions();
     partitions.failure = new Error('the group has vanished');
     await using bench = await LaunchBench.create({ partitions });
