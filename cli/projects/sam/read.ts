@@ -9,6 +9,7 @@ import { type Code, defined, IN_REGISTRY, type Layer, type Plan, type Unit } fro
 import type { Reading } from '../reading.ts';
 import type { Section } from '../section.ts';
 import { CORS_KEYS } from './apis.ts';
+import { readEsbuild } from './esbuild.ts';
 import { readEvents } from './events.ts';
 import { FUNCTION, Template } from './template.ts';
 
@@ -101,23 +102,12 @@ function readImage(properties: Section) {
   ]);
 }
 
-/** esbuild writes each entry point to the top of the package, and the handler names that output. */
 function readHandler(handler: string, metadata: Section): string {
   const method = metadata.get('BuildMethod');
-  if (!method.isSet) return handler;
-  if (method.text() !== 'esbuild') {
-    if (!/^(?:python|nodejs)/.test(method.required()))
-      method.report('the build is not run; CodeUri must hold its result');
-    return handler;
-  }
-  const options = metadata.get('BuildProperties');
-  const { dir, name: module, ext: exported } = posix.parse(handler);
-  const entry = (options.get('EntryPoints').texts() ?? [])
-    .map((path) => posix.parse(path))
-    .find(({ name }) => name === module && dir === '');
-  options.skip('Minify', 'Target', 'Sourcemap', 'Format', 'External', 'OutExtension', 'UseNpmCi');
-  options.reportRest();
-  return entry === undefined ? handler : posix.join(entry.dir, module + exported);
+  if (method.text() === 'esbuild') return readEsbuild(handler, metadata.get('BuildProperties'));
+  if (method.isSet && !/^(?:python|nodejs)/.test(method.required()))
+    method.report('the build is not run; CodeUri must hold its result');
+  return handler;
 }
 
 function readUrl(url: Section) {

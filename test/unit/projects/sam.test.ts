@@ -230,3 +230,50 @@ test('what would change the meaning of the file is refused', () => {
   ] as const)
     assert.throws(() => planOf(template), refusal(message));
 });
+
+const bundled = (handler: string, options: string): string => `Resources:
+  Fn:
+    Type: AWS::Serverless::Function
+    Properties: {Handler: ${handler}, Runtime: nodejs22.x}
+    Metadata: {BuildMethod: esbuild, BuildProperties: {${options}}}`;
+
+test("the handler of an esbuild function is mapped from the bundle's layout to the sources", () => {
+  const handlerOf = (handler: string, entries: string) =>
+    planOf(bundled(handler, `EntryPoints: [${entries}]`)).functions[0]?.config.handler;
+  assert.equal(handlerOf('app.run', 'app.ts'), 'app.run');
+  assert.equal(handlerOf('app.run', './src/app.ts'), 'src/app.run');
+  assert.equal(handlerOf('src/app.run', 'src/app.ts'), 'src/app.run');
+  assert.equal(handlerOf('b/app.run', 'src/a/app.ts, src/b/app.ts'), 'src/b/app.run');
+  assert.equal(handlerOf('app.run', 'src/a/app.ts, src/app.ts'), 'src/app.run');
+});
+
+test('an esbuild option is reported if it only shapes the bundle, and refused otherwise', () => {
+  const harmless = {
+    Format: 'esm',
+    External: '[pg]',
+    Target: 'es2020',
+    Minify: 'false',
+    MainFields: '"module,main"',
+    Banner: `["js=import { createRequire } from 'module'; const require = createRequire(import.meta.url);"]`,
+  };
+  const written = Object.entries(harmless).map(([key, value]) => `${key}: ${value}`);
+  const { findings } = read(
+    bundled('app.run', [...written, 'Loader: []', 'EntryPoints: [app.ts]'].join(', ')),
+  );
+  assert.deepEqual(
+    findings.map(({ path }) => path.split('.').at(-1)),
+    Object.keys(harmless),
+  );
+  const refused = {
+    Define: '{DEBUG: "false"}',
+    Loader: '[.sql=text]',
+    Banner: '["js=globalThis.stage = 1"]',
+    MainFields: 'browser',
+    constructor: 'x',
+  };
+  for (const [key, value] of Object.entries(refused))
+    assert.throws(
+      () => read(bundled('app.run', `${key}: ${value}`)),
+      refusal(new RegExp(`BuildProperties\\.${key}:`)),
+    );
+});
