@@ -52,7 +52,7 @@ export function readEsbuild(handler: string, options: Section): string {
     option.report(
       effectOf(key, option) ??
         option.refuse(
-          'fsched does not run esbuild, and this option can change what the code does; run "sam build" and deploy .aws-sam/build/template.yaml without its BuildMethod',
+          'fsched does not run esbuild, and this option can change what the code does; run "sam build" and deploy .aws-sam/build/template.yaml',
         ),
     );
   }

@@ -104,7 +104,11 @@ function readImage(properties: Section) {
 
 function readHandler(handler: string, metadata: Section): string {
   const method = metadata.get('BuildMethod');
-  if (method.text() === 'esbuild') return readEsbuild(handler, metadata.get('BuildProperties'));
+  // `sam build` adds SamResourceId to the template that it writes. Its CodeUri holds the finished bundle.
+  if (method.text() === 'esbuild')
+    return metadata.get('SamResourceId').isSet
+      ? handler
+      : readEsbuild(handler, metadata.get('BuildProperties'));
   if (method.isSet && !/^(?:python|nodejs)/.test(method.required()))
     method.report('the build is not run; CodeUri must hold its result');
   return handler;

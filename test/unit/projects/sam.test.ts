@@ -277,3 +277,9 @@ test('an esbuild option is reported if it only shapes the bundle, and refused ot
       refusal(new RegExp(`BuildProperties\\.${key}:`)),
     );
 });
+
+test('a template that sam build wrote has finished bundles, so its esbuild options no longer apply', () => {
+  const source = bundled('app.run', 'EntryPoints: [src/app.ts], Loader: [.sql=text]');
+  const { plan, findings } = read(source.replace('Metadata: {', 'Metadata: {SamResourceId: Fn, '));
+  assert.deepEqual([plan?.functions[0]?.config.handler, findings], ['app.run', []]);
+});
