@@ -1,12 +1,17 @@
-import type { Run } from '../client/index.ts';
+import type { Task } from '../client/index.ts';
 import { formatBytes } from './format.ts';
 import type { Pair } from './table.ts';
 
-/** Describes a run's CPU and memory reservation, unless it is the default of one CPU. */
+/** Describes the CPU and memory reservation of a run or a function, leaving out the defaults. */
 export function describeNeeds({
   memory_bytes: memory,
   cpus,
-}: Pick<Run, 'memory_bytes' | 'cpus'>): readonly Pair[] {
-  const parts = [...(cpus !== 1 ? [`${cpus} CPUs`] : []), ...(memory === null ? [] : [formatBytes(memory)])];
+  cpus_configured: isConfigured,
+}: Pick<Task, 'memory_bytes' | 'cpus' | 'cpus_configured'>): readonly Pair[] {
+  const cpuText = cpus === 1 ? '1 CPU' : `${cpus} CPUs`;
+  const parts = [
+    ...(isConfigured || cpus !== 1 ? [cpuText] : []),
+    ...(memory === null ? [] : [formatBytes(memory)]),
+  ];
   return parts.length === 0 ? [] : [['reserved', parts.join(', ')]];
 }

@@ -8,17 +8,20 @@ const isObject = (value: unknown): value is Config =>
 
 type Configured = Pick<
   Task,
-  'settings' | 'scaling' | 'memory_bytes' | 'cpus' | 'max_running' | 'environment'
+  'settings' | 'scaling' | 'memory_bytes' | 'cpus' | 'cpus_configured' | 'max_running' | 'environment'
 >;
 
 export function configOf({
   settings,
   scaling,
   memory_bytes,
-  cpus,
+  cpus: reported,
+  cpus_configured,
   max_running,
   environment,
 }: Configured): Config {
+  // The API reports 1 for a function without the setting. An older master does not send `cpus_configured`.
+  const cpus = cpus_configured || reported !== 1 ? reported : null;
   const all = { environment, ...settings, ...scaling, memory_bytes, cpus, max_running };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value != null));
 }

@@ -96,6 +96,12 @@ const Task = named('Task', {
   warm: Type.Integer({ description: 'Pre-warmed processes on each node that recently ran the task.' }),
   max_running: MostRunning,
   ...NeedsShown,
+  cpus_configured: Type.Optional(
+    Type.Boolean({
+      description:
+        "True if the function sets `cpus`. Otherwise it is absent, `cpus` is 1, and a handler's CPU is measured.",
+    }),
+  ),
   ...FunctionFields.properties,
   version: Type.Integer({
     description: 'Version of the function, as used in NAME@VERSION.',
@@ -126,6 +132,7 @@ export const presentTask = ({
   warm,
   max_running: maxRunning ?? null,
   ...presentNeeds(needs),
+  ...(needs?.cpus !== undefined && { cpus_configured: true }),
   ...presentFunctionFields(deployment, settings),
   version,
 });

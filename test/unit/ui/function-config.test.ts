@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { patchOf } from '../../../node/ui/function-config.ts';
+import { configOf, patchOf } from '../../../node/ui/function-config.ts';
 
 test('an update sends only what was edited, and null for what was deleted', () => {
   const before = { environment: { A: '1', B: '2' }, url: 'public', outputs: ['a'] };
@@ -13,4 +13,12 @@ test('an update sends only what was edited, and null for what was deleted', () =
   });
   assert.deepEqual(patch({ ...before, environment: undefined }), { environment: { A: null, B: null } });
   for (const text of ['', '{', '[]', 'null']) assert.throws(() => patchOf(before, text), Error, text);
+});
+
+test('cpus is a setting only if the function sets it', () => {
+  const task = { memory_bytes: null, max_running: null, environment: {} };
+  assert.equal(configOf({ ...task, cpus: 1 }).cpus, undefined);
+  assert.equal(configOf({ ...task, cpus: 1, cpus_configured: true }).cpus, 1);
+  assert.equal(configOf({ ...task, cpus: 0.5 }).cpus, 0.5);
+  assert.deepEqual(patchOf(configOf({ ...task, cpus: 1 }), '{"cpus": 1}'), { cpus: 1 });
 });
