@@ -120,7 +120,7 @@ export class RaftCore {
     return this.#state.durability.index;
   }
 
-  /** Whether this node neither votes nor campaigns, because its log was damaged (`lost.ts`). */
+  /** Whether this node neither votes nor campaigns, because its log was damaged (`lost-log.ts`). */
   get abstains(): boolean {
     return this.#state.lost !== null;
   }

@@ -1,4 +1,4 @@
-/** Persists the record of how far a damaged log had been acknowledged (`lost.ts`). */
+/** Persists the record of how far a damaged log had been acknowledged (`lost-log.ts`). */
 import { MalformedError } from './byte-buffer.ts';
 import { decodeLost, encodeLost } from './codec.ts';
 import { type LogStore, LogStoreError } from './log-store.ts';

@@ -165,7 +165,7 @@ export interface HostOptions {
   /** Multiaddrs to advertise instead of the listen addresses, if not empty. @default [] */
   readonly announce?: readonly string[];
   readonly gater: ConnectionGater;
-  /** Identifies this start of the daemon (see `starts.ts`). */
+  /** Identifies this start of the daemon (see `process-start.ts`). */
   readonly userAgent: string;
 }
 
@@ -189,7 +189,7 @@ export function createHost(
   return createLibp2p({
     ...common(options),
     services: {
-      // twin-watch.ts sends identify requests itself and may repeat them. The default limits reset a second request.
+      // duplicate-peer-detector.ts sends identify requests itself and may repeat them. The default limits reset a second request.
       identify: identify({ runOnConnectionOpen: false, maxInboundStreams: 8, maxOutboundStreams: 8 }),
       gossip: (components: GossipSubComponents) => gossipsub(gossipOptions)(gossipComponents(components)),
     },

@@ -1,6 +1,6 @@
 /**
  * Repairs a damaged log while the rest of the cluster is available. The node continues with the intact part, and the
- * leader replicates the rest to it. It abstains from elections until then (`consensus/lost.ts`).
+ * leader replicates the rest to it. It abstains from elections until then (`consensus/lost-log.ts`).
  */
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';

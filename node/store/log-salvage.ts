@@ -1,7 +1,7 @@
 /**
  * Builds a valid log from the intact part of a damaged one. The result may lack entries that this node acknowledged.
  * It is therefore safe only for founding a new cluster (`fsched recover`), or for a node that abstains until the other
- * members have replicated the rest to it (`consensus/lost.ts`).
+ * members have replicated the rest to it (`consensus/lost-log.ts`).
  */
 import { rm } from 'node:fs/promises';
 import { Level } from 'level';

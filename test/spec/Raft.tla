@@ -10,7 +10,7 @@
    slow write is therefore indistinguishable from one that completed when it began.
 
    Not modelled: time and randomness (any timeout may fire at any moment), flow control, the filtering of senders
-   (`admission.ts`: any message may be lost anyway), the content of commands, damaged disks (`lost.ts`), and reads
+   (`admission.ts`: any message may be lost anyway), the content of commands, damaged disks (`lost-log.ts`), and reads
    (`reads.ts`: their messages change no state). *)
 EXTENDS Integers, Sequences, FiniteSets
 
