@@ -123,7 +123,7 @@ export const durationSeconds = (flag: string, value: string): number => duration
 
 /** The `--max-slowdown` option of all commands that start runs. The node applies the default. */
 export const maxSlowdownOption = (
-  description = 'maximum slowdown relative to having the whole cache (default: 1.05)',
+  description = "reserve cache for this maximum slowdown, such as 1.05 (default: the function's limit, or else best effort)",
 ): Option =>
   new Option('--max-slowdown <factor>', description).argParser((value) => {
     const factor = /^\d+(\.\d+)?$/.test(value) ? Number(value) : Number.NaN;
@@ -152,7 +152,7 @@ export const withNeedsOptions = (command: Command): Command =>
     .option('--memory <size>', 'memory reservation and limit per run, such as 2GiB')
     .option(
       '--cpus <n>',
-      'CPU reservation and limit of a run, such as 2 or 0.1 (default: 1 reserved, no limit)',
+      'CPU reservation and limit of a run, such as 2 or 0.1 (default: no limit; reserves 1, or what a waiting handler uses)',
     );
 
 /** The parser of a repeatable option. */
@@ -201,7 +201,7 @@ export const withRecurringOptions = (command: Command): Command =>
     .option('--retry-on <statuses>', 'exit codes (or timeout) that trigger a retry, such as 75,timeout')
     .option('--requires <labels...>', 'run only on nodes with these labels, such as gpu=a100')
     .option('--prefers <labels...>', 'prefer nodes with these labels, if one has capacity')
-    .option('--spread', 'prefer the node with the fewest --spread runs of the function');
+    .option('--spread', 'prefer the node with the fewest --spread runs of the same function version');
 
 export const withSchedulingOptions = (command: Command): Command =>
   withRecurringOptions(command)

@@ -116,7 +116,7 @@ export async function findTask(client: ApiClient, wanted: string): Promise<Task>
     EXIT.NOT_FOUND,
     elsewhere
       ? `${missing} in tenant ${tenant}: to use the one in tenant ${tenantOf(elsewhere)}, give --tenant ${tenantOf(elsewhere)}`
-      : `${missing}: "fsched task list" lists them, "fsched task upload FILE" creates one`,
+      : `${missing}: "fsched task list" lists them, "fsched deploy PATH" creates one`,
   );
 }
 

@@ -85,7 +85,7 @@ export type ArrayRequest = {
   function_name: string;
   /** With `range`: an object, to which `array_index` is added. */
   parameters?: unknown | undefined;
-  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways. */
+  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run waits for the fewest dedicated ways predicted to meet it. Default: the function's limit, or else best effort. */
   max_slowdown?: number | undefined;
   /** Base64 secret values by name. Each becomes a file in $FSCHED_SECRETS_DIR that only the program can read. They are stored encrypted and never returned. Limits: 32 secrets, 64 KiB each, 256 KiB in total. */
   secrets?: { [key: string]: string } | undefined;
@@ -115,7 +115,7 @@ export type ArrayRequest = {
   requires?: Array<string> | undefined;
   /** Prefer the node with most of these labels, among those with free capacity. */
   prefers?: Array<string> | undefined;
-  /** Prefer the node with the fewest spread runs of this task, among those with free capacity. */
+  /** Prefer the node with the fewest spread runs of this function version, among those with free capacity. */
   spread?: boolean | undefined;
   /** Allow a speculative attempt on another node when the run takes much longer than expected. The first success is the result. Only for programs that are safe to run twice. */
   race?: boolean | undefined;
@@ -584,6 +584,8 @@ export type Deployment = {
   memory_bytes: number | null;
   /** Reserved CPUs. */
   cpus: number;
+  /** True if the function sets `cpus`. Otherwise it is absent, `cpus` is 1, and a handler's CPU is measured. */
+  cpus_configured?: boolean | undefined;
   /** Present for a function that was deployed rather than uploaded. */
   deployment?: {
     handler: {
@@ -603,7 +605,7 @@ export type Deployment = {
     } | undefined;
     /** Present for a container image. */
     image?: {
-      /** What the tag named at the deployment, as sha256:HEX. */
+      /** The digest that the tag resolved to at deployment, as sha256:HEX. */
       digest: string;
       /** Such as amd64. */
       architectures: Array<string>;
@@ -1695,6 +1697,8 @@ export type ProjectDeployment = {
     memory_bytes: number | null;
     /** Reserved CPUs. */
     cpus: number;
+    /** True if the function sets `cpus`. Otherwise it is absent, `cpus` is 1, and a handler's CPU is measured. */
+    cpus_configured?: boolean | undefined;
     /** Present for a function that was deployed rather than uploaded. */
     deployment?: {
       handler: {
@@ -1714,7 +1718,7 @@ export type ProjectDeployment = {
       } | undefined;
       /** Present for a container image. */
       image?: {
-        /** What the tag named at the deployment, as sha256:HEX. */
+        /** The digest that the tag resolved to at deployment, as sha256:HEX. */
         digest: string;
         /** Such as amd64. */
         architectures: Array<string>;
@@ -2311,7 +2315,7 @@ export type Run = {
   requires: Array<string>;
   /** Prefer the node with most of these labels, among those with free capacity. */
   prefers: Array<string>;
-  /** Prefer the node with the fewest spread runs of this task, among those with free capacity. */
+  /** Prefer the node with the fewest spread runs of this function version, among those with free capacity. */
   spread: boolean;
   /** Number of retries after the program failed. */
   retried: number;
@@ -2411,7 +2415,7 @@ export type RunDetail = {
   requires: Array<string>;
   /** Prefer the node with most of these labels, among those with free capacity. */
   prefers: Array<string>;
-  /** Prefer the node with the fewest spread runs of this task, among those with free capacity. */
+  /** Prefer the node with the fewest spread runs of this function version, among those with free capacity. */
   spread: boolean;
   /** Number of retries after the program failed. */
   retried: number;
@@ -2518,7 +2522,7 @@ export type RunRequest = {
   outputs?: Array<string> | undefined;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
-  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways. */
+  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run waits for the fewest dedicated ways predicted to meet it. Default: the function's limit, or else best effort. */
   max_slowdown?: number | undefined;
   /** Base64 secret values by name. Each becomes a file in $FSCHED_SECRETS_DIR that only the program can read. They are stored encrypted and never returned. Limits: 32 secrets, 64 KiB each, 256 KiB in total. */
   secrets?: { [key: string]: string } | undefined;
@@ -2599,7 +2603,7 @@ export type SchedulePause = {
 export type ScheduleRequest = {
   /** Name of the schedule. */
   name: string;
-  /** Function to run; each run uses its newest version. */
+  /** Function to run: NAME for its newest version, NAME@VERSION or NAME@ALIAS. */
   function_name: string;
   /** Minute, hour, day of the month, month, day of the week; @hourly, @daily, @weekly, @monthly or @yearly; or a period such as rate(7 minutes). */
   cron: string;
@@ -2607,7 +2611,7 @@ export type ScheduleRequest = {
   timezone?: string | undefined;
   /** Any JSON value. The program receives it byte for byte on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes. */
   parameters?: unknown | undefined;
-  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways. */
+  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run waits for the fewest dedicated ways predicted to meet it. Default: the function's limit, or else best effort. */
   max_slowdown?: number | undefined;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
@@ -2627,7 +2631,7 @@ export type ScheduleRequest = {
   requires?: Array<string> | undefined;
   /** Prefer the node with most of these labels, among those with free capacity. */
   prefers?: Array<string> | undefined;
-  /** Prefer the node with the fewest spread runs of this task, among those with free capacity. */
+  /** Prefer the node with the fewest spread runs of this function version, among those with free capacity. */
   spread?: boolean | undefined;
   /** Allow a speculative attempt on another node when the run takes much longer than expected. The first success is the result. Only for programs that are safe to run twice. */
   race?: boolean | undefined;
@@ -2679,7 +2683,7 @@ export type Submission = {
   function_name: string;
   /** Any JSON value. The program receives it byte for byte on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes. */
   parameters?: unknown | undefined;
-  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways. */
+  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run waits for the fewest dedicated ways predicted to meet it. Default: the function's limit, or else best effort. */
   max_slowdown?: number | undefined;
   /** Base64 secret values by name. Each becomes a file in $FSCHED_SECRETS_DIR that only the program can read. They are stored encrypted and never returned. Limits: 32 secrets, 64 KiB each, 256 KiB in total. */
   secrets?: { [key: string]: string } | undefined;
@@ -2709,7 +2713,7 @@ export type Submission = {
   requires?: Array<string> | undefined;
   /** Prefer the node with most of these labels, among those with free capacity. */
   prefers?: Array<string> | undefined;
-  /** Prefer the node with the fewest spread runs of this task, among those with free capacity. */
+  /** Prefer the node with the fewest spread runs of this function version, among those with free capacity. */
   spread?: boolean | undefined;
   /** Allow a speculative attempt on another node when the run takes much longer than expected. The first success is the result. Only for programs that are safe to run twice. */
   race?: boolean | undefined;
@@ -2760,6 +2764,8 @@ export type Task = {
   memory_bytes: number | null;
   /** Reserved CPUs. */
   cpus: number;
+  /** True if the function sets `cpus`. Otherwise it is absent, `cpus` is 1, and a handler's CPU is measured. */
+  cpus_configured?: boolean | undefined;
   /** Present for a function that was deployed rather than uploaded. */
   deployment?: {
     handler: {
@@ -2779,7 +2785,7 @@ export type Task = {
     } | undefined;
     /** Present for a container image. */
     image?: {
-      /** What the tag named at the deployment, as sha256:HEX. */
+      /** The digest that the tag resolved to at deployment, as sha256:HEX. */
       digest: string;
       /** Such as amd64. */
       architectures: Array<string>;
@@ -2884,6 +2890,8 @@ export type TaskDetail = {
   memory_bytes: number | null;
   /** Reserved CPUs. */
   cpus: number;
+  /** True if the function sets `cpus`. Otherwise it is absent, `cpus` is 1, and a handler's CPU is measured. */
+  cpus_configured?: boolean | undefined;
   /** Present for a function that was deployed rather than uploaded. */
   deployment?: {
     handler: {
@@ -2903,7 +2911,7 @@ export type TaskDetail = {
     } | undefined;
     /** Present for a container image. */
     image?: {
-      /** What the tag named at the deployment, as sha256:HEX. */
+      /** The digest that the tag resolved to at deployment, as sha256:HEX. */
       digest: string;
       /** Such as amd64. */
       architectures: Array<string>;
@@ -3192,7 +3200,7 @@ export type TriggerRequest = {
   dead_letter_queue?: string | null | undefined;
   /** Maximum number of messages in progress. */
   prefetch?: number | undefined;
-  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways. */
+  /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run waits for the fewest dedicated ways predicted to meet it. Default: the function's limit, or else best effort. */
   max_slowdown?: number | undefined;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
@@ -3212,7 +3220,7 @@ export type TriggerRequest = {
   requires?: Array<string> | undefined;
   /** Prefer the node with most of these labels, among those with free capacity. */
   prefers?: Array<string> | undefined;
-  /** Prefer the node with the fewest spread runs of this task, among those with free capacity. */
+  /** Prefer the node with the fewest spread runs of this function version, among those with free capacity. */
   spread?: boolean | undefined;
   /** Allow a speculative attempt on another node when the run takes much longer than expected. The first success is the result. Only for programs that are safe to run twice. */
   race?: boolean | undefined;
@@ -3954,7 +3962,7 @@ export type Paths = {
           durable?: boolean | undefined;
           /** Return the header fsched-log-tail with a direct call. */
           logs?: boolean | undefined;
-          /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways. */
+          /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run waits for the fewest dedicated ways predicted to meet it. Default: the function's limit, or else best effort. */
           max_slowdown?: number | undefined;
           /** Seconds after which the program is killed; default: the function's limit, else the node's. */
           time_limit_seconds?: number | undefined;
@@ -5095,7 +5103,7 @@ export type Paths = {
           function?: string | undefined;
           /** Input size, passed to the program as its last argument. */
           input_size: number;
-          /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways. */
+          /** The maximum slowdown to choose ways for, relative to having the whole last-level cache. */
           max_slowdown?: number | undefined;
           /** Response format. Default: json. */
           format?: "json" | "svg" | undefined;

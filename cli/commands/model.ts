@@ -12,7 +12,7 @@ export function registerModel(program: Command): void {
     .action(showModel);
   withApiOptions(model.command('explain <task> <size>'))
     .description('explain how many ways a run would get, with the measured and predicted curves')
-    .addOption(maxSlowdownOption())
+    .addOption(maxSlowdownOption('the maximum slowdown to choose ways for (default: 1.05)'))
     .option('--svg <file>', 'write an SVG chart to this file (- for standard output)')
     .action((task: string, size: string, _own: unknown, command: Command) =>
       explain(task, size, command.optsWithGlobals()),

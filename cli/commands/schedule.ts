@@ -159,7 +159,7 @@ function describe(schedule: Schedule): readonly string[] {
       : [
           [
             'last run',
-            `${last.run_id}, ${last.state ?? 'forgotten'}, due ${formatMoment(last.due_at)}`,
+            `${last.run_id}, ${last.state ?? 'expired'}, due ${formatMoment(last.due_at)}`,
           ] as const,
         ]),
     ...(skipped === null

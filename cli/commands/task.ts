@@ -101,7 +101,7 @@ async function list(flags: ApiFlags & { readonly limit: string }): Promise<void>
   const answer = await firstTasks(makeClient(flags), wholeNumber('--limit', flags.limit));
   show(flags, answer, ({ tasks, total }) =>
     tasks.length === 0
-      ? ['no tasks yet: "fsched task upload FILE" creates one']
+      ? ['no tasks yet: "fsched deploy PATH" creates one']
       : [...formatTable(tasks, withTenantColumn(tasks, COLUMNS)), ...truncationNote(total, tasks.length)],
   );
 }

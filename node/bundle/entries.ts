@@ -74,7 +74,7 @@ class Tree {
     if (`${path}${member.target}`.includes('\ufffd'))
       throw fault('has a name that is not UTF-8: rename it, or pack it with tar --format=pax');
     const problem = pathProblem(path, this.#limits.maxDepth);
-    if (problem !== null) throw fault(`is no path below its directory: ${problem}`);
+    if (problem !== null) throw fault(`is not a path inside the archive: ${problem}`);
     if (member.target.length > MAX_PATH_LENGTH)
       throw fault(`has a link target of more than ${MAX_PATH_LENGTH} characters`);
     yield* this.#directories(kind === 'directory' ? path : dirname(path));

@@ -25,7 +25,7 @@ export async function checkLimits(
 const PRIORITIES: Record<NonNullable<LimitStatus['priority']>, string> = {
   cgroup: 'yield the CPU to calls through cgroups',
   'sched-idle': 'yield the CPU to calls through SCHED_IDLE',
-  'sched-idle-permanent': 'yield the CPU to calls through SCHED_IDLE, for good without CAP_SYS_NICE',
+  'sched-idle-permanent': 'yield the CPU to calls through SCHED_IDLE, permanently without CAP_SYS_NICE',
   none: 'do not yield the CPU to calls: install chrt (util-linux)',
 };
 

@@ -149,7 +149,7 @@ export class ConnectionWatch {
     watched.failedChecks = failedChecks;
     watched.heardAtLastCheckMs = peer.lastHeardAtMs;
     if (verdict !== 'fine') {
-      logger.warn({ peer: peer.id, verdict }, 'connection given up, dialling again');
+      logger.warn({ peer: peer.id, verdict }, 'connection abandoned, dialling again');
       for (const { connection } of [...peer.connections])
         connection.abort(new Error(`the peer is ${verdict}`));
       return;

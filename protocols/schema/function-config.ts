@@ -109,7 +109,7 @@ const NEEDS_SETTINGS = {
     flag: {
       usage: '--cpus <n>',
       kind: 'number',
-      help: 'CPU reservation and limit of a run, such as 2 or 0.1 (default: 1 reserved, no limit)',
+      help: "CPU reservation and limit of a run or instance, such as 2 or 0.1 (default: no limit; a handler's use is measured)",
     },
     feature: 'functions',
   }),

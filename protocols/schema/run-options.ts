@@ -153,7 +153,8 @@ export const RUN_OPTIONS = {
   spread: flagOption({
     name: 'spread',
     level: 1,
-    description: 'Prefer the node with the fewest spread runs of this task, among those with free capacity.',
+    description:
+      'Prefer the node with the fewest spread runs of this function version, among those with free capacity.',
   }),
   race: {
     ...flagOption({

@@ -27,7 +27,7 @@ public final class ${MAIN_CLASS.slice(at + 1)} {
   private static void check(Class<?> type, String name) throws NoSuchMethodException {
     if (name == null) {
       if (RequestHandler.class.isAssignableFrom(type) || RequestStreamHandler.class.isAssignableFrom(type)) return;
-      throw new NoSuchMethodException(type.getName() + " is no RequestHandler or RequestStreamHandler; name its method");
+      throw new NoSuchMethodException(type.getName() + " is not a RequestHandler or RequestStreamHandler; name its method");
     }
     for (Method method : type.getMethods()) if (method.getName().equals(name)) return;
     throw new NoSuchMethodException(type.getName() + " has no public method " + name);

@@ -151,7 +151,7 @@ export class BuildService {
     }
     const cause =
       state === 'timed_out'
-        ? `it exceeded --build-time-limit (${this.#options.buildTimeLimitMs / 1000} s)`
+        ? `it exceeded --build-time-limit-ms (${this.#options.buildTimeLimitMs / 1000} s)`
         : (error ?? state);
     const log = await logTail(finished.value, this.#deps.shelf);
     return fail({

@@ -1,7 +1,6 @@
 /** Shared request fields, and the error responses that any route can return. */
 import type { Readable } from 'node:stream';
 import Type, { type TProperties, type TSchema } from 'typebox';
-import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
 import { InputSize, MAX_INPUT_SIZE, MaxSlowdown } from '../../../protocols/schema/fields.ts';
 import { RUN_OPTIONS } from '../../../protocols/schema/run-options.ts';
 import { type ApiErrorCode, STATUS_OF } from '../errors.ts';
@@ -35,7 +34,12 @@ export const toMs = (seconds: number | undefined): number | null =>
 /** A function has the same resource fields as a run. */
 export const { request: needsFields, response: NeedsShown, present: presentNeeds } = RUN_OPTIONS.needs;
 
-export const MaxSlowdownField = { ...MaxSlowdown, default: DEFAULT_MAX_SLOWDOWN };
+/** The schema has no `default`: a generated client would send it, and so turn a best-effort run into a guaranteed one. */
+export const MaxSlowdownField = {
+  ...MaxSlowdown,
+  description:
+    "Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run waits for the fewest dedicated ways predicted to meet it. Default: the function's limit, or else best effort.",
+};
 
 export const MessageBody = (description: string, example: string) =>
   Type.Object(

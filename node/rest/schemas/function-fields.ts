@@ -18,7 +18,9 @@ export const FunctionFields = Type.Object({
         image: Type.Optional(
           Type.Object(
             {
-              digest: Type.String({ description: 'What the tag named at the deployment, as sha256:HEX.' }),
+              digest: Type.String({
+                description: 'The digest that the tag resolved to at deployment, as sha256:HEX.',
+              }),
               architectures: Type.Array(Type.String(), { description: 'Such as amd64.' }),
             },
             { description: 'Present for a container image.' },

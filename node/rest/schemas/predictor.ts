@@ -1,7 +1,8 @@
 /** The predictor as JSON: generosity, versions of the model, explanations. */
 import Type, { type Static } from 'typebox';
+import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
 import { type ExplainedPicture, explainSvg } from '../../../predictor/explain-svg.ts';
-import { FunctionName, InputSize, nullable, TaskId } from '../../../protocols/schema/fields.ts';
+import { FunctionName, InputSize, MaxSlowdown, nullable, TaskId } from '../../../protocols/schema/fields.ts';
 import {
   DroppedModel,
   LearnedFrom,
@@ -13,7 +14,7 @@ import { PROFILERS } from '../../../protocols/schema/task.ts';
 import { VERDICTS } from '../../master/profiling/recommendation.ts';
 import type { Explanation, PredictorView } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
-import { MaxSlowdownField, named, Timestamp } from './fields.ts';
+import { named, Timestamp } from './fields.ts';
 import { Drift, meanOrNull } from './tasks.ts';
 
 export const Generosity = Type.Object(
@@ -135,7 +136,11 @@ export const ExplainQuery = Type.Object({
       'Alternative to task_id: NAME for the newest version of a function, NAME@VERSION or NAME@ALIAS.',
   }),
   input_size: InputSize,
-  max_slowdown: Type.Optional(MaxSlowdownField),
+  max_slowdown: Type.Optional({
+    ...MaxSlowdown,
+    description: 'The maximum slowdown to choose ways for, relative to having the whole last-level cache.',
+    default: DEFAULT_MAX_SLOWDOWN,
+  }),
   format: Type.Optional(
     Type.Enum(['json', 'svg'], {
       description: 'Response format. Default: json.',

@@ -28,7 +28,10 @@ const bodyExample = {
 export const ScheduleBody = Type.Object(
   {
     name,
-    function_name: { ...function_name, description: 'Function to run; each run uses its newest version.' },
+    function_name: {
+      ...function_name,
+      description: 'Function to run: NAME for its newest version, NAME@VERSION or NAME@ALIAS.',
+    },
     cron,
     timezone: Type.Optional({ ...timezone, default: DEFAULTS.timezone }),
     parameters,

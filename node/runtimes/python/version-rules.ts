@@ -33,7 +33,7 @@ function readPin({ source, text }: Found): Rules {
   return isSpecifier(versions)
     ? succeed([{ versions, source }])
     : fail(
-        `${source} names ${quoted(request)}, which is no CPython version such as 3.13; correct it, or give --runtime`,
+        `${source} names ${quoted(request)}, which is not a CPython version such as 3.13; correct it, or give --runtime`,
       );
 }
 
@@ -52,7 +52,7 @@ function readProject({ source, text }: Found): Rules {
   return isSpecifier(versions)
     ? succeed([{ versions, source }])
     : fail(
-        `${source} has requires-python = ${quoted(String(written))}, which is no version specifier such as ">=3.12"`,
+        `${source} has requires-python = ${quoted(String(written))}, which is not a version specifier such as ">=3.12"`,
       );
 }
 

@@ -95,12 +95,12 @@ describe('an archive', () => {
     const outside = join(folder, 'outside');
     const main = file('src/main.py', 'x');
     for (const [members, reason] of [
-      [[file('../outside', 'x')], /no path below/],
-      [[file('a/../../outside', 'x')], /no path below/],
-      [[file(outside, 'x')], /no path below/],
-      [[file('a\\b', 'x')], /no path below/],
-      [[file('a\nb', 'x')], /no path below/],
-      [[file(`${'a/'.repeat(40)}b`, 'x')], /no path below/],
+      [[file('../outside', 'x')], /not a path inside/],
+      [[file('a/../../outside', 'x')], /not a path inside/],
+      [[file(outside, 'x')], /not a path inside/],
+      [[file('a\\b', 'x')], /not a path inside/],
+      [[file('a\nb', 'x')], /not a path inside/],
+      [[file(`${'a/'.repeat(40)}b`, 'x')], /not a path inside/],
       [[file('a', '', { type: 'symlink', linkname: folder }), file('a/outside', 'x')], /below the link "a"/],
       [[main, file('b', '', { type: 'link', linkname: '../outside' })], /hard link "b"/],
       [[file('a', '', { type: 'character-device' })], /is a device/],
