@@ -73,6 +73,8 @@ export class TenantService {
       });
     const supported = wanted.retention && requireFeature('runHistory', this.#deps);
     if (supported?.ok === false) return supported;
+    const cleared = known === undefined ? await this.#removeDependents(name) : null;
+    if (cleared?.ok === false) return cleared;
     // An older client sends no retention, and resetting it could delete results.
     const tenant: Tenant = { ...known, name, ...wanted, createdAtMs: known?.createdAtMs ?? clock.nowMs() };
     const outcome = await propose({ type: 'tenant-put', tenant });
@@ -82,19 +84,26 @@ export class TenantService {
   async delete(name: string): Promise<Answer<void>> {
     const outcome = await this.#deps.propose({ type: 'tenant-delete', name });
     if (!outcome.ok) return unavailable(outcome.error);
-    if (outcome.value.ok) return name === DEFAULT_TENANT ? succeed(undefined) : this.#removeDependents(name);
-    return outcome.value.code === 'IN_USE'
-      ? fail({ code: 'CONFLICT', message: `${name} has sub-tenants, tasks or runs: delete these first` })
-      : fail({ code: 'NOT_FOUND', message: `there is no tenant ${name}; GET /tenants lists them` });
+    if (!outcome.value.ok && outcome.value.code === 'IN_USE')
+      return fail({
+        code: 'CONFLICT',
+        message: `${name} has sub-tenants, tasks or runs: delete these first`,
+      });
+    const cleared = await this.#removeDependents(name);
+    return outcome.value.ok || !cleared.ok ? cleared : unknownTenant(name);
   }
 
-  /** A later tenant with the same name would otherwise inherit its tokens, webhooks and schedules. */
+  /**
+   * A later tenant with the same name must not inherit its tokens, webhooks and schedules. They take separate log
+   * entries, which a change of master can lose, so this is repeated by a retry and before the name is used again.
+   */
   async #removeDependents(name: string): Promise<Answer<void>> {
+    if (name === DEFAULT_TENANT) return succeed(undefined);
     const { stateStore, propose, clock } = this.#deps;
     const idsOf = (all: readonly { readonly id: string; readonly tenant?: string }[]): string[] =>
       all.filter(({ tenant }) => tenant === name).map(({ id }) => id);
     const outcomes = await Promise.all([
-      ...idsOf(stateStore.tokens.apiTokens()).map((id) =>
+      ...idsOf(stateStore.tokens.apiTokens().filter(({ revokedAtMs }) => revokedAtMs === null)).map((id) =>
         propose({ type: 'token-revoke', id, atMs: clock.nowMs() }),
       ),
       ...idsOf(stateStore.webhooks.all().map(({ webhook }) => webhook)).map((id) =>
