@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 
 const INSIDE = 'FSCHED_TEST_LOOPBACK_ONLY';
-const UNSHARE = ['--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
+export const UNSHARE = ['--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
 
 /** A reason to skip, or false. */
 export const NO_NAMESPACE =

@@ -1,0 +1,64 @@
+/**
+ * The code that is mutated, and the unit tests that must notice. List only tests that use fakes and loopback, and no
+ * source that decides which addresses a node may connect to (`node/net/`, `node/mesh/`).
+ */
+import { globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Mutant, mutantsOf } from './operators.ts';
+
+export const ROOT = join(import.meta.dirname, '../..');
+
+export interface Area {
+  readonly sources: readonly string[];
+  /** Files of which only the statements and conditions that match `mentioning` are mutated. */
+  readonly partly?: { readonly sources: readonly string[]; readonly mentioning: RegExp };
+  /** Relative to `test/unit/`, without `.test.ts`. */
+  readonly tests: readonly string[];
+}
+
+export const AREAS: Readonly<Record<string, Area>> = {
+  sigv4: {
+    sources: ['node/rest/lambda/**/*.ts'],
+    tests: ['rest/{sigv4,lambda*,stream-framing,http-routes}'],
+  },
+  triggers: {
+    sources: ['node/master/triggers/**/*.ts'],
+    tests: ['master/triggers/*'],
+  },
+  tenancy: {
+    sources: ['node/rest/tenancy.ts', 'node/master/access/tenant-service.ts', 'node/state/tenants.ts'],
+    partly: { sources: ['node/master/access/*.ts', 'node/state/**/*.ts'], mentioning: /tenant/i },
+    tests: ['rest/{tenants,tenancy}', 'master/{access/*,accounting,tenant-*,functions/aliases}', 'state/*'],
+  },
+  invocation: {
+    sources: ['node/invoke/*.ts'],
+    tests: ['invoke/*', 'activity/*', 'logs/{history,pages}'],
+  },
+  scaling: {
+    sources: ['node/worker/functions/{local-scaling,site-scaler,budget}.ts', 'node/master/instances/*.ts'],
+    tests: ['invoke/*', 'master/sizing/guarantee*'],
+  },
+};
+
+export const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
+
+/** @throws if a pattern matches nothing, so that a moved file cannot leave its area unnoticed */
+const expand = (patterns: readonly string[]): string[] =>
+  patterns.flatMap((pattern) => {
+    const files = globSync(pattern, { cwd: ROOT }).sort();
+    if (files.length === 0) throw new Error(`no file matches ${pattern}; update test/mutation/areas.ts`);
+    return files;
+  });
+
+export const testsOf = ({ tests }: Area): string[] =>
+  expand(tests.map((name) => `test/unit/${name}.test.ts`));
+
+export function mutantsIn({ sources, partly }: Area): Mutant[] {
+  const whole = expand(sources);
+  const others = expand(partly?.sources ?? []).filter((file) => !whole.includes(file));
+  const generate = (file: string): Mutant[] => mutantsOf(file, read(file));
+  return [
+    ...whole.flatMap(generate),
+    ...others.flatMap(generate).filter(({ context }) => partly?.mentioning.test(context)),
+  ];
+}

@@ -1,0 +1,94 @@
+/**
+ * Measures which share of a seeded sample of mutants the nearest unit tests catch, and lists the others:
+ *
+ *     npm run test:mutation -- [AREA...] [--seed S] [--size N] [--journal FILE [--seconds N]]
+ *
+ * `--size` is per area. The exit code is 1 if the total is below the goal, 2 for bad arguments, and 75 if `--seconds`
+ * ran out, in which case the same command continues from the journal.
+ */
+import { parseArgs } from 'node:util';
+import { AREAS, type Area, mutantsIn, read, testsOf } from './areas.ts';
+import { Journal } from './journal.ts';
+import { type Mutant, sample } from './operators.ts';
+import { type Baseline, measureBaseline, type Outcome, reaches, tryMutant } from './trial.ts';
+
+const GOAL_PERCENT = 85;
+
+type Verdict = Exclude<Outcome, 'passed'> | 'survived' | 'not reached';
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    seed: { type: 'string', default: '1' },
+    size: { type: 'string', default: '100' },
+    journal: { type: 'string' },
+    seconds: { type: 'string', default: 'Infinity' },
+  },
+});
+const [size, seconds] = [Number(values.size), Number(values.seconds)];
+if (positionals.some((name) => !Object.hasOwn(AREAS, name)) || !(size >= 1 && seconds > 0)) {
+  console.error(`expected areas among ${Object.keys(AREAS).join(', ')}, and a positive --size and --seconds`);
+  process.exit(2);
+}
+const journal = new Journal(values.journal);
+
+const step = <T>(inputs: readonly unknown[], work: () => Promise<T>): Promise<T> =>
+  journal.once(inputs, () => {
+    if (process.uptime() < seconds) return work();
+    console.log(`paused after ${seconds} s`);
+    return process.exit(75);
+  });
+
+async function verdictOf(mutant: Mutant, baselines: readonly Baseline[]): Promise<Verdict> {
+  const reaching = baselines.filter((baseline) => reaches(baseline, mutant));
+  for (const baseline of reaching) {
+    const inputs = [read(baseline.test), read(mutant.file), mutant];
+    const outcome = await step(inputs, () => tryMutant(baseline, mutant));
+    if (outcome !== 'passed') return outcome;
+  }
+  return reaching.length === 0 ? 'not reached' : 'survived';
+}
+
+const oneLine = (code: string): string => code.replace(/\s+/g, ' ').slice(0, 100);
+const isCaught = (verdict: Verdict): boolean => verdict === 'failed' || verdict === 'timed out';
+
+/** Prints the score and returns it in percent. */
+function report(name: string, verdicts: readonly Verdict[]): number {
+  const caught = verdicts.filter(isCaught).length;
+  const percent = (100 * caught) / verdicts.length;
+  const counts = [...new Set(verdicts)]
+    .sort()
+    .map((verdict) => `${verdicts.filter((each) => each === verdict).length} ${verdict}`);
+  console.log(
+    `${name}: ${caught} of ${verdicts.length} caught, ${percent.toFixed(1)} % (${counts.join(', ')})`,
+  );
+  return percent;
+}
+
+async function testArea(name: string, area: Area): Promise<Verdict[]> {
+  const mutants = mutantsIn(area);
+  console.log(`${name} has ${mutants.length} mutants`);
+  const sources = [...new Set(mutants.map(({ file }) => file))].map(read);
+  const baselines: Baseline[] = [];
+  for (const test of testsOf(area))
+    baselines.push(await step([test, read(test), sources], () => measureBaseline(test)));
+  baselines.sort((a, b) => a.durationMs - b.durationMs);
+  const verdicts: Verdict[] = [];
+  for (const mutant of sample(mutants, values.seed, size)) {
+    const verdict = await verdictOf(mutant, baselines);
+    verdicts.push(verdict);
+    const { file, line, original, replacement } = mutant;
+    if (!isCaught(verdict))
+      console.log(`  ${verdict}: ${file}:${line}: ${oneLine(original)}  =>  ${oneLine(replacement)}`);
+  }
+  report(name, verdicts);
+  return verdicts;
+}
+
+const verdicts: Verdict[] = [];
+for (const [name, area] of Object.entries(AREAS))
+  if (positionals.length === 0 || positionals.includes(name)) verdicts.push(...(await testArea(name, area)));
+if (report(`total with seed ${values.seed}`, verdicts) < GOAL_PERCENT) {
+  console.log(`the goal is ${GOAL_PERCENT} %`);
+  process.exitCode = 1;
+}
