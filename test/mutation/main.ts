@@ -20,7 +20,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     seed: { type: 'string', default: '1' },
-    size: { type: 'string', default: '100' },
+    size: { type: 'string', default: '40' },
     journal: { type: 'string' },
     seconds: { type: 'string', default: 'Infinity' },
   },

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Propose } from '../../../../node/master/propose.ts';
+import type { SubmitRequest } from '../../../../node/master/requests.ts';
 import { CronRunner } from '../../../../node/master/triggers/cron-runner.ts';
 import { type ApiFailure, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Schedule } from '../../../../protocols/schema/schedule.ts';
@@ -19,6 +20,7 @@ function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') 
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock(Date.parse(since) - new FakeClock(0).nowMs());
   const state = { refusal: null as ApiFailure | null, mayCommit: true, made: 0 };
+  const requests: SubmitRequest[] = [];
   const propose: Propose = async (command) => {
     await settled();
     return state.mayCommit ? succeed(apply(command)) : fail({ code: 'NOT_LEADER', leader: null } as const);
@@ -30,7 +32,9 @@ function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') 
       logger: silentLogger,
       propose,
       runs: {
-        submit: async ({ functionName, idempotencyKey, parameters, priority = 0 }) => {
+        submit: async (request) => {
+          requests.push(request);
+          const { functionName, idempotencyKey, parameters, priority = 0 } = request;
           if (parameters === BROKEN) throw new Error('a mistake');
           if (state.refusal !== null) return fail(state.refusal);
           assert.equal(functionName, 'sort');
@@ -63,7 +67,7 @@ function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') 
       for (let turn = 0; turn < 4; turn++) await settled();
     }
   };
-  return { stateStore, apply, clock, state, newMaster, schedule, now, runs, pass };
+  return { stateStore, apply, clock, state, newMaster, schedule, now, runs, pass, requests };
 }
 
 test('runs get the options of their schedule', async () => {
@@ -225,4 +229,49 @@ test('an exception in one schedule affects neither other schedules nor the maste
   await pass(5 * MINUTE);
   assert.deepEqual(runs(), ['12:05']);
   assert.match(master.lastErrorOf(schedule.id) ?? '', /its log has the cause/);
+});
+
+test("a run has its schedule's tenant and time limit, and an EventBridge event if it asks for one", async () => {
+  for (const changes of [{}, { tenant: 'red', timeLimitMs: 5000, eventBridge: true } as const]) {
+    const { newMaster, pass, requests } = setUp({ parameters: '{}', ...changes }, '2025-01-31T12:04:59Z');
+    newMaster();
+    await pass(1000);
+    const { tenant, timeLimitMs, parameters } = requests[0] ?? assert.fail();
+    assert.deepEqual(
+      [tenant, timeLimitMs, JSON.parse(parameters ?? '').time],
+      'tenant' in changes ? ['red', 5000, '2025-01-31T12:05:00Z'] : [undefined, undefined, undefined],
+    );
+  }
+});
+
+test('a refusal is retried when it says so, and forgotten when its schedule is paused', async () => {
+  const { newMaster, pass, requests, state, apply, schedule } = setUp({}, '2025-01-31T12:04:59Z');
+  const master = newMaster();
+  state.refusal = { code: 'QUEUE_FULL', message: 'full', retryAfterSeconds: 3 };
+  const counts = [];
+  for (let second = 0; second < 5; second++) counts.push(await pass(1000).then(() => requests.length));
+  assert.deepEqual([counts, master.lastErrorOf(schedule.id)], [[1, 1, 1, 2, 2], 'full']);
+  apply({ type: 'schedule-pause', id: schedule.id, paused: true, atMs: 1 });
+  await pass(1000);
+  assert.equal(master.lastErrorOf(schedule.id), null);
+});
+
+test('due schedules are submitted 32 at a time, once each, and not after a deletion or a stop', async () => {
+  for (const [action, expected] of [
+    ['delete', 39],
+    ['stop', 32],
+  ] as const) {
+    const { newMaster, pass, requests, apply, clock } = setUp({}, '2025-01-31T12:04:59Z');
+    const others = Array.from({ length: 39 }, (_, at) =>
+      scheduleOf(`s${at}`, { createdAtMs: clock.nowMs() }),
+    );
+    for (const schedule of others) apply({ type: 'schedule-put', schedule });
+    const master = newMaster();
+    clock.advance(2000);
+    assert.equal(requests.length, 32);
+    if (action === 'stop') master.stop();
+    else apply({ type: 'schedule-delete', id: others.at(-1)?.id ?? '' });
+    await pass(2000);
+    assert.equal(requests.length, expected);
+  }
 });

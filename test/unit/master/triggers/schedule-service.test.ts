@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ScheduleRequest } from '../../../../node/master/requests.ts';
-import { ScheduleService } from '../../../../node/master/triggers/schedule-service.ts';
-import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
+import { ScheduleService, viewSchedule } from '../../../../node/master/triggers/schedule-service.ts';
+import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import { occurrenceKey } from '../../../../protocols/schema/schedule.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { stateWithTask, TASK } from '../../state/fixtures.ts';
+import { assignment, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const REQUEST: ScheduleRequest = {
   name: 'nightly',
@@ -21,17 +22,19 @@ function setUp() {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   let ids = 0;
+  const log = { mayCommit: true };
   const service = new ScheduleService({
     stateStore,
     clock,
     random: { next: () => 0, id: () => `s${++ids}` },
     cronRunner: { lastErrorOf: () => null },
     statusCache: { get: () => undefined },
-    propose: async (command) => succeed(apply(command)),
+    propose: async (command) =>
+      log.mayCommit ? succeed(apply(command)) : fail({ code: 'NOT_LEADER', leader: null }),
   });
   const create = (changes: Partial<ScheduleRequest> = {}) =>
     service.create({ ...REQUEST, ...changes }, 'root');
-  return { stateStore, apply, clock, service, create };
+  return { stateStore, apply, clock, service, create, log };
 }
 function unwrap<T>(answer: Answer<T>): T {
   assert.ok(answer.ok, JSON.stringify(answer));
@@ -116,4 +119,38 @@ test("another tenant's name is a conflict below tenantNames, and free from then 
   apply({ type: 'feature-level', level: 2, members: [] });
   assert.notEqual(unwrap(await create()).schedule.id, schedule.id);
   assert.equal(unwrap(await create({ tenant: 'red' })).schedule.id, schedule.id);
+});
+
+test('a time limit and a rate each wait for their feature, and parameters may fill their limit', async () => {
+  const { create, apply } = setUp();
+  const requests = [
+    { name: 'a', timeLimitMs: 5000 },
+    { name: 'b', cron: 'rate(5 minutes)' },
+  ];
+  for (const request of requests) assert.equal(refusal(await create(request))?.code, 'CONFLICT');
+  apply({ type: 'feature-level', level: 4, members: [] });
+  for (const request of requests) assert.equal(unwrap(await create(request)).schedule.tenantScoped, true);
+  unwrap(await create({ parameters: JSON.stringify('x'.repeat(16 * 1024 - 2)) }));
+});
+
+test('a change that is not committed fails, and a view has the last run and the current error', async () => {
+  const { create, service, log, apply, stateStore } = setUp();
+  const { schedule, nextAtMs, lastRunState } = unwrap(await create());
+  log.mayCommit = false;
+  const name = { tenant: 'default', name: 'nightly' };
+  for (const answer of [
+    await create({ name: 'b' }),
+    await service.pause(name, true),
+    await service.delete(name),
+  ])
+    assert.equal(refusal(answer)?.code, 'NO_MASTER');
+  const idempotencyKey = occurrenceKey(schedule.id, nextAtMs ?? 0);
+  apply({ type: 'run-create', spec: spec('r', { idempotencyKey }), assignment: assignment() });
+  const view = viewSchedule(stateStore.schedules.all()[0] ?? assert.fail(), stateStore, {
+    lastErrorOf: String,
+  });
+  assert.deepEqual(
+    [lastRunState, view.lastRunState, view.trouble],
+    [null, stateStore.run('r')?.state, schedule.id],
+  );
 });

@@ -190,3 +190,38 @@ for (const [response, pauseMs] of [
     await pass(2000);
     assert.deepEqual([sent.length, pendingCount()], [28, 0]);
   });
+
+test('retries come after 5, 10 and 20 s, and a success clears the error', async () => {
+  const { newMaster, end, pass, state, sent } = setUp();
+  const master = newMaster();
+  state.answer = 'it answered 500';
+  end('a');
+  for (let second = 0; second < 37; second++) {
+    if (sent.length === 3) state.answer = null;
+    await pass(1000);
+  }
+  const times = sent.map(({ headers }) => Number(headers['webhook-timestamp']));
+  assert.deepEqual(
+    times.map((time) => time - (times[0] ?? 0)),
+    [0, 5, 15, 35],
+  );
+  assert.equal(master.lastErrorOf('id-of-ci'), null);
+});
+
+test("an event carries its run's trace, and a stopped sender starts no further request", async () => {
+  const { newMaster, end, pass, sent, apply, clock } = setUp();
+  const master = newMaster();
+  const traceparent = `00-${'1'.repeat(32)}-${'2'.repeat(16)}-01`;
+  apply({ type: 'run-create', spec: spec('traced', { traceparent }), assignment: assignment() });
+  apply(finish('traced'));
+  for (let run = 0; run < 20; run++) end(`r${run}`);
+  clock.advance(1000);
+  await settled();
+  master.stop();
+  await pass(5000);
+  assert.deepEqual(
+    sent.map(({ headers }) => headers.traceparent),
+    [traceparent, ...Array(7)],
+  );
+  assert.deepEqual(clock.pending(), []);
+});

@@ -1,16 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Propose } from '../../../../node/master/propose.ts';
 import type { WebhookRequest } from '../../../../node/master/requests.ts';
-import { WebhookService } from '../../../../node/master/triggers/webhook-service.ts';
+import { viewWebhooks, WebhookService } from '../../../../node/master/triggers/webhook-service.ts';
 import { keyIdOf, open, seal } from '../../../../node/secrets/sealing.ts';
-import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
+import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const KEY = new Uint8Array(32);
 const SECRET = Uint8Array.from(Buffer.from('0123456789abcdef01234567'));
 
-function setUp() {
+function setUp(proposals: Awaited<ReturnType<Propose>>[] = []) {
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'cluster-key-put', id: keyIdOf(KEY), removals: 0 });
   let ids = 0;
@@ -21,7 +22,7 @@ function setUp() {
     webhookSender: { lastErrorOf: () => null },
     vault: { seal: async (owner, secrets) => succeed(secrets.map((secret) => seal(KEY, owner, secret))) },
     statusCache: { get: () => undefined },
-    propose: async (command) => succeed(apply(command)),
+    propose: async (command) => proposals.shift() ?? succeed(apply(command)),
   });
   const create = (changes: Partial<WebhookRequest> = {}) =>
     service.create(
@@ -67,5 +68,26 @@ test('only cluster-wide webhooks can be created below tenantNames', async () => 
   assert.deepEqual(
     stateStore.webhooks.all().map(({ webhook }) => webhook.tenant),
     [undefined, 'default', 'default'],
+  );
+});
+
+test('a webhook needs its tenant, a function without a version, and a commit', async () => {
+  const proposals: Parameters<typeof setUp>[0] = [];
+  const { create, apply, service, stateStore } = setUp(proposals);
+  apply({ type: 'feature-level', level: 2, members: [] });
+  assert.equal(codeOf(await create({ tenant: 'none' })), 'NOT_FOUND');
+  assert.equal(codeOf(await create({ functionName: `${TASK.name}@1` })), 'BAD_REQUEST');
+  proposals.push(
+    fail({ code: 'NOT_LEADER', leader: null }),
+    succeed({ ok: false, code: 'STALE' }),
+    succeed({ ok: false, code: 'EXISTS' }),
+  );
+  for (const code of ['NO_MASTER', 'UNAVAILABLE', 'CONFLICT', null])
+    assert.equal(codeOf(await create()), code);
+  proposals.push(fail({ code: 'NOT_LEADER', leader: null }));
+  assert.equal(codeOf(await service.delete({ tenant: 'default', name: 'ci' })), 'NO_MASTER');
+  assert.deepEqual(
+    [null, { lastErrorOf: String }].map((sender) => viewWebhooks(stateStore, sender)[0]?.trouble),
+    [null, 'w4'],
   );
 });

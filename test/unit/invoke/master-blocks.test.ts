@@ -1,0 +1,201 @@
+/** The life of blocks that reserve no CPU, decision by decision. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { fenceOf } from '../../../protocols/schema/instance.ts';
+import { handlerTask } from '../../builders/handler-task.ts';
+import { settled } from '../../support/fake-clock.ts';
+import { masterRig } from './master-rig.ts';
+
+const f = handlerTask('f', { idleTimeoutMs: 2000, maxInstances: 100 });
+const use = (processes: number) => ({
+  uses: [{ taskId: 'f', domain: 0, cpuShare: 1, cpus: 0, memoryBytes: null, samples: [], processes }],
+});
+
+test('the budget follows the load, and the newest blocks end first, after the idle timeout', async () => {
+  const { report, blocks, pass, tell, world } = masterRig([
+    handlerTask('f', { idleTimeoutMs: 2000, concurrency: 2, maxInstances: 100 }),
+  ]);
+  assert.deepEqual([await report({ f: 2, gone: 1 }, use(50)), blocks()], [[], ['f a active 4']]);
+  await report({ f: 5 });
+  await pass(3000);
+  assert.deepEqual([blocks(), world.held.size], [['f a active 4', 'f a active 8'], 0]);
+  assert.deepEqual(world.events, ['uses of a', 'runs after 0', 'runs after 0']);
+  await report({ f: 4 });
+  await pass(2000);
+  assert.equal(await tell('instance-released', 'i2'), 'refused');
+  await pass(250);
+  assert.deepEqual(blocks(), ['f a active 4', 'f a draining 8']);
+  assert.deepEqual([await tell('instance-released', 'i2'), blocks()], ['ok', ['f a active 4']]);
+});
+
+test('a shortage says whether waiting can help', async () => {
+  const limited = { ...f, maxRunning: 5 };
+  for (const [task, change, expected] of [
+    [f, { offers: [] }, 'no-node: no room'],
+    [f, { build: 'building' }, 'busy: building'],
+    [limited, { limit: 'at its limit' }, 'busy: at its limit'],
+    [limited, { limit: 'at its limit', isOverQuota: true }, 'quota: no room'],
+    [{ ...f, needs: { cpus: 1 } }, { free: 0 }, 'busy: no room'],
+  ] as const) {
+    const { report, world } = masterRig([task]);
+    Object.assign(world, change);
+    assert.deepEqual([await report({ f: 1 }), await report({ f: 0 })], [[expected], []]);
+  }
+  const { report, world, blocks } = masterRig([f]);
+  world.limit = 'applies only to limited functions';
+  assert.deepEqual([await report({ f: 1 }), blocks()], [[], ['f a active 2']]);
+});
+
+test('a node that cannot start the function is avoided for five seconds, and its block frees the maximum', async () => {
+  const { report, blocks, tell, pass, stateStore } = masterRig([handlerTask('f', { maxInstances: 2 })]);
+  await report({ f: 1 });
+  assert.deepEqual(
+    [await tell('instance-unfit', 'i1'), await tell('instance-unfit', 'i1')],
+    ['ok', 'refused'],
+  );
+  await pass(4750);
+  assert.deepEqual([await report({ f: 1 }), blocks()], [['no-node: broken'], ['f a draining 2']]);
+  await pass(250);
+  assert.equal(stateStore.instances.all().length, 1, 'the draining block counts again');
+  await tell('instance-released', 'i1');
+  assert.deepEqual(blocks(), ['f a active 2']);
+});
+
+test('the block of a leaving node is replaced at once, and that of a silent node is removed after five seconds', async () => {
+  const small = handlerTask('f', { maxInstances: 2 });
+  const leaving = masterRig([small], { nodes: ['a', 'b'] });
+  await leaving.report({ f: 1 });
+  leaving.world.offers.reverse();
+  Object.assign(leaving.world.offers[1] ?? {}, { takesRuns: false, cpus: 1, freeCpus: 0 });
+  await leaving.pass(250);
+  assert.deepEqual(leaving.blocks(), ['f a draining 2', 'f b active 2']);
+
+  const { report, world, pass, blocks } = masterRig([handlerTask('f')], { nodes: ['a', 'b'] });
+  await report({ f: 1 });
+  world.offers.shift();
+  await pass(5000);
+  assert.deepEqual(blocks(), ['f a active 2', 'f b active 2']);
+  await pass(250);
+  assert.deepEqual(blocks(), ['f b active 2']);
+});
+
+test('at the maximum, one block at a time leaves a node that cannot use it', async () => {
+  const { report, blocks, world, pass, tell } = masterRig([handlerTask('f', { maxInstances: 12 })]);
+  for (const calls of [1, 3, 6]) await report({ f: calls }, use(calls === 3 ? 8 : 50));
+  await report({ f: 6 }, use(1));
+  assert.deepEqual(blocks(), Array(3).fill('f a active 4'));
+  world.offers.push({ ...(world.offers[0] ?? assert.fail()), node: 'b' });
+  await pass(1000);
+  assert.deepEqual(blocks(), ['f a active 4', 'f a active 4', 'f a draining 4']);
+  await tell('instance-released', 'i3');
+  assert.equal(blocks()[2], 'f b active 2');
+});
+
+test('a minimum belongs to the current version, is bounded by the CPUs, and replaces idle blocks at the maximum', async () => {
+  const first = handlerTask('f', { minInstances: 99, maxInstances: 99, idleTimeoutMs: 1000 });
+  const { blocks, pass, apply } = masterRig([first]);
+  await pass(6000);
+  assert.deepEqual(blocks(), Array(16).fill('f a active pre'));
+  apply({ type: 'task-create', task: { ...handlerTask('f', { minInstances: 1 }), id: 'f2' } });
+  await pass(1500);
+  assert.deepEqual(blocks(), [...Array(16).fill('f a draining pre'), 'f2 a active pre']);
+
+  const full = masterRig([handlerTask('f', { minInstances: 1, maxInstances: 2 })]);
+  await full.report({ f: 1 });
+  await full.pass(500);
+  assert.deepEqual(full.blocks(), ['f a active 2']);
+  await full.report({});
+  await full.pass(250);
+  assert.deepEqual(full.blocks(), ['f a draining 2']);
+});
+
+test('the blocks of a deleted function drain, and are removed at once if it is forced or their node is lost', async () => {
+  for (const how of ['force', 'lost']) {
+    const { report, blocks, pass, apply, master, world } = masterRig([f]);
+    await report({ f: 1 });
+    apply({ type: 'task-delete', taskId: 'f' });
+    await pass(1000);
+    assert.deepEqual([blocks(), world.commits.length], [['f a draining 2'], 2]);
+    if (how === 'force') master().endCalls('f');
+    else world.offers = [];
+    await (how === 'force' ? settled() : pass(5250));
+    assert.deepEqual(blocks(), []);
+  }
+});
+
+test('an order has the latest prediction, also under a new master, and a failed one drains its block', async () => {
+  const { report, world, pass, record, master, elect, blocks } = masterRig([handlerTask('f')]);
+  const order = () => master().answer('a', { type: 'instance-order', ...fenceOf(record('i1')) });
+  await report({ f: 1 }, {}, 7);
+  await report({});
+  elect();
+  assert.partialDeepStrictEqual(await order(), { dispatch: { id: 'i1', inputSize: 7, ways: 2 } });
+  world.prediction = { mode: 'BENCHMARKED', ways: 5 };
+  await pass(1750);
+  assert.equal(record('i1').assignment.ways, 2);
+  await pass(750);
+  assert.deepEqual([record('i1').assignment.ways, record('i1').generation], [5, 2]);
+  await report({ f: 1 }, {}, 9);
+  await pass(250);
+  assert.partialDeepStrictEqual(await order(), { dispatch: { id: 'i1', inputSize: 9 } });
+  world.orderFault = 'no key';
+  assert.partialDeepStrictEqual(await order(), { type: 'refused', code: 'NO_KEY' });
+  await settled();
+  assert.deepEqual(blocks(), ['f a draining 2']);
+});
+
+test('usage is committed every five seconds, for tenants that exist, with the fields that all nodes know', async () => {
+  const usage = ['default', 'red', 'late', 'gone'].map((tenant) => ({
+    tenant,
+    calls: 1,
+    callMs: 2,
+    wayMs: 3,
+  }));
+  for (const level of [3, 4]) {
+    const { report, pass, quota, apply, world } = masterRig([], { level });
+    for (const name of ['red', 'gone']) quota(name, null);
+    await report({}, { usage });
+    quota('late', null);
+    apply({ type: 'tenant-delete', name: 'gone' });
+    await pass(10_000);
+    const expected = usage.slice(0, 2).map(({ wayMs, ...rest }) => (level === 4 ? { ...rest, wayMs } : rest));
+    assert.deepEqual(
+      world.commits.map((each) => 'usage' in each && each.usage),
+      [expected],
+    );
+    for (const name of ['red', 'late']) apply({ type: 'tenant-delete', name });
+    await report({}, { usage });
+    await pass(5000);
+    assert.equal(world.commits.length, level === 4 ? 2 : 1);
+  }
+  assert.deepEqual(await masterRig([f], { level: 1 }).report({ f: 1 }), ['refused']);
+});
+
+test('a new version is placed like the one that it replaces, idle under a limit, and held while it loads', async () => {
+  for (const [changes, expected] of [
+    [{}, ['f2 a active pre', 'f2 a active 2']],
+    [{ maxRunning: 9 }, ['f2 a idle pre', 'f2 a idle pre']],
+  ] as const) {
+    const { report, blocks, apply, master, pass } = masterRig([{ ...f, ...changes }], { nodes: ['a'] });
+    await report({ f: 2 }, use(3));
+    const before = blocks();
+    apply({
+      type: 'task-create',
+      task: { ...handlerTask('f', { minInstances: 1, idleTimeoutMs: 1000 }), ...changes, id: 'f2' },
+    });
+    const stopping = new AbortController();
+    const loading = async () => ({ ok: true, value: { type: 'version-load', state: 'loading' } }) as const;
+    const loaded = master().load('f2', { replaces: 'f', signal: stopping.signal }, loading as never);
+    await pass(2000);
+    assert.deepEqual(blocks(), [...before, ...expected]);
+    stopping.abort();
+    await loaded;
+    await pass(1500);
+    assert.deepEqual(
+      blocks()
+        .slice(-2)
+        .map((block) => block.includes('draining')),
+      [false, true],
+    );
+  }
+});

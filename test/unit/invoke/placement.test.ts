@@ -1,0 +1,135 @@
+/** The master's pure decisions: where a block goes, how large it is, and when it ends. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { TICK_MS } from '../../../node/invoke/policy.ts';
+import { bestCandidate, type Candidate, nextBlock } from '../../../node/master/instances/block-placement.ts';
+import { Candidates } from '../../../node/master/instances/candidates.ts';
+import { Loads } from '../../../node/master/instances/loads.ts';
+import { type Situation, scaleDown } from '../../../node/master/instances/scale-down.ts';
+import type { FunctionUse, Instance } from '../../../protocols/schema/instance.ts';
+import { assignment, spec, TASK } from '../state/fixtures.ts';
+
+const candidate = (changes: Partial<Candidate> = {}): Candidate => ({
+  ...{ cpus: 4, held: 0, useful: 8, guaranteeCost: 0, load: 0, isEntry: false },
+  ...changes,
+});
+const use = (changes: Partial<FunctionUse>): FunctionUse => ({
+  ...{ taskId: TASK.id, domain: 0, cpuShare: null, cpus: 0, memoryBytes: null, samples: [] },
+  ...changes,
+});
+
+test('domains rank by guarantee, then by room beside existing processes, then by load, then by entry', () => {
+  const ranked = [
+    { held: 1, load: 9 },
+    { load: 1, isEntry: true },
+    { load: 1 },
+    { load: 2, isEntry: true },
+    { held: 8, cpus: 16 },
+    { held: 8 },
+    { held: 12 },
+    { held: 1, guaranteeCost: 1 },
+  ].map(candidate);
+  for (const [at, best] of ranked.entries())
+    for (const rest of [ranked.slice(at), ranked.slice(at).reverse()])
+      assert.equal(bestCandidate(rest), best);
+  const twins = [candidate(), candidate()];
+  assert.equal(bestCandidate(twins), twins[0]);
+});
+
+test('a block covers four times the need where that is useful, and else an even share of twice the need', () => {
+  for (const [need, candidates, size] of [
+    [{ processes: 1 }, [], undefined],
+    [{ processes: 1 }, [{}], 4],
+    [{ processes: 3 }, [{}], 8],
+    [{ processes: 3 }, [{ held: 4, useful: 20 }], 8],
+    [{ processes: 3 }, [{ held: 5 }], undefined],
+    [{ processes: 2 }, [{ held: 3, useful: 2 }, {}], undefined],
+    [{ processes: 3 }, [{ held: 5, useful: 2 }, { useful: 20 }], 10],
+    [{ processes: 9 }, [{ held: 14 }], undefined],
+    [{ processes: 20 }, [{ held: 8 }, { held: 9 }], 12],
+    [{ processes: 20 }, [{ held: 8 }, { guaranteeCost: 1 }], 32],
+    [{ processes: 8 }, [{ held: 7 }], 2],
+    [{ processes: 8, isExact: true }, [{ held: 7 }], 1],
+    [{ processes: 8, room: 3 }, [{}], 3],
+    [{ processes: 8, room: -1 }, [{}], 0],
+  ] as const)
+    assert.equal(nextBlock({ room: 100, isExact: false, ...need }, candidates.map(candidate))?.size, size);
+});
+
+test('a block is removed, drained or released at exactly its limits', () => {
+  const busy: Situation = {
+    ...{ state: 'active', mustLeave: false, silentMs: 0, unusedMs: 0, activeMs: 0, idleTimeoutMs: 9000 },
+    ...{ isAllocated: false, isExcess: false, isContended: false },
+  };
+  for (const [changes, action] of [
+    [{ silentMs: 4999, activeMs: 3000, unusedMs: 9000 }, null],
+    [{ silentMs: 5000, state: 'draining' }, 'remove'],
+    [{ mustLeave: true, state: 'draining' }, null],
+    [{ mustLeave: true }, 'drain'],
+    [{ unusedMs: 9001, state: 'idle' }, 'drain'],
+    [{ isExcess: true, state: 'idle' }, null],
+    [{ isExcess: true }, 'release'],
+    [{ isAllocated: true, unusedMs: 5000 }, null],
+    [{ isAllocated: true, unusedMs: 5001 }, 'release'],
+    [{ isContended: true, activeMs: 2999 }, null],
+    [{ isContended: true, activeMs: 3000 }, 'release'],
+    [{ isContended: true, unusedMs: 1 }, 'release'],
+  ] as const)
+    assert.equal(scaleDown({ ...busy, ...changes }), action, JSON.stringify(changes));
+});
+
+test("loads add up over nodes, and a node's report lasts until its next one or for six ticks", () => {
+  const loads = new Loads();
+  const load = (concurrency: number, inputSize: number | null) => [{ taskId: 'f', concurrency, inputSize }];
+  const seen = () => [
+    loads.of('f').concurrency,
+    loads.of('f').inputSize,
+    loads.entersAt('f', 'a'),
+    loads.cpusOn({ node: 'a', domain: 0 }),
+  ];
+  const uses = [use({ cpus: 1 }), use({ cpus: 2 }), use({ cpus: 4, domain: 1 })];
+  loads.report('a', { loads: load(9, 99), uses }, 100);
+  loads.report('a', { loads: load(2, 7) }, 100);
+  loads.report('b', { loads: load(3, 5) }, 101);
+  loads.expire(100 + 6 * TICK_MS);
+  assert.deepEqual(seen(), [5, 7, true, 3]);
+  loads.expire(101 + 6 * TICK_MS);
+  assert.deepEqual(seen(), [3, 5, false, 0]);
+  loads.report('b', { loads: [] }, 0);
+  assert.deepEqual(seen(), [0, null, false, 0]);
+});
+
+test("a domain's rating follows its node's measurements, its runs and the guarantee", () => {
+  const loads = new Loads();
+  const offers = ['a', 'b', 'c', 'd'].map((node) => ({ node, domain: 0, cpus: 4, freeCpus: 2 }));
+  const candidates = new Candidates(TASK, {
+    ...{ loads, domains: () => offers, ledger: { blocksOn: () => 26 } },
+    demands: { suitable: (_spec: unknown, domains: unknown) => domains },
+    guarantees: {
+      cost: () => 1,
+      coveredCpus: (_task: unknown, _spec: unknown, { node }: { node: string }) => (node === 'c' ? 1 : 4),
+    },
+  } as never);
+  loads.report(
+    'a',
+    { loads: [{ taskId: TASK.id, concurrency: 1, inputSize: null }], uses: [use({ cpus: 1 })] },
+    0,
+  );
+  candidates.observe('b', use({ cpuShare: 0.5, processes: 9 }));
+  candidates.observe('b', use({}));
+  const on = (node: string, processes: number) =>
+    ({ assignment: assignment({ node }), processes }) as Instance;
+  const blocks = [on('b', 9), on('b', 2), on('a', 20), on('a', 20)];
+  assert.deepEqual(
+    candidates
+      .list(spec('s'), blocks, new Set('d'))
+      .map(({ held, useful, load, isEntry }) => [held, useful, load, isEntry]),
+    [
+      [40, 8, 12, true],
+      [11, 9, 7, false],
+      [0, 2, 7, false],
+    ],
+  );
+  assert.deepEqual([candidates.effective(blocks), candidates.surplus(blocks)], [49, blocks[1]]);
+  assert.equal(candidates.surplus([on('b', 8), on('b', 2)]), undefined);
+});

@@ -1,0 +1,190 @@
+/** One router. The test plays the master and the node that executes calls. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { QUEUE_TIMEOUT_MS } from '../../../node/invoke/route.ts';
+import { Router } from '../../../node/invoke/router.ts';
+import { UsageBatch } from '../../../node/invoke/usage-batch.ts';
+import {
+  type FunctionUse,
+  type LoadReport,
+  MAX_REPORTED,
+  type Shortage,
+} from '../../../protocols/schema/instance.ts';
+import type { CallResult } from '../../../protocols/schema/invocation.ts';
+import { handlerTask } from '../../builders/handler-task.ts';
+import { FakeClock, settled } from '../../support/fake-clock.ts';
+import { assignment, spec, stateWithTask } from '../state/fixtures.ts';
+
+const f = handlerTask('f');
+const SERVED: CallResult = { type: 'value', value: Buffer.of(), durationMs: 10 };
+const REFUSED: CallResult = { type: 'not-started', message: 'no interpreter' };
+
+function setUp(processes = 1) {
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'task-create', task: f });
+  const block = {
+    spec: spec('i', { taskId: 'f' }),
+    assignment: assignment(),
+    generation: 1,
+    isAllocated: false,
+  };
+  if (processes > 0)
+    apply({ type: 'instance-put', instance: { ...block, state: 'active', processes }, atMs: 1 });
+  const clock = new FakeClock();
+  const master = { exists: true, leads: true, shortages: [] as Shortage[], uses: [] as FunctionUse[] };
+  const reports: LoadReport[] = [];
+  const sent: ((result: CallResult) => void)[] = [];
+  const outcomes: string[] = [];
+  const messages: string[] = [];
+  const router = new Router({
+    ...{ self: 'node-a', stateStore, clock, hasMaster: () => master.exists },
+    sites: { takeUses: () => master.uses.splice(0) },
+    send: () => new Promise((resolve) => sent.push(resolve)),
+    sizeOf: (_task, event) => event.length,
+    async callMaster(request) {
+      reports.push(request as LoadReport);
+      return master.leads
+        ? { type: 'instance-load', shortages: master.shortages }
+        : { type: 'not-master', master: null };
+    },
+  });
+  const call = (bytes = 1, isAbandoned?: () => boolean) =>
+    void router.invoke(f, { requestId: 'r', event: Buffer.alloc(bytes) }, isAbandoned).then((answer) => {
+      outcomes.push(
+        answer.ok ? answer.value.type : `${answer.error.code} ${answer.error.retryAfterSeconds ?? ''}`.trim(),
+      );
+      if (!answer.ok) messages.push(answer.error.message);
+    });
+  const tick = (afterMs = 0) => {
+    clock.advance(afterMs);
+    router.tick();
+    return settled();
+  };
+  const answer = (result: CallResult = SERVED) => {
+    (sent.shift() ?? assert.fail('no call was sent'))(result);
+    return settled();
+  };
+  const loads = () =>
+    reports.splice(0).map(({ loads: [load] }) => load && `${load.concurrency} of ${load.inputSize}`);
+  return { router, clock, master, reports, sent, outcomes, messages, call, tick, answer, loads };
+}
+
+test('a rise is reported at once, one report at a time, and a peak for two periods', async () => {
+  const { call, tick, answer, loads, master } = setUp(9);
+  for (const bytes of [5, 6, 7]) call(bytes);
+  await settled();
+  assert.deepEqual(loads(), ['1 of 5', '3 of 5']);
+  await answer();
+  call();
+  await answer();
+  await answer();
+  await tick();
+  call(8);
+  await answer();
+  await answer();
+  assert.deepEqual(loads(), ['3 of 5']);
+  for (let period = 0; period < 3; period++) await tick();
+  assert.deepEqual(loads(), ['2 of 8', undefined]);
+  master.exists = false;
+  call();
+  assert.deepEqual(loads(), []);
+});
+
+test('usage is reported again only if it was certainly not counted, and measurements once', async () => {
+  const { call, tick, answer, reports, master } = setUp(2);
+  for (const step of [call, call, answer, answer]) await step();
+  master.leads = false;
+  for (let period = 0; period < 3; period++) await tick();
+  reports.length = 0;
+  master.leads = true;
+  for (let period = 0; period < 2; period++) await tick();
+  assert.deepEqual(
+    reports.splice(0).map(({ usage }) => usage),
+    [[{ tenant: 'default', calls: 2, callMs: 20, wayMs: 80 }]],
+  );
+  master.uses.push({ taskId: 'f' } as FunctionUse);
+  await tick();
+  call();
+  assert.deepEqual(
+    reports.map(({ uses }) => uses?.length),
+    [1, undefined],
+  );
+  const batch = new UsageBatch();
+  for (let at = 0; at <= MAX_REPORTED; at++) batch.add({ tenant: `t${at}`, calls: 1, callMs: 1 });
+  assert.deepEqual([batch.take().length, batch.take().length, batch.isEmpty], [MAX_REPORTED, 1, true]);
+});
+
+test("how long a call waits, and how it fails, follows the master's reason", async () => {
+  for (const [kind, processes, limitMs, code] of [
+    [null, 0, QUEUE_TIMEOUT_MS, 'UNAVAILABLE'],
+    [null, 1, QUEUE_TIMEOUT_MS, 'QUEUE_FULL'],
+    ['busy', 0, QUEUE_TIMEOUT_MS, 'QUEUE_FULL'],
+    ['no-node', 0, 3000, 'UNAVAILABLE'],
+  ] as const) {
+    const { call, tick, master, outcomes, messages } = setUp(processes);
+    if (kind) master.shortages.push({ taskId: 'f', kind, reason: 'REASON' });
+    for (let count = 0; count <= processes; count++) call();
+    await settled();
+    await tick(limitMs);
+    assert.deepEqual(outcomes, []);
+    await tick(1);
+    assert.deepEqual([outcomes, messages[0]?.includes('REASON')], [[code], kind !== null]);
+    assert.ok(messages[0]?.includes(` ${limitMs / 1000} s`));
+  }
+  const { call, master, outcomes } = setUp(0);
+  master.shortages.push({ taskId: 'f', kind: 'quota', reason: '' });
+  call();
+  await settled();
+  assert.deepEqual(outcomes, ['QUEUE_FULL 60']);
+});
+
+test('a refused call is sent again after a pause, until it has waited too long for anything but a start', async () => {
+  const { call, answer, clock, sent, outcomes, messages, tick, loads } = setUp();
+  call();
+  clock.advance(QUEUE_TIMEOUT_MS + 1);
+  await answer({ ...REFUSED, waitedFor: 'start' });
+  assert.equal(sent.length, 0);
+  for (let refusals = 0; refusals < 7; refusals++) {
+    clock.advance(100);
+    await answer(REFUSED);
+  }
+  await tick();
+  assert.deepEqual([loads().at(-1), outcomes], ['2 of 1', []]);
+  clock.advance(QUEUE_TIMEOUT_MS - 700);
+  await answer(REFUSED);
+  assert.deepEqual(outcomes, []);
+  clock.advance(250);
+  await answer(REFUSED);
+  assert.deepEqual([outcomes, messages[0]?.includes('no interpreter')], [['QUEUE_FULL'], true]);
+});
+
+test('an abandoned call leaves the queue at its turn or at the next tick', async () => {
+  const { call, answer, tick, outcomes, sent } = setUp();
+  const gone = new Set<number>();
+  for (const id of [0, 1, 2, 3]) call(1, () => gone.has(id));
+  gone.add(3);
+  await tick();
+  gone.add(1);
+  await answer();
+  assert.deepEqual([outcomes, sent.length], [['QUEUE_FULL', 'UNAVAILABLE'], 1]);
+});
+
+test('a reply waits while other calls keep the node busy, and a drain only for earlier calls', async () => {
+  for (const [processes, calls, capacity, isDelayed] of [
+    [1, 2, 9, true],
+    [3, 3, 1, true],
+    [3, 3, 2, false],
+  ] as const) {
+    const { call, answer, outcomes } = setUp(processes);
+    for (let count = 0; count < calls; count++) call();
+    await answer({ ...SERVED, capacity });
+    assert.equal(outcomes.length === 0, isDelayed);
+  }
+  const { router, call, answer } = setUp(2);
+  call();
+  const isBusy = router.inProgress();
+  call();
+  assert.equal(isBusy(), true);
+  await answer();
+  assert.equal(isBusy(), false);
+});

@@ -1,0 +1,82 @@
+/** Lambda's management API over the real service and state. Only uploads and deployments are faked. */
+import { hash } from 'node:crypto';
+import { buffer } from 'node:stream/consumers';
+import { AliasService } from '../../../node/master/functions/alias-service.ts';
+import { LambdaService, type LambdaServiceDependencies } from '../../../node/master/lambda/service.ts';
+import type { Command } from '../../../protocols/schema/command.ts';
+import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
+import { succeed } from '../../../protocols/schema/outcome.ts';
+import type { Secret } from '../../../protocols/schema/secret.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { handlerTask } from '../../builders/handler-task.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { stateWithTask } from '../state/fixtures.ts';
+import { FakeBackend } from './fake-backend.ts';
+import { outcomeOf, startLambda } from './lambda-client.ts';
+
+export const FUNCTIONS = '/2015-03-31/functions';
+export const ARN = 'arn:aws:lambda:eu-west-1:000000000000:function';
+export const ROLE = 'arn:aws:iam::123456789012:role/r';
+export const ZIP = { Runtime: 'python3.12', Handler: 'app.handler', Code: { ZipFile: btoa('PK one') } };
+export const DIGEST = 'd'.repeat(64);
+
+type Deploy = LambdaServiceDependencies['deploys']['deploy'];
+
+export async function startManaged(servesUrls = false) {
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: [] });
+  let ids = 0;
+  const common = {
+    ...{ stateStore, clock: new FakeClock(), statusCache: { get: () => undefined } },
+    propose: async (command: Command) => succeed(apply(command)),
+    random: { id: () => `id${++ids}` },
+  };
+  const secrets = new Map<string, readonly Secret[]>();
+  const deploy: Deploy = async (request) => {
+    const config: Record<string, unknown> = ('changes' in request ? request.changes : request.config) ?? {};
+    const name = String('changes' in request ? request.name : config.name);
+    const base = stateStore.taskNamed(name, request.tenant) ?? { ...handlerTask(name), createdAtMs: 0 };
+    const { image, runtime, handler, time_limit_seconds: seconds, memory_bytes: memoryBytes } = config;
+    const source = { registry: 'registry.test', repository: 'app' };
+    const code = 'changes' in request ? request.code : request;
+    const task = {
+      ...{ ...base, id: `task${++ids}`, tenant: request.tenant, version: undefined },
+      sha256: image ? DIGEST : (code?.sha256 ?? base.sha256),
+      settings: { ...base.settings, ...(image ? { image } : {}), ...(runtime ? { runtime } : {}) },
+      ...(image
+        ? { deployment: { ...base.deployment, image: { source, sha256: DIGEST, handler, variants: [] } } }
+        : {}),
+      ...(memoryBytes ? { needs: { memoryBytes } } : {}),
+    } as unknown as Task;
+    if (seconds) Object.assign(task.settings ?? {}, { timeLimitMs: Number(seconds) * 1000 });
+    if (request.secrets?.length) secrets.set(name, request.secrets);
+    apply({ type: 'task-create', task: request.amend?.(task) ?? task });
+    return succeed({ task } as never);
+  };
+  const service = new LambdaService({
+    ...common,
+    aliases: new AliasService({ ...common, load: async () => undefined }),
+    deploys: { deploy, secretsOf: ({ name }) => succeed(secrets.get(name) ?? []) },
+    files: {
+      upload: async (_tenant, code) => succeed({ sha256: hash('sha256', await buffer(code)) } as never),
+    },
+    tasks: {
+      limit: async (taskId, maxRunning) => succeed(void apply({ type: 'task-limit', taskId, maxRunning })),
+    },
+    deleteTask: async (taskId) =>
+      succeed(apply({ type: 'task-delete', taskId, atMs: 1, keepsVersions: true })),
+  });
+  const backend = new FakeBackend();
+  backend.manageLambda = (work) => work(service);
+  const rest = await startLambda(backend, servesUrls);
+  return {
+    ...rest,
+    json: async (...request: Parameters<typeof rest.send>) => (await rest.send(...request)).json,
+    outcome: async (...request: Parameters<typeof rest.send>) => outcomeOf(await rest.send(...request)),
+    create: (fields: object = ZIP) =>
+      rest.send('POST', FUNCTIONS, { FunctionName: 'f', Role: ROLE, ...fields }),
+  };
+}
+
+export const column = (rows: unknown, field: string): unknown[] =>
+  (rows as Record<string, unknown>[]).map((row) => row[field]);

@@ -1,0 +1,141 @@
+/** The parts of Invoke that need no server: parameters, results, bodies and collected streams. */
+import assert from 'node:assert/strict';
+import { EventEmitter } from 'node:events';
+import { test } from 'node:test';
+import type { FastifyReply } from 'fastify';
+import { parseInvoke } from '../../../node/rest/lambda/invoke-request.ts';
+import { presentResult } from '../../../node/rest/lambda/invoke-result.ts';
+import { RawBodies } from '../../../node/rest/lambda/raw-body.ts';
+import { CollectedStream, EventStream } from '../../../node/rest/lambda/response-streams.ts';
+import { RetryGuard } from '../../../node/rest/lambda/retry-guard.ts';
+import { MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
+import { LOG_TAIL_BYTES } from '../../../protocols/schema/invocation.ts';
+import { succeed } from '../../../protocols/schema/outcome.ts';
+
+const MIB = 1024 ** 2;
+const RETURNED = { type: 'value', value: Buffer.from('1'), durationMs: 1.5 } as const;
+const FACTS = { requestId: 'r', version: '2', wantsLogTail: false };
+
+test('Invoke takes its qualifier from the name or the query, and refuses what it cannot honour', () => {
+  const parse = (name: string, qualifier?: string, headers = {}, body = '') =>
+    parseInvoke(name, qualifier, headers, Buffer.from(body));
+  const event = Buffer.from('{}');
+  assert.deepEqual(parse('f'), { reference: 'f', type: 'RequestResponse', wantsLogTail: false, event });
+  const headers = {
+    'x-amz-invocation-type': 'Event',
+    'x-amz-log-type': 'Tail',
+    'x-amz-client-context': 'e30=',
+  };
+  assert.partialDeepStrictEqual(parse('f', '', headers), { type: 'Event', wantsLogTail: true });
+  assert.deepEqual(
+    [parse('f:1'), parse('f', '2'), parse('f:3', '3'), parse('f:$LATEST')].map(({ reference }) => reference),
+    ['f@1', 'f@2', 'f@3', 'f'],
+  );
+  for (const refused of [
+    () => parse('f:1', '2'),
+    () => parse('a:b:c'),
+    () => parse('f', '', { 'x-amz-invocation-type': 'Later' }),
+    () => parse('f', '', { 'x-amz-client-context': 'e30=' }),
+    () => parse('f', '', {}, '{'),
+  ])
+    assert.throws(refused, { code: 'BAD_REQUEST' });
+});
+
+test("a failure has Lambda's error type, and the log tail is Lambda's report cut at a character", () => {
+  const error = { type: 'KeyError', message: 'm', stack: 'a\n\nb\n' };
+  for (const [failure, errorType] of [
+    ['timeout', 'Sandbox.Timedout'],
+    ['limit', 'KeyError'],
+  ] as const) {
+    const { headers, payload } = presentResult({ type: 'error', failure, error, durationMs: 1 }, FACTS);
+    const body = { errorMessage: 'm', errorType, requestId: 'r', stackTrace: ['a', 'b'] };
+    assert.deepEqual([JSON.parse(String(payload)), headers['x-amz-log-result']], [body, undefined]);
+  }
+  const tailOf = (output: string, more = {}) => {
+    const call = { ...RETURNED, logTail: Buffer.from(output), ...more };
+    const { headers } = presentResult(call, { ...FACTS, wantsLogTail: true });
+    return Buffer.from(headers['x-amz-log-result'] ?? '', 'base64');
+  };
+  const report =
+    'START RequestId: r Version: 2\nhi\nEND RequestId: r\nREPORT RequestId: r\tDuration: 1.50 ms\t';
+  assert.equal(String(tailOf('hi')), `${report}\n`);
+  assert.equal(String(tailOf('hi\n', { coldStartMs: 7 })), `${report}Init Duration: 7.00 ms\t\n`);
+  const tails = ['', 'x'].map((last) => tailOf('é'.repeat(LOG_TAIL_BYTES) + last));
+  assert.deepEqual(tails.map(({ length }) => LOG_TAIL_BYTES - length).sort(), [0, 1]);
+  assert.ok(tails.every((tail) => String(tail).startsWith('é')));
+});
+
+test('bodies have a limit each and a budget together, which a finished response returns', async () => {
+  const bodies = new RawBodies();
+  const limit = { maxBytes: 4 * MIB, tooLarge: () => ({ code: 'TOO_LARGE' }) as never };
+  const start = (headers = {}, destroyed = false) => {
+    const request = Object.assign(new EventEmitter(), { headers });
+    const response = Object.assign(new EventEmitter(), { destroyed });
+    const reply = { raw: response, request: { raw: request } } as unknown as FastifyReply;
+    const outcome = bodies.read(reply, limit).then(
+      ({ length }) => length,
+      ({ code }) => code,
+    );
+    return { request, response, outcome };
+  };
+  const chunk = Buffer.alloc(4 * MIB + 1);
+  const send = (bytes: number) => {
+    const { request, response, outcome } = start({ 'content-length': String(Math.min(bytes, 4 * MIB)) });
+    request.emit('data', chunk.subarray(0, bytes));
+    request.emit('end');
+    assert.equal(request.listenerCount('end'), 0);
+    response.emit('close');
+    return outcome;
+  };
+  assert.deepEqual([await send(4 * MIB), await send(4 * MIB + 1)], [4 * MIB, 'TOO_LARGE']);
+  assert.equal(await start({ 'content-length': String(4 * MIB + 1) }).outcome, 'TOO_LARGE');
+  assert.equal(await start({}, true).outcome, 'BAD_REQUEST');
+  const unfinished = Array.from({ length: 64 }, () => start());
+  for (const { request } of unfinished) request.emit('data', chunk.subarray(1));
+  assert.deepEqual([await send(65_536), await send(65_537)], [65_536, 'QUEUE_FULL']);
+  unfinished[0]?.response.emit('close');
+  assert.deepEqual([await unfinished[0]?.outcome, await send(4 * MIB)], ['BAD_REQUEST', 4 * MIB]);
+});
+
+test('a collected stream cancels its handler once, at the first byte over the limit', () => {
+  const stream = new CollectedStream();
+  let cancels = 0;
+  stream.attach({ onCancel: () => void cancels++, onDrain: () => undefined } as never);
+  assert.equal(stream.write(Buffer.alloc(MAX_VALUE_BYTES)), true);
+  stream.end();
+  assert.deepEqual([stream.resultOf(RETURNED).type, cancels], ['value', 0]);
+  assert.deepEqual([stream.write(Buffer.of(1)), stream.write(Buffer.of(1)), cancels], [true, true, 1]);
+  assert.partialDeepStrictEqual(stream.resultOf(RETURNED), {
+    error: { type: 'Function.ResponseSizeTooLarge' },
+  });
+});
+
+test('an event stream tells its handler when the client has caught up or gone', () => {
+  for (const [destroyed, expected] of [
+    [false, ['drain', 'cancel']],
+    [true, ['cancel', 'drain']],
+  ] as const) {
+    const raw = Object.assign(new EventEmitter(), { destroyed });
+    const seen: string[] = [];
+    const producer = { onDrain: () => seen.push('drain'), onCancel: () => seen.push('cancel') };
+    new EventStream({ raw } as never, {} as never).attach(producer as never);
+    for (const event of ['drain', 'close']) raw.emit(event);
+    assert.deepEqual(seen, expected);
+  }
+});
+
+test('a finished call is not repeated, whether or not its client was still there', async () => {
+  const guard = new RetryGuard<number>();
+  for (const isAbandoned of [true, false]) {
+    const key = String(isAbandoned);
+    const attempt = () =>
+      guard.once(
+        key,
+        () => isAbandoned,
+        async () => succeed(1),
+      );
+    assert.equal(guard.knows(key), false);
+    assert.deepEqual([await attempt(), guard.knows(key)], [succeed(1), true]);
+    assert.partialDeepStrictEqual(await attempt(), { error: { code: 'CONFLICT' } });
+  }
+});

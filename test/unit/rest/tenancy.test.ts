@@ -1,0 +1,50 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { FastifyRequest } from 'fastify';
+import type { ApiError } from '../../../node/rest/errors.ts';
+import type { Principal } from '../../../node/rest/principal.ts';
+import { checkTenant, reachOf, sees } from '../../../node/rest/tenancy.ts';
+
+function attempt(action: () => unknown): unknown {
+  try {
+    return action();
+  } catch (error) {
+    return (error as ApiError).code;
+  }
+}
+
+test("a request acts for the tenant of its header, if that lies within its token's tenant", () => {
+  for (const [tenant, header, expected] of [
+    [null, undefined, { own: 'default', within: null }],
+    [null, 'red', { own: 'red', within: 'red' }],
+    [null, 'Not a name', 'BAD_REQUEST'],
+    ['red', undefined, { own: 'red', within: 'red' }],
+    ['red', 'red.web', { own: 'red.web', within: 'red.web' }],
+    ['red', 'redder', 'FORBIDDEN'],
+    ['red.web', 'red', 'FORBIDDEN'],
+  ] as const) {
+    const request = {
+      headers: { 'fsched-tenant': header },
+      principal: { tenant },
+    } as unknown as FastifyRequest;
+    assert.deepEqual(
+      attempt(() => reachOf(request)),
+      expected,
+    );
+  }
+  assert.deepEqual(
+    [null, 'red', 'red.web', 'blue'].map((within) => sees({ own: 'red', within }, { tenant: 'red' })),
+    [true, true, false, false],
+  );
+});
+
+test("a tenant's token may operate and administer only what belongs to tenants", () => {
+  const refused = (tenant: string | null, isOfTenants: boolean) =>
+    (['read', 'submit', 'operate', 'admin'] as const).filter(
+      (scope) => attempt(() => checkTenant({ tenant } as Principal, scope, isOfTenants)) === 'FORBIDDEN',
+    );
+  assert.deepEqual(
+    [refused('red', false), refused('red', true), refused(null, false)],
+    [['operate', 'admin'], [], []],
+  );
+});
