@@ -73,6 +73,11 @@ export class Balancer {
     );
   }
 
+  /** The ways that a call on this node is charged for. */
+  get localChargedWays(): number {
+    return this.#targets.find(({ node }) => node === this.#self)?.chargedWays ?? 0;
+  }
+
   /** Reserves a slot: on this node if it has capacity, otherwise on the least busy node. Null: the call has to wait. */
   acquire(nowMs: number): Target | null {
     const depth = Math.max(1, Math.min(MAX_PIPELINE, Math.floor(PIPELINE_MS / this.#meanDurationMs)));

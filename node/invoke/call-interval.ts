@@ -43,20 +43,20 @@ const guaranteeOutcome = ({ class: cacheClass, enforcement }: CallCache): keyof 
     ? enforcement
     : 'missed';
 
-export function countCall(counts: Interval, { task, answer, latencyMs }: FinishedCall): void {
+export function countCall(counts: Interval, { task, answer, latencyMs, count = 1 }: FinishedCall): void {
   if (!answer.ok) {
-    counts.rejected += 1;
+    counts.rejected += count;
     return;
   }
   const { type, coldStartMs, cache } = answer.value;
-  counts.calls += 1;
-  if (type === 'error') counts.errors += 1;
-  if (coldStartMs !== undefined) counts.coldStarts += 1;
+  counts.calls += count;
+  if (type === 'error') counts.errors += count;
+  if (coldStartMs !== undefined) counts.coldStarts += count;
   const bucket = bucketOf(latencyMs);
-  counts.latency.set(bucket, (counts.latency.get(bucket) ?? 0) + 1);
+  counts.latency.set(bucket, (counts.latency.get(bucket) ?? 0) + count);
   if (cache === undefined) return;
-  counts.cache.add(cache, 1);
-  if (task.settings?.maxSlowdown !== undefined) counts.guarantee[guaranteeOutcome(cache)] += 1;
+  counts.cache.add(cache, count);
+  if (task.settings?.maxSlowdown !== undefined) counts.guarantee[guaranteeOutcome(cache)] += count;
 }
 
 export function addInterval(sum: Interval, part: Interval): void {

@@ -6,6 +6,7 @@ import { type Answer, type ApiFailure, fail } from '../../protocols/schema/outco
 import type { PreloadRequest } from '../../protocols/schema/preload.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import type { NodeId } from '../consensus/types.ts';
+import { MAX_QUEUED_CALLS } from '../lib/call-queue.ts';
 import { pause } from '../lib/pause.ts';
 import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
@@ -14,12 +15,12 @@ import type { StateStore } from '../state/state-store.ts';
 import { type Tracing, traced } from '../tracing/tracing.ts';
 import { FunctionHost } from '../worker/functions/host.ts';
 import type { CallMaster } from '../worker/functions/placed-site.ts';
-import type { HostedProcesses, Sites } from '../worker/functions/types.ts';
+import type { Borrower, HostedProcesses, Loan, Sites } from '../worker/functions/types.ts';
 import { ClusterActivity } from './activity.ts';
 import { CallStats } from './call-stats.ts';
 import { type ActivityRequest, answerWithHistory, type LogRequest } from './node-activity.ts';
 import { mayStream, policyOf, TICK_MS } from './policy.ts';
-import { Resolver } from './resolver.ts';
+import { type Resolution, Resolver } from './resolver.ts';
 import { Router, type RouterDependencies } from './router.ts';
 import type { CallHistory, DirectInvocations, DroppedLogs, FinishedCall, ResolvedTask } from './types.ts';
 
@@ -150,6 +151,38 @@ export class Invocations implements DirectInvocations {
       await pause(clock, POLL_MS);
     }
     return this.#resolver.resolve(reference, tenant);
+  }
+
+  /** For gateways: all versions of a reference, and for how long this node may serve it. Null if `resolve` would fail or wait. */
+  resolution(reference: string, tenant: string): (Resolution & { readonly validMs: number }) | null {
+    const found = this.#hasLease() ? this.#resolver.find(reference, tenant) : null;
+    return found?.ok
+      ? { ...found.value, validMs: this.#leaseEndsAtMs - this.#deps.clock.monotonicMs() }
+      : null;
+  }
+
+  /** Lends a process of this node to a gateway. Null if there is none to spare. */
+  async lend(
+    taskId: string,
+    borrower: Borrower,
+  ): Promise<{ readonly task: Task; readonly loan: Loan } | null> {
+    const { stateStore } = this.#deps;
+    const task = stateStore.task(taskId);
+    // A gateway's short queue would not count against a tenant's quota of queued calls.
+    if (task === undefined || policyOf(stateStore, task).maxQueued < MAX_QUEUED_CALLS) return null;
+    const loan = await this.#host.lend(taskId, borrower);
+    return loan && { task, loan };
+  }
+
+  /** @param callMs the time that calls have spent in the lent process since the last report, finished or not */
+  recordLent(task: Task, calls: readonly FinishedCall[], callMs: number): void {
+    let [count, latencySumMs] = [0, 0];
+    for (const finished of calls) {
+      count += finished.count ?? 1;
+      latencySumMs += (finished.count ?? 1) * finished.latencyMs;
+      this.#record(finished);
+    }
+    this.#router.countLent(task, { calls: count, callMs, demandMs: Math.max(callMs, latencySumMs) });
   }
 
   async invoke(task: ResolvedTask, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {

@@ -1,20 +1,22 @@
 import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
 import { type Answer, succeed } from '../../protocols/schema/outcome.ts';
 import type { Task } from '../../protocols/schema/task.ts';
-import type { Invoker } from './types.ts';
+import type { Invoker, ResolvedTask } from './types.ts';
 
 /**
  * Resolves and invokes. If the version is deleted while the call is queued, the call has not started and is resolved
  * again, so that a rollback fails no call.
+ * @param drawn the version for the first try, if the caller has already resolved the name
  */
 export async function invokeByName(
   invoker: Invoker,
   { name, tenant }: { readonly name: string; readonly tenant: string },
   call: Call,
   isAbandoned?: () => boolean,
+  drawn?: ResolvedTask,
 ): Promise<Answer<{ readonly task: Task; readonly result: ExecutedCall }>> {
-  for (;;) {
-    const task = await invoker.resolve(name, tenant);
+  for (let known = drawn; ; known = undefined) {
+    const task = known ? succeed(known) : await invoker.resolve(name, tenant);
     if (!task.ok) return task;
     const answer = await invoker.invoke(task.value, call, isAbandoned);
     if (answer.ok) return succeed({ task: task.value, result: answer.value });

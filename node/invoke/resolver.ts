@@ -8,7 +8,7 @@ import type { Random } from '../lib/ports.ts';
 import type { StateStore } from '../state/state-store.ts';
 import type { ResolvedTask } from './types.ts';
 
-interface Resolution {
+export interface Resolution {
   readonly main: ResolvedTask;
   readonly canary?: { readonly task: ResolvedTask; readonly weight: number };
 }
@@ -27,16 +27,20 @@ export class Resolver {
   }
 
   resolve(reference: string, tenant: string): Answer<ResolvedTask> {
-    const key = `${tenant} ${reference}`;
-    let resolution = this.#cache.get(key);
-    if (resolution === undefined) {
-      const found = this.#lookUp(reference, tenant);
-      if (!found.ok) return found;
-      resolution = found.value;
-      this.#cache.set(key, resolution);
-    }
-    const { main, canary } = resolution;
+    const found = this.find(reference, tenant);
+    if (!found.ok) return found;
+    const { main, canary } = found.value;
     return succeed(canary && selectsCanary(canary, this.#deps.random.next()) ? canary.task : main);
+  }
+
+  /** Like `resolve`, without drawing a version. */
+  find(reference: string, tenant: string): Answer<Resolution> {
+    const key = `${tenant} ${reference}`;
+    const cached = this.#cache.get(key);
+    if (cached !== undefined) return succeed(cached);
+    const found = this.#lookUp(reference, tenant);
+    if (found.ok) this.#cache.set(key, found.value);
+    return found;
   }
 
   /** Call this whenever a task or an alias changes. */

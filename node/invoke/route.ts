@@ -10,7 +10,7 @@ import { CallQueue, type QueuedCall } from '../lib/call-queue.ts';
 import type { Clock } from '../lib/ports.ts';
 import type { StateStore } from '../state/state-store.ts';
 import { Balancer, type Target, usefulSlots } from './balancer.ts';
-import { type Policy, policyOf } from './policy.ts';
+import { type Policy, policyOf, TICK_MS } from './policy.ts';
 import { ReplyBatch } from './reply-batch.ts';
 
 export const QUEUE_TIMEOUT_MS = 30_000;
@@ -29,8 +29,18 @@ export interface RouteDependencies {
   readonly clock: Clock;
 }
 
+/** What a gateway has done with a process of this node. */
+export interface LentWork {
+  readonly calls: number;
+  readonly callMs: number;
+  /** Includes the time that calls waited in the gateway. */
+  readonly demandMs: number;
+}
+
 interface Period {
   peak: number;
+  /** The sum of `LentWork.demandMs`. Divided by the period, it is the mean number of calls in gateways. */
+  lentMs: number;
   /** Absent until an event has been sampled. */
   inputSize?: number | null;
 }
@@ -51,8 +61,8 @@ export class Route {
   /** When a node last said that the first process was still starting. Queue time counts from then. */
   #startingAtMs = Number.NEGATIVE_INFINITY;
   #sent = 0;
-  #period: Period = { peak: 0 };
-  #previous: Period = { peak: 0 };
+  #period: Period = { peak: 0, lentMs: 0 };
+  #previous: Period = { peak: 0, lentMs: 0 };
   #shortage: Shortage | undefined;
   #lastRefusal: string | undefined;
 
@@ -71,7 +81,8 @@ export class Route {
 
   /** Covers this period and the previous one. */
   get load(): FunctionLoad {
-    const peak = Math.max(this.#period.peak, this.#previous.peak);
+    const lent = Math.ceil(Math.max(this.#period.lentMs, this.#previous.lentMs) / TICK_MS);
+    const peak = Math.max(this.#period.peak, this.#previous.peak) + lent;
     const inputSize = this.#period.inputSize ?? this.#previous.inputSize ?? null;
     return { taskId: this.#task.id, concurrency: peak && peak + this.#balancer.unusableSlots, inputSize };
   }
@@ -88,6 +99,12 @@ export class Route {
       this.#period.peak = this.calls;
       if (this.calls > this.#previous.peak) onRise();
     });
+  }
+
+  countLent({ calls, callMs, demandMs }: LentWork): void {
+    this.#period.lentMs += demandMs;
+    const wayMs = callMs * this.#balancer.localChargedWays;
+    this.#deps.onUsage({ tenant: tenantOf(this.#task), calls, callMs, wayMs });
   }
 
   /** Call after every change of the instances. */
@@ -112,8 +129,8 @@ export class Route {
       this.#refusal(code, `had no free instance for ${limitMs / 1000} s`),
       (queued) => this.#waitedMs(queued) > limitMs || queued.isAbandoned?.() === true,
     );
-    this.#previous = { peak: this.#period.peak, inputSize: this.load.inputSize };
-    this.#period = { peak: this.calls };
+    this.#previous = { ...this.#period, inputSize: this.load.inputSize };
+    this.#period = { peak: this.calls, lentMs: 0 };
   }
 
   /** Takes the master's response to a load report. */

@@ -5,7 +5,7 @@ import type { Answer, ApiFailure } from '../../protocols/schema/outcome.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import type { CallMaster } from '../worker/functions/placed-site.ts';
 import type { Sites } from '../worker/functions/types.ts';
-import { Route, type RouteDependencies } from './route.ts';
+import { type LentWork, Route, type RouteDependencies } from './route.ts';
 import { UsageBatch } from './usage-batch.ts';
 
 export interface RouterDependencies extends Omit<RouteDependencies, 'onRise' | 'onUsage'> {
@@ -35,20 +35,16 @@ export class Router {
   }
 
   async invoke(task: Task, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
-    let route = this.#routes.get(task.id);
-    if (route === undefined) {
-      route = new Route(task, {
-        ...this.#deps,
-        onRise: () => void this.#reportLoad(),
-        onUsage: (usage) => this.#usage.add(usage),
-      });
-      this.#routes.set(task.id, route);
-    }
+    const route = this.#routeOf(task);
     const epoch = this.#epoch;
     epoch.calls += 1;
     const answer = await route.invoke(call, isAbandoned);
     epoch.calls -= 1;
     return answer;
+  }
+
+  countLent(task: Task, work: LentWork): void {
+    this.#routeOf(task).countLent(work);
   }
 
   follow(): void {
@@ -67,6 +63,19 @@ export class Router {
 
   refuseQueued(failure: ApiFailure): void {
     for (const route of this.#routes.values()) route.refuse(failure);
+  }
+
+  #routeOf(task: Task): Route {
+    let route = this.#routes.get(task.id);
+    if (route === undefined) {
+      route = new Route(task, {
+        ...this.#deps,
+        onRise: () => void this.#reportLoad(),
+        onUsage: (usage) => this.#usage.add(usage),
+      });
+      this.#routes.set(task.id, route);
+    }
+    return route;
   }
 
   /** One report is in flight at a time. */

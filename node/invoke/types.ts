@@ -44,9 +44,11 @@ export interface Invoker {
 
 export interface FinishedCall {
   readonly task: Task;
-  readonly answer: Answer<ExecutedCall>;
+  readonly answer: Answer<Pick<ExecutedCall, 'type' | 'durationMs' | 'coldStartMs' | 'cache'>>;
   /** Includes queueing, the mesh hop and a cold start. For a streamed response, it ends with the headers. */
   readonly latencyMs: number;
+  /** How many calls it stands for, with their mean times. @default 1 */
+  readonly count?: number;
 }
 
 export type { HostedProcess, HostedProcesses } from '../worker/functions/types.ts';

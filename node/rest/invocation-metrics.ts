@@ -3,10 +3,11 @@
  * tenants.
  */
 import { LRUCache } from 'lru-cache';
-import { Counter, Histogram, Registry } from 'prom-client';
+import { Counter, Registry } from 'prom-client';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import { CacheCounts } from '../invoke/call-counts.ts';
 import type { FinishedCall } from '../invoke/types.ts';
+import { WeightedHistogram } from './weighted-histogram.ts';
 
 /** Bounds the number of series. The least recently called function loses its own. */
 const MAX_FUNCTIONS = 500;
@@ -19,13 +20,14 @@ interface FunctionSeries {
 
 export class InvocationMetrics {
   readonly registry = new Registry();
-  readonly #latency = new Histogram({
-    name: 'fsched_invocation_duration_seconds',
-    help: 'Latency of direct invocations, including queueing and cold starts.',
-    labelNames: ['tenant', 'function', 'outcome'],
-    buckets: [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 2.5, 10, 60],
-    registers: [this.registry],
-  });
+  readonly #latency = new WeightedHistogram<'tenant' | 'function' | 'outcome'>(
+    {
+      name: 'fsched_invocation_duration_seconds',
+      help: 'Latency of direct invocations, including queueing and cold starts.',
+      buckets: [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 2.5, 10, 60],
+    },
+    this.registry,
+  );
   readonly #coldStarts = new Counter({
     name: 'fsched_invocation_cold_starts_total',
     help: 'Direct invocations that waited for their process to start.',
@@ -47,7 +49,7 @@ export class InvocationMetrics {
     },
   });
 
-  observe({ task, answer, latencyMs }: FinishedCall): void {
+  observe({ task, answer, latencyMs, count = 1 }: FinishedCall): void {
     const tenant = tenantOf(task);
     const labels = { tenant, function: task.name };
     const key = `${tenant} ${task.name}`;
@@ -58,10 +60,10 @@ export class InvocationMetrics {
       // After a verified deploy there may be no cold start, and a query for their rate needs the series.
       this.#coldStarts.inc(labels, 0);
     }
-    if (answer.ok && answer.value.cache !== undefined) series.cache.add(answer.value.cache, 1);
+    if (answer.ok && answer.value.cache !== undefined) series.cache.add(answer.value.cache, count);
     const outcome = !answer.ok ? 'rejected' : answer.value.type === 'value' ? 'success' : 'error';
-    this.#latency.observe({ tenant, function: task.name, outcome }, latencyMs / 1000);
-    if (answer.ok && answer.value.coldStartMs !== undefined) this.#coldStarts.inc(labels);
+    this.#latency.observe({ tenant, function: task.name, outcome }, latencyMs / 1000, count);
+    if (answer.ok && answer.value.coldStartMs !== undefined) this.#coldStarts.inc(labels, count);
   }
 
   /** Hashing five labels for every call would cost more than copying the counts for a scrape. */

@@ -24,6 +24,7 @@ export class FakeResident implements ResidentProcess {
   cpus: readonly number[];
   state: 'running' | 'frozen' | 'ended' = 'running';
   unread = 0;
+  isLent = false;
   /** Echoes by default. */
   onCall = (id: string, event: string): void => this.write(id, 'value', event);
 
@@ -62,6 +63,15 @@ export class FakeResident implements ResidentProcess {
 
   thaw(): void {
     if (this.state === 'frozen') this.state = 'running';
+  }
+
+  lendPipes() {
+    this.isLent = true;
+    return [];
+  }
+
+  takePipesBack(): void {
+    this.isLent = false;
   }
 
   readonly server = null;

@@ -1,11 +1,17 @@
 /** Decodes and bounds the log of one direct call, or the log between two calls. */
 import { StringDecoder } from 'node:string_decoder';
 import type { OutputStream } from '../../../protocols/schema/attempt.ts';
+import type { HandlerException } from '../../../protocols/schema/function.ts';
 import { formatBytes } from '../../lib/format.ts';
 import type { LogChunk } from './types.ts';
 
 const RETAINED_BYTES = 256 * 1024;
 export const MAX_LOG_BYTES = 8 * 1024 ** 2;
+
+export function errorChunk(requestId: string, { type, message, stack }: HandlerException): LogChunk {
+  const text = stack.includes(message) && stack !== '' ? stack : `${type}: ${message}\n${stack}`;
+  return { requestId, stream: 'error', text };
+}
 
 export class CallLog {
   readonly #requestId: string | null;

@@ -3,7 +3,7 @@ import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { type CallSample, MAX_CALL_SAMPLES } from '../../../protocols/schema/instance.ts';
 import type { CallResult } from '../../../protocols/schema/invocation.ts';
 import type { QueuedCall } from '../../lib/call-queue.ts';
-import type { Clock } from '../../lib/ports.ts';
+import type { Cancel, Clock } from '../../lib/ports.ts';
 import type { ClassMember } from '../../llc/classes/types.ts';
 import type { CoRunnerTracker } from '../co-runners.ts';
 import type { HandlerProcess } from '../handlers/handler-process.ts';
@@ -44,10 +44,9 @@ export class CallRunner {
     order: Dispatch,
     budget: Budget,
   ): Promise<CallResult> {
-    const { member, processes, coRunners, onLog, sizeOf, clock } = this.#deps;
+    const { member, processes, onLog, sizeOf, clock } = this.#deps;
     const { timeLimitMs, domain } = order;
-    this.#executing += 1;
-    this.#leaveDomain ??= coRunners.enter(domain);
+    const vacate = this.occupy(1, domain);
     const context = {
       clock,
       timeLimitMs,
@@ -70,12 +69,20 @@ export class CallRunner {
     const after = before && result.type === 'value' ? process.resident?.sample() : null;
     if (before && after && after.cpuMs > before.cpuMs && this.#samples.length < MAX_CALL_SAMPLES)
       this.#samples.push({ inputSize: sizeOf(call.event), cpuMs: after.cpuMs - before.cpuMs, cache });
-    this.#executing -= 1;
-    if (this.#executing === 0) {
+    vacate();
+    return result.type === 'not-started' ? result : { ...result, cache };
+  }
+
+  /** Counts calls as executing. Call the result once. */
+  occupy(calls: number, domain: number): Cancel {
+    this.#executing += calls;
+    this.#leaveDomain ??= this.#deps.coRunners.enter(domain);
+    return () => {
+      this.#executing -= calls;
+      if (this.#executing > 0) return;
       this.#leaveDomain?.();
       this.#leaveDomain = null;
-    }
-    return result.type === 'not-started' ? result : { ...result, cache };
+    };
   }
 
   takeSamples(): CallSample[] {

@@ -40,6 +40,17 @@ export interface CallContext {
   readonly clock: Clock;
 }
 
+/** What a call needs of its process, which a gateway provides for one that it has borrowed. */
+export interface CallProcess
+  extends Pick<
+    HandlerProcess,
+    'session' | 'resident' | 'startupMs' | 'usedAtMs' | 'fault' | 'end' | 'retire'
+  > {
+  readonly uses: { readonly call: number };
+  acquire(use: 'call'): void;
+  release(use: 'call'): void;
+}
+
 /** Why an ended process never loaded its handler. Null if it did, or if the function is not the cause. */
 export function initFaultOf({ startupMs, launchFailure, fault, end }: HandlerProcess): Fault | null {
   if (launchFailure?.code === 'BAD_COMMAND') return invalidFunction(launchFailure.message);
@@ -49,10 +60,8 @@ export function initFaultOf({ startupMs, launchFailure, fault, end }: HandlerPro
 }
 
 /** Ask before the call reserves the process. Until its first use, `usedAtMs` is when the process became ready. */
-export const isColdStart = (
-  { session, uses, usedAtMs }: HandlerProcess,
-  { queuedAtMs }: CallContext,
-): boolean => session.served === 0 && uses.call === 0 && usedAtMs >= queuedAtMs;
+export const isColdStart = ({ session, uses, usedAtMs }: CallProcess, { queuedAtMs }: CallContext): boolean =>
+  session.served === 0 && uses.call === 0 && usedAtMs >= queuedAtMs;
 
 export class DirectCall implements Exchange {
   readonly id: string;
@@ -60,7 +69,7 @@ export class DirectCall implements Exchange {
   readonly traceparent: string | undefined;
   readonly variables: Exchange['variables'];
   readonly #requestId: string;
-  readonly #process: HandlerProcess;
+  readonly #process: CallProcess;
   readonly #context: CallContext;
   readonly #result = Promise.withResolvers<CallResult>();
   readonly #client: Call['stream'];
@@ -73,7 +82,7 @@ export class DirectCall implements Exchange {
   #cancelLimit: Cancel | null = null;
 
   /** Reserves the process. The caller must call `start`. */
-  constructor(call: Call, process: HandlerProcess, context: CallContext) {
+  constructor(call: Call, process: CallProcess, context: CallContext) {
     this.id = headerField(call.requestId);
     this.event = call.event;
     this.traceparent = call.traceparent;

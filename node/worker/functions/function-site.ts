@@ -16,12 +16,15 @@ import { INSTANCE_STOPPED } from '../handlers/faults.ts';
 import type { HandlerProcess } from '../handlers/handler-process.ts';
 import { isInterchangeable, NO_MEMORY, type ProcessPool, scalingOf } from '../handlers/process-pool.ts';
 import { CallRunner } from './call-runner.ts';
+import { mayLend, SiteLoans } from './site-loans.ts';
 import { LOADING, preloadStep } from './site-preload.ts';
 import { SiteProcesses, type StartFailure } from './site-processes.ts';
 import { SiteScaler } from './site-scaler.ts';
 import {
+  type Borrower,
   type Budget,
   type Excess,
+  type Loan,
   NO_BUDGET,
   type ProcessView,
   type Site,
@@ -62,6 +65,7 @@ interface Running {
   readonly processes: SiteProcesses;
   readonly scaler: SiteScaler;
   readonly runner: CallRunner;
+  readonly loans: SiteLoans;
 }
 
 export class FunctionSite implements Site {
@@ -95,7 +99,10 @@ export class FunctionSite implements Site {
   }
 
   get capacity(): number {
-    return Math.min(this.#budget.busy, this.#running?.scaler.useful ?? 1) * this.#budget.concurrency;
+    const { busy, concurrency } = this.#budget;
+    const useful = Math.min(busy, this.#running?.scaler.useful ?? 1);
+    // A lent process can be recalled, so there is always capacity for one.
+    return Math.min(useful, Math.max(1, useful - (this.#running?.loans.count ?? 0))) * concurrency;
   }
 
   get processesInUse(): number {
@@ -122,6 +129,8 @@ export class FunctionSite implements Site {
       const isOutdated = !isInterchangeable(running.order, order);
       if (isOutdated) running.processes.shrinkTo(0);
       this.#needsPreload ||= isOutdated;
+      const hasNewTerms = order.timeLimitMs !== running.order.timeLimitMs || !mayLend(order, this.#budget);
+      if (hasNewTerms) running.loans.recallAll();
       running.order = order;
       this.#updateClass();
     }
@@ -138,6 +147,8 @@ export class FunctionSite implements Site {
     if (budget.processes < before.processes) this.#running?.processes.shrinkTo(budget.processes);
     const { processes, busy, hasOldWays } = this.excess;
     this.#isShrinking = processes > 0 || busy > 0 || hasOldWays;
+    if (busy > 0 || budget.guarantee !== null || budget.concurrency !== before.concurrency)
+      this.recallLoans();
     this.#pump();
     this.#loadMinimum();
   }
@@ -148,6 +159,16 @@ export class FunctionSite implements Site {
       if (this.#queue.offer(waiting)) this.#pump();
       else resolve(notStarted(BUSY));
     });
+  }
+
+  async lend(borrower: Borrower): Promise<Loan | null> {
+    const loan = this.#running?.loans.request(borrower) ?? null;
+    this.#pump();
+    return loan;
+  }
+
+  recallLoans(): void {
+    this.#running?.loans.recallAll();
   }
 
   preload(count: number, sinceMs: number): PreloadStatus {
@@ -224,7 +245,12 @@ export class FunctionSite implements Site {
     const processes = new SiteProcesses({ pool, member, cpus, clock, onLog, onChange });
     const scaler = new SiteScaler({ pool, processes, cpus: cpus.length, clock });
     const runner = new CallRunner({ member, processes, coRunners, onLog, sizeOf, clock });
-    return { order, cpus, member, processes, scaler, runner };
+    const onReturn = (): void => {
+      this.#pump();
+      this.#noteShrunk();
+    };
+    const loans = new SiteLoans({ member, processes, runner, onLog, onReturn, clock });
+    return { order, cpus, member, processes, scaler, runner, loans };
   }
 
   #updateClass(): void {
@@ -278,13 +304,25 @@ export class FunctionSite implements Site {
     const { busy, concurrency } = this.#budget;
     if (busy === 0) for (const { resolve } of this.#queue.takeAll()) resolve(NO_INSTANCE);
     const running = this.#running;
-    while (running !== null && this.#queue.length > 0 && this.#executing < busy * concurrency) {
+    while (running !== null) {
+      running.loans.grant(
+        running.order,
+        this.#budget,
+        this.#queue.first?.sinceMs ?? Number.POSITIVE_INFINITY,
+      );
+      if (this.#queue.length === 0 || this.#executing >= busy * concurrency) break;
       const process = running.processes.choose(concurrency);
       const waiting = process && this.#queue.take();
       if (!waiting) break;
       void this.#execute(running, process, waiting);
     }
-    if (this.#queue.length === 0) return;
+    const waitingSinceMs = this.#queue.first?.sinceMs;
+    if ((waitingSinceMs ?? running?.loans.waitingSinceMs) === undefined) return;
+    if (running !== null && waitingSinceMs !== undefined && running.loans.count > 0) {
+      const areAllLent = this.#executing <= running.loans.count * concurrency;
+      if (areAllLent || this.#deps.clock.monotonicMs() - waitingSinceMs >= SCALE_MS)
+        running.loans.recallOne();
+    }
     // Under a steady backlog, the timer sets the pace. A site that executes nothing does not wait for it.
     if (this.#cancelScale === null || this.#executing === 0) this.#scale();
   }
@@ -292,10 +330,10 @@ export class FunctionSite implements Site {
   #scale(): void {
     const { clock } = this.#deps;
     const nowMs = clock.monotonicMs();
-    const first = this.#queue.first;
+    const sinceMs = this.#queue.first?.sinceMs ?? this.#running?.loans.waitingSinceMs;
     this.#cancelScale?.();
     this.#cancelScale = null;
-    if (first === undefined) return;
+    if (sinceMs === undefined) return;
     this.#cancelScale = clock.after(SCALE_MS, () => {
       this.#cancelScale = null;
       this.#pump();
@@ -310,11 +348,11 @@ export class FunctionSite implements Site {
         scaler.grow(
           order,
           this.#budget,
-          this.#queue.length,
-          nowMs - Math.max(first.sinceMs, this.#readyAtMs),
+          Math.max(1, this.#queue.length),
+          nowMs - Math.max(sinceMs, this.#readyAtMs),
         );
     }
-    if (nowMs - first.sinceMs >= MAX_WAIT_MS) this.#returnOverdue(nowMs);
+    if (nowMs - sinceMs >= MAX_WAIT_MS) this.#returnOverdue(nowMs);
   }
 
   #returnOverdue(nowMs: number): void {

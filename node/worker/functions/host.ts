@@ -3,18 +3,18 @@
  * so no lost message, restart or change of master leaves an orphan.
  */
 
-import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
 import { fenceOf, type Instance } from '../../../protocols/schema/instance.ts';
 import { type Call, type CallResult, notStarted } from '../../../protocols/schema/invocation.ts';
 import type { PreloadRequest, PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { BudgetRules } from './budget.ts';
+import { errorChunk } from './call-log.ts';
 import { NO_INSTANCE } from './function-site.ts';
 import { PlacedSite, type PlacedSiteDependencies } from './placed-site.ts';
 import { combine } from './site-preload.ts';
-import type { HostedProcess, HostedProcesses } from './types.ts';
+import type { Borrower, HostedProcess, HostedProcesses, Loan, LogChunk } from './types.ts';
 
-type LogWriter = (chunk: Pick<LogEntry, 'requestId' | 'stream' | 'text'>) => void;
+type LogWriter = (chunk: LogChunk) => void;
 
 export interface HostDependencies extends Omit<PlacedSiteDependencies, 'onLog' | 'sizeOf'> {
   /** The records of this node. None while its copy of the state is too old to trust. */
@@ -63,20 +63,18 @@ export class FunctionHost implements HostedProcesses {
   async call(taskId: string, call: Call): Promise<CallResult> {
     if (this.#state !== 'running') return notStarted('the node of its instance is stopping');
     const hosted = this.#functions.get(taskId);
-    if (hosted === undefined) return NO_INSTANCE;
-    let best: PlacedSite | undefined;
-    for (const each of hosted.sites.values())
-      if (each.takesCalls && (best === undefined || loadOf(each) < loadOf(best))) best = each;
-    if (best === undefined) return NO_INSTANCE;
+    const best = hosted && leastBusy(hosted);
+    if (hosted === undefined || best === undefined) return NO_INSTANCE;
     const result = await best.call(call);
-    if (result.type === 'error') {
-      const { type, message, stack } = result.error;
-      const text = stack.includes(message) && stack !== '' ? stack : `${type}: ${message}\n${stack}`;
-      hosted.log({ requestId: call.requestId, stream: 'error', text });
-    }
+    if (result.type === 'error') hosted.log(errorChunk(call.requestId, result.error));
     let capacity = 0;
     for (const { site } of hosted.sites.values()) capacity += site.capacity;
     return capacity > 0 ? { ...result, capacity } : result;
+  }
+
+  async lend(taskId: string, borrower: Borrower): Promise<Loan | null> {
+    const hosted = this.#state === 'running' ? this.#functions.get(taskId) : undefined;
+    return (hosted && leastBusy(hosted)?.site.lend(borrower)) ?? null;
   }
 
   /** @param sinceMs when the master began to ask */
@@ -105,6 +103,7 @@ export class FunctionHost implements HostedProcesses {
   /** From now on, new calls go back to their routers. */
   leave(): void {
     if (this.#state === 'running') this.#state = 'leaving';
+    for (const { site } of this.#sites()) site.recallLoans();
   }
 
   async stop(): Promise<void> {
@@ -145,6 +144,13 @@ export class FunctionHost implements HostedProcesses {
     }
     if (hosted.sites.size === 0) this.#functions.delete(taskId);
   }
+}
+
+function leastBusy({ sites }: HostedFunction): PlacedSite | undefined {
+  let best: PlacedSite | undefined;
+  for (const each of sites.values())
+    if (each.takesCalls && (best === undefined || loadOf(each) < loadOf(best))) best = each;
+  return best;
 }
 
 const loadOf = ({ site }: PlacedSite): number => site.calls / Math.max(1, site.capacity);

@@ -81,7 +81,8 @@ export class SiteProcesses implements Owner {
   choose(concurrency: number): HandlerProcess | null {
     let best: HandlerProcess | null = null;
     for (const [process, { isMoving }] of this.#held) {
-      if (process.state !== 'serving' || isMoving || process.uses.call >= concurrency) continue;
+      if (process.state !== 'serving' || isMoving || process.isLent || process.uses.call >= concurrency)
+        continue;
       if (best === null || (best.uses.call - process.uses.call || process.usedAtMs - best.usedAtMs) > 0)
         best = process;
     }

@@ -1,17 +1,42 @@
 /** The port through which direct invocations reach the handler processes of a node. */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
 import type { FunctionUse } from '../../../protocols/schema/instance.ts';
 import type { Call, CallCache, CallResult } from '../../../protocols/schema/invocation.ts';
 import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { ClassRequest } from '../../llc/classes/types.ts';
+import type { Fault } from '../handlers/faults.ts';
+import type { Activity, Borrower } from '../handlers/handler-process.ts';
+import type { PipeReference } from '../handlers/process-port.ts';
 
-export interface LogChunk {
-  /** Null: written during initialization or between calls. */
-  readonly requestId: string | null;
-  readonly stream: 'stdout' | 'stderr';
-  readonly text: string;
+export type { Borrower, LoanEnd } from '../handlers/handler-process.ts';
+
+/** `requestId` is null for what was written during initialization or between calls. */
+export type LogChunk = Pick<LogEntry, 'requestId' | 'stream' | 'text'>;
+
+/** What a gateway needs in order to call a process itself. */
+export interface LoanTerms {
+  readonly pipes: readonly PipeReference[];
+  /** Simultaneous calls. */
+  readonly slots: number;
+  readonly timeLimitMs: number;
+  readonly cache: CallCache;
+}
+
+/** What a lent process has done since the previous report. */
+export interface LoanUse extends Activity {
+  readonly logs: readonly LogChunk[];
+}
+
+/** A process whose pipes the daemon leaves alone until `close`. */
+export interface Loan {
+  readonly terms: LoanTerms;
+  report(use: LoanUse): void;
+  kill(fault: Fault): void;
+  /** Call it once, when the borrower has closed the pipes. An unusable process is stopped. */
+  close(state: 'usable' | 'unusable'): void;
 }
 
 /** What the master allows one function version on one LLC domain. */
@@ -75,6 +100,9 @@ export interface Site {
   setBudget(budget: Budget): void;
   /** Never rejects, and always settles: the queue, initialization and the call each have a time limit. */
   call(call: Call): Promise<CallResult>;
+  /** Null if no process can be spared soon. */
+  lend(borrower: Borrower): Promise<Loan | null>;
+  recallLoans(): void;
   /** The processes that have had a call in the last few seconds. */
   readonly processesInUse: number;
   /** Works towards `count` loaded processes, within its budget. Repeat it until it reports a result. */

@@ -1,4 +1,5 @@
 /** The errors of calls that get no response from their handler. The type names follow AWS Lambda where it has one. */
+import { constants } from 'node:os';
 import type { HandlerException } from '../../../protocols/schema/function.ts';
 import type { CallFailure } from '../../../protocols/schema/invocation.ts';
 import { formatBytes } from '../../lib/format.ts';
@@ -61,11 +62,15 @@ export const INSTANCE_STOPPED = fault(
   'the instance was stopped during the call; repeat the call if that is safe',
 );
 
-export const HEAP_FULL = fault(
+const HEAP_FULL = fault(
   'memory',
   'Runtime.OutOfMemory',
   "the JavaScript heap reached its limit; use less memory, or raise the function's --memory",
 );
+
+/** V8 reports a full heap and then aborts, before the process reaches its memory limit. */
+export const explainAbort = (end: ProcessEnd | null, hasFullHeap: boolean): Fault | null =>
+  hasFullHeap && end?.exitStatus === 128 + constants.signals.SIGABRT ? HEAP_FULL : null;
 
 /** Marks a process that was killed while it had no call, to free its memory, its user id or its budget. */
 export const EVICTED: Fault = { ...INSTANCE_STOPPED };

@@ -1,13 +1,12 @@
 /** The life of one resident process: it starts, is frozen while unused, retires, and is killed after its last call. */
-import { constants } from 'node:os';
 import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import { type Executor, type LaunchFailure, notStarted, type ProcessEnd } from '../exec/executor.ts';
 import type { LentUser } from '../isolation/types.ts';
 import { messageOf } from '../workspace/step.ts';
-import { type Fault, HEAP_FULL } from './faults.ts';
-import type { ResidentProcess } from './process-port.ts';
+import { explainAbort, type Fault } from './faults.ts';
+import type { PipeReference, ResidentProcess } from './process-port.ts';
 import { LOADING, type ProcessEvent, type ProcessState, transition } from './process-state.ts';
 import { Session } from './session.ts';
 
@@ -29,6 +28,19 @@ export interface Owner {
   onTaken(process: HandlerProcess): void;
   /** Called before the calls in progress fail. */
   onEnd(process: HandlerProcess): void;
+}
+
+export interface LoanEnd {
+  readonly fault: Fault | null;
+  readonly end: ProcessEnd | null;
+}
+
+/** A gateway that calls a process through its pipes, in place of the daemon's session. */
+export interface Borrower {
+  /** It must start no further call, and return the process. */
+  onRecall(): void;
+  /** The process has ended. It must still be returned. */
+  onEnd(end: LoanEnd): void;
 }
 
 /** What keeps a process from being frozen or evicted. */
@@ -67,6 +79,7 @@ export class HandlerProcess {
   readonly #time = { busyMs: 0, callMs: 0, atMs: 0 };
   #state: ProcessState = LOADING;
   #owner: Owner | null = null;
+  #borrower: Borrower | null = null;
   #usedAtMs: number;
   #launchedAtMs: number | null = null;
   #executing = 0;
@@ -115,8 +128,7 @@ export class HandlerProcess {
   }
 
   get fault(): Fault | null {
-    const isAborted = this.end?.exitStatus === 128 + constants.signals.SIGABRT;
-    return this.#state.fault ?? (isAborted && this.session.hasFullHeap ? HEAP_FULL : null);
+    return this.#state.fault ?? explainAbort(this.end, this.session.hasFullHeap);
   }
 
   get launchFailure(): LaunchFailure | null {
@@ -133,6 +145,10 @@ export class HandlerProcess {
 
   get uses(): Readonly<Record<Use, number>> {
     return this.#uses;
+  }
+
+  get isLent(): boolean {
+    return this.#borrower !== null;
   }
 
   get runs(): number {
@@ -199,6 +215,28 @@ export class HandlerProcess {
     this.#settle();
   }
 
+  /** Counts as one call until `takeBack`. Null if it cannot be lent now. Precondition: it is unused and serving. */
+  lend(borrower: Borrower): readonly PipeReference[] | null {
+    const pipes = this.session.isInsideFrame ? null : (this.#resident?.lendPipes() ?? null);
+    if (pipes === null) return null;
+    this.acquire('call');
+    this.#borrower = borrower;
+    return pipes;
+  }
+
+  /** Only the borrower knows when a lent process has calls. */
+  addActivity({ busyMs, callMs, calls }: Activity): void {
+    this.#time.busyMs += busyMs;
+    this.#time.callMs += callMs;
+    this.session.served += calls;
+  }
+
+  takeBack(): void {
+    this.#borrower = null;
+    if (this.state === 'serving') this.#resident?.takePipesBack();
+    this.release('call');
+  }
+
   /** Moves all its threads and children. Returns why that failed, or null. */
   async place({ enter }: Pick<Placement, 'enter'>): Promise<string | null> {
     const started = await this.started;
@@ -234,6 +272,7 @@ export class HandlerProcess {
 
   #apply(event: ProcessEvent): void {
     this.#state = transition(this.#state, event);
+    this.#borrower?.onRecall();
   }
 
   /** Brings `activity` up to now. */
@@ -286,6 +325,7 @@ export class HandlerProcess {
       this.#apply({ type: 'end', end: await started.value.ended, launchFailure: null });
     } else this.#apply({ type: 'end', end: null, launchFailure: started.error });
     this.#cancelFreeze?.();
+    this.#borrower?.onEnd({ fault: this.fault, end: this.end });
     this.#owner?.onEnd(this);
     this.session.close();
     const user = await this.user;

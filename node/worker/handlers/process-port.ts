@@ -30,6 +30,12 @@ export interface ServerPort {
   readonly agent: Agent;
 }
 
+/** One of the daemon's descriptors. The inode shows that the number has not been reused. */
+export interface PipeReference {
+  readonly fd: number;
+  readonly inode: string;
+}
+
 export interface ResidentProcess
   extends Pick<
     LaunchedProcess,
@@ -44,6 +50,9 @@ export interface ResidentProcess
   unreadBytes(): number;
   /** Its process id and those of its descendants. */
   members(): Promise<readonly number[]>;
+  /** Stops using its pipes, so that another process can open them. Null if they are closed or have unwritten data. */
+  lendPipes(): readonly PipeReference[] | null;
+  takePipesBack(): void;
   freeze(): void;
   thaw(): void;
   /** Measured when it was last frozen. */

@@ -63,12 +63,14 @@ export class Session implements ProcessListener {
   /** For each call that the process may be executing, even if abandoned: where it ends in the stream of calls. */
   readonly #offsets = new Map<string, number>();
   #process: Connection | null = null;
-  #state: 'loading' | 'ready' | 'broken' = 'loading';
+  #state: 'loading' | 'ready' | 'broken';
   #isClosed = false;
   #sentBytes = 0;
 
-  constructor(events: SessionEvents) {
+  /** @param state `ready` for a process that has loaded its handler under another session */
+  constructor(events: SessionEvents, state: 'loading' | 'ready' = 'loading') {
     this.#events = events;
+    this.#state = state;
   }
 
   /** Whether the last frame of the process is incomplete. */

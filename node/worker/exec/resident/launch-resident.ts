@@ -73,6 +73,8 @@ export async function launchResident(
     members,
     send: pipes.send,
     drainOutput: pipes.drainOutput,
+    lendPipes: pipes.lend,
+    takePipesBack: pipes.takeBack,
     unreadBytes: () => state.unreadBytes,
     freeze: () => freezer.freeze(),
     thaw: () => freezer.thaw(),

@@ -1,8 +1,9 @@
 /** The daemon's ends of the four pipes of a resident process. No other process relays their data. */
-import { closeSync, constants, openSync, readSync } from 'node:fs';
+import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { Socket } from 'node:net';
 import type { Clock } from '../../../lib/ports.ts';
-import type { ProcessListener } from '../../handlers/process-port.ts';
+import type { PipeReference, ProcessListener } from '../../handlers/process-port.ts';
+import { O_PATH } from '../../workspace/untrusted-entry.ts';
 
 const CHUNK_BYTES = 65_536;
 /** The default of /proc/sys/fs/pipe-max-size. It bounds a drain while the process continues to write. */
@@ -42,6 +43,9 @@ const openForReading = (path: string): number => openSync(path, constants.O_RDON
 function openReader(path: string, buffer: Buffer, onData: (bytes: Buffer) => void, clock: Clock) {
   const fd = openForReading(path);
   let paidAtMs = 0;
+  let isLent = false;
+  /** It extends beyond the pause, because the pipe is not polled at once when that ends. */
+  let throttledUntilMs = 0;
   const callback = (length: number): boolean => {
     const startedAtMs = clock.monotonicMs();
     onData(buffer.subarray(0, length));
@@ -50,14 +54,27 @@ function openReader(path: string, buffer: Buffer, onData: (bytes: Buffer) => voi
       Math.min(THROTTLE.burstMs / 2, clock.monotonicMs() - startedAtMs) + length / THROTTLE.copiedBytesPerMs;
     paidAtMs = Math.max(paidAtMs, startedAtMs) + costMs / THROTTLE.share;
     const pauseMs = paidAtMs - startedAtMs - THROTTLE.burstMs / THROTTLE.share;
-    if (pauseMs > 0) clock.after(pauseMs, () => socket.resume());
-    return pauseMs <= 0;
+    if (pauseMs <= 0) return true;
+    throttledUntilMs = Number.POSITIVE_INFINITY;
+    clock.after(pauseMs, () => {
+      throttledUntilMs = clock.monotonicMs() + THROTTLE.burstMs;
+      if (!isLent) socket.resume();
+    });
+    return false;
   };
   const options = { fd, readable: true, writable: false, onread: { buffer, callback } };
   const socket = new Socket(options).on('error', () => undefined);
   return {
+    fd,
+    socket,
+    isThrottled: (): boolean => clock.monotonicMs() < throttledUntilMs,
     drain(): void {
-      if (!socket.destroyed) drain(fd, buffer, onData);
+      if (!socket.destroyed && !isLent) drain(fd, buffer, onData);
+    },
+    setLent(value: boolean): void {
+      isLent = value;
+      if (isLent) socket.pause();
+      else socket.resume();
     },
     [Symbol.dispose]: (): void => void socket.destroy(),
   };
@@ -84,6 +101,12 @@ export function openPipes(paths: readonly string[], listener: ProcessListener, c
     openReader(stderrPath, BUFFERS.output, (bytes) => listener.onOutput('stderr', bytes), clock),
   );
   const opened = opening.move();
+  const readers = [responses, stdout, stderr];
+  let isLent = false;
+  const setLent = (value: boolean): void => {
+    isLent = value;
+    for (const reader of readers) reader.setLent(value);
+  };
   const drainOutput = (): void => {
     stdout.drain();
     stderr.drain();
@@ -91,12 +114,48 @@ export function openPipes(paths: readonly string[], listener: ProcessListener, c
   return {
     send: (frame: Buffer): void => void calls.write(frame),
     drainOutput,
+    /** Reads only the pipes that the event loop is not polling. */
+    drainThrottledOutput(): void {
+      if (stdout.isThrottled()) stdout.drain();
+      if (stderr.isThrottled()) stderr.drain();
+    },
+    lend(): PipeReference[] | null {
+      if (calls.destroyed || calls.writableLength > 0 || readers.some(({ socket }) => socket.destroyed))
+        return null;
+      setLent(true);
+      return [unread, ...readers.map((reader) => reader.fd)].map((each) => ({
+        fd: each,
+        inode: inodeOf(each),
+      }));
+    },
+    takeBack: (): void => setLent(false),
     /** Call it once. Delivers what is left, and returns the number of bytes that the process did not read. */
     close(): number {
       using _ = opened;
       responses.drain();
       drainOutput();
-      return drain(unread, BUFFERS.output);
+      return isLent ? 0 : drain(unread, BUFFERS.output);
     },
   };
+}
+
+function inodeOf(fd: number): string {
+  const { dev, ino } = fstatSync(fd, { bigint: true });
+  return `${dev}:${ino}`;
+}
+
+/** Opens the pipes that the daemon has lent to this process. @throws if the daemon has closed them since */
+export function openLentPipes(
+  daemonPid: number,
+  references: readonly PipeReference[],
+  listener: ProcessListener,
+  clock: Clock,
+): ResidentPipes {
+  using pinned = new DisposableStack();
+  const paths = references.map(({ fd, inode }) => {
+    const own = pinned.adopt(openSync(`/proc/${daemonPid}/fd/${fd}`, O_PATH), closeSync);
+    if (inodeOf(own) !== inode) throw new Error(`descriptor ${fd} of the daemon is no longer the lent pipe`);
+    return `/proc/self/fd/${own}`;
+  });
+  return openPipes(paths, listener, clock);
 }

@@ -1,0 +1,139 @@
+/**
+ * Lends the processes of one site to gateways, which then call them without the daemon.
+ *
+ * A loan occupies all slots of its process, so budgets and quotas hold as if the daemon made the calls. Calls that queue
+ * at the site come first: they have a loan recalled, and fewer processes are lent for a while.
+ */
+import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import { isServer } from '../../../protocols/schema/function.ts';
+import type { CallCache } from '../../../protocols/schema/invocation.ts';
+import type { Clock } from '../../lib/ports.ts';
+import type { CallSpan, ClassMember } from '../../llc/classes/types.ts';
+import type { HandlerProcess } from '../handlers/handler-process.ts';
+import type { CallRunner } from './call-runner.ts';
+import type { SiteProcesses } from './site-processes.ts';
+import type { Borrower, Budget, Loan, LogChunk } from './types.ts';
+
+/** A request waits this long for an idle process, which is long enough for the scaler to start one. */
+export const LOAN_WAIT_MS = 100;
+/** For this long after a recall, no more processes are lent than remained. */
+export const CEILING_MS = 250;
+/** A recalled process that is not back by then has a long call, so another one is recalled too. */
+const RECALL_GAP_MS = 10;
+
+export interface SiteLoansDependencies {
+  readonly member: Pick<ClassMember, 'cache' | 'beginCall'>;
+  readonly processes: Pick<SiteProcesses, 'choose' | 'beginCall'>;
+  readonly runner: Pick<CallRunner, 'executing' | 'occupy'>;
+  readonly onLog: (chunk: LogChunk) => void;
+  /** A process has come back. */
+  readonly onReturn: () => void;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+}
+
+interface Request {
+  readonly borrower: Borrower;
+  readonly sinceMs: number;
+  readonly resolve: (loan: Loan | null) => void;
+}
+
+/** The daemon measures the calls of a function with a curve or a guarantee, and a web server takes no calls by pipe. */
+export const mayLend = (order: Dispatch, budget: Budget): boolean =>
+  budget.busy > 0 && budget.guarantee === null && order.slowdowns === undefined && !isServer(order);
+
+const isSameCache = (a: CallCache, b: CallCache): boolean =>
+  a.class === b.class && a.ways === b.ways && a.mask === b.mask && a.enforcement === b.enforcement;
+
+export class SiteLoans {
+  readonly #deps: SiteLoansDependencies;
+  readonly #requests: Request[] = [];
+  /** Loans that have not been recalled, oldest first. */
+  readonly #open = new Map<HandlerProcess, Borrower>();
+  #ceiling = { loans: 0, setAtMs: Number.NEGATIVE_INFINITY };
+
+  constructor(dependencies: SiteLoansDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** Loans that have not been recalled. */
+  get count(): number {
+    return this.#open.size;
+  }
+
+  /** When the oldest waiting request came. */
+  get waitingSinceMs(): number | undefined {
+    return this.#requests[0]?.sinceMs;
+  }
+
+  /** The caller must call `grant`. */
+  request(borrower: Borrower): Promise<Loan | null> {
+    const sinceMs = this.#deps.clock.monotonicMs();
+    return new Promise((resolve) => this.#requests.push({ borrower, sinceMs, resolve }));
+  }
+
+  /** Serves the requests that came before `beforeMs`, and refuses those that cannot be served. */
+  grant(order: Dispatch, budget: Budget, beforeMs: number): void {
+    const { processes, runner, clock } = this.#deps;
+    for (let first = this.#requests[0]; first !== undefined; first = this.#requests[0]) {
+      const nowMs = clock.monotonicMs();
+      const ceiling = nowMs < this.#ceiling.setAtMs + CEILING_MS ? this.#ceiling.loans : budget.busy;
+      const isRefused =
+        !mayLend(order, budget) || this.count >= ceiling || nowMs - first.sinceMs >= LOAN_WAIT_MS;
+      const hasSlots = runner.executing + budget.concurrency <= budget.busy * budget.concurrency;
+      const process = isRefused || !hasSlots || first.sinceMs > beforeMs ? null : processes.choose(1);
+      if (process === null && !isRefused) return;
+      this.#requests.shift();
+      first.resolve(process && this.#lend(process, first.borrower, order, budget.concurrency));
+    }
+  }
+
+  /** Frees a process for calls that queue at the site. */
+  recallOne(): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const [process] = this.#open.keys();
+    if (process === undefined || nowMs < this.#ceiling.setAtMs + RECALL_GAP_MS) return;
+    this.#recall(process);
+    this.#ceiling = { loans: this.count, setAtMs: nowMs };
+  }
+
+  recallAll(): void {
+    for (const process of this.#open.keys()) this.#recall(process);
+    for (const { resolve } of this.#requests.splice(0)) resolve(null);
+  }
+
+  #recall(process: HandlerProcess): void {
+    this.#open.get(process)?.onRecall();
+    this.#open.delete(process);
+  }
+
+  #lend(process: HandlerProcess, borrower: Borrower, order: Dispatch, slots: number): Loan | null {
+    const { member, processes, runner, onLog, onReturn } = this.#deps;
+    const pipes = process.lend({ onRecall: () => this.#recall(process), onEnd: borrower.onEnd });
+    if (pipes === null) return null;
+    this.#open.set(process, borrower);
+    processes.beginCall(process);
+    const vacate = runner.occupy(slots, order.domain);
+    const endPriority = process.resident?.priority?.begin('call');
+    const span: Promise<CallSpan> = Promise.resolve(member.beginCall());
+    const terms = { pipes, slots, timeLimitMs: order.timeLimitMs, cache: member.cache };
+    return {
+      terms,
+      report: ({ logs, ...activity }) => {
+        process.addActivity(activity);
+        for (const chunk of logs) onLog(chunk);
+        // The borrower tells its callers the cache of the terms.
+        if (!isSameCache(member.cache, terms.cache)) this.#recall(process);
+      },
+      kill: (fault) => process.kill(fault),
+      close: (state) => {
+        this.#open.delete(process);
+        void span.then((begun) => begun.end());
+        endPriority?.();
+        vacate();
+        if (state === 'unusable') process.retire();
+        process.takeBack();
+        onReturn();
+      },
+    };
+  }
+}
