@@ -12,7 +12,7 @@ import { isJson } from '../runtimes/json-syntax.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import { checkConfig, recordDeeds } from './audit.ts';
 import { checkScope, identify, needsToken } from './auth.ts';
-import { ApiError, answerAtOnce, noMaster, notJson, toApiError } from './errors.ts';
+import { ApiError, answerAtOnce, INTERNAL_ERROR, noMaster, notJson, toApiError } from './errors.ts';
 import type { Forwarder } from './forward.ts';
 import { hasBody, isRead, loggable, NOT_MASTER_HEADER } from './http-headers.ts';
 import { isLambdaRequest, LambdaApi } from './lambda/api.ts';
@@ -20,7 +20,7 @@ import { routeSts } from './lambda/caller-identity.ts';
 import { sendLambdaError } from './lambda/errors.ts';
 import { drainRest } from './linger.ts';
 import { registerOpenApi } from './openapi.ts';
-import { RateLimits } from './rate-limits.ts';
+import type { RateLimits } from './rate-limits.ts';
 import { traceIdOfRequest, traceRequest } from './request-trace.ts';
 import { aliasRoutes } from './routes/aliases.ts';
 import { arrayReadRoutes } from './routes/array-reads.ts';
@@ -59,6 +59,8 @@ import { beginWait } from './wait-limit.ts';
 export interface AppContext extends RouteContext {
   readonly logger: Logger;
   readonly forwarder: Forwarder;
+  /** Of this listener. */
+  readonly rates: RateLimits;
   /** Absent if tracing is disabled. */
   readonly tracing?: Tracing | undefined;
   readonly newKey: () => string;
@@ -106,7 +108,7 @@ export function buildApp(context: AppContext): App {
     return refuse(context, request, reply, new ApiError('NOT_FOUND', message));
   });
   const lambda = new LambdaApi(context);
-  admit = admission(app, context, lambda);
+  admit = admission(context, lambda);
   addHooks(app, context, admit);
   registerOpenApi(app, VERSION);
   app.addHook('onRoute', checkConfig);
@@ -161,9 +163,8 @@ const path = (request: FastifyRequest): string => request.url.split('?', 1)[0] a
 type Admission = (request: FastifyRequest, reply: FastifyReply) => Promise<void>;
 
 /** Returns the hook that authenticates a request, checks its scope and applies the rate limits. */
-function admission(app: App, context: AppContext, lambda: LambdaApi): Admission {
-  const { options } = context;
-  const rates = new RateLimits(options, { app, senderOf: context.senderOf });
+function admission(context: AppContext, lambda: LambdaApi): Admission {
+  const { options, rates } = context;
   return async (request, reply) => {
     const startedAtMs = context.clock.monotonicMs();
     reply.raw.once('close', () => {
@@ -282,9 +283,7 @@ function refuse(
       },
       'request failed',
     );
-  const shown =
-    known ??
-    new ApiError('INTERNAL', 'internal error on this node; see its log for the cause, or try again later');
+  const shown = known ?? INTERNAL_ERROR;
   if (shown.code === 'NO_MASTER' && context.senderOf(request) !== null) reply.header(NOT_MASTER_HEADER, '1');
   if (isLambdaRequest(request)) return sendLambdaError(reply, shown);
   return reply

@@ -44,6 +44,13 @@ export function admitCall(
   throw refusal;
 }
 
+export const overShare = ({ subject }: Holder, closesConnection: boolean): ApiError =>
+  new ApiError(
+    'QUEUE_FULL',
+    `${subject} has too many requests in progress for its share of this node's connections; this request did not start, so retry later or use another node`,
+    { 'retry-after': '1', ...(closesConnection && { connection: 'close' }) },
+  );
+
 type Account = readonly [key: string, weight: number];
 
 /** The top-level tenant counts too, because a tenant can name any number of sub-tenants. */
@@ -85,7 +92,7 @@ export class ConnectionShares {
   readonly #listener: Pool;
   /** The limit per address is shared in the same way, because a load balancer sends all tenants and its own probes. */
   readonly #networks = new Map<string, Pool>();
-  readonly #networkOf = new WeakMap<Socket, string | null>();
+  readonly #socketNetworks = new WeakMap<Socket, string | null>();
   readonly #holding = new WeakSet<FastifyReply>();
 
   constructor(limits: ConnectionLimits) {
@@ -119,26 +126,22 @@ export class ConnectionShares {
   hold(reply: FastifyReply, holder: Holder): ApiError | null {
     if (reply.raw.destroyed || this.#holding.has(reply)) return null;
     const { socket, complete } = reply.request.raw;
-    const release = this.take(holder, this.#remoteNetwork(socket));
-    if (release === null)
-      return new ApiError(
-        'QUEUE_FULL',
-        `${holder.subject} has too many requests in progress for its share of this node's connections; this request did not start, so retry later or use another node`,
-        // Closing before the body is read could reset the connection and lose the response.
-        { 'retry-after': '1', ...(complete && { connection: 'close' }) },
-      );
+    const release = this.take(holder, this.networkOf(socket));
+    // Closing before the body is read could reset the connection and lose the response.
+    if (release === null) return overShare(holder, complete);
     this.#holding.add(reply);
     // A streamed response already has as many listeners as Node allows without a warning.
     reply.raw.setMaxListeners(reply.raw.getMaxListeners() + 1).once('close', release);
     return null;
   }
 
-  #remoteNetwork(socket: Socket): string | null {
-    let network = this.#networkOf.get(socket);
+  /** Null for loopback. */
+  networkOf(socket: Socket): string | null {
+    let network = this.#socketNetworks.get(socket);
     if (network === undefined) {
       const address = socket.remoteAddress;
       network = address === undefined || isLoopback(address) ? null : networkOf(address);
-      this.#networkOf.set(socket, network);
+      this.#socketNetworks.set(socket, network);
     }
     return network;
   }

@@ -80,6 +80,12 @@ export class Connections {
     return (this.#callers.get(socket)?.refusal ?? null) !== null;
   }
 
+  /** Whether the connection is within the limits, with no decision pending. */
+  isAdmitted(socket: Duplex): boolean {
+    const caller = this.#callers.get(socket);
+    return caller !== undefined && caller.refusal === null && caller.verdict === null;
+  }
+
   /** Protects a connection from eviction. Call the result once, when the response has closed. */
   beginRequest(socket: Duplex): Cancel {
     const caller = this.#callers.get(socket);
@@ -107,8 +113,8 @@ export class Connections {
       refusal: null,
       verdict: null,
     };
+    this.#callers.set(raw, caller);
     if (byTls) this.#expectHandshake(caller);
-    else this.#callers.set(raw, caller);
     const { maxConnections, maxConnectionsPerAddress } = this.#limits;
     const isLocal = isLoopback(address);
     if (!isLocal && (this.#counted.get(network) ?? 0) >= maxConnectionsPerAddress && !this.#evict(network))

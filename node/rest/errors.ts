@@ -40,6 +40,11 @@ export class ApiError extends Error {
   }
 }
 
+export const INTERNAL_ERROR = new ApiError(
+  'INTERNAL',
+  'internal error on this node; see its log for the cause, or try again later',
+);
+
 export function failureToError(failure: ApiFailure): ApiError {
   const seconds = String(Math.max(1, Math.ceil(failure.retryAfterSeconds ?? 1)));
   return new ApiError(

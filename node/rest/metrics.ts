@@ -1,15 +1,17 @@
 /** Prometheus metrics of one node, in a registry of its own. Names follow the glossary and the log. */
 
-import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
+import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import type { Cancel } from '../lib/ports.ts';
 import type { RestBackend } from './backend.ts';
+import type { CallGateways } from './handoff.ts';
 import { InvocationMetrics } from './invocation-metrics.ts';
 import { countRuns } from './run-metrics.ts';
+import { WeightedHistogram } from './weighted-histogram.ts';
 
 export class RestMetrics {
   readonly #registry = new Registry();
   readonly #backend: RestBackend;
-  readonly #requests: Histogram<'method' | 'route' | 'status'>;
+  readonly #requests: WeightedHistogram<'method' | 'route' | 'status'>;
   readonly #forwards: Counter<'outcome'>;
   readonly #node: ReturnType<typeof nodeGauges>;
   readonly #cluster: ReturnType<typeof clusterGauges>;
@@ -20,13 +22,14 @@ export class RestMetrics {
   constructor(backend: RestBackend) {
     this.#backend = backend;
     const registers = [this.#registry];
-    this.#requests = new Histogram({
-      name: 'fsched_http_request_duration_seconds',
-      help: 'Time from the request headers to the end of the response. Status 499 means that the client disconnected.',
-      labelNames: ['method', 'route', 'status'],
-      buckets: [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60, 600],
-      registers,
-    });
+    this.#requests = new WeightedHistogram(
+      {
+        name: 'fsched_http_request_duration_seconds',
+        help: 'Time from the request headers to the end of the response. Status 499 means that the client disconnected.',
+        buckets: [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60, 600],
+      },
+      this.#registry,
+    );
     this.#forwards = new Counter({
       name: 'fsched_http_forward_attempts_total',
       help: 'Attempts to forward a request to the master, by outcome.',
@@ -49,8 +52,39 @@ export class RestMetrics {
     return this.#registry.contentType;
   }
 
-  observeRequest(method: string, route: string, status: number, seconds: number): void {
-    this.#requests.observe({ method, route, status: String(status) }, seconds);
+  observeRequest(method: string, route: string, status: number, seconds: number, count = 1): void {
+    this.#requests.observe({ method, route, status: String(status) }, seconds, count);
+  }
+
+  watchGateways(gateways: Pick<CallGateways, 'status'>): void {
+    const registers = [this.#registry];
+    new Gauge({
+      name: 'fsched_gateways',
+      help: 'Gateway processes that are running.',
+      registers,
+      collect() {
+        this.set(gateways.status.running);
+      },
+    });
+    new Counter({
+      name: 'fsched_gateway_failures_total',
+      help: 'Gateway processes that crashed or stopped responding.',
+      registers,
+      collect() {
+        this.reset();
+        this.inc(gateways.status.failures);
+      },
+    });
+    new Counter({
+      name: 'fsched_gateway_calls_total',
+      help: 'Direct calls that gateways executed on a borrowed process, or forwarded to the daemon.',
+      labelNames: ['path'],
+      registers,
+      collect() {
+        this.reset();
+        for (const [path, count] of Object.entries(gateways.status.calls)) this.inc({ path }, count);
+      },
+    });
   }
 
   countForward(outcome: string): void {

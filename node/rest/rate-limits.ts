@@ -2,12 +2,13 @@
  * Per-caller rate limits. Requests are counted by token, by address for anonymous callers, and by member for forwarded
  * requests. Trusted local users are exempt, because they could stop the node anyway.
  */
-import rateLimit from '@fastify/rate-limit';
 import type { FastifyRequest } from 'fastify';
+import { LRUCache } from 'lru-cache';
 import type { NodeId } from '../../protocols/schema/fields.ts';
+import type { TokenId } from '../../protocols/schema/token.ts';
+import type { Clock } from '../lib/ports.ts';
 import { networkOf } from '../net/addresses.ts';
 import { ApiError } from './errors.ts';
-import type { App } from './routes/context.ts';
 
 /** Long enough to absorb a burst such as a page reload, and short enough for a client to wait out. */
 const WINDOW_MS = 5_000;
@@ -15,6 +16,8 @@ const WINDOW_MS = 5_000;
 const MEMBER_FACTOR = 20;
 /** Direct invocations need no commit, and their queues are bounded. They are counted apart from other requests. */
 const INVOCATION_FACTOR = 100;
+/** A gateway reserves at most this share of a window at a time, which bounds what it can leave unused. */
+const MAX_RESERVED_SHARE = 0.01;
 /** The maximum number of counters. The least recently used one is evicted. */
 const MOST_CALLERS = 5_000;
 /** These routes have separate counters, so that monitoring still works for a caller that is over its limit. */
@@ -27,27 +30,27 @@ export interface RateLimitOptions {
   readonly rateLimit: number | null;
 }
 
+interface RateLimitDependencies {
+  readonly senderOf: (request: FastifyRequest) => NodeId | null;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+}
+
+/** A fixed window, which starts with its caller's first request. */
+interface Window {
+  count: number;
+  readonly endsAtMs: number;
+}
+
 export class RateLimits {
   readonly #options: RateLimitOptions;
-  readonly #senderOf: (request: FastifyRequest) => NodeId | null;
-  readonly #limits = new WeakMap<FastifyRequest, { readonly key: string; readonly max: number }>();
-  #count: ReturnType<App['createRateLimit']> | null = null;
+  readonly #senderOf: RateLimitDependencies['senderOf'];
+  readonly #clock: RateLimitDependencies['clock'];
+  readonly #windows = new LRUCache<string, Window>({ max: MOST_CALLERS });
 
-  constructor(
-    options: RateLimitOptions,
-    dependencies: { readonly app: App; readonly senderOf: (request: FastifyRequest) => NodeId | null },
-  ) {
+  constructor(options: RateLimitOptions, { senderOf, clock }: RateLimitDependencies) {
     this.#options = options;
-    this.#senderOf = dependencies.senderOf;
-    const { app } = dependencies;
-    app.register(rateLimit, { global: false, cache: MOST_CALLERS });
-    app.after(() => {
-      this.#count = app.createRateLimit({
-        keyGenerator: (request) => this.#limits.get(request)?.key ?? '',
-        max: (request) => this.#limits.get(request)?.max ?? 0,
-        timeWindow: WINDOW_MS,
-      });
-    });
+    this.#senderOf = senderOf;
+    this.#clock = clock;
   }
 
   /**
@@ -92,15 +95,43 @@ export class RateLimits {
       : this.#check(request, `token ${tokenId}`));
   }
 
-  async #check(request: FastifyRequest, who: string, factor = 1): Promise<void> {
-    const { rateLimit: perSecond } = this.#options;
-    if (this.#count === null || perSecond === null) return;
-    const watch = WATCHED.has(request.routeOptions.url ?? '') ? ' watch' : '';
-    this.#limits.set(request, { key: who + watch, max: ((perSecond * WINDOW_MS) / 1000) * factor });
-    const counted = await this.#count(request);
-    if (counted.isAllowed || !counted.isExceeded) return;
-    const seconds = Math.max(1, counted.ttlInSeconds);
-    const message = `rate limit exceeded: at most ${counted.max} requests in ${WINDOW_MS / 1000} s (--rate-limit); retry in ${seconds} s`;
+  /** Counts up to `wanted` direct calls in advance. They may be made for `leftMs`, until the window ends. */
+  reserveCalls(tokenId: TokenId, wanted: number): { readonly count: number; readonly leftMs: number } {
+    const max = this.#limitOf(INVOCATION_FACTOR);
+    if (max === null) return { count: wanted, leftMs: WINDOW_MS };
+    const nowMs = this.#clock.monotonicMs();
+    const window = this.#windowOf(`calls ${tokenId}`, nowMs);
+    const count = Math.max(0, Math.min(wanted, Math.ceil(max * MAX_RESERVED_SHARE), max - window.count));
+    window.count += count;
+    return { count, leftMs: window.endsAtMs - nowMs };
+  }
+
+  async #check(request: FastifyRequest, caller: string, factor = 1): Promise<void> {
+    const max = this.#limitOf(factor);
+    if (max === null) return;
+    const nowMs = this.#clock.monotonicMs();
+    const window = this.#windowOf(
+      WATCHED.has(request.routeOptions.url ?? '') ? `${caller} watch` : caller,
+      nowMs,
+    );
+    if (++window.count <= max) return;
+    const seconds = Math.max(1, Math.ceil((window.endsAtMs - nowMs) / 1000));
+    const message = `rate limit exceeded: at most ${max} requests in ${WINDOW_MS / 1000} s (--rate-limit); retry in ${seconds} s`;
     throw new ApiError('RATE_LIMITED', message, { 'retry-after': String(seconds) });
+  }
+
+  /** Requests per window; null without a limit. */
+  #limitOf(factor: number): number | null {
+    const { rateLimit } = this.#options;
+    return rateLimit === null ? null : ((rateLimit * WINDOW_MS) / 1000) * factor;
+  }
+
+  #windowOf(caller: string, nowMs: number): Window {
+    let window = this.#windows.get(caller);
+    if (window === undefined || nowMs >= window.endsAtMs) {
+      window = { count: 0, endsAtMs: nowMs + WINDOW_MS };
+      this.#windows.set(caller, window);
+    }
+    return window;
   }
 }

@@ -4,7 +4,13 @@
  * listener and application, with the same timeouts, certificate and shutdown.
  */
 import { once } from 'node:events';
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import {
+  createServer,
+  type IncomingMessage,
+  type RequestListener,
+  type Server,
+  type ServerResponse,
+} from 'node:http';
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -22,10 +28,12 @@ import { Connections } from './connections.ts';
 import { ApiError, answerAtOnce } from './errors.ts';
 import { Forwarder } from './forward.ts';
 import { buildFunctionUrlApp } from './function-urls/app.ts';
+import { type CallGateways, type CallListener, handOff } from './handoff.ts';
 import { RestMetrics } from './metrics.ts';
 import { NextMaster } from './next-master.ts';
 import { type RestOptions, restDefaults } from './options.ts';
 import { Pace } from './pace.ts';
+import { RateLimits } from './rate-limits.ts';
 import type { App } from './routes/context.ts';
 import { certificateTrouble, loadTls, TlsError, type TlsFiles, type TlsPair } from './tls.ts';
 import { isWebSocketHandshake, responseToHandshake } from './upgrades.ts';
@@ -46,6 +54,8 @@ export interface RestDependencies extends Pick<DoorDependencies, 'localUser'> {
   readonly logger: Logger;
   /** Absent if tracing is disabled. */
   readonly tracing?: Tracing;
+  /** Absent if the daemon serves all calls itself. */
+  readonly createGateways?: ((listener: CallListener) => CallGateways) | undefined;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -123,6 +133,7 @@ class FastifyRestServer implements RestServer {
   readonly #deps: RestDependencies;
   readonly #app: App;
   readonly #urlApp: App | null;
+  readonly #gateways: CallGateways | undefined;
   functionUrls: string | null = null;
   readonly #senders = new WeakMap<Duplex, NodeId>();
   /** Requests refused without `100 Continue`. Their connections must close, because a body may or may not follow. */
@@ -156,37 +167,45 @@ class FastifyRestServer implements RestServer {
       metrics.stop();
     };
     const onAttempt = (outcome: string) => metrics.countForward(outcome);
+    // For a forwarded request, `raw.socket` is the mesh stream.
+    const senderOf: AppContext['senderOf'] = ({ raw }) => this.#senders.get(raw.socket) ?? null;
+    // Each listener has its own limits, so public traffic cannot lock operators out of the API.
+    const newLimits = () => ({
+      shares: new ConnectionShares(options),
+      rates: new RateLimits(options, { senderOf, clock }),
+    });
+    const limits = newLimits();
+    const gateways = dependencies.createGateways?.({ ...limits, options, metrics, tls: () => this.#tls });
+    this.#gateways = gateways;
+    if (gateways !== undefined) metrics.watchGateways(gateways);
     const context: AppContext = {
+      ...limits,
+      gateways,
       options,
       backend,
       metrics,
       logger,
       clock,
       nextMaster,
-      shares: new ConnectionShares(options),
       stopping: this.#stopping.signal,
       newKey: () => random.id(),
       forwarder: new Forwarder(options, { backend, nextMaster, logger, clock, random, onAttempt }),
       localUser,
       tracing: dependencies.tracing,
-      // For a forwarded request, `raw.socket` is the mesh stream.
-      senderOf: ({ raw }) => this.#senders.get(raw.socket) ?? null,
+      senderOf,
       mustClose: (request) => this.#state === 'stopping' || this.#refused.has(request),
       functionUrlOf: (task) =>
         this.functionUrls?.replace('*', hostPrefixOf(task.name, tenantOf(task))) ?? null,
-      // Each listener has its own connection limits, so public traffic cannot lock operators out of the API.
-      serverFactory: (handler) => {
-        const connections = new Connections(options, { clock, localUser });
-        const server = this.#createServer(handler, options.tls !== null, connections);
-        connections.limit(server);
-        this.#listeners.push(server);
-        return server;
-      },
+      serverFactory: (handler) => this.#createListener(handler, gateways),
     };
     this.#app = buildApp(context);
     this.#urlApp =
       options.functionUrls &&
-      buildFunctionUrlApp(options.functionUrls.domain, { ...context, shares: new ConnectionShares(options) });
+      buildFunctionUrlApp(options.functionUrls.domain, {
+        ...context,
+        ...newLimits(),
+        serverFactory: (handler) => this.#createListener(handler),
+      });
     if (this.#urlApp !== null) this.#acceptWebSockets(this.#urlApp.server);
     this.#internal = this.#createServer((request, response) => this.#app.routing(request, response), false);
     this.#internal.on('clientError', answerBrokenRequest);
@@ -201,6 +220,7 @@ class FastifyRestServer implements RestServer {
     if (this.#state !== 'new') throw new RestServerError('STOPPED', 'the REST server was already started');
     if (tls !== null) await this.#startTls(tls);
     const address = await listen(this.#app, this.#options, REST);
+    await this.#gateways?.start();
     const scheme = tls === null ? 'http' : 'https';
     this.#state = 'serving';
     this.#pace.start();
@@ -231,6 +251,7 @@ class FastifyRestServer implements RestServer {
       const trouble = certificateTrouble(pair, this.#deps.clock.nowMs());
       if (trouble?.refused) throw new TlsError('CERTIFICATE', trouble.message);
       this.#show(pair);
+      this.#gateways?.reloadTls();
       logger.info({ validTo: new Date(pair.validToMs).toISOString() }, 'certificate reloaded');
       if (trouble !== null) logger.warn({}, trouble.message);
     } catch (error) {
@@ -285,11 +306,16 @@ class FastifyRestServer implements RestServer {
     for (const server of this.#listeners) (server as HttpsServer).setSecureContext(pair.secureContext);
   }
 
-  #createServer(
-    handler: (request: IncomingMessage, response: ServerResponse) => void,
-    tls: boolean,
-    connections?: Connections,
-  ): Server {
+  #createListener(handler: RequestListener, gateways?: CallGateways): Server {
+    const connections = new Connections(this.#options, this.#deps);
+    const server = this.#createServer(handler, this.#options.tls !== null, connections);
+    if (gateways !== undefined) handOff(server, connections, gateways);
+    connections.limit(server);
+    this.#listeners.push(server);
+    return server;
+  }
+
+  #createServer(handler: RequestListener, tls: boolean, connections?: Connections): Server {
     const { headersTimeoutMs, requestTimeoutMs, keepAliveMs, keepAliveGraceMs } = this.#options;
     const serve = (request: IncomingMessage, response: ServerResponse) => {
       const { socket } = request;
@@ -365,11 +391,11 @@ class FastifyRestServer implements RestServer {
         this.#listeners.map((server) => new Promise((resolve) => server.close(resolve))),
       );
       for (const server of this.#listeners) server.closeIdleConnections();
-      await this.#idle();
+      await Promise.all([this.#idle(), this.#gateways?.stop()]);
       for (const server of this.#listeners) server.closeAllConnections();
       for (const stream of this.#streams) stream.destroy();
       await closed;
-    }
+    } else await this.#gateways?.stop();
     await this.#app.close();
     await this.#urlApp?.close();
   }

@@ -20,7 +20,7 @@ export interface Reach {
 }
 
 /** @throws ApiError if the header has an invalid name, or a tenant that the token cannot access */
-export function reachOf({ headers, principal }: FastifyRequest): Reach {
+export function reachOf({ headers, principal }: Pick<FastifyRequest, 'headers' | 'principal'>): Reach {
   const asked = headers[TENANT_HEADER];
   const bound = principal?.tenant ?? null;
   if (asked === undefined) return { own: bound ?? DEFAULT_TENANT, within: bound };

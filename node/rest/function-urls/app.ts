@@ -16,7 +16,6 @@ import { eventTooLarge, RawBodies } from '../lambda/raw-body.ts';
 import { ALGORITHM } from '../lambda/sigv4.ts';
 import { drainRest } from '../linger.ts';
 import type { Principal } from '../principal.ts';
-import { RateLimits } from '../rate-limits.ts';
 import { traceOf, traceRequest } from '../request-trace.ts';
 import type { App } from '../routes/context.ts';
 import { ClientStream } from './client-stream.ts';
@@ -40,12 +39,8 @@ export function buildFunctionUrlApp(domain: string, context: AppContext): App {
     schemaController: NO_SCHEMAS,
     clientErrorHandler: answerBrokenRequest,
   }).withTypeProvider();
-  const gateway = new Gateway(
-    domain,
-    context,
-    new RateLimits(context.options, { app, senderOf: () => null }),
-  );
-  const serve = (_request: unknown, reply: FastifyReply): Promise<void> => gateway.serve(reply);
+  const urls = new FunctionUrls(domain, context);
+  const serve = (_request: unknown, reply: FastifyReply): Promise<void> => urls.serve(reply);
   // The hook responds before fastify would parse the body.
   app.all(ROUTE, { config: { isDirect: () => true }, onRequest: serve }, serve);
   app.setNotFoundHandler(({ method }, reply) => {
@@ -59,16 +54,14 @@ export function buildFunctionUrlApp(domain: string, context: AppContext): App {
   return app;
 }
 
-class Gateway {
+class FunctionUrls {
   readonly #domain: string;
   readonly #context: AppContext;
-  readonly #rates: RateLimits;
   readonly #bodies = new RawBodies();
 
-  constructor(domain: string, context: AppContext, rates: RateLimits) {
+  constructor(domain: string, context: AppContext) {
     this.#domain = domain;
     this.#context = context;
-    this.#rates = rates;
   }
 
   async serve(reply: FastifyReply): Promise<void> {
@@ -179,7 +172,7 @@ class Gateway {
   async #admit(reply: FastifyReply, destination: Destination): Promise<void> {
     const { request } = reply;
     let counted: Promise<void> | undefined;
-    const countAnonymous = (): Promise<void> => (counted ??= this.#rates.countStranger(request));
+    const countAnonymous = (): Promise<void> => (counted ??= this.#context.rates.countStranger(request));
     const refuse = async (error: unknown): Promise<never> => {
       await countAnonymous();
       throw error;
@@ -189,7 +182,7 @@ class Gateway {
     request.principal = isPublic
       ? null
       : await this.#authorize(reply, destination.tenant, countAnonymous).catch(refuse);
-    await (isPublic ? this.#rates.countPublicCall(request) : this.#rates.countKnown(request));
+    await (isPublic ? this.#context.rates.countPublicCall(request) : this.#context.rates.countKnown(request));
   }
 
   async #authorize(reply: FastifyReply, tenant: string, mayWait: () => Promise<void>): Promise<Principal> {

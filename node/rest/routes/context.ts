@@ -9,6 +9,7 @@ import type { DoorDependencies } from '../auth.ts';
 import type { RestBackend } from '../backend.ts';
 import type { ConnectionShares } from '../connection-shares.ts';
 import { ApiError } from '../errors.ts';
+import type { CallGateways } from '../handoff.ts';
 import type { RestMetrics } from '../metrics.ts';
 import type { NextMaster } from '../next-master.ts';
 import type { RestOptions } from '../options.ts';
@@ -61,6 +62,8 @@ export interface RouteContext extends Pick<DoorDependencies, 'senderOf' | 'local
   readonly nextMaster: NextMaster;
   /** The connection shares of the listener that serves these routes. */
   readonly shares: ConnectionShares;
+  /** Absent if this node runs no gateway processes. */
+  readonly gateways?: Pick<CallGateways, 'shouldMove'> | undefined;
   readonly clock: Clock;
   /** Null: this node serves no function URLs. */
   readonly functionUrlOf: (owner: Pick<Task, 'name' | 'tenant'>) => string | null;

@@ -4,7 +4,7 @@ import type { Static } from 'typebox';
 import { MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
 import { isTerminal } from '../../../protocols/schema/run.ts';
 import { invokeByName } from '../../invoke/invoke-by-name.ts';
-import { cacheHeader } from '../cache-header.ts';
+import { INVOKE_ROUTE, JSON_TYPE, presentCall } from '../call-response.ts';
 import { admitCall, functionSubject } from '../connection-shares.ts';
 import { ApiError, unwrap } from '../errors.ts';
 import { traceOf } from '../request-trace.ts';
@@ -21,7 +21,6 @@ type InvokeRequest = FastifyRequest<{
   Querystring: Static<typeof InvokeQuery>;
 }>;
 
-const JSON_TYPE = 'application/json; charset=utf-8';
 const EMPTY_EVENT = Buffer.from('{}');
 
 /** Also called before the query is validated. */
@@ -43,7 +42,7 @@ export function invokeRoutes(app: App, context: RouteContext & { readonly newKey
   };
   app.route({
     method: 'POST',
-    url: '/functions/:name/invoke',
+    url: INVOKE_ROUTE,
     bodyLimit: MAX_EVENT_BYTES,
     config: { repeatable: true, scope: 'submit', isDirect, waitsFor },
     schema: {
@@ -85,29 +84,16 @@ async function invokeDirectly(
   const call = { requestId, event, wantsLogTail: query.logs === true, ...traceOf(request) };
   reply.header('fsched-request-id', requestId);
   const target = qualify(request, params.name);
-  admitCall(reply, unwrap(await invoker.resolve(target.name, target.tenant)), context);
-  const { task, result } = unwrap(await invokeByName(invoker, target, call, () => reply.raw.destroyed));
-  const coldStart =
-    result.coldStartMs === undefined ? '' : `, cold-start;dur=${result.coldStartMs.toFixed(1)}`;
-  reply
-    .headers(cacheHeader(result))
-    .header('fsched-version', task.version)
-    .header('server-timing', `handler;dur=${result.durationMs.toFixed(3)}${coldStart}`);
-  if (result.logTail !== undefined)
-    reply.header('fsched-log-tail', Buffer.from(result.logTail).toString('base64'));
-  if (result.type === 'value') {
-    reply.type(JSON_TYPE);
-    return result.value;
-  }
-  const { failure, error } = result;
-  reply.code(422);
-  return {
-    code: 'UNPROCESSABLE',
-    message: `${error.type}: ${error.message}`,
-    request_id: requestId,
-    failure,
-    exception: error,
-  };
+  const drawn = unwrap(await invoker.resolve(target.name, target.tenant));
+  admitCall(reply, drawn, context);
+  const { task, result } = unwrap(
+    await invokeByName(invoker, target, call, () => reply.raw.destroyed, drawn),
+  );
+  const response = presentCall(result, requestId, task.version ?? 1);
+  reply.code(response.status).headers(response.headers);
+  if (context.senderOf(request) === null && context.gateways?.shouldMove(request.raw))
+    reply.header('connection', 'close');
+  return response.body;
 }
 
 async function invokeDurably(

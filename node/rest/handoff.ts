@@ -1,0 +1,90 @@
+/**
+ * Lets gateway processes (node/gateway/) serve the connections of the REST listener. The daemon still accepts every
+ * connection and retains its descriptor, so connection limits hold for the node, and a gateway can return it.
+ */
+import type { IncomingMessage, Server } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Cancel } from '../lib/ports.ts';
+import type { ConnectionShares } from './connection-shares.ts';
+import type { Connections } from './connections.ts';
+import type { RestMetrics } from './metrics.ts';
+import type { RestOptions } from './options.ts';
+import type { RateLimits } from './rate-limits.ts';
+import type { TlsPair } from './tls.ts';
+
+export interface HandedConnection {
+  /** The daemon's descriptor, from which nothing has been read. Destroying it ends the connection's accounting. */
+  readonly raw: Socket;
+  /** An idle connection may be evicted to admit another. */
+  setIdle(isIdle: boolean): void;
+  /** Serves a plain connection in the daemon, starting with bytes that the gateway has read. */
+  resume(bytes: Uint8Array): void;
+  /** Serves a TLS connection in the daemon, through a stream of its decrypted bytes. */
+  resumeThrough(tunnel: Socket): void;
+}
+
+/** The state of the REST listener that its gateways share. */
+export interface CallListener {
+  readonly options: RestOptions;
+  readonly rates: Pick<RateLimits, 'reserveCalls'>;
+  readonly shares: Pick<ConnectionShares, 'take' | 'networkOf'>;
+  readonly metrics: Pick<RestMetrics, 'observeRequest'>;
+  readonly tls: () => TlsPair | null;
+}
+
+export interface CallGateways {
+  readonly status: {
+    readonly running: number;
+    readonly failures: number;
+    readonly calls: Readonly<Record<'borrowed' | 'forwarded', number>>;
+  };
+  start(): Promise<void>;
+  stop(): Promise<void>;
+  /** False if no gateway is running. */
+  take(connection: HandedConnection): boolean;
+  /** Counts a direct call that the daemon serves. True if its client should reconnect, to reach a gateway. */
+  shouldMove(request: IncomingMessage): boolean;
+  reloadTls(): void;
+}
+
+/** Offers each admitted connection to the gateways first. Call it before `connections.limit(server)`. */
+export function handOff(
+  server: Server,
+  connections: Connections,
+  gateways: Pick<CallGateways, 'take'>,
+): void {
+  const usesTls = 'setSecureContext' in server;
+  const ownListeners = server.listeners('connection') as ((socket: Socket) => void)[];
+  // `net.Server` reads this option from itself, but `http.Server` does not pass it on.
+  const setPausing = (pauseOnConnect: boolean): unknown => Object.assign(server, { pauseOnConnect });
+  const serve = (raw: Socket): void => {
+    // A TLS server would pause the TLS socket as well.
+    setPausing(false);
+    for (const listener of ownListeners) listener.call(server, raw);
+    setPausing(true);
+    if (!usesTls) raw.resume();
+  };
+  setPausing(true);
+  server.removeAllListeners('connection').on('connection', (raw: Socket) => {
+    if (!connections.isAdmitted(raw)) return serve(raw);
+    let endRequest: Cancel | null = null;
+    const setIdle = (isIdle: boolean): void => {
+      if (isIdle) endRequest?.();
+      endRequest = isIdle ? null : (endRequest ?? connections.beginRequest(raw));
+    };
+    const resume = (bytes: Uint8Array): void => {
+      setIdle(true);
+      raw.unshift(bytes);
+      serve(raw);
+    };
+    const resumeThrough = (tunnel: Socket): void => {
+      setIdle(true);
+      // Rate limits and the trust in local users go by these.
+      for (const key of ['remoteAddress', 'remotePort', 'localAddress', 'localPort'] as const)
+        Object.defineProperty(tunnel, key, { value: raw[key] });
+      server.emit('secureConnection', tunnel);
+    };
+    if (gateways.take({ raw, setIdle, resume, resumeThrough })) setIdle(false);
+    else serve(raw);
+  });
+}
