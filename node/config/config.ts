@@ -51,6 +51,8 @@ export interface NodeConfig {
   readonly proxyTimeout: number | 'auto' | null;
   /** REST requests per second for each caller. Null means unlimited. @default 200 */
   readonly rateLimit: number | null;
+  /** Processes that serve direct calls beside the daemon. `auto` starts them only under load. @default auto */
+  readonly gateways: number | 'auto';
   /** How LLC partitions are enforced. @default auto */
   readonly llc: 'auto' | 'resctrl' | 'emulated' | 'unenforced';
   /** Overrides the detected cache geometry. @default null */
@@ -209,6 +211,7 @@ export const FIXED_DEFAULTS = {
   allowedHost: [],
   proxyTimeout: 'auto',
   rateLimit: 200,
+  gateways: 'auto',
   llc: 'auto',
   llcGeometry: null,
   poolBandwidth: null,

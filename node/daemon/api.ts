@@ -10,6 +10,7 @@ import { invite } from '../service/invitation.ts';
 import { TokenAuthenticator } from '../service/token-auth.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
+import { gatewayFactory } from './gateways.ts';
 import type { InvocationParts } from './invocations.ts';
 import type { MasterParts } from './master.ts';
 import type { MembershipParts } from './membership.ts';
@@ -84,6 +85,7 @@ export function createApi(
     {
       ...{ ...ports, ...traces, backend, logger: log('rest') },
       localUser: (socket) => callers.trusted(socket),
+      createGateways: gatewayFactory(context, parts, backend),
     },
   );
   health.add(() => rest.certificateTrouble());

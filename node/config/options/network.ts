@@ -124,4 +124,10 @@ export const NETWORK_OPTIONS: readonly NodeOption[] = [
     'requests per second for each token and each address, or none',
     parseOrNone(parseCount(1, 1_000_000)),
   ),
+  option(
+    'gateways',
+    'N',
+    'processes that serve direct calls beside the daemon; auto starts one per four CPUs under load',
+    (value) => (value === 'auto' ? succeed(value) : parseCount(0, 64)(value)),
+  ),
 ];

@@ -1,0 +1,190 @@
+/**
+ * A handler process whose pipes the daemon has lent to this gateway. Calls use the same session, time limits and log
+ * rules as in the daemon. The daemon still owns the process: it kills it, and reports how it ended.
+ */
+import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import type { Cancel, Clock } from '../../lib/ports.ts';
+import { CallLog, errorChunk } from '../../worker/functions/call-log.ts';
+import { type CallProcess, DirectCall } from '../../worker/functions/direct-call.ts';
+import type { LoanEnd, LoanTerms, LogChunk } from '../../worker/functions/types.ts';
+import { explainAbort, type Fault } from '../../worker/handlers/faults.ts';
+import type { ProcessListener } from '../../worker/handlers/process-port.ts';
+import { Session } from '../../worker/handlers/session.ts';
+import type { Notice } from '../messages.ts';
+import { LoanTally } from './loan-tally.ts';
+import type { LentPipes } from './ordered-pipes.ts';
+
+export const REPORT_MS = 50;
+/** A process goes back after this long without a call. */
+export const UNUSED_MS = 50;
+/** A process that logs more than this per report goes back, because the daemon has the rules for dropping logs. */
+export const MAX_LOG_CHARS = 1024 ** 2;
+const MAX_UNSENT_BATCHES = 16;
+const NO_OUTPUT = new Uint8Array();
+
+export interface BorrowedDependencies {
+  /** @throws if the pipes are gone, or are not the expected ones */
+  readonly openPipes: (pipes: LoanTerms['pipes'], listener: ProcessListener) => LentPipes;
+  readonly send: (notice: Notice) => void;
+  /** Writes that the daemon has not read yet. */
+  readonly unsentBatches: () => number;
+  readonly clock: Clock;
+}
+
+interface Dependencies extends BorrowedDependencies {
+  /** It has stopped taking calls for another reason than being unused. */
+  readonly onChange: () => void;
+  readonly onReturned: () => void;
+}
+
+export class BorrowedProcess implements CallProcess {
+  readonly session: Session;
+  readonly uses = { call: 0 };
+  readonly resident = null;
+  readonly startupMs = null;
+  usedAtMs: number;
+  readonly #loan: number;
+  readonly #terms: LoanTerms;
+  readonly #deps: Dependencies;
+  readonly #pipes: LentPipes;
+  readonly #tally: LoanTally;
+  readonly #cancelReports: Cancel;
+  #state: 'serving' | 'recalled' | 'returned' = 'serving';
+  #isUsable = true;
+  #ended: LoanEnd | null = null;
+  /** Calls whose result has not been tallied. It trails `uses`. */
+  #pending = 0;
+  #unreadBytes = 0;
+  #background: CallLog | null = null;
+
+  /** Null if its pipes cannot be opened. The loan has then been returned. */
+  static open(loan: number, terms: LoanTerms, dependencies: Dependencies): BorrowedProcess | null {
+    try {
+      return new BorrowedProcess(loan, terms, dependencies);
+    } catch {
+      dependencies.send({ type: 'loan-returned', loan, state: 'unopened' });
+      return null;
+    }
+  }
+
+  private constructor(loan: number, terms: LoanTerms, dependencies: Dependencies) {
+    const { clock, send, openPipes } = dependencies;
+    this.#loan = loan;
+    this.#terms = terms;
+    this.#deps = dependencies;
+    this.usedAtMs = clock.monotonicMs();
+    this.#tally = new LoanTally(this.usedAtMs);
+    this.session = new Session(
+      {
+        onReady: () => undefined,
+        onRetire: () => this.retire(),
+        onFault: (fault) => {
+          send({ type: 'loan-fault', loan, fault });
+          this.retire();
+        },
+        onOutput: (stream, bytes) => {
+          this.#background ??= new CallLog(null, this.#onLog);
+          if (this.#isUsable && !this.#background.write(stream, bytes)) this.retire();
+        },
+      },
+      'ready',
+    );
+    this.#pipes = openPipes(terms.pipes, this.session);
+    this.#cancelReports = clock.every(REPORT_MS, () => this.#review());
+    this.session.connect({ ...this.#pipes, unreadBytes: () => this.#unreadBytes });
+  }
+
+  get slots(): number {
+    return this.#state === 'serving' ? this.#terms.slots : 0;
+  }
+
+  get freeSlots(): number {
+    return this.slots - this.uses.call;
+  }
+
+  get isReturned(): boolean {
+    return this.#state === 'returned';
+  }
+
+  get fault(): Fault | null {
+    return this.#ended?.fault ?? explainAbort(this.end, this.session.hasFullHeap);
+  }
+
+  get end(): LoanEnd['end'] {
+    return this.#ended?.end ?? null;
+  }
+
+  /** Resolves with null if the handler has certainly not seen the call. */
+  async execute(call: Call, queuedAtMs: number): Promise<ExecutedCall | null> {
+    const { clock } = this.#deps;
+    const { timeLimitMs, cache } = this.#terms;
+    this.#background = null;
+    this.#pending += 1;
+    const context = { clock, timeLimitMs, queuedAtMs, onLog: this.#onLog, initOutput: NO_OUTPUT };
+    const result = await new DirectCall(call, this, context).start();
+    if (result.type === 'error') this.#tally.addLog(errorChunk(call.requestId, result.error));
+    if (result.type !== 'not-started') this.#tally.addCall(result, this.usedAtMs - queuedAtMs);
+    this.#pending -= 1;
+    this.#returnIfDone();
+    return result.type === 'not-started' ? null : Object.assign(result, { cache });
+  }
+
+  acquire(): void {
+    this.#tally.account(this.uses.call++, this.#deps.clock.monotonicMs());
+  }
+
+  release(): void {
+    this.usedAtMs = this.#deps.clock.monotonicMs();
+    this.#tally.account(this.uses.call--, this.usedAtMs);
+  }
+
+  retire(): void {
+    this.#isUsable = false;
+    this.recall(null);
+  }
+
+  /** It takes no further call, and goes back after those in progress. @param end null if it is still alive */
+  recall(end: LoanEnd | null): void {
+    if (this.#state === 'returned' || this.#ended !== null) return;
+    this.#state = 'recalled';
+    this.#deps.onChange();
+    if (end !== null) {
+      this.#ended = end;
+      this.#unreadBytes = this.#pipes.close();
+      this.session.close();
+    }
+    // This may run inside a read of the pipes, which must not be closed under it.
+    queueMicrotask(() => this.#returnIfDone());
+  }
+
+  readonly #onLog = (chunk: LogChunk): void => {
+    if (this.#tally.addLog(chunk) > MAX_LOG_CHARS && this.#state === 'serving') this.recall(null);
+  };
+
+  #review(): void {
+    const { clock, unsentBatches } = this.#deps;
+    this.#report();
+    if (this.#state !== 'serving') return;
+    if (unsentBatches() > MAX_UNSENT_BATCHES) this.recall(null);
+    else if (this.#pending === 0 && clock.monotonicMs() - this.usedAtMs >= UNUSED_MS)
+      this.#state = 'recalled';
+    this.#returnIfDone();
+  }
+
+  #report(): void {
+    this.#tally.account(this.uses.call, this.#deps.clock.monotonicMs());
+    this.#deps.send({ type: 'loan-report', loan: this.#loan, report: this.#tally.take() });
+  }
+
+  #returnIfDone(): void {
+    if (this.#state !== 'recalled' || this.#pending > 0) return;
+    this.#state = 'returned';
+    this.#cancelReports();
+    // The daemon's session resumes at a frame boundary, with no call left in the pipe.
+    const isClean = this.#ended === null && this.#pipes.close() === 0 && !this.session.isInsideFrame;
+    this.#report();
+    const state = isClean && this.#isUsable ? 'usable' : 'unusable';
+    this.#deps.send({ type: 'loan-returned', loan: this.#loan, state });
+    this.#deps.onReturned();
+  }
+}

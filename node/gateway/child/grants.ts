@@ -1,0 +1,90 @@
+/** A gateway's copy of the token state: which credentials may call, and how many calls the rate limit has left for them. */
+import { LRUCache } from 'lru-cache';
+import type { Clock } from '../../lib/ports.ts';
+import type { Ask, Credentials } from '../messages.ts';
+
+const MAX_CREDENTIALS = 1024;
+const MAX_CREDITS = 1024;
+
+interface Entry {
+  tenant: string;
+  validUntilMs: number;
+  credits: number;
+  creditsUntilMs: number;
+  /** How many credits it last received. The next request asks for twice as many, unless some expired unused. */
+  block: number;
+  /** The query in flight. False: the daemon has refused. */
+  renewal: Promise<boolean> | null;
+}
+
+const keyOf = ({ authorization, tenantHeader }: Credentials): string =>
+  tenantHeader === undefined ? authorization : `${authorization}\n${tenantHeader}`;
+
+export class Grants {
+  readonly #ask: Ask;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #entries = new LRUCache<string, Entry>({ max: MAX_CREDENTIALS });
+  #invalidations = 0;
+
+  constructor({ ask, clock }: { readonly ask: Ask; readonly clock: Pick<Clock, 'monotonicMs'> }) {
+    this.#ask = ask;
+    this.#clock = clock;
+  }
+
+  /** Spends a credit and returns the caller's tenant. Null if the daemon must be asked first. */
+  spend(credentials: Credentials): string | null {
+    const entry = this.#entries.get(keyOf(credentials));
+    return entry === undefined ? null : this.#spend(entry, this.#clock.monotonicMs());
+  }
+
+  /** Like `spend`, but asks the daemon. Null if it refuses. */
+  async renew(credentials: Credentials): Promise<string | null> {
+    const key = keyOf(credentials);
+    const fresh = { tenant: '', validUntilMs: 0, credits: 0, creditsUntilMs: 0, block: 0, renewal: null };
+    const entry: Entry = this.#entries.get(key) ?? fresh;
+    this.#entries.set(key, entry);
+    // A grant counts from when it was requested, so that a slow reply does not extend it. It still admits the calls
+    // that were waiting for it.
+    const arrivedAtMs = this.#clock.monotonicMs();
+    for (;;) {
+      entry.renewal ??= this.#fetch(entry, credentials);
+      if (!(await entry.renewal)) return null;
+      const tenant = this.#spend(entry, arrivedAtMs);
+      if (tenant !== null) return tenant;
+    }
+  }
+
+  /** Credits stay, because the daemon has counted them. */
+  invalidate(): void {
+    this.#invalidations += 1;
+    for (const entry of this.#entries.values()) entry.validUntilMs = Number.NEGATIVE_INFINITY;
+  }
+
+  #spend(entry: Entry, atMs: number): string | null {
+    if (entry.credits === 0 || atMs >= entry.validUntilMs || atMs >= entry.creditsUntilMs) return null;
+    entry.credits -= 1;
+    return entry.tenant;
+  }
+
+  async #fetch(entry: Entry, { authorization, tenantHeader }: Credentials): Promise<boolean> {
+    const [askedAtMs, invalidations] = [this.#clock.monotonicMs(), this.#invalidations];
+    if (askedAtMs >= entry.creditsUntilMs) {
+      entry.block = (entry.block - entry.credits) / 2;
+      entry.credits = 0;
+    }
+    const credits = entry.credits > 0 ? 0 : Math.max(1, Math.min(MAX_CREDITS, Math.floor(2 * entry.block)));
+    const grant = await this.#ask('authorize', { authorization, tenantHeader, credits });
+    entry.renewal = null;
+    if (grant === null) return false;
+    entry.tenant = grant.tenant;
+    // An invalidation may have come in the same batch as the reply.
+    if (invalidations === this.#invalidations) entry.validUntilMs = askedAtMs + grant.validMs;
+    if (credits > 0)
+      Object.assign(entry, {
+        credits: grant.credits,
+        block: grant.credits,
+        creditsUntilMs: askedAtMs + grant.creditMs,
+      });
+    return true;
+  }
+}

@@ -1,0 +1,66 @@
+/** Sums what a borrowed process does between two reports, so that the daemon's cost does not grow with the call rate. Pure. */
+import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import type { LogChunk } from '../../worker/functions/types.ts';
+import type { LoanReport } from '../messages.ts';
+
+/** Calls whose latencies differ by less than about 4 % form one group. */
+const STEPS_PER_DOUBLING = 16;
+
+interface Sums {
+  readonly isError: boolean;
+  count: number;
+  latencyMs: number;
+  durationMs: number;
+}
+
+export class LoanTally {
+  readonly #groups = new Map<number, Sums>();
+  #logs: LogChunk[] = [];
+  #logChars = 0;
+  #use = { calls: 0, busyMs: 0, callMs: 0 };
+  #accountedAtMs: number;
+
+  constructor(nowMs: number) {
+    this.#accountedAtMs = nowMs;
+  }
+
+  /** @param calls those that were in progress since the previous call of this method */
+  account(calls: number, nowMs: number): void {
+    const elapsedMs = nowMs - this.#accountedAtMs;
+    this.#use.busyMs += Math.min(1, calls) * elapsedMs;
+    this.#use.callMs += calls * elapsedMs;
+    this.#accountedAtMs = nowMs;
+  }
+
+  addCall({ type, durationMs }: Pick<ExecutedCall, 'type' | 'durationMs'>, latencyMs: number): void {
+    const isError = type === 'error';
+    const key = 2 * Math.round(STEPS_PER_DOUBLING * Math.log2(latencyMs + 1e-3)) + Number(isError);
+    const sums = this.#groups.get(key) ?? { isError, count: 0, latencyMs: 0, durationMs: 0 };
+    if (sums.count++ === 0) this.#groups.set(key, sums);
+    sums.latencyMs += latencyMs;
+    sums.durationMs += durationMs;
+    this.#use.calls += 1;
+  }
+
+  /** Returns the length of all text since the last report. */
+  addLog(chunk: LogChunk): number {
+    this.#logs.push(chunk);
+    this.#logChars += chunk.text.length;
+    return this.#logChars;
+  }
+
+  take(): LoanReport {
+    const groups = Array.from(this.#groups.values(), ({ isError, count, latencyMs, durationMs }) => ({
+      isError,
+      count,
+      latencyMs: latencyMs / count,
+      durationMs: durationMs / count,
+    }));
+    const use = { ...this.#use, logs: this.#logs };
+    this.#groups.clear();
+    this.#logs = [];
+    this.#logChars = 0;
+    this.#use = { calls: 0, busyMs: 0, callMs: 0 };
+    return { groups, use };
+  }
+}

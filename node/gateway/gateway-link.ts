@@ -1,0 +1,198 @@
+/** The daemon's end of one gateway process: its connections, its queries and the processes that it has borrowed. */
+import type { Socket } from 'node:net';
+import type { Clock, Logger } from '../lib/ports.ts';
+import type { HandedConnection } from '../rest/handoff.ts';
+import type { GatewayService, OpenLoan } from './gateway-service.ts';
+import { MessageBatch } from './message-batch.ts';
+import type { FromGateway, GatewaySettings, Notice, Query, ToGateway } from './messages.ts';
+
+/** A gateway that sends nothing for this many health checks is killed. A stall of the daemon counts as one. */
+export const MAX_SILENT_CHECKS = 10;
+
+export interface GatewayProcess {
+  /** Resolves with a description of how it ended. */
+  readonly exited: Promise<string>;
+  /** The daemon retains its own descriptor of the socket, and must not read from it. */
+  send(messages: readonly ToGateway[], socket?: Socket): void;
+  kill(): void;
+}
+
+export type SpawnGateway = (onMessage: (message: FromGateway) => void) => GatewayProcess;
+
+interface LinkDependencies {
+  readonly spawn: SpawnGateway;
+  readonly service: Pick<GatewayService, 'authorize' | 'resolve' | 'forward' | 'lend'>;
+  readonly clock: Pick<Clock, 'soon'>;
+  readonly logger: Logger;
+}
+
+export class GatewayLink {
+  /** Resolves with the cause if the process failed, and with null if the daemon ended it. */
+  readonly exited: Promise<string | null>;
+  readonly #deps: LinkDependencies;
+  readonly #process: GatewayProcess;
+  readonly #batch: MessageBatch<ToGateway>;
+  readonly #connections = new Map<string, HandedConnection>();
+  readonly #loans = new Map<number, OpenLoan>();
+  #state: 'starting' | 'open' | 'draining' | 'ended' = 'starting';
+  #silentChecks = 0;
+  #invalidations = 0;
+  #hasWarned = false;
+
+  constructor(dependencies: LinkDependencies) {
+    this.#deps = dependencies;
+    this.#process = dependencies.spawn((message) => this.#receive(message));
+    this.#batch = new MessageBatch((messages) => this.#process.send(messages), dependencies.clock);
+    this.exited = this.#process.exited.then((cause) => {
+      const isExpected = this.#state === 'ended';
+      this.#state = 'ended';
+      for (const { raw } of this.#connections.values()) raw.destroy();
+      // What the processes have read and written is unknown.
+      for (const loan of this.#loans.values()) loan.close('unusable');
+      this.#loans.clear();
+      if (isExpected) return null;
+      return this.#silentChecks > MAX_SILENT_CHECKS ? 'it stopped responding' : cause;
+    });
+  }
+
+  get isOpen(): boolean {
+    return this.#state === 'open';
+  }
+
+  get isDraining(): boolean {
+    return this.#state === 'draining' || this.#state === 'ended';
+  }
+
+  get connections(): number {
+    return this.#connections.size;
+  }
+
+  configure(settings: GatewaySettings): void {
+    this.#batch.add({ type: 'settings', settings });
+  }
+
+  take(id: string, connection: HandedConnection): void {
+    this.#connections.set(id, connection);
+    connection.raw.once('close', () => {
+      if (this.#connections.delete(id)) this.#batch.add({ type: 'close', connection: id });
+      this.#endIfDrained();
+    });
+    this.#batch.flush();
+    this.#process.send([{ type: 'connection', connection: id }], connection.raw);
+  }
+
+  acceptTunnel(id: string, tunnel: Socket): boolean {
+    this.#connections.get(id)?.resumeThrough(tunnel);
+    return this.#connections.has(id);
+  }
+
+  /** Written at once, so that it precedes the response to the request that made the change. */
+  invalidate(): void {
+    this.#invalidations += 1;
+    this.#batch.add({ type: 'invalidate' });
+    this.#batch.flush();
+  }
+
+  /** The process ends when it has no connection and no loan left. */
+  drain(isStopping: boolean): void {
+    if (this.#state === 'ended') return;
+    this.#state = 'draining';
+    this.#batch.add({ type: 'drain', isStopping });
+    this.#endIfDrained();
+  }
+
+  kill(): void {
+    this.#state = 'ended';
+    this.#process.kill();
+  }
+
+  /** Call this about once a second. */
+  checkHealth(): void {
+    this.#silentChecks += 1;
+    if (this.#silentChecks > MAX_SILENT_CHECKS) this.#process.kill();
+    else this.#batch.add({ type: 'ping' });
+  }
+
+  #endIfDrained(): void {
+    if (this.#state === 'draining' && this.#connections.size + this.#loans.size === 0) this.kill();
+  }
+
+  #receive(message: FromGateway): void {
+    this.#silentChecks = 0;
+    if ('id' in message)
+      void this.#answer(message).then((value) => this.#batch.add({ type: 'reply', id: message.id, value }));
+    else this.#note(message);
+  }
+
+  async #answer(query: Query): Promise<unknown> {
+    const { service } = this.#deps;
+    if (query.type === 'forward') {
+      const connection = this.#connections.get(query.connection);
+      return connection === undefined ? null : service.forward(query, connection.raw);
+    }
+    if (query.type === 'borrow') return this.#lend(query.loan, query.taskId);
+    // A reply must not carry old state past an invalidation.
+    for (;;) {
+      const before = this.#invalidations;
+      const value = query.type === 'resolve' ? service.resolve(query) : await service.authorize(query);
+      if (before === this.#invalidations) return value;
+    }
+  }
+
+  async #lend(loan: number, taskId: string): Promise<unknown> {
+    const open = await this.#deps.service.lend(taskId, {
+      onRecall: () => this.#batch.add({ type: 'loan-recalled', loan }),
+      onEnd: (end) => this.#batch.add({ type: 'loan-ended', loan, end }),
+    });
+    if (open === null || this.#state === 'ended') {
+      open?.close('usable');
+      return null;
+    }
+    this.#loans.set(loan, open);
+    return open.terms;
+  }
+
+  #note(notice: Notice): void {
+    switch (notice.type) {
+      case 'alive':
+        if (this.#state === 'starting') this.#state = 'open';
+        break;
+      case 'idle':
+        this.#connections.get(notice.connection)?.setIdle(notice.isIdle);
+        break;
+      case 'closed':
+        this.#remove(notice.connection)?.raw.destroy();
+        break;
+      case 'returned':
+        this.#remove(notice.connection)?.resume(notice.bytes);
+        break;
+      case 'loan-report':
+        this.#loans.get(notice.loan)?.report(notice.report);
+        break;
+      case 'loan-fault':
+        this.#loans.get(notice.loan)?.kill(notice.fault);
+        break;
+      case 'loan-returned':
+        if (notice.state === 'unopened') this.#warnOnce();
+        this.#loans.get(notice.loan)?.close(notice.state === 'unusable' ? 'unusable' : 'usable');
+        this.#loans.delete(notice.loan);
+        break;
+    }
+    this.#endIfDrained();
+  }
+
+  #remove(id: string): HandedConnection | undefined {
+    const connection = this.#connections.get(id);
+    this.#connections.delete(id);
+    return connection;
+  }
+
+  #warnOnce(): void {
+    if (!this.#hasWarned)
+      this.#deps.logger.warn(
+        {},
+        "a gateway could not open a handler's pipes, so the daemon relays its calls",
+      );
+    this.#hasWarned = true;
+  }
+}

@@ -1,0 +1,169 @@
+/**
+ * The daemon's decisions for its gateways. They use the same tokens, rate limits, connection shares and routes as the
+ * REST server, so every limit counts a node's calls once, whichever process serves them.
+ */
+import type { Socket } from 'node:net';
+import type { ExecutedCall } from '../../protocols/schema/invocation.ts';
+import { succeed } from '../../protocols/schema/outcome.ts';
+import type { Task } from '../../protocols/schema/task.ts';
+import type { TokenId } from '../../protocols/schema/token.ts';
+import type { Invocations } from '../invoke/invocations.ts';
+import { invokeByName } from '../invoke/invoke-by-name.ts';
+import type { ResolvedTask } from '../invoke/types.ts';
+import type { Clock, Logger } from '../lib/ports.ts';
+import { bearerOf } from '../rest/auth.ts';
+import type { RestBackend } from '../rest/backend.ts';
+import { type CallResponse, INVOKE_ROUTE, presentCall, presentRefusal } from '../rest/call-response.ts';
+import { holderOf, overShare } from '../rest/connection-shares.ts';
+import { ApiError, failureToError, INTERNAL_ERROR } from '../rest/errors.ts';
+import type { CallListener } from '../rest/handoff.ts';
+import { includes } from '../rest/principal.ts';
+import { reachOf, TENANT_HEADER } from '../rest/tenancy.ts';
+import type { Borrower, LoanTerms } from '../worker/functions/types.ts';
+import type { Fault } from '../worker/handlers/faults.ts';
+import type { CallGroup, Grant, LoanReport, Queries, Target, Version, Versions } from './messages.ts';
+
+/** Changes are pushed to gateways. This bounds how long one acts on old state if it does not read them. */
+export const GRANT_MS = 1000;
+
+export interface ServiceDependencies {
+  readonly listener: Pick<CallListener, 'rates' | 'shares' | 'metrics'>;
+  readonly backend: Pick<RestBackend, 'bearer'>;
+  /** Wall-clock time. Null if the token does not expire. */
+  readonly expiryOf: (token: TokenId) => number | null;
+  readonly invocations: Pick<
+    Invocations,
+    'resolution' | 'resolve' | 'invoke' | 'recordRejection' | 'lend' | 'recordLent'
+  >;
+  readonly onCalls: (calls: number) => void;
+  readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
+  readonly logger: Logger;
+}
+
+export interface OpenLoan {
+  readonly terms: LoanTerms;
+  report(report: LoanReport): void;
+  kill(fault: Fault): void;
+  close(state: 'usable' | 'unusable'): void;
+}
+
+/** The daemon waits for a token that it does not know yet, and counts that attempt, when it gets the connection back. */
+const neverWait = (): Promise<void> => Promise.reject(new ApiError('UNAUTHORIZED', 'unknown token'));
+
+export class GatewayService {
+  /** Calls that gateways executed on a borrowed process, and calls that they passed to the daemon. */
+  readonly calls = { borrowed: 0, forwarded: 0 };
+  readonly #deps: ServiceDependencies;
+
+  constructor(dependencies: ServiceDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** Null for any refusal. The gateway then returns the connection, and the REST server gives the reason. */
+  async authorize(query: Queries['authorize']['query']): Promise<Grant | null> {
+    const { backend, listener, expiryOf, clock } = this.#deps;
+    try {
+      const principal = await bearerOf(query.authorization, backend, neverWait);
+      const { own } = reachOf({ headers: { [TENANT_HEADER]: query.tenantHeader }, principal });
+      if (!includes(principal.scope, 'submit') || principal.tokenId === null) return null;
+      const { count, leftMs } = listener.rates.reserveCalls(principal.tokenId, query.credits);
+      if (count === 0 && query.credits > 0) return null;
+      const validMs = Math.min(GRANT_MS, (expiryOf(principal.tokenId) ?? Infinity) - clock.nowMs());
+      return { tenant: own, validMs, credits: count, creditMs: leftMs };
+    } catch (error) {
+      if (error instanceof ApiError) return null;
+      throw error;
+    }
+  }
+
+  resolve({ name, tenant }: Target): Versions | null {
+    const found = this.#deps.invocations.resolution(name, tenant);
+    if (found === null) return null;
+    const { main, canary, validMs } = found;
+    return {
+      main: versionOf(main),
+      canary: canary ? { ...versionOf(canary.task), weight: canary.weight } : null,
+      validMs: Math.min(GRANT_MS, validMs),
+    };
+  }
+
+  /** Never rejects. Null if the name does not resolve, which the REST server explains. */
+  async forward(query: Queries['forward']['query'], socket: Socket): Promise<CallResponse | null> {
+    const { listener, onCalls, clock, logger } = this.#deps;
+    const startedAtMs = clock.monotonicMs();
+    const response = await this.#execute(query, socket).catch((error: unknown) => {
+      logger.error({ err: error, requestId: query.call.requestId }, 'request failed');
+      return presentRefusal(INTERNAL_ERROR, query.call.requestId);
+    });
+    if (response === null) return null;
+    this.calls.forwarded += 1;
+    onCalls(1);
+    const seconds = (clock.monotonicMs() - startedAtMs) / 1000;
+    listener.metrics.observeRequest('POST', INVOKE_ROUTE, socket.destroyed ? 499 : response.status, seconds);
+    return response;
+  }
+
+  /** Each slot of a borrowed process counts as a connection of its function, because a call may occupy it for long. */
+  async lend(taskId: string, borrower: Borrower): Promise<OpenLoan | null> {
+    const { invocations, listener } = this.#deps;
+    const lent = await invocations.lend(taskId, borrower);
+    if (lent === null) return null;
+    const { task, loan } = lent;
+    const shares = Array.from({ length: loan.terms.slots }, () => listener.shares.take(holderOf(task), null));
+    const close = (state: 'usable' | 'unusable'): void => {
+      for (const release of shares) release?.();
+      loan.close(state);
+    };
+    if (shares.includes(null)) {
+      close('usable');
+      return null;
+    }
+    const report = ({ groups, use }: LoanReport): void => {
+      loan.report(use);
+      this.#record(task, loan.terms, groups, use.callMs);
+    };
+    return { terms: loan.terms, report, kill: (fault) => loan.kill(fault), close };
+  }
+
+  async #execute(query: Queries['forward']['query'], socket: Socket): Promise<CallResponse | null> {
+    const { invocations, listener } = this.#deps;
+    const { name, tenant, taskId, call } = query;
+    const found = invocations.resolution(name, tenant);
+    if (found === null) return null;
+    const holder = holderOf(found.main);
+    const release = listener.shares.take(holder, listener.shares.networkOf(socket));
+    if (release === null) {
+      const refusal = overShare(holder, true);
+      invocations.recordRejection(found.main, { code: 'QUEUE_FULL', message: refusal.message });
+      return presentRefusal(refusal, call.requestId);
+    }
+    // Drawing again would favour the version that has no borrowed process.
+    const drawn = [found.main, found.canary?.task].find((task) => task !== undefined && task.id === taskId);
+    try {
+      const answer = await invokeByName(invocations, query, call, () => socket.destroyed, drawn);
+      return answer.ok
+        ? presentCall(answer.value.result, call.requestId, answer.value.task.version ?? 1)
+        : presentRefusal(failureToError(answer.error), call.requestId);
+    } finally {
+      release();
+    }
+  }
+
+  #record(task: Task, { cache }: LoanTerms, groups: readonly CallGroup[], callMs: number): void {
+    const { invocations, listener, onCalls } = this.#deps;
+    const calls = groups.map(({ isError, count, latencyMs, durationMs }) => {
+      this.calls.borrowed += count;
+      onCalls(count);
+      listener.metrics.observeRequest('POST', INVOKE_ROUTE, isError ? 422 : 200, latencyMs / 1000, count);
+      const type: ExecutedCall['type'] = isError ? 'error' : 'value';
+      return { task, answer: succeed({ type, durationMs, cache }), latencyMs, count };
+    });
+    invocations.recordLent(task, calls, callMs);
+  }
+}
+
+const versionOf = ({ id, version = 1, selection }: ResolvedTask): Version => ({
+  taskId: id,
+  version,
+  qualifier: selection?.qualifier,
+});

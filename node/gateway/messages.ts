@@ -1,0 +1,121 @@
+/** The messages between the daemon and one gateway process. docs/architecture.md describes the division of work. */
+import type { Call } from '../../protocols/schema/invocation.ts';
+import type { CallResponse } from '../rest/call-response.ts';
+import type { RestOptions } from '../rest/options.ts';
+import type { TlsPair } from '../rest/tls.ts';
+import type { LoanEnd, LoanTerms, LoanUse } from '../worker/functions/types.ts';
+import type { Fault } from '../worker/handlers/faults.ts';
+
+export interface GatewaySettings
+  extends Pick<
+    RestOptions,
+    'headersTimeoutMs' | 'responseRateWindowMs' | 'keepAliveMs' | 'keepAliveGraceMs'
+  > {
+  /** Null for plain HTTP. */
+  readonly tls: {
+    readonly secureContext: TlsPair['secureContext'];
+    /** The Unix socket on which the daemon takes decrypted connections. */
+    readonly tunnelPath: string;
+  } | null;
+}
+
+/** The headers that decide who calls, and for which tenant. */
+export interface Credentials {
+  readonly authorization: string;
+  readonly tenantHeader: string | undefined;
+}
+
+/** The daemon's permission to serve calls with some credentials. */
+export interface Grant {
+  readonly tenant: string;
+  readonly validMs: number;
+  /** Calls that the daemon has already counted against the rate limit, and for how long they may be used. */
+  readonly credits: number;
+  readonly creditMs: number;
+}
+
+export interface Version {
+  readonly taskId: string;
+  readonly version: number;
+  readonly qualifier: string | undefined;
+}
+
+/** The versions that a function name or an alias resolves to. */
+export interface Versions {
+  readonly main: Version;
+  readonly canary: (Version & { readonly weight: number }) | null;
+  readonly validMs: number;
+}
+
+export interface Target {
+  readonly name: string;
+  readonly tenant: string;
+}
+
+/** Calls with the same outcome and nearly the same latency. The times are means. */
+export interface CallGroup {
+  readonly isError: boolean;
+  readonly count: number;
+  readonly latencyMs: number;
+  readonly durationMs: number;
+}
+
+/** What a borrowed process has done since its last report. */
+export interface LoanReport {
+  readonly groups: readonly CallGroup[];
+  readonly use: LoanUse;
+}
+
+/** Each query has one reply. Null means that the daemon refuses. */
+export interface Queries {
+  authorize: { query: Credentials & { readonly credits: number }; reply: Grant };
+  resolve: { query: Target; reply: Versions };
+  /** Executes a call. `taskId` is the version that the gateway has drawn, if any. */
+  forward: {
+    query: Target & { readonly connection: string; readonly taskId: string | undefined; readonly call: Call };
+    reply: CallResponse;
+  };
+  borrow: { query: { readonly loan: number; readonly taskId: string }; reply: LoanTerms };
+}
+
+export type Query = {
+  [Type in keyof Queries]: { readonly type: Type; readonly id: number } & Queries[Type]['query'];
+}[keyof Queries];
+
+export type Ask = <Type extends keyof Queries>(
+  type: Type,
+  query: Queries[Type]['query'],
+) => Promise<Queries[Type]['reply'] | null>;
+
+export type Notice =
+  /** Sent once at the start, and in response to `ping`. */
+  | { readonly type: 'alive' }
+  | { readonly type: 'idle'; readonly connection: string; readonly isIdle: boolean }
+  | { readonly type: 'closed'; readonly connection: string }
+  /** The daemon serves the connection from now on, starting with these bytes. */
+  | { readonly type: 'returned'; readonly connection: string; readonly bytes: Uint8Array }
+  | { readonly type: 'loan-report'; readonly loan: number; readonly report: LoanReport }
+  | { readonly type: 'loan-fault'; readonly loan: number; readonly fault: Fault }
+  /** `unusable`: the process must get no further call. `unopened`: the gateway could not open its pipes. */
+  | {
+      readonly type: 'loan-returned';
+      readonly loan: number;
+      readonly state: 'usable' | 'unusable' | 'unopened';
+    };
+
+export type FromGateway = Query | Notice;
+
+export type ToGateway =
+  | { readonly type: 'settings'; readonly settings: GatewaySettings }
+  | { readonly type: 'ping' }
+  /** Comes with the socket. */
+  | { readonly type: 'connection'; readonly connection: string }
+  /** The daemon has evicted the connection, or it has ended there. */
+  | { readonly type: 'close'; readonly connection: string }
+  | { readonly type: 'reply'; readonly id: number; readonly value: unknown }
+  /** Tokens, members or functions have changed. */
+  | { readonly type: 'invalidate' }
+  | { readonly type: 'loan-recalled'; readonly loan: number }
+  | { readonly type: 'loan-ended'; readonly loan: number; readonly end: LoanEnd }
+  /** Each connection closes after its next response. With `isStopping`, idle connections close at once. */
+  | { readonly type: 'drain'; readonly isStopping: boolean };

@@ -1,0 +1,35 @@
+/** Starts a gateway as a child process, with Node's IPC channel, which can carry sockets. */
+import { fork } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import type { SpawnGateway } from './gateway-link.ts';
+import type { FromGateway } from './messages.ts';
+
+const PROGRAM = import.meta.url.endsWith('.ts') ? './child/gateway-worker.ts' : './gateway-worker.js';
+const STDERR_CHARS = 2000;
+
+export const spawnGateway: SpawnGateway = (onMessage) => {
+  const child = fork(fileURLToPath(new URL(PROGRAM, import.meta.url)), {
+    serialization: 'advanced',
+    execArgv: [],
+    env: { MALLOC_ARENA_MAX: '2' },
+    stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+  });
+  let stderr = '';
+  child.stderr?.setEncoding('utf8').on('data', (text: string) => {
+    stderr = (stderr + text).slice(-STDERR_CHARS);
+  });
+  child.on('message', (messages: readonly FromGateway[]) => messages.forEach(onMessage));
+  return {
+    exited: new Promise((resolve) => {
+      child.on('error', (error) => resolve(error.message));
+      child.once('close', (status, signal) => resolve(`${signal ?? `status ${status}`} ${stderr}`.trim()));
+    }),
+    send(messages, socket): void {
+      // With a server, Node would make the listener's `close` wait for this child, even after it has exited.
+      if (socket !== undefined) Object.assign(socket, { server: null });
+      // A write fails only if the child is gone, which `exited` reports.
+      if (child.connected) child.send(messages, socket, { keepOpen: true }, () => undefined);
+    },
+    kill: () => void child.kill('SIGKILL'),
+  };
+};
