@@ -1,13 +1,16 @@
-/** The measurements of direct invocations. Each uses a token, the default rate limit and the default election timeout. */
+/** The measurements of direct invocations. Each uses a token, a rate limit and the default election timeout. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { median } from '../../../protocols/schema/statistics.ts';
 import { AS_SHIPPED, type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
-import { callOnce, deploy, endpointOf, startFramework, startGateway } from './systems.ts';
+import { daemonCpu } from './daemon-cpu.ts';
+import { callOnce, deploy, endpointOf, startFramework, startWorkerd } from './systems.ts';
 import { type Endpoint, wrk } from './wrk.ts';
 
 const ROUNDS = 3;
@@ -17,37 +20,79 @@ const COLD_STARTS = 11;
 
 const instancesOf = async (node: DaemonProcess) => (await node.get('/functions/double/stats')).json.instances;
 
-/** Medians over interleaved rounds, after a warm-up. */
-async function compare(systems: Record<string, Endpoint>): Promise<void> {
-  const samples = [];
-  for (const endpoint of Object.values(systems)) await wrk(endpoint, 16, WARM_UP_SECONDS);
-  for (let round = 0; round < ROUNDS; round++)
-    for (const [system, endpoint] of Object.entries(systems))
-      samples.push({ system, one: await wrk(endpoint, 1, SECONDS), many: await wrk(endpoint, 16, SECONDS) });
-  console.table(
-    [...Map.groupBy(samples, ({ system }) => system)].map(([system, rounds]) => ({
-      system,
-      'median ms, 1 connection': median(rounds.map(({ one }) => one.p50Ms)),
-      'calls/s, 16 connections': median(rounds.map(({ many }) => many.perSecond)),
-      'p99 ms, 16': median(rounds.map(({ many }) => many.p99Ms)),
-      failed: rounds.reduce((sum, { one, many }) => sum + one.failed + many.failed, 0),
-    })),
-  );
+type System = Endpoint & { readonly daemonPid?: number };
+
+async function measure(system: System) {
+  const one = await wrk(system, 1, SECONDS);
+  const cpu = () => (system.daemonPid ? daemonCpu(system.daemonPid) : { mainMs: NaN, totalMs: NaN });
+  const before = cpu();
+  const many = await wrk(system, 16, SECONDS);
+  const after = cpu();
+  const mainMs = after.mainMs - before.mainMs;
+  return {
+    'median ms, 1 connection': one.p50Ms,
+    'calls/s, 16': many.perSecond,
+    'p99 ms, 16': many.p99Ms,
+    'daemon µs/call': Math.round((1000 * (after.totalMs - before.totalMs)) / many.calls),
+    'main thread µs/call': Number(((1000 * mainMs) / many.calls).toFixed(1)),
+    'main thread busy %': Math.round(mainMs / SECONDS / 10),
+    failed: one.failed + many.failed,
+  };
 }
 
-export async function warm(): Promise<void> {
+/** Medians over interleaved rounds, after a warm-up. Failures are summed. */
+async function compare(systems: Record<string, System>): Promise<void> {
+  const samples = [];
+  for (const system of Object.values(systems)) await wrk(system, 16, WARM_UP_SECONDS);
+  for (let round = 0; round < ROUNDS; round++)
+    for (const [name, system] of Object.entries(systems)) samples.push({ name, row: await measure(system) });
+  const rows = [...Map.groupBy(samples, ({ name }) => name)].map(([name, rounds]) => {
+    const columns = Object.groupBy(
+      rounds.flatMap(({ row }) => Object.entries(row)),
+      ([column]) => column,
+    );
+    const cells = Object.entries(columns).flatMap(([column, entries = []]) => {
+      const values = entries.map(([, value]) => value);
+      const cell = column === 'failed' ? values.reduce((a, b) => a + b) : median(values);
+      return Number.isNaN(cell) ? [] : [[column, cell]];
+    });
+    return [name, Object.fromEntries(cells)];
+  });
+  console.table(Object.fromEntries(rows));
+}
+
+/** @param baseline a built checkout of another version */
+export async function warm(baseline?: string): Promise<void> {
   await using stack = new AsyncDisposableStack();
-  const { first } = stack.use(await TestCluster.of(1, AS_SHIPPED));
-  const user = stack.use(new FunctionUser(first));
-  await deploy(user, 'double.py');
-  const { result } = await user.json('invoke', '--durable', 'double', '{"n":21}');
-  console.log(`sandbox: ${result.isolation.sandbox}; cache ways: ${result.enforcement}`);
-  await callOnce(endpointOf(first));
+  // The default limit is 20,000 calls a second per token. A higher one is counted in the same way.
+  const start = async (bundle?: string, ...flags: string[]) => {
+    const { first } = stack.use(
+      await TestCluster.of(1, [...AS_SHIPPED, '--rate-limit', '1000', ...flags], bundle),
+    );
+    const user = stack.use(new FunctionUser(first));
+    for (const [file, name] of [
+      ['double.py', 'python'],
+      ['double.mjs', 'node'],
+    ] as const)
+      await deploy(user, file, '--name', name);
+    const { result } = await user.json('invoke', '--durable', 'python', '{"n":21}');
+    console.log(`sandbox: ${result.isolation.sandbox}; cache ways: ${result.enforcement}`);
+    return (name: string): System => ({ ...endpointOf(first, name), daemonPid: first.pid });
+  };
+  const ours = await start();
+  const other = await (baseline
+    ? start(join(baseline, 'dist/fsched.js'))
+    : start(undefined, '--gateways', '0'));
+  const label = baseline ? 'baseline' : 'fsched without gateways';
   await compare({
-    fsched: endpointOf(first),
-    'functions-framework': await startFramework(stack),
-    'functions-framework, 2 workers': await startFramework(stack, { WORKERS: '2' }),
-    'bare gateway': await startGateway(stack),
+    'fsched, Python': ours('python'),
+    [`${label}, Python`]: other('python'),
+    'functions-framework, a worker per CPU': await startFramework(stack, {
+      WORKERS: String(availableParallelism()),
+    }),
+    'fsched, Node': ours('node'),
+    [`${label}, Node`]: other('node'),
+    workerd: await startWorkerd(stack),
   });
 }
 

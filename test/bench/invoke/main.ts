@@ -1,5 +1,5 @@
 /**
- * Direct and durable invocations beside their peers. Needs wrk, and installs functions-framework into the user's cache.
+ * Direct and durable invocations beside their peers. Needs wrk, and installs functions-framework and workerd into the user's cache.
  *
  *     npm run bench:invoke -- [warm] [hop] [cold] [server] [durable] [soak] [--calls 1000000] [--baseline CHECKOUT]
  */
@@ -17,7 +17,7 @@ const { values, positionals } = parseArgs({
   options: { calls: { type: 'string', default: '1000000' }, baseline: { type: 'string' } },
 });
 const parts: Record<string, () => Promise<unknown>> = {
-  warm,
+  warm: () => warm(values.baseline),
   hop,
   cold,
   server,

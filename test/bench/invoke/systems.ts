@@ -36,14 +36,14 @@ export async function deploy(user: FunctionUser, file: string, ...flags: string[
 export async function serve(
   stack: AsyncDisposableStack,
   program: string,
-  args: string[],
+  args: string[] | ((port: number) => string[]),
   env = {},
 ): Promise<Endpoint> {
   const probe = createServer().listen(0, '127.0.0.1');
   await once(probe, 'listening');
   const { port } = probe.address() as AddressInfo;
   await probe[Symbol.asyncDispose]();
-  const child = spawn(program, args, {
+  const child = spawn(program, typeof args === 'function' ? args(port) : args, {
     env: { ...process.env, ...env, PORT: String(port) },
     stdio: 'ignore',
   });
@@ -52,9 +52,6 @@ export async function serve(
   await eventually(program, () => callOnce(endpoint).catch(() => null));
   return endpoint;
 }
-
-export const startGateway = (stack: AsyncDisposableStack) =>
-  serve(stack, process.execPath, [join(import.meta.dirname, 'bare-gateway.ts')]);
 
 export function startFramework(stack: AsyncDisposableStack, env = {}): Promise<Endpoint> {
   const venv = join(CACHE, 'functions-framework');
@@ -65,4 +62,25 @@ export function startFramework(stack: AsyncDisposableStack, env = {}): Promise<E
   }
   writeFileSync(source, 'def handler(request):\n    return {"n": 2 * request.get_json()["n"]}\n');
   return serve(stack, program, ['--target', 'handler', '--source', source, '--host', '127.0.0.1'], env);
+}
+
+const WORKERD_VERSION = '1.20261211.1';
+const workerdConfig = (port: number): string => `using Workerd = import "/workerd/workerd.capnp";
+const config :Workerd.Config = (
+  services = [(name = "main", worker = (modules = [(name = "w", esModule = embed "w.js")], compatibilityDate = "2026-01-01"))],
+  sockets = [(name = "http", address = "127.0.0.1:${port}", http = (), service = "main")],
+);
+`;
+
+/** One V8 isolate in one process, without authentication, limits or a process sandbox. */
+export function startWorkerd(stack: AsyncDisposableStack): Promise<Endpoint> {
+  const folder = join(CACHE, 'workerd');
+  const program = join(folder, 'node_modules/.bin/workerd');
+  if (!isProgram(program)) runStep(['npm', 'install', '--prefix', folder, `workerd@${WORKERD_VERSION}`]);
+  const handler = 'async fetch(request) { return Response.json({ n: 2 * (await request.json()).n }); }';
+  writeFileSync(join(folder, 'w.js'), `export default { ${handler} };\n`);
+  return serve(stack, program, (port) => {
+    writeFileSync(join(folder, 'config.capnp'), workerdConfig(port));
+    return ['serve', join(folder, 'config.capnp')];
+  });
 }

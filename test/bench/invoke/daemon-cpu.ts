@@ -1,0 +1,14 @@
+/** The CPU time of a daemon: of its main thread, which runs Raft, and of all its threads and gateway processes. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { gatewaysOf } from '../../support/gateways.ts';
+
+const runMs = (pid: number, thread: number | string): number =>
+  Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1').split(' ')[0]) / 1e6;
+
+const processMs = (pid: number): number =>
+  readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + runMs(pid, thread), 0);
+
+export function daemonCpu(pid: number): { mainMs: number; totalMs: number } {
+  const gateways = gatewaysOf(pid).reduce((sum, gateway) => sum + processMs(gateway), 0);
+  return { mainMs: runMs(pid, pid), totalMs: processMs(pid) + gateways };
+}
