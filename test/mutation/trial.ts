@@ -11,6 +11,9 @@ import { NO_NAMESPACE, UNSHARE } from '../support/loopback-only.ts';
 import { ROOT } from './areas.ts';
 import type { Mutant } from './operators.ts';
 
+/** Baselines load it too, so that a fault in it cannot make mutants look caught. */
+const HOOK = './test/mutation/hook.ts';
+
 export type Outcome = 'passed' | 'failed' | 'timed out';
 
 /** A passing run of a test file without a mutant. */
@@ -24,10 +27,16 @@ export interface Baseline {
 type Edit = Pick<Mutant, 'file' | 'start' | 'end' | 'replacement'>;
 
 /** Stops at the first failure. The child's temporary files are removed even if it is killed. */
-async function runNode(args: readonly string[], variables: NodeJS.ProcessEnv, limitMs: number) {
+async function runNode(test: string, variables: NodeJS.ProcessEnv, limitMs: number) {
   const { NODE_TEST_CONTEXT: _context, ...inherited } = process.env;
   const scratch = await mkdtemp(join(tmpdir(), 'fsched-mutant-'));
-  const node = [process.execPath, '--max-old-space-size=1024', '--test-reporter=tap', ...args];
+  const node = [
+    process.execPath,
+    '--max-old-space-size=1024',
+    '--test-reporter=tap',
+    `--import=${HOOK}`,
+    test,
+  ];
   const [command = '', ...rest] = NO_NAMESPACE ? node : ['unshare', ...UNSHARE, ...node];
   const child = spawn(command, rest, {
     cwd: ROOT,
@@ -59,7 +68,7 @@ export async function measureBaseline(test: string): Promise<Baseline> {
     const begunMs = performance.now();
     // V8 reports no block coverage for code from the compile cache.
     const variables = { NODE_V8_COVERAGE: directory, NODE_DISABLE_COMPILE_CACHE: '1' };
-    const { outcome, output } = await runNode([test], variables, HANG_MS);
+    const { outcome, output } = await runNode(test, variables, HANG_MS);
     if (outcome !== 'passed') throw new Error(`${test} ${outcome} without a mutant:\n${output}`);
     const durationMs = performance.now() - begunMs;
     const report = (await readdir(directory)).find((name) => name.endsWith('-0.json')) ?? '';
@@ -93,5 +102,5 @@ export async function tryMutant({ test, durationMs }: Baseline, edit: Edit): Pro
   };
   // A timeout counts as caught, so the limit is far above the baseline, which coverage has already slowed down.
   const limitMs = 2 * durationMs + 5000;
-  return (await runNode(['--import', './test/mutation/hook.ts', test], variables, limitMs)).outcome;
+  return (await runNode(test, variables, limitMs)).outcome;
 }

@@ -1,0 +1,29 @@
+/** The mutation tool must not count a syntax error as a caught mutant, or let renames change its sample. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Script } from 'node:vm';
+import { mutantsOf, sample } from '../mutation/operators.ts';
+
+const SOURCE = `function pick(items, limit) {
+  logger.info({ isEmpty: items.length === 0 });
+  if (!items || limit < 0) return items?.some(Boolean) ?? limit ?? false;
+  limit -= Math.min(limit, 2) * -1;
+  return items.filter((item) => item > limit && item !== 3);
+}`;
+
+test('every mutant is a different, valid program, and logging is left alone', () => {
+  const mutants = mutantsOf('a.ts', SOURCE);
+  for (const { start, end, original, replacement } of mutants) {
+    assert.deepEqual([SOURCE.slice(start, end), replacement === original], [original, false]);
+    assert.doesNotThrow(() => new Script(SOURCE.slice(0, start) + replacement + SOURCE.slice(end)));
+  }
+  assert.deepEqual([...new Set(mutants.map(({ line }) => line))], [3, 4, 5]);
+});
+
+test('a sample depends on its seed, but not on names or on lines above', () => {
+  const drawn = (source: string, seed: string) =>
+    sample(mutantsOf('a.ts', source), seed, 5).map(({ shape }) => shape);
+  assert.equal(drawn(SOURCE, '1').length, 5);
+  assert.deepEqual(drawn(`// A comment.\n${SOURCE.replaceAll('limit', 'bound')}`, '1'), drawn(SOURCE, '1'));
+  assert.notDeepEqual(drawn(SOURCE, '2'), drawn(SOURCE, '1'));
+});
