@@ -86,8 +86,13 @@ function* metrics(text: string): Generator<string> {
 }
 
 function* clientExports(tree: string): Generator<string> {
-  for (const file of ['index', 'api'].map((name) => join(tree, `client/${name}.ts`)).filter(existsSync))
-    for (const [, name] of readFileSync(file, 'utf8').matchAll(/^export \w+ (\w+)/gm)) yield `client ${name}`;
+  for (const file of ['index', 'api'].map((name) => join(tree, `client/${name}.ts`)).filter(existsSync)) {
+    const source = readFileSync(file, 'utf8');
+    for (const [, name] of source.matchAll(/^export \w+ (\w+)/gm)) yield `client ${name}`;
+    // In a list of re-exports, the exported name is the last word of each item.
+    for (const [, list = ''] of source.matchAll(/^export (?:type )?\{([^}]*)\}/gm))
+      for (const [, name] of list.matchAll(/(\w+)\s*(?:,|$)/g)) yield `client ${name}`;
+  }
 }
 
 /** @param node a running master of the same tree */
