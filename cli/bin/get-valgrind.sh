@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Brings Debian's valgrind for arm64 to where build.mjs looks for it, to link our tool for such machines with its core. It
-# can't be installed beside the one of this machine, so it is only unpacked; apt keeps its lists in a folder of their own.
+# Downloads Debian's valgrind for arm64, against which build.mjs links the arm64 profiling tool. It cannot be installed
+# beside the host's valgrind, so it is only unpacked. apt keeps its package lists in a separate directory.
 set -euo pipefail
 target=${XDG_CACHE_HOME:-$HOME/.cache}/fsched/valgrind-arm64
 if [ -e "$target/usr/bin/valgrind" ]; then exit; fi
