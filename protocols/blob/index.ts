@@ -39,7 +39,7 @@ export interface PushGate {
 }
 
 /** A store for the blobs that this node creates. */
-export interface WritableShelf extends Pick<BlobShelf, 'open'> {
+export interface WritableBlobStore extends Pick<BlobShelf, 'open'> {
   /**
    * Stores content whose hash is not known yet. If it exceeds the limit, `content` is closed (a Readable is
    * destroyed). `mayUseReserve` allows use of the node's disk reserve, for data such as a run's output that has
@@ -53,7 +53,7 @@ export interface WritableShelf extends Pick<BlobShelf, 'open'> {
 }
 
 /** The node's local store, in which each blob is a file. */
-export interface LocalBlobStore extends WritableShelf {
+export interface LocalBlobStore extends WritableBlobStore {
   /** Returns null if `sha256` is not a valid hash. */
   path(sha256: string): string | null;
 }

@@ -3,7 +3,7 @@
  * every submission in progress, are in memory, so that scheduling and dispatch never wait for the disk.
  */
 import { Readable } from 'node:stream';
-import type { WritableShelf } from '../../../protocols/blob/index.ts';
+import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
 import { MAX_SEGMENT_RUNS, type Segment } from '../../../protocols/schema/archive.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -24,7 +24,7 @@ const DONE = succeed(undefined);
 export interface ArchiveWriterDependencies {
   readonly stateStore: StateStore;
   readonly history: RunHistory;
-  readonly shelf: Pick<WritableShelf, 'ingest'>;
+  readonly shelf: Pick<WritableBlobStore, 'ingest'>;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly propose: Propose;
 }

@@ -1,5 +1,5 @@
 /** Uploaded input files and the output files of runs: quota, replication to a quorum, expiry and deletion. */
-import type { IngestFailure, WritableShelf } from '../../../protocols/blob/index.ts';
+import type { IngestFailure, WritableBlobStore } from '../../../protocols/blob/index.ts';
 import { type BlobRef, type StoredFile, UPLOAD_RETENTION_MS } from '../../../protocols/schema/files.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { isWithin, lineageOf } from '../../../protocols/schema/tenant.ts';
@@ -26,7 +26,7 @@ export interface FileServiceDependencies {
   readonly history: Pick<RunHistory, 'run'>;
   readonly writer: Pick<ArchiveWriter, 'deleteOutputs'>;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
-  readonly shelf: WritableShelf;
+  readonly shelf: WritableBlobStore;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly propose: Propose;
   readonly clock: Clock;

@@ -1,7 +1,7 @@
 /** Prepares a program's output for the run record: small output inline, large output as a replicated blob. */
 
 import { Readable } from 'node:stream';
-import type { WritableShelf } from '../../../protocols/blob/index.ts';
+import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
 import type { CapturedOutput } from '../../../protocols/schema/attempt.ts';
 import { INLINE_OUTPUT_BYTES } from '../../../protocols/schema/fields.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
@@ -27,7 +27,7 @@ function inline(bytes: Uint8Array, truncated: boolean): Output {
 /** Output that is too large to inline is stored at a quorum before this resolves. */
 export async function storeOutput(
   captured: CapturedOutput,
-  shelf: WritableShelf,
+  shelf: WritableBlobStore,
   replicate: (sha256: string) => Promise<Answer<void>>,
   inlineBytes = INLINE_OUTPUT_BYTES,
 ): Promise<Answer<Output>> {

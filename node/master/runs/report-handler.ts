@@ -1,6 +1,6 @@
 /** Commits workers' reports of their attempts, and acknowledges a report only once it is durable. */
 
-import type { WritableShelf } from '../../../protocols/blob/index.ts';
+import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
 import type {
   AttemptReport,
   AttemptResult,
@@ -23,7 +23,7 @@ import { storeOutput } from './outputs.ts';
 export interface ReportHandlerDependencies {
   readonly stateStore: StateStore;
   readonly propose: Propose;
-  readonly shelf: WritableShelf;
+  readonly shelf: WritableBlobStore;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly outputs: Pick<OutputIntake, 'take'>;
   /** Whether a run that node `from` could not start may move to another node. */

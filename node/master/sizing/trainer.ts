@@ -8,7 +8,7 @@ import { evidenceOf } from '../../../predictor/evidence.ts';
 import { MAX_WEIGHTS_BYTES } from '../../../predictor/model/weights-file.ts';
 import type { ModelHost } from '../../../predictor/model-host.ts';
 import type { TrainingResult, TrainingTask } from '../../../predictor/types.ts';
-import type { WritableShelf } from '../../../protocols/blob/index.ts';
+import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
 import type { DroppedModel, LearnedFrom, ModelScore } from '../../../protocols/schema/model.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { NodeId } from '../../consensus/types.ts';
@@ -38,7 +38,7 @@ export interface TrainerDependencies {
   readonly self: NodeId;
   readonly stateStore: StateStore;
   readonly host: ModelHost;
-  readonly shelf: Pick<WritableShelf, 'ingest'>;
+  readonly shelf: Pick<WritableBlobStore, 'ingest'>;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly propose: Propose;
   readonly clock: Clock;

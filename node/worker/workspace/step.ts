@@ -1,6 +1,6 @@
 /** The contract between a workspace and its steps. */
 
-import type { WritableShelf } from '../../../protocols/blob/index.ts';
+import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Bundles } from '../../bundle/types.ts';
 import type { Builder } from '../../environments/builder.ts';
@@ -31,7 +31,7 @@ export interface FunctionServices {
   /** Null if the operator has turned builds off. */
   readonly builder: ((interpreter: Installation) => Promise<Pick<Builder, 'command'>>) | null;
   readonly buildProxy: { use(): ProxyUse; create(routes: BuildRoutes): BuildProxy };
-  readonly blobs: Pick<WritableShelf, 'ingest'>;
+  readonly blobs: Pick<WritableBlobStore, 'ingest'>;
   /** Fetches the blob if needed. Null if no member has it. */
   readonly blobPath: (sha256: string) => Promise<string | null>;
   readonly maxFileBytes: number;
