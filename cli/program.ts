@@ -54,6 +54,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Regi
     members: async () => (await import('./commands/members.ts')).registerMembers,
     workers: async () => (await import('./commands/workers.ts')).registerWorkers,
     peers: async () => (await import('./commands/peers.ts')).registerPeers,
+    'blob-store': async () => (await import('./commands/blob-store.ts')).registerBlobStore,
     drain: async () => (await import('./commands/drain.ts')).registerDrain,
     undrain: async () => (await import('./commands/drain.ts')).registerUndrain,
   },

@@ -311,6 +311,31 @@ export type BenchmarkRequest = {
   executions?: number | undefined;
 };
 
+export type BlobStoreStatus = {
+  /** Where new files go: `quorum` for the voters' disks, or the URL of a bucket. */
+  store: string;
+  folder: string | null;
+  endpoint: string | null;
+  sources: Array<string>;
+  migration: {
+    /** Referenced files. Zero until they have been listed. */
+    files: number;
+    bytes: number;
+    copied_files: number;
+    copied_bytes: number;
+    /** Referenced files that exist nowhere, and are left out. */
+    lost_files: number;
+    problem: string | null;
+  } | null;
+  obstacle: string | null;
+  retired: Array<string>;
+  members: Array<{
+    name: string;
+    voter: boolean;
+    setting: string | null;
+  }>;
+};
+
 export type BriefHealth = {
   /** Node status. disk_full: the node accepts no runs or uploads. removed: it is no longer a member. The other values say whether it knows a master. */
   status: "ok" | "no_master" | "disk_full" | "removed";
@@ -4879,6 +4904,19 @@ export type Paths = {
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
+  "/cluster/blob-store": {
+    /** Show where files are stored, and the progress of a migration. */
+    get: {
+      parameters: {};
+      responses: {
+        200: {
+          content: {
+            "application/json": BlobStoreStatus;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
   "/cluster/worker/add": {
     /** Invite a node into the cluster. Returns 500 unless a node with a valid join token is listening at the address. The response does not reveal what else is there. */
     post: {
@@ -5014,7 +5052,7 @@ export type Paths = {
             "application/octet-stream": string;
           };
         };
-      } & Refusals<400 | 401 | 403 | 409 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/cluster/master/transfer": {

@@ -86,6 +86,7 @@ export const NAVIGATION: readonly Group[] = [
     Monitoring: 'docs/monitoring.md',
     'Function logs': 'docs/function-logs.md',
     Tuning: 'docs/tuning.md',
+    'Storing files in S3': 'docs/blob-store.md',
     'Backup and recovery': 'docs/backup.md',
     Upgrades: 'docs/compatibility.md',
     Limits: 'docs/limits.md',

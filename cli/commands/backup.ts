@@ -64,6 +64,7 @@ async function backUp(file: string, flags: ApiFlags): Promise<void> {
           ]
         : [
             `${wrote}: ${plural(summary.tasks, 'task')} and ${plural(summary.runs, 'run')}`,
+            describeFiles(summary),
             ...describeGaps(summary),
           ],
     );
@@ -76,8 +77,17 @@ async function backUp(file: string, flags: ApiFlags): Promise<void> {
   }
 }
 
+export const describeFiles = ({ files, fileBytes, blobStore }: BackupSummary): string =>
+  `includes  ${plural(files, 'stored file')} (${formatBytes(fileBytes)})${blobStore ? `, copied from ${blobStore}` : ''}`;
+
 /** Lists what a cluster restored from this backup would lack or could not decrypt. */
-export const describeGaps = ({ withoutFile, withSecrets, missingRuns }: BackupSummary): readonly string[] => [
+export const describeGaps = ({
+  withoutFile,
+  withSecrets,
+  missingRuns,
+  missingFiles,
+}: BackupSummary): readonly string[] => [
+  ...(missingFiles > 0 ? [`missing   ${plural(missingFiles, 'stored file')} that could not be found`] : []),
   ...(missingRuns
     ? [`missing   ${missingRuns} archived runs that no reachable node had: back up with all voters running`]
     : []),

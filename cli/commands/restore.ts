@@ -5,7 +5,7 @@ import type { Restored } from '../../node/recovery/restore.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { formatMoment, plural } from '../format.ts';
 import { show } from '../output.ts';
-import { describeGaps } from './backup.ts';
+import { describeFiles, describeGaps } from './backup.ts';
 import { describeCluster } from './recover.ts';
 import { configOf } from './start.ts';
 
@@ -46,6 +46,10 @@ function describe(restored: Restored, dataDir: string): readonly string[] {
   return [
     `taken     ${formatMoment(new Date(takenAtMs).toISOString())}`,
     `contains  ${plural(tasks, 'task')} and ${plural(runs, 'run')}`,
+    describeFiles(restored),
+    ...(restored.blobStore
+      ? ["store     this node's disk: start with --blob-store to move the files to a bucket"]
+      : []),
     ...describeGaps(restored),
     'tokens    any revoked after the backup are valid again: see "fsched token list"',
     `directory ${dataDir}`,

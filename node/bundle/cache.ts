@@ -51,6 +51,9 @@ interface Slot extends CachedBundle {
   isDiscarded?: true;
 }
 
+/** A blob that has waited this long to be unpacked is requested again, because the node's cache may evict it. */
+const REFETCH_AFTER_MS = 10_000;
+
 /** Each class of blob sizes has its own queue, so that a small bundle never waits behind a large one. */
 const SIZE_CLASSES = [256 * 1024, 4 * 1024 ** 2, 64 * 1024 ** 2];
 const ABORTED: BundleFailure = { code: 'ABORTED', message: 'unpacking the bundle was cancelled' };
@@ -196,11 +199,14 @@ export class BundleCache implements Bundles, EntryCache {
     try {
       const blobPath = await unlessAborted(this.#deps.blobPath(sha256), signal, null);
       if (blobPath === null) throw new Error(`no reachable node has the blob ${sha256}`);
+      const fetchedAtMs = this.#deps.clock.monotonicMs();
       const { size } = await stat(blobPath);
       code = 'NO_SPACE';
       const queue = this.#queues.find(({ maxBytes }) => size <= maxBytes)?.queue ?? this.#largestQueue;
       await queue.take(async () => {
         await job.reserve(0);
+        if (this.#deps.clock.monotonicMs() - fetchedAtMs > REFETCH_AFTER_MS)
+          await unlessAborted(this.#deps.blobPath(sha256), signal, null);
         for await (const bytes of unpackInThread({ blobPath, fileName, directory }, signal))
           await job.reserve(bytes);
       });

@@ -73,6 +73,14 @@ export interface NodeConfig {
   readonly maxFileBytes: number;
   /** Disk space for unpacked code and dependencies, in bytes. @default 10 GiB */
   readonly bundleCacheBytes: number;
+  /** `quorum` or s3://BUCKET/PREFIX; null: whatever the cluster uses. @default null */
+  readonly blobStore: string | null;
+  /** Null: the AWS SDK's default. @default AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL */
+  readonly blobStoreEndpoint: string | null;
+  /** Null: the AWS profile's, or else us-east-1. @default AWS_REGION or AWS_DEFAULT_REGION */
+  readonly blobStoreRegion: string | null;
+  /** Disk space for cached blobs while the cluster uses a bucket, in bytes. @default 10 GiB */
+  readonly blobCacheBytes: number;
   /** Whether this node builds the dependencies of functions. @default true */
   readonly builds: boolean;
   /**
@@ -222,6 +230,8 @@ export const FIXED_DEFAULTS = {
   maxUploadBytes: 256 * 1024 * 1024,
   maxFileBytes: 4 * 1024 ** 3,
   bundleCacheBytes: 10 * 1024 ** 3,
+  blobStore: null,
+  blobCacheBytes: 10 * 1024 ** 3,
   builds: true,
   buildNetwork: 'auto',
   buildTimeLimitMs: 900_000,
@@ -258,6 +268,8 @@ export const FIXED_DEFAULTS = {
 export const defaultsOf = (environment: Environment, host: Host): NodeConfig => ({
   otlpEndpoint: otlpEndpointOf(environment),
   otlpLogsEndpoint: otlpLogsEndpointOf(environment),
+  blobStoreEndpoint: environment.AWS_ENDPOINT_URL_S3 || environment.AWS_ENDPOINT_URL || null,
+  blobStoreRegion: environment.AWS_REGION || environment.AWS_DEFAULT_REGION || null,
   ...FIXED_DEFAULTS,
   name: host.name,
   dataDir: defaultDataDir(environment, host),

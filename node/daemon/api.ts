@@ -54,6 +54,7 @@ export function createApi(
     changed,
     shelf,
     keeper,
+    blobStatistics: parts.blobStatistics,
     watch,
     events,
     host,

@@ -102,14 +102,15 @@ async function startOnce(config: NodeConfig, options: StartOptions): Promise<Dae
 
 async function buildParts(context: Context) {
   // The only references to later stages. Nothing calls them before `startParts`.
-  const ensureBlob = (sha256: string): Promise<boolean> => sync.keeper.ensure(sha256);
+  const ensureBlob = (sha256: string): Promise<boolean> => sync.keeper.ensureDespiteOutage(sha256);
+  const onOutput = (sha256: string): void => sync.pendingOutputs.add(sha256);
   const isMaster = (): boolean => masterRole.master() !== null;
   const announce = (): void => peers.gossiper.publish();
   // A node that has not yet applied its own admission cannot know this, so it makes the safer assumption.
   const predatesProxy = (): boolean =>
     cluster.stateStore.foundedLevel === undefined && cluster.stateStore.member(cluster.mesh.id) !== undefined;
 
-  const storage = await openStorage(context, { ensureBlob, predatesProxy });
+  const storage = await openStorage(context, { ensureBlob, onOutput, predatesProxy });
   const cluster = await openCluster(context, storage, isMaster);
   const sync = await openSync(context, { ...storage, ...cluster });
   const base = { ...storage, ...cluster, ...sync };

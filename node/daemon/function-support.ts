@@ -45,6 +45,8 @@ interface FunctionSupportDependencies extends Pick<FunctionServices, 'guardLoopb
   readonly blobs: Pick<BlobStore, 'ingest' | 'path'>;
   /** Fetches a blob from another member unless it is stored here. Resolves to whether it is stored now. */
   readonly ensureBlob: (sha256: string) => Promise<boolean>;
+  /** Called for each blob that a run has produced. */
+  readonly onOutput: (sha256: string) => void;
   /** Whether a release without the build proxy founded the cluster. */
   readonly predatesProxy: () => boolean;
   readonly shortage: () => string | null;
@@ -55,6 +57,8 @@ interface FunctionSupportDependencies extends Pick<FunctionServices, 'guardLoopb
 /** The member that has a blob may be reconnecting, for example after a change of master. */
 const FETCH_RETRIES = 2;
 const FETCH_RETRY_MS = 1000;
+/** A fetch that took longer has already waited for a bucket that is down, and is not repeated. */
+const FETCH_WITHIN_MS = 240_000;
 /** How soon a newly installed interpreter is offered. */
 const SCAN_PERIOD_MS = 10_000;
 
@@ -106,7 +110,7 @@ export class FunctionSupport implements AsyncDisposable {
    */
   async start(openRoot: string | null, workRoot = '/'): Promise<void> {
     const { dataDir, bundleCacheBytes, builds, maxFileBytes, searchPath, environment: env } = this.#options;
-    const { blobs, guardLoopback, clock } = this.#deps;
+    const { guardLoopback, clock } = this.#deps;
     const blobPath = this.#blobPath.bind(this);
     const directory = openRoot === null ? join(dataDir, 'bundles') : join(openRoot, '.bundles');
     // Only an empty cache is removed.
@@ -133,7 +137,7 @@ export class FunctionSupport implements AsyncDisposable {
       runtimes,
       builder,
       buildProxy,
-      blobs,
+      blobs: { ingest: (...output) => this.#storeOutput(...output) },
       blobPath,
       maxFileBytes,
       guardLoopback,
@@ -165,10 +169,17 @@ export class FunctionSupport implements AsyncDisposable {
     this.#runtimes = await this.#finder.scan();
   }
 
+  async #storeOutput(...output: Parameters<BlobStore['ingest']>): ReturnType<BlobStore['ingest']> {
+    const stored = await this.#deps.blobs.ingest(...output);
+    if (stored.ok) this.#deps.onOutput(stored.value.sha256);
+    return stored;
+  }
+
   async #blobPath(sha256: string): Promise<string | null> {
     const { ensureBlob, blobs, clock } = this.#deps;
+    const untilMs = clock.monotonicMs() + FETCH_WITHIN_MS;
     for (let retries = 0; !(await ensureBlob(sha256)); retries++) {
-      if (retries === FETCH_RETRIES || this.#resources.disposed) return null;
+      if (retries === FETCH_RETRIES || clock.monotonicMs() > untilMs || this.#resources.disposed) return null;
       await pause(clock, FETCH_RETRY_MS);
     }
     return blobs.path(sha256);

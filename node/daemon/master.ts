@@ -42,6 +42,8 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
     watch,
     post: postBy({ timeoutMs: WEBHOOK_TIMEOUT_MS }, dialRules),
     connectBroker,
+    createBlobService: parts.createBlobService,
+    ensureBlob: (sha256: string, size: number) => parts.keeper.ensure(sha256, size),
     readOutput: (output: Output) => readOutput(output, shelf, (sha256) => parts.keeper.ensure(sha256)),
     eventOf: (run: Run) => presentEvent(run, stateStore.task(run.spec.taskId)?.name ?? null),
     ownToken: token === null ? null : { id: tokenId(token), key: joinKey(token) },
@@ -69,5 +71,6 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
   health.add(() => masterLifecycle.master?.archiver.trouble);
   health.add(() => masterLifecycle.master?.scheduler.trouble);
   health.add(() => masterLifecycle.master?.triggers.healthWarning);
+  health.add(() => masterLifecycle.master?.blobs.healthWarning);
   return { masterLifecycle, master, loop };
 }

@@ -5,7 +5,7 @@ import { loadIdentity } from '../membership/cluster-identity.ts';
 import { Gossiper } from '../service/status/gossiper.ts';
 import { NodeStatusReporter } from '../service/status/node-status.ts';
 import { resultBlobs } from '../state/blobs.ts';
-import { PushIntake } from '../store/push-intake.ts';
+import { PushIntake } from '../store/blobs/push-intake.ts';
 import { readMachine } from '../worker/machine.ts';
 import type { ApiParts } from './api.ts';
 import type { ClusterParts } from './cluster.ts';
@@ -47,6 +47,7 @@ export function createPeerServices(
     {
       ...common,
       clusterId,
+      blobStoreSetting: () => config.blobStore,
       topology,
       worker,
       profilers,

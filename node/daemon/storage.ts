@@ -18,10 +18,11 @@ export type StorageParts = Awaited<ReturnType<typeof openStorage>>;
 
 interface LaterStages {
   readonly ensureBlob: (sha256: string) => Promise<boolean>;
+  readonly onOutput: (sha256: string) => void;
   readonly predatesProxy: () => boolean;
 }
 
-export async function openStorage(context: Context, { ensureBlob, predatesProxy }: LaterStages) {
+export async function openStorage(context: Context, { ensureBlob, onOutput, predatesProxy }: LaterStages) {
   const { config, options, stack, clock, log, health, onChange } = context;
 
   const disk = await openDisk(config, { clock, onChange, logger: log('disk') });
@@ -52,6 +53,7 @@ export async function openStorage(context: Context, { ensureBlob, predatesProxy 
     {
       blobs: shelf,
       ensureBlob,
+      onOutput,
       predatesProxy,
       shortage: () => reserve.shortage,
       guardLoopback: () => loopback.enter(),

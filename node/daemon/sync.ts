@@ -1,11 +1,12 @@
 /** Builds the services that keep this node's blobs, model and keys in step with the replicated state. */
+
 import { NeuralModel } from '../../predictor/model/neural-model.ts';
 import { MAX_WEIGHTS_BYTES } from '../../predictor/model/weights-file.ts';
 import { MAX_OUTPUT_BYTES } from '../../protocols/schema/fields.ts';
 import { RunHistory } from '../history/run-history.ts';
 import { KeySync } from '../service/sync/key-sync.ts';
 import { ModelSync } from '../service/sync/model-sync.ts';
-import { BlobKeeper } from '../store/blob-keeper.ts';
+import { openBlobs } from './blobs.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { StorageParts } from './storage.ts';
@@ -15,20 +16,10 @@ export type SyncParts = Awaited<ReturnType<typeof openSync>>;
 export async function openSync(context: Context, parts: StorageParts & ClusterParts) {
   const { config, stack, clock, log, health, onChange } = context;
   const { shelf, keys } = parts;
-  const { common, stateStore, mesh, consensus, caughtUp } = parts;
+  const { common, stateStore } = parts;
 
   const maxBytes = Math.max(config.maxUploadBytes, config.maxFileBytes, MAX_OUTPUT_BYTES, MAX_WEIGHTS_BYTES);
-  const keeper = new BlobKeeper(
-    { maxBytes },
-    {
-      ...common,
-      self: mesh.id,
-      shelf,
-      configuration: () => consensus.status().configuration,
-      caughtUp,
-      logger: log('blobs'),
-    },
-  );
+  const { blobSync: keeper, ...blobs } = openBlobs(context, parts, maxBytes);
   const history = new RunHistory({
     stateStore,
     shelf,
@@ -48,5 +39,5 @@ export async function openSync(context: Context, parts: StorageParts & ClusterPa
   const keySync = new KeySync({ ...common, keys, logger: log('master') });
 
   health.add(() => keySync.trouble);
-  return { host, history, keeper, modelSync, keySync, maxBytes };
+  return { ...blobs, host, history, keeper, modelSync, keySync, maxBytes };
 }

@@ -58,7 +58,8 @@ export async function openWorker(
         shortage: () => reserve.shortage,
         instrument: (measure) => profilers.instrument(measure),
         partitions,
-        taskFile: async ({ sha256 }) => ((await keeper.ensure(sha256)) ? shelf.path(sha256) : null),
+        taskFile: async ({ sha256 }) =>
+          (await keeper.ensureDespiteOutage(sha256)) ? shelf.path(sha256) : null,
         onChange,
         deliverStarted: (notice) => deliverStarted(notice, common),
         deliverReport: (report) => deliverReport(report, common),

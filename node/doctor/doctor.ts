@@ -17,6 +17,7 @@ import { resolveProgram } from '../worker/command.ts';
 import { detectExecChain } from '../worker/exec/spawn/exec-chain.ts';
 import { findValgrind } from '../worker/profilers/valgrind.ts';
 import { canMeasure } from '../worker/quota/disk-usage.ts';
+import { checkBlobStore } from './check-blob-store.ts';
 import { checkHardening } from './check-hardening.ts';
 import { checkIsolation, SILENT } from './check-isolation.ts';
 import { checkLimits } from './check-limits.ts';
@@ -81,6 +82,7 @@ async function examineWith(
     checkRoom(config),
     checkLatency(config),
     checkExecutable(config),
+    checkBlobStore(config, clock),
     checkFind(),
     checkPorts(config),
     checkReach(config),

@@ -178,9 +178,11 @@ export class ImageStore {
     const path = download ? join(download.directory, DOWNLOAD_FILE) : await this.#archive(pull.sha256);
     const request = { path, layer, directory: job.directory, maxBytes: MAX_IMAGE_BYTES };
     try {
-      await this.#queues[size <= SMALL_LAYER_BYTES ? 'small' : 'large'].take(() =>
-        runThread(request, job, onBytes),
-      );
+      await this.#queues[size <= SMALL_LAYER_BYTES ? 'small' : 'large'].take(async () => {
+        // The archive may have been evicted during the wait.
+        if (download === undefined) await this.#archive(pull.sha256);
+        return runThread(request, job, onBytes);
+      });
     } catch (error) {
       download?.discard();
       if (download === undefined || isFresh) throw error;

@@ -35,13 +35,13 @@ import { Archiver, type ArchiverOptions } from './archive/archiver.ts';
 import { ArchiveWriter } from './archive/writer.ts';
 import { ArrayController } from './arrays/controller.ts';
 import { ArrayService } from './arrays/service.ts';
-import { BlobReplicator } from './blob-replicator.ts';
 import { Autopilot, type AutopilotOptions } from './cluster/autopilot.ts';
 import { LevelRaiser } from './cluster/feature-level.ts';
 import { JoinHandler } from './cluster/join-handler.ts';
 import { LeaderTransfer } from './cluster/leader-transfer.ts';
+import type { BlobService, BlobServiceDependencies } from './files/blob-service.ts';
 import { FileService, type FileServiceOptions } from './files/file-service.ts';
-import { OutputIntake } from './files/output-intake.ts';
+import { OutputIntake, type OutputIntakeDependencies } from './files/output-intake.ts';
 import { AliasService } from './functions/alias-service.ts';
 import type { BuildServiceOptions } from './functions/build-service.ts';
 import { type DeletedTask, deleteTask, requireNoAlias } from './functions/delete-task.ts';
@@ -71,6 +71,8 @@ import { ScheduleService } from './triggers/schedule-service.ts';
 import { WebhookSender, type WebhookSenderDependencies } from './triggers/webhook-sender.ts';
 import { WebhookService } from './triggers/webhook-service.ts';
 
+type Blobs = Pick<BlobService, 'start' | 'stop' | 'persist' | 'progress' | 'obstacle' | 'healthWarning'>;
+
 export interface MasterOptions
   extends FoundingTokenOptions,
     AutopilotOptions,
@@ -89,7 +91,9 @@ export interface MasterDependencies
   readonly stateStore: StateStore;
   readonly history: RunHistory;
   readonly statusCache: NodeStatusCache;
-  readonly mesh: Pick<Mesh, 'id' | 'call' | 'pushBlob' | 'fetchBlob'>;
+  readonly mesh: Pick<Mesh, 'id' | 'call' | 'fetchBlob'>;
+  readonly createBlobService: (master: Pick<BlobServiceDependencies, 'term' | 'propose'>) => Blobs;
+  readonly ensureBlob: OutputIntakeDependencies['ensureBlob'];
   readonly shelf: LocalBlobStore;
   readonly bundles: Bundles;
   readonly images: Images;
@@ -129,6 +133,7 @@ export class Master {
   readonly routes: RouteService;
   readonly logins: RegistryLoginService;
   readonly files: FileService;
+  readonly blobs: Blobs;
   readonly functions: Functions;
   readonly planner: WayPlanner;
   readonly runs: RunService;
@@ -152,13 +157,8 @@ export class Master {
     this.#propose = propose;
     const call = mesh.call.bind(mesh);
     const configuration = () => consensus.status().configuration;
-    const replicator = new BlobReplicator({
-      ...dependencies,
-      self: mesh.id,
-      configuration,
-      pushBlob: mesh.pushBlob.bind(mesh),
-    });
-    const replicate = replicator.replicate.bind(replicator);
+    this.blobs = dependencies.createBlobService({ term: consensus.status().term, propose });
+    const replicate = (sha256: string) => this.blobs.persist(sha256);
     const writer = new ArchiveWriter({ ...dependencies, replicate, propose });
     this.archiver = new Archiver(options, { ...dependencies, writer });
     // The term is fixed at construction. If this node leads again, leftover work must not use the new term.
@@ -288,6 +288,7 @@ export class Master {
     this.#backgroundProfiler.start();
     this.cronRunner.start();
     this.webhookSender.start();
+    this.blobs.start();
     this.files.start();
     this.functions.start();
     this.lambda.start();
@@ -301,6 +302,7 @@ export class Master {
     this.lambda.stop();
     this.functions.stop();
     this.files.stop();
+    this.blobs.stop();
     this.webhookSender.stop();
     this.cronRunner.stop();
     this.#backgroundProfiler.stop();

@@ -133,5 +133,6 @@ export class MemberCalls {
 function blobOutcome(outcome: BlobOutcome): Outcome<void, MeshFailure> {
   if (outcome.ok) return succeed(undefined);
   const { code, message } = outcome.error;
+  if (code === 'MISSING') return fail({ code: 'REFUSED', message, isMissing: true });
   return fail({ code: code === 'MISMATCH' ? 'PROTOCOL' : 'REFUSED', message });
 }

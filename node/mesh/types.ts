@@ -28,6 +28,8 @@ import type { DuplicatePeer } from './duplicate-peer-detector.ts';
 export interface MeshFailure {
   readonly code: 'UNREACHABLE' | 'TIMEOUT' | 'REFUSED' | 'PROTOCOL' | 'STOPPED';
   readonly message: string;
+  /** The peer responded that it does not have the blob. */
+  readonly isMissing?: true;
 }
 
 /** Why a join or an invitation failed before a response arrived. */

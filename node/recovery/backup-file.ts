@@ -8,6 +8,10 @@
  *     Part                the end marker, with a checksum of everything before it
  *
  * The head and the parts are CBOR with a two-byte length prefix. A truncated backup has no end marker and is rejected.
+ *
+ * A backup for a released command line has its snapshot chunks in file parts, and ends with an outline in their place
+ * (`released-backup.ts`). No node may run on the outline, so the head states the largest term: a release that restores
+ * the backup overflows it, and the node rejects that log.
  */
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
@@ -46,14 +50,18 @@ const Head = Type.Object({
   index: whole({ minimum: 1 }),
   term: Term,
   takenAtMs: moment(),
+  /** The bucket that the blobs were read from. Absent for the embedded store. */
+  blobStore: Type.Optional(name(512)),
+  /** The real term of a backup for a released command line. */
+  outlinedTerm: Type.Optional(Term),
 });
-export type BackupHead = Value<typeof Head>;
+export type BackupHead = Omit<Value<typeof Head>, 'outlinedTerm'>;
 
 const part = <const T extends string, const P extends Type.TProperties>(type: T, properties: P) =>
   Type.Object({ type: Type.Literal(type), ...properties });
 const Part = Type.Union([
   part('tables', { size: whole({ maximum: MAX_CHUNK_BYTES }) }),
-  part('file', { sha256: Sha256, size: whole() }),
+  part('file', { sha256: Sha256, size: whole(), isSnapshot: Type.Optional(Type.Literal(true)) }),
   part('end', { check: whole({ maximum: 0xffff_ffff }) }),
 ]);
 
@@ -69,6 +77,7 @@ export interface VerifiedBackup {
   readonly chunks: readonly Uint8Array[];
   /** The SHA-256 of each blob in the backup. */
   readonly files: ReadonlySet<string>;
+  readonly fileBytes: number;
 }
 
 export interface Backup extends VerifiedBackup {
@@ -79,6 +88,11 @@ export interface Backup extends VerifiedBackup {
 export interface BackupSummary extends BackupHead {
   readonly tasks: number;
   readonly runs: number;
+  /** The number and size of the blobs: code, environments, images, inputs, outputs, archives and models. */
+  readonly files: number;
+  readonly fileBytes: number;
+  /** Blobs that the state refers to, apart from archived runs, and that the backup lacks. */
+  readonly missingFiles: number;
   /** Archived runs whose segment no member had. Absent if there are none. */
   readonly missingRuns?: number;
   /** Names of tasks whose file no member had. */
@@ -95,14 +109,17 @@ export class BackupError extends Error {
 const damaged = (why: string, cause?: unknown): BackupError =>
   new BackupError(`the backup is damaged or truncated (${why}): use another one`, { cause });
 
-/** Generates the bytes of a backup lazily. */
+type Outline = (files: ReadonlySet<string>) => AsyncIterable<Uint8Array>;
+
+/** Generates the bytes of a backup lazily. With an outline, the backup is for a released command line. */
 export async function* writeBackup(
   head: BackupHead,
-  tables: AsyncIterable<Uint8Array>,
+  snapshot: AsyncIterable<Uint8Array>,
   files: AsyncIterable<BackupFile>,
+  outline?: Outline,
 ): AsyncGenerator<Uint8Array> {
   let check = 0;
-  for await (const bytes of contentOf(head, tables, files)) {
+  for await (const bytes of contentOf(head, snapshot, files, outline)) {
     check = crc32(bytes, check);
     yield bytes;
   }
@@ -113,18 +130,31 @@ async function* contentOf(
   head: BackupHead,
   snapshot: AsyncIterable<Uint8Array>,
   files: AsyncIterable<BackupFile>,
+  outline?: Outline,
 ): AsyncGenerator<Uint8Array> {
   yield Buffer.from(`fsched backup ${FORMAT}\n`);
-  yield frame(Head, head);
+  yield frame(Head, outline ? { ...head, term: Number.MAX_SAFE_INTEGER, outlinedTerm: head.term } : head);
   for await (const chunk of snapshot) {
-    yield frame(Part, { type: 'tables', size: chunk.length });
+    const size = chunk.length;
+    yield frame(
+      Part,
+      outline ? { type: 'file', sha256: sha256Of(chunk), size, isSnapshot: true } : { type: 'tables', size },
+    );
     yield chunk;
   }
+  const written = new Set<string>();
   for await (const { sha256, size, content } of files) {
     yield frame(Part, { type: 'file', sha256, size });
     yield* content;
+    written.add(sha256);
+  }
+  for await (const chunk of outline?.(written) ?? []) {
+    yield frame(Part, { type: 'tables', size: chunk.length });
+    yield chunk;
   }
 }
+
+const sha256Of = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
 /** Verifies a backup and decodes its tables. @throws as `verifyBackup` */
 export async function readBackup(...args: Parameters<typeof verifyBackup>): Promise<Backup> {
@@ -146,28 +176,35 @@ export async function verifyBackup(
 ): Promise<VerifiedBackup> {
   await using bytes = new ByteSource(source);
   await readFirstLine(bytes);
-  const head = await readFrame(bytes, Head);
+  const { outlinedTerm, ...stated } = await readFrame(bytes, Head);
+  const head = { ...stated, term: outlinedTerm ?? stated.term };
+  let fileBytes = 0;
   const chunks: Uint8Array[] = [];
   const files = new Set<string>();
   for (;;) {
     const { check } = bytes;
     const next = await readFrame(bytes, Part);
     if (next.type === 'tables') {
+      const chunk = await bytes.exactly(next.size);
+      if (outlinedTerm === undefined) chunks.push(chunk);
+    } else if (next.type === 'file' && next.isSnapshot) {
+      if (next.size > MAX_CHUNK_BYTES) throw damaged('a snapshot chunk is too large');
       chunks.push(await bytes.exactly(next.size));
     } else if (next.type === 'file') {
       const hash = createHash('sha256');
       await takeFile(next.sha256, hashed(bytes.pieces(next.size), hash));
       if (hash.digest('hex') !== next.sha256) throw damaged(`checksum mismatch for file ${next.sha256}`);
       files.add(next.sha256);
+      fileBytes += next.size;
     } else {
       if (next.check !== check) throw damaged('its checksum is wrong');
       if (!(await bytes.isAtEnd())) throw damaged('it has trailing data');
-      return { head, chunks, files };
+      return { head, chunks, files, fileBytes };
     }
   }
 }
 
-export function summaryOf({ head, stateStore, files }: Backup): BackupSummary {
+export function summaryOf({ head, stateStore, files, fileBytes }: Backup): BackupSummary {
   const tasks = stateStore.tasks();
   const missingRuns = stateStore.archive.segments.reduce(
     (sum, each) => sum + (files.has(each.sha256) ? 0 : runCount(each)),
@@ -177,6 +214,9 @@ export function summaryOf({ head, stateStore, files }: Backup): BackupSummary {
     ...head,
     ...(missingRuns > 0 && { missingRuns }),
     tasks: tasks.length,
+    files: files.size,
+    fileBytes,
+    missingFiles: new Set(stateStore.blobs().map(({ sha256 }) => sha256)).difference(files).size,
     runs: [...stateStore.runs()].length + stateStore.archive.runCount,
     withoutFile: tasks.filter(({ sha256 }) => !files.has(sha256)).map((task) => task.name),
     withSecrets: [

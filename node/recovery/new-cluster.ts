@@ -1,5 +1,6 @@
 /** Appends the entries that turn an existing log into the log of a new single-node cluster. */
 
+import type { BlobStorage } from '../../protocols/schema/blob-storage.ts';
 import type { Command } from '../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import type { LogStore } from '../consensus/log-store.ts';
@@ -20,6 +21,8 @@ export interface NewCluster {
   readonly removed: readonly { readonly id: NodeId }[];
   /** The action to record in the audit trail. */
   readonly action: 'recover' | 'restore';
+  /** Keeps the new cluster from writing to the previous one's bucket folder. Null if there is none. */
+  readonly storage: BlobStorage | null;
 }
 
 export async function foundNewCluster(store: LogStore, newCluster: NewCluster, atMs: number): Promise<void> {
@@ -43,7 +46,7 @@ export async function foundNewCluster(store: LogStore, newCluster: NewCluster, a
 
 /** Records the action in the audit trail, and removes the other members so that they cannot rejoin by themselves. */
 function commandsOf(
-  { node, clusterId, newClusterId, removed, action }: NewCluster,
+  { node, clusterId, newClusterId, removed, action, storage }: NewCluster,
   atMs: number,
 ): readonly Command[] {
   const entry = {
@@ -58,5 +61,6 @@ function commandsOf(
     { type: 'audit', entry },
     ...removed.map(({ id }): Command => ({ type: 'member-remove', id, atMs })),
     { type: 'feature-level', level: SUPPORTED_LEVEL, members: [node] },
+    ...(storage === null ? [] : [{ type: 'blob-storage-set', storage } as const]),
   ];
 }

@@ -2,9 +2,11 @@
  * Disaster recovery for a cluster that has permanently lost its quorum. Turns a surviving member into a new cluster
  * with all the state that it has. Operates on the data directory of a stopped node.
  */
+
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
+import { afterRecovery, bucketsOf } from '../../protocols/schema/blob-storage.ts';
 import type { LogStore, Snapshot } from '../consensus/log-store.ts';
 import { saveLost } from '../consensus/lost-record.ts';
 import type { Entry, NodeId } from '../consensus/types.ts';
@@ -80,7 +82,8 @@ async function recoverLog(dataDir: string, directory: string, ports: RecoveryPor
     throw new RecoveryError(`this node is not a member of the cluster in its log; ${advice}`);
   }
   const withoutFile: string[] = [];
-  for (const { name, sha256 } of stateStore.tasks())
+  // With a bucket, a file that this node lacks is not lost.
+  for (const { name, sha256 } of bucketsOf(stateStore.blobStorage).length > 0 ? [] : stateStore.tasks())
     await access(join(dataDir, 'blobs', sha256)).catch(() => void withoutFile.push(name));
   const others = stateStore.members().filter(({ id }) => id !== node);
   const recovery: Recovery = {
@@ -96,7 +99,8 @@ async function recoverLog(dataDir: string, directory: string, ports: RecoveryPor
     salvage,
   };
   await saveLost(store, null);
-  const founding = { ...recovery, action: 'recover', term: hardState.term + 1 } as const;
+  const storage = afterRecovery(stateStore.blobStorage, ports.random.id());
+  const founding = { ...recovery, storage, action: 'recover', term: hardState.term + 1 } as const;
   await foundNewCluster(store, founding, ports.clock.nowMs());
   return recovery;
 }

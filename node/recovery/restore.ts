@@ -1,8 +1,10 @@
 /** Restores a backup into an empty data directory, as the only node of a new cluster. */
+
 import { createReadStream } from 'node:fs';
 import { readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
+import { afterRestore } from '../../protocols/schema/blob-storage.ts';
 import type { Checkpoint, NodeId } from '../consensus/types.ts';
 import { makeDirectory } from '../daemon/preflight.ts';
 import { loadKey } from '../mesh/key-file.ts';
@@ -81,6 +83,11 @@ async function writeLog(
   const hardState = { term, votedFor: node, commitIndex: index };
   await store.begin({ image: { at, chunks: chunks.length, bytes }, base: at, hardState });
   const founding = { node, clusterId, newClusterId, lastIndex: index, removed: stateStore.members() };
-  await foundNewCluster(store, { ...founding, term: term + 1, action: 'restore' }, ports.clock.nowMs());
+  const storage = afterRestore(stateStore.blobStorage);
+  await foundNewCluster(
+    store,
+    { ...founding, storage, term: term + 1, action: 'restore' },
+    ports.clock.nowMs(),
+  );
   return { node, newClusterId };
 }

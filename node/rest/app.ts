@@ -26,6 +26,7 @@ import { aliasRoutes } from './routes/aliases.ts';
 import { arrayReadRoutes } from './routes/array-reads.ts';
 import { arrayRoutes } from './routes/arrays.ts';
 import { attemptRoutes } from './routes/attempts.ts';
+import { blobStoreRoutes } from './routes/blob-store.ts';
 import { callOverviewRoutes } from './routes/call-overview.ts';
 import { cancelRoutes } from './routes/cancel-runs.ts';
 import { clusterRoutes } from './routes/cluster.ts';
@@ -138,6 +139,7 @@ export function buildApp(context: AppContext): App {
       triggerRoutes,
       routeSetRoutes,
       registryRoutes,
+      blobStoreRoutes,
       dashboardRoutes,
       clusterRoutes,
       predictorRoutes,

@@ -6,6 +6,7 @@
 import type { Duplex, Readable } from 'node:stream';
 import type { WayChoice } from '../../predictor/choose-ways.ts';
 import type { CacheGeometry, MeasuredCurve, Prediction, PredictorInfo } from '../../predictor/types.ts';
+import type { BlobStorage } from '../../protocols/schema/blob-storage.ts';
 import type { ClusterEvent, EventFilter, EventId } from '../../protocols/schema/event.ts';
 import type { LogLevel, NodeId } from '../../protocols/schema/fields.ts';
 import type { StoredFile } from '../../protocols/schema/files.ts';
@@ -29,6 +30,7 @@ import type { RegistryLoginService } from '../master/access/registry-login-servi
 import type { TenantView } from '../master/access/tenant-service.ts';
 import type { KnownToken, MadeToken } from '../master/access/token-service.ts';
 import type { ArrayService } from '../master/arrays/service.ts';
+import type { MigrationProgress } from '../master/files/blob-migration.ts';
 import type { AliasService, AliasView } from '../master/functions/alias-service.ts';
 import type { DeletedTask } from '../master/functions/delete-task.ts';
 import type { Functions } from '../master/functions/index.ts';
@@ -187,6 +189,30 @@ export type RunProgress =
       /** The attempt that finished the run. Null if there was no speculative attempt. */
       readonly wonBy: 'first' | 'second' | null;
     };
+
+export interface BlobStorageView {
+  readonly storage: BlobStorage;
+  /** Null unless a migration is under way and this node is master. */
+  readonly migration: MigrationProgress | null;
+  readonly obstacle: string | null;
+  readonly members: readonly {
+    readonly name: string;
+    readonly voter: boolean;
+    readonly setting: string | null;
+  }[];
+}
+
+export interface BlobStatistics {
+  /** The size of the blobs on this node's disk. Null until they have been listed. */
+  readonly localBytes: number | null;
+  readonly evictions: number;
+  /** Null if the cluster uses no bucket. */
+  readonly isStoreUp: boolean | null;
+  readonly counters: {
+    readonly operations: ReadonlyMap<string, Readonly<Record<'ok' | 'failed', number>>>;
+    readonly bytes: Readonly<Record<'uploaded' | 'downloaded', number>>;
+  };
+}
 
 export interface RestBackend {
   authority(): Authority;
@@ -351,7 +377,9 @@ export interface RestBackend {
   auditTrail(sinceMs: number | null): readonly AuditEntry[];
   cluster(): ClusterView;
   /** Streams a backup of the current cluster state for `fsched restore`. A truncated stream is not a valid backup. */
-  backUp(): Promise<Answer<Readable>>;
+  backUp(options: { readonly forReleasedCli: boolean }): Promise<Answer<Readable>>;
+  blobStorage(): BlobStorageView;
+  blobStatistics(): BlobStatistics;
   generosity(): number;
   /** Sorted by name. */
   tenants(): readonly TenantView[];

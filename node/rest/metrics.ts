@@ -3,6 +3,7 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import type { Cancel } from '../lib/ports.ts';
 import type { RestBackend } from './backend.ts';
+import { blobMetrics } from './blob-metrics.ts';
 import type { CallGateways } from './handoff.ts';
 import { InvocationMetrics } from './invocation-metrics.ts';
 import { countRuns } from './run-metrics.ts';
@@ -17,6 +18,7 @@ export class RestMetrics {
   readonly #cluster: ReturnType<typeof clusterGauges>;
   readonly #invocations = new InvocationMetrics();
   readonly #stops: readonly Cancel[];
+  readonly #feedBlobs: () => void;
   #processMetrics = false;
 
   constructor(backend: RestBackend) {
@@ -38,6 +40,7 @@ export class RestMetrics {
     });
     this.#node = nodeGauges(registers);
     this.#cluster = clusterGauges(registers);
+    this.#feedBlobs = blobMetrics(registers, backend);
     this.#stops = [
       countRuns(registers, backend),
       backend.invoker.onCall((call) => this.#invocations.observe(call)),
@@ -100,6 +103,7 @@ export class RestMetrics {
     }
     this.#feedNode();
     this.#feedCluster();
+    this.#feedBlobs();
     return (
       (await this.#registry.metrics()) +
       (withFunctions ? `\n${await this.#invocations.registry.metrics()}` : '')

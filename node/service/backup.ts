@@ -1,29 +1,44 @@
 /** Streams a backup of this node's current view of the cluster, without pausing the cluster. */
+
 import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { BlobShelf } from '../../protocols/blob/index.ts';
 import type { Segment } from '../../protocols/schema/archive.ts';
+import { QUORUM } from '../../protocols/schema/blob-storage.ts';
+import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import type { Consensus } from '../consensus/types.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
 import { VERSION } from '../lib/version.ts';
 import { type BackupFile, writeBackup } from '../recovery/backup-file.ts';
+import { outlineOf } from '../recovery/released-backup.ts';
 import type { StateStore } from '../state/state-store.ts';
-import type { BlobKeeper } from '../store/blob-keeper.ts';
+import type { BlobSync } from '../store/blobs/blob-sync.ts';
 
 export interface BackupDependencies {
   readonly consensus: Pick<Consensus<unknown>, 'status'>;
-  readonly stateStore: Pick<StateStore, 'snapshot' | 'archive' | 'featureLevel'>;
-  readonly keeper: Pick<BlobKeeper, 'named' | 'ensure' | 'blobsIn'>;
+  readonly stateStore: StateStore;
+  readonly keeper: Pick<BlobSync, 'named' | 'fetch' | 'blobsIn' | 'whyUnavailable' | 'outage'>;
   readonly shelf: Pick<BlobShelf, 'open'>;
   readonly clusterId: () => string | null;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-export function openBackup(dependencies: BackupDependencies): Readable {
+export async function openBackup(
+  { forReleasedCli }: { readonly forReleasedCli: boolean },
+  dependencies: BackupDependencies,
+): Promise<Answer<Readable>> {
   const { consensus, stateStore, keeper, clusterId, clock, logger } = dependencies;
+  const outage = await keeper.outage();
+  if (outage !== null)
+    return fail({
+      code: 'UNAVAILABLE',
+      message: `the backup would be incomplete: ${outage}`,
+      retryAfterSeconds: 30,
+    });
   const { appliedIndex: index, term } = consensus.status();
   const { featureLevel } = stateStore;
+  const { current } = stateStore.blobStorage;
   const head = {
     clusterId: clusterId(),
     version: VERSION,
@@ -31,14 +46,21 @@ export function openBackup(dependencies: BackupDependencies): Readable {
     index,
     term,
     takenAtMs: clock.nowMs(),
+    ...(current !== QUORUM && { blobStore: current.url }),
   };
   // The blob names and the snapshot both reflect this moment, however late they are read.
   const names = withArchived(keeper.named(), stateStore.archive.segments, keeper);
-  const content = writeBackup(head, yieldBetween(stateStore.snapshot()), filesOf(names, dependencies));
+  const outline = forReleasedCli ? outlineOf(stateStore) : undefined;
+  const content = writeBackup(
+    head,
+    yieldBetween(stateStore.snapshot()),
+    filesOf(names, dependencies),
+    outline && ((files) => yieldBetween(outline(files))),
+  );
   const backup = Readable.from(content);
   // Log the cause, because the client sees only a truncated stream.
   backup.on('error', (err) => logger.error({ err }, 'backup failed'));
-  return backup;
+  return succeed(backup);
 }
 
 /** Yields to the event loop between chunks, because each takes several milliseconds to produce. */
@@ -56,20 +78,28 @@ async function* withArchived(
   keeper: BackupDependencies['keeper'],
 ): AsyncGenerator<string> {
   yield* names;
-  for (const segment of segments)
-    for (const { sha256 } of (await keeper.blobsIn(segment)) ?? []) {
+  for (const segment of segments) {
+    const blobs = await keeper.blobsIn(segment);
+    // The segment itself may be in the backup already, so nothing would report its runs' blobs as missing.
+    const outage = blobs === null ? await keeper.outage() : null;
+    if (outage !== null) throw new Error(outage);
+    for (const { sha256 } of blobs ?? []) {
       if (!names.has(sha256)) yield sha256;
       names.add(sha256);
     }
+  }
 }
 
-/** Opens each blob, fetching it from another member if necessary. Skips blobs that no member has. */
+/** Opens each blob, fetching it if necessary. Skips blobs that no member has, but fails if a bucket may have one. */
 async function* filesOf(
   names: AsyncIterable<string>,
-  { keeper, shelf, logger }: BackupDependencies,
+  { stateStore, keeper, shelf, logger }: BackupDependencies,
 ): AsyncGenerator<BackupFile> {
   for await (const sha256 of names) {
-    const file = (await keeper.ensure(sha256)) ? await shelf.open(sha256) : null;
+    const fetched = await keeper.fetch(sha256);
+    const file = fetched === 'fetched' ? await shelf.open(sha256) : null;
+    if (file === null && fetched !== 'missing' && stateStore.blobStorage.current !== QUORUM)
+      throw new Error(keeper.whyUnavailable(sha256));
     if (file === null) {
       logger.warn({ sha256 }, 'backup lacks a file that no member has');
       continue;

@@ -8,6 +8,7 @@ import Type from 'typebox';
 import { Alias } from '../../protocols/schema/alias.ts';
 import { HashList, Segment } from '../../protocols/schema/archive.ts';
 import { ArrayChunk, ArrayHeader, ArrayId, ItemBytes } from '../../protocols/schema/array.ts';
+import { BlobStorage } from '../../protocols/schema/blob-storage.ts';
 import { TableVersions } from '../../protocols/schema/capacity.ts';
 import { Change } from '../../protocols/schema/change.ts';
 import { FeatureLevel } from '../../protocols/schema/features.ts';
@@ -104,6 +105,7 @@ export const Row = Type.Union([
   row('registry-login', { login: RegistryLogin }),
   row('lambda-resource', { resource: LambdaResource }),
   row('project', { project: Project }),
+  row('blob-storage', { storage: BlobStorage }),
   row('webhook', { state: WebhookState }),
   /** Continues the pending events of a webhook. Absent at level 1. */
   row('webhook-events', { id: WebhookId, pending: WebhookState.properties.pending }),

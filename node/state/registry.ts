@@ -4,6 +4,7 @@ import { AliasTable } from './aliases.ts';
 import { ArchiveTable } from './archive.ts';
 import { ArrayTable } from './arrays.ts';
 import { AuditTrail } from './audit-trail.ts';
+import { BlobStorageTable } from './blob-storage.ts';
 import { ClusterKeyTable } from './cluster-keys.ts';
 import { FileTable } from './files.ts';
 import { InstanceTable } from './instances.ts';
@@ -52,6 +53,7 @@ export function createState(retention: RunRetention) {
     lambdaResources: new LambdaResourceTable(),
     projects: new ProjectTable(),
     registryLogins: new RegistryLoginTable(),
+    blobStorage: new BlobStorageTable(),
   } satisfies Record<string, Table>;
 }
 

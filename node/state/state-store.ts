@@ -2,7 +2,9 @@
  * The replicated state machine and its read-only view: the same log entries give the same state on every node.
  * `registry.ts` lists the tables, and `apply/` holds the commands that change them.
  */
+
 import type { Alias } from '../../protocols/schema/alias.ts';
+import type { BlobStorage } from '../../protocols/schema/blob-storage.ts';
 import type { TableVersions } from '../../protocols/schema/capacity.ts';
 import type { Command } from '../../protocols/schema/command.ts';
 import type { BlobRef } from '../../protocols/schema/files.ts';
@@ -234,6 +236,9 @@ export class StateStore implements StateMachine<ApplyResult> {
   }
   get lambdaResources(): Pick<State['lambdaResources'], 'get' | 'at'> {
     return this.#state.lambdaResources;
+  }
+  get blobStorage(): BlobStorage {
+    return this.#state.blobStorage.value;
   }
   get projects(): Pick<State['projects'], 'all' | 'named'> {
     return this.#state.projects;

@@ -167,6 +167,8 @@ export const CapacityNotice = Type.Refine(
       allowsNetwork: Type.Optional(Type.Boolean()),
       /** The architecture of the images that it runs, such as amd64. Absent if it runs none. */
       imageArchitecture: Type.Optional(name(32)),
+      /** Its `--blob-store`. Absent if it has none. */
+      blobStore: Type.Optional(name(512)),
       ...machine,
       domains: listOf(DomainCapacity, MAX_DOMAINS),
       runs: listOf(RunShare, 65_536),

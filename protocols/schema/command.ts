@@ -6,6 +6,7 @@ import Type from 'typebox';
 import { ALIAS_COMMANDS } from './alias.ts';
 import { ArchiveChange, MAX_SEGMENT_RUNS } from './archive.ts';
 import { ARRAY_COMMANDS } from './array.ts';
+import { BLOB_STORAGE_COMMANDS } from './blob-storage.ts';
 import { CallTimes, MAX_CALL_SERIES } from './call-times.ts';
 import { FeatureLevel } from './features.ts';
 import {
@@ -193,6 +194,7 @@ export const Command = Type.Union([
   ...PROJECT_COMMANDS,
   ...ALIAS_COMMANDS,
   ...LAMBDA_COMMANDS,
+  ...BLOB_STORAGE_COMMANDS,
   /** Feature `instances`, like the next two. `STALE` unless it has the next generation. */
   command('instance-put', { instance: Instance, atMs: moment() }),
   command('instance-remove', { ...InstanceFence.properties, atMs: moment() }),

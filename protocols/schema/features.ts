@@ -40,6 +40,7 @@ export const FEATURES = {
   servers: { level: 4, title: 'web servers' },
   images: { level: 4, title: 'container images' },
   buildProxy: { level: 4, title: 'proxied builds by default' },
+  blobStores: { level: 4, title: 'S3 stores' },
   aliases: { level: 4, title: 'aliases' },
   lambdaManagement: { level: 4, title: "operations of Lambda's management API" },
 } as const;

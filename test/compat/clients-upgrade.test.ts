@@ -1,12 +1,12 @@
 /** The command lines of the releases against this version, after and during an upgrade. */
+
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import { BUNDLE, TestCluster } from '../support/daemon-process.ts';
-import { eventually } from '../support/eventually.ts';
+import { eventually, HANG_MS } from '../support/eventually.ts';
 import { FunctionUser } from '../support/function-user.ts';
+import { ownPort } from '../support/own-port.ts';
 
 const release = (variable: string): string =>
   process.env[variable] ?? assert.fail('run this test with: npm run test:upgrade');
@@ -23,7 +23,7 @@ const FILES = {
 
 /** Runs a release's command line, and returns its output if it ends with `exitCode`. */
 function run(program: string, user: FunctionUser, line: string, exitCode = 0): Promise<string> {
-  const options = { env: user.node.environment, cwd: user.directory };
+  const options = { env: user.node.environment, cwd: user.directory, timeout: HANG_MS };
   return new Promise((resolve, reject) =>
     execFile(process.execPath, [program, ...line.split(' ')], options, (error, stdout, stderr) =>
       (error?.code ?? 0) === exitCode
@@ -40,6 +40,8 @@ test('released command lines work with an upgraded cluster', async (t) => {
   // The listings then include objects that the older releases cannot create.
   await user.ok('deploy', 'echo.py', '--name', 'current');
   await user.ok('submit', 'current', '--batch', 'sizes');
+  // Neither release can decode this record.
+  await user.ok('alias', 'set', 'current@live', '1');
 
   for (const [name, program] of Object.entries({ oldest, older, previous }))
     await t.test(name, async () => {
@@ -57,8 +59,22 @@ test('released command lines work with an upgraded cluster', async (t) => {
       await ok(`schedule add ${name} ${name} --cron @daily`);
       assert.ok((await ok('schedule list')).includes(name));
       for (const line of ['members', 'tenants', 'token list', 'audit']) await ok(line);
-      assert.match(await run(program, user, 'backup old.backup', 5), /upgrade the client/);
-      assert.ok(!existsSync(join(user.directory, 'old.backup')));
+      const saved = JSON.parse(await ok(`backup ${name}.backup --json`));
+      const restored = await user.json('restore', `${name}.backup`, '--data-dir', `${name}-restored`);
+      const current = await user.json('backup', `${name}.current`);
+      assert.deepEqual([saved.tasks, saved.runs, saved.withoutFile], [restored.tasks, restored.runs, []]);
+      assert.deepEqual(
+        [restored.tasks, restored.files, restored.term],
+        [current.tasks, current.files, current.term],
+      );
+      // A release must not run a cluster on the outline, which is the only part of the backup that it can read.
+      await ok(`restore ${name}.backup --data-dir ${name}-outline`);
+      await run(
+        program,
+        user,
+        `start --data-dir ${name}-outline --listen 127.0.0.1:0 --rest 127.0.0.1:0`,
+        13,
+      );
     });
 
   await run(previous, user, 'deploy echo.py');
@@ -100,3 +116,33 @@ for (const [name, program] of Object.entries({ older, previous }))
       assert.match(await run(client, user, 'submit hello --batch sizes'), /^(?:[0-9a-f]{32}\n){2}/);
     await run(program, user, 'backup through-follower');
   });
+
+test('a member of the previous release keeps the cluster on the embedded store', async () => {
+  await using cluster = await TestCluster.of(1, [], previous);
+  const { first } = cluster;
+  const old = await cluster.join();
+  await eventually('two members', async () => (await first.get('/cluster')).json.members.length === 2);
+  await first.kill('SIGKILL');
+  first.bundle = BUNDLE;
+  Object.assign(process.env, {
+    AWS_ACCESS_KEY_ID: 'a',
+    AWS_SECRET_ACCESS_KEY: 'b',
+    AWS_EC2_METADATA_DISABLED: 'true',
+  });
+  await first.start([
+    '--blob-store',
+    's3://files',
+    '--blob-store-endpoint',
+    `http://127.0.0.1:${await ownPort()}`,
+  ]);
+  const status = await eventually('an obstacle', async () => {
+    const { json } = await first.get('/cluster/blob-store');
+    return json.obstacle?.includes(`${old.name} (level 3)`) && json;
+  });
+  assert.equal(status.store, 'quorum');
+  using user = new FunctionUser(old);
+  user.write(FILES);
+  await eventually('a forwarded request', async () => (await old.get('/tasks')).status === 200);
+  await run(previous, user, 'task upload hello.sh --name hello --command sh');
+  await run(previous, user, 'benchmark hello 7');
+});

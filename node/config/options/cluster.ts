@@ -12,6 +12,7 @@ import {
   parseSize,
   parseSwitch,
 } from '../values.ts';
+import { BLOB_STORE_OPTIONS } from './blob-store.ts';
 import { type NodeOption, option } from './option.ts';
 import { MIN_DISK_BYTES, parseLlcGeometry, parsePercent, parseVoters, TIB } from './parsers.ts';
 
@@ -66,6 +67,7 @@ export const CLUSTER_OPTIONS: readonly NodeOption[] = [
     'disk space for the unpacked code and dependencies of functions',
     parseSize(MIN_DISK_BYTES, TIB),
   ),
+  ...BLOB_STORE_OPTIONS,
   option('builds', 'on|off', 'whether this node builds the dependencies of functions', parseSwitch, {
     default: 'on',
     bare: 'on',

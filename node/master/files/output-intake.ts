@@ -1,8 +1,10 @@
 /**
  * Moves the output files and the return value of an attempt from its worker to a quorum, before the result commits.
  */
+
 import type { BlobShelf } from '../../../protocols/blob/index.ts';
 import type { AttemptResult } from '../../../protocols/schema/attempt.ts';
+import { QUORUM } from '../../../protocols/schema/blob-storage.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
@@ -11,6 +13,8 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/ports.ts';
 import type { Mesh } from '../../mesh/types.ts';
+import type { StateStore } from '../../state/state-store.ts';
+import { UNREFERENCED_MS } from '../../store/blobs/backend.ts';
 import type { FileService, FileServiceOptions } from './file-service.ts';
 import { isBelow } from './run-inputs.ts';
 
@@ -19,6 +23,9 @@ const RETRY_FOR_MS = 120_000;
 
 export interface OutputIntakeDependencies {
   readonly shelf: Pick<BlobShelf, 'open'>;
+  readonly stateStore: Pick<StateStore, 'blobStorage'>;
+  /** Fetches a blob from wherever the cluster has it. */
+  readonly ensureBlob: (sha256: string, size: number) => Promise<boolean>;
   readonly mesh: Pick<Mesh, 'fetchBlob'>;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly files: Pick<FileService, 'reserve'>;
@@ -55,15 +62,17 @@ export class OutputIntake {
     if (!reserved.ok) return fail({ isFinal: true, message: reserved.error.message });
     using stack = new DisposableStack();
     stack.use(reserved.value);
-    for (const blob of value !== undefined && 'sha256' in value ? [value, ...files] : files) {
-      const message = await this.#transfer(worker, blob);
-      if (message === null) continue;
-      const nowMs = this.#deps.clock.monotonicMs();
-      const sinceMs = this.#failingSinceMs.get(run) ?? nowMs;
-      this.#failingSinceMs.set(run, sinceMs);
-      return fail({ isFinal: nowMs - sinceMs >= RETRY_FOR_MS, message });
+    const blobs = value !== undefined && 'sha256' in value ? [value, ...files] : files;
+    const { clock } = this.#deps;
+    for (;;) {
+      const begunAtMs = clock.monotonicMs();
+      for (const blob of blobs) {
+        const failure = await this.#transfer(run, worker, blob);
+        if (failure !== null) return fail(failure);
+      }
+      // After a very slow transfer, garbage collection could soon take the first blobs, so their grace is renewed.
+      if (clock.monotonicMs() - begunAtMs < UNREFERENCED_MS / 2) return succeed(stack.move());
     }
-    return succeed(stack.move());
   }
 
   #whyInvalid(
@@ -79,18 +88,37 @@ export class OutputIntake {
     return isTooLarge ? `the return value exceeds ${MAX_VALUE_BYTES} bytes` : null;
   }
 
-  /** Null once a quorum has the blob, otherwise the reason. */
-  async #transfer(worker: NodeId, { sha256, size }: BlobRef): Promise<string | null> {
-    const { shelf, mesh, replicate } = this.#deps;
+  /** Returns null once the blob is durable. */
+  async #transfer(run: Run, worker: NodeId, blob: BlobRef): Promise<IntakeFailure | null> {
+    const problem = await this.#fetch(worker, blob);
+    if (problem !== null) return this.#failure(run, problem);
+    const replicated = await this.#deps.replicate(blob.sha256);
+    if (replicated.ok) return null;
+    const { message } = replicated.error;
+    if (this.#deps.stateStore.blobStorage.current === QUORUM) return this.#failure(run, message);
+    // The result waits on its worker for as long as the bucket is down.
+    this.#failingSinceMs.delete(run);
+    return { isFinal: false, message };
+  }
+
+  /** Returns null once the blob is on this node, otherwise the reason. */
+  async #fetch(worker: NodeId, { sha256, size }: BlobRef): Promise<string | null> {
+    const { shelf, mesh, ensureBlob } = this.#deps;
     let local = await shelf.open(sha256);
     if (local === null) {
       const fetched = await mesh.fetchBlob(worker, sha256, size);
-      if (!fetched.ok) return fetched.error.message;
+      // The worker may have evicted its copy, once another run committed the same content.
+      if (!fetched.ok && !(await ensureBlob(sha256, size))) return fetched.error.message;
       local = await shelf.open(sha256);
     }
     local?.content.destroy();
-    if (local?.size !== size) return `blob ${sha256} does not have the reported ${size} bytes`;
-    const replicated = await replicate(sha256);
-    return replicated.ok ? null : replicated.error.message;
+    return local?.size === size ? null : `blob ${sha256} does not have the reported ${size} bytes`;
+  }
+
+  #failure(run: Run, message: string): IntakeFailure {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const sinceMs = this.#failingSinceMs.get(run) ?? nowMs;
+    this.#failingSinceMs.set(run, sinceMs);
+    return { isFinal: nowMs - sinceMs >= RETRY_FOR_MS, message };
   }
 }

@@ -1,7 +1,7 @@
 /** Routes for the cluster's members and state. */
 
 import type { Static } from 'typebox';
-import { ApiError, unwrap } from '../errors.ts';
+import { unwrap } from '../errors.ts';
 import { CLI_ACCEPT } from '../http-headers.ts';
 import {
   ChangedLogLevel,
@@ -58,19 +58,14 @@ export function clusterRoutes(app: App, context: RouteContext): void {
         'A snapshot of the cluster state and the files it refers to, for `fsched restore`. Only secrets are encrypted. A truncated response is not a valid backup.',
       response: {
         200: RawBody('application/octet-stream', 'The backup.', 'fsched backup 1\n'),
-        ...masterErrors(409),
+        ...masterErrors(),
       },
     },
     handler: async ({ headers }, reply) => {
-      // Released command lines decode every record, and report one that they do not know as a corrupt download. Their
-      // requests are identical, so the newest of them sets the limit.
+      // Released command lines cannot decode the records of later levels, and send identical requests.
       const { featureLevel = RELEASED_CLI_LEVEL } = backend.cluster();
-      if (headers.accept === CLI_ACCEPT && featureLevel > RELEASED_CLI_LEVEL)
-        throw new ApiError(
-          'CONFLICT',
-          `this fsched client is too old to verify a backup of a cluster at feature level ${featureLevel}; upgrade the client, and run the backup again`,
-        );
-      const content = unwrap(await backend.backUp());
+      const forReleasedCli = headers.accept === CLI_ACCEPT && featureLevel > RELEASED_CLI_LEVEL;
+      const content = unwrap(await backend.backUp({ forReleasedCli }));
       return reply.type('application/octet-stream').header('cache-control', 'no-store').send(content);
     },
   });

@@ -1,10 +1,11 @@
 /** Administration of the cluster: members, leadership and backups. */
 
 import type { Member } from '../../../protocols/schema/member.ts';
-import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { ClusterView } from '../../../protocols/schema/views.ts';
 import type { RestBackend } from '../../rest/backend.ts';
 import { openBackup } from '../backup.ts';
+import { viewBlobStorage } from '../blob-storage-view.ts';
 import { viewCluster } from '../cluster-view.ts';
 import { setLogLevel } from '../log-level.ts';
 import type { BackendDependencies } from './dependencies.ts';
@@ -12,7 +13,15 @@ import type { MasterAccess } from './master-access.ts';
 
 type ClusterBackend = Pick<
   RestBackend,
-  'cluster' | 'addWorker' | 'removeWorker' | 'drainWorker' | 'setLogLevel' | 'transferMaster' | 'backUp'
+  | 'cluster'
+  | 'addWorker'
+  | 'removeWorker'
+  | 'drainWorker'
+  | 'setLogLevel'
+  | 'transferMaster'
+  | 'backUp'
+  | 'blobStorage'
+  | 'blobStatistics'
 >;
 
 export function clusterBackend(deps: BackendDependencies, access: MasterAccess): ClusterBackend {
@@ -29,6 +38,8 @@ export function clusterBackend(deps: BackendDependencies, access: MasterAccess):
     drainWorker: (id, drained) => access.run((master) => master.drain(id, drained)),
     setLogLevel: (id, level) => access.run(() => setLogLevel(id, level, deps)),
     transferMaster: (to) => access.run(async (master) => master.leaderTransfer.begin(to)),
-    backUp: () => access.run(async () => succeed(openBackup(deps))),
+    backUp: (options) => access.run(() => openBackup(options, deps)),
+    blobStorage: () => viewBlobStorage(deps),
+    blobStatistics: deps.blobStatistics,
   };
 }

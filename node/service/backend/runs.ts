@@ -23,7 +23,7 @@ async function openBlob(deps: BackendDependencies, sha256: string): Promise<Answ
   const blob = (await deps.keeper.ensure(sha256)) ? await deps.shelf.open(sha256) : null;
   return blob
     ? succeed(blob.content)
-    : fail({ code: 'UNAVAILABLE', message: `no reachable node has the file ${sha256}; try again later` });
+    : fail({ code: 'UNAVAILABLE', message: `${deps.keeper.whyUnavailable(sha256)}; try again later` });
 }
 
 type RunsBackend = Pick<

@@ -30,6 +30,8 @@ export interface NodeStatusReporterOptions {
 }
 
 export interface NodeStatusReporterDependencies extends ClusterViewDependencies {
+  /** This node's `--blob-store`, which a reload may change. */
+  readonly blobStoreSetting?: () => string | null;
   readonly mesh: Pick<Mesh, 'id' | 'addresses' | 'peers' | 'duplicatePeers'>;
   readonly topology: Topology;
   readonly worker: Pick<Worker, 'capacity' | 'held'>;
@@ -74,6 +76,7 @@ export class NodeStatusReporter {
       this.#deps;
     const { version: modelVersion } = host.info();
     const { name, version, labels, memoryLimit } = this.#options;
+    const blobStore = this.#deps.blobStoreSetting?.();
     return {
       node: mesh.id,
       name,
@@ -88,6 +91,7 @@ export class NodeStatusReporter {
       ...this.#deps.functions.offers,
       allowsNetwork: this.#deps.launcher.allowsNetwork,
       ...(this.#deps.launcher.runsImages && { imageArchitecture: OWN_ARCHITECTURE }),
+      ...(blobStore && { blobStore }),
       cpuModel: topology.cpuModel,
       enforcement: enforcement(),
       ...readMachine(),

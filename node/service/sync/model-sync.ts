@@ -11,14 +11,14 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import { type BackOffRange, backOff } from '../../lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
-import type { BlobKeeper } from '../../store/blob-keeper.ts';
+import type { BlobSync } from '../../store/blobs/blob-sync.ts';
 
 /** Backoff after a failure. */
 const RETRY: BackOffRange = { firstMs: 1_000, longestMs: 60_000 };
 
 export interface ModelSyncDependencies {
   readonly stateStore: StateStore;
-  readonly keeper: Pick<BlobKeeper, 'ensure'>;
+  readonly keeper: Pick<BlobSync, 'ensure'>;
   readonly shelf: Pick<BlobShelf, 'open'> & {
     /** Deletes the blob and returns false if it is corrupt. */
     verify(sha256: string): Promise<boolean>;

@@ -6,6 +6,7 @@ import type { ApplyResult } from '../types.ts';
 import { ACCESS_HANDLERS } from './access.ts';
 import { ALIAS_HANDLERS } from './aliases.ts';
 import { ARRAY_HANDLERS } from './arrays.ts';
+import { BLOB_STORAGE_HANDLERS } from './blob-storage.ts';
 import type { CommandOf, Handlers } from './handler.ts';
 import { HISTORY_HANDLERS } from './history.ts';
 import { INSTANCE_HANDLERS } from './instances.ts';
@@ -25,6 +26,7 @@ const HANDLERS: Handlers = {
   ...ACCESS_HANDLERS,
   ...ALIAS_HANDLERS,
   ...ARRAY_HANDLERS,
+  ...BLOB_STORAGE_HANDLERS,
   ...HISTORY_HANDLERS,
   ...INSTANCE_HANDLERS,
   ...LAMBDA_HANDLERS,

@@ -37,6 +37,7 @@ export class BlobStore implements BlobShelf, WritableBlobStore, AsyncDisposable 
   readonly #intact: IntactBlobs;
   /** The time at which each stored blob was last requested. */
   readonly #askedAtMs = new Map<string, number>();
+  #bytes: number | null = null;
 
   constructor(options: BlobStoreOptions, dependencies: BlobStoreDependencies) {
     this.#directory = options.directory;
@@ -74,12 +75,24 @@ export class BlobStore implements BlobShelf, WritableBlobStore, AsyncDisposable 
     return this.#intact.trouble;
   }
 
+  /** The size of all blobs as of the last `list`, adjusted for later changes. Null before the first. */
+  get bytes(): number | null {
+    return this.#bytes;
+  }
+
   /** Whether the blob is present and intact (see `intact-blobs.ts`). Marks it as used, which defers its collection. */
   async has(sha256: string): Promise<boolean> {
     const path = this.path(sha256);
     if (path === null || !(await this.#intact.check(sha256, path))) return false;
     this.#askedAtMs.set(sha256, this.#clock.nowMs());
     return true;
+  }
+
+  /** Like `has`, but returns the file. */
+  async locate(sha256: string): Promise<{ readonly path: string; readonly size: number } | null> {
+    const path = (await this.has(sha256)) ? this.path(sha256) : null;
+    const marks = path === null ? null : await marksOf(path);
+    return path === null || marks === null ? null : { path, size: marks.size };
   }
 
   /** Like `has`, but checks only file metadata and does not mark the blob as used. */
@@ -125,15 +138,20 @@ export class BlobStore implements BlobShelf, WritableBlobStore, AsyncDisposable 
   }
 
   /** Every blob, with the time it was last stored or requested, in milliseconds since the Unix epoch. */
-  async list(): Promise<{ readonly sha256: string; readonly usedAtMs: number }[]> {
+  async list(): Promise<{ readonly sha256: string; readonly size: number; readonly usedAtMs: number }[]> {
+    const before = this.#bytes ?? 0;
     const names = (await readdir(this.#directory)).filter((name) => this.path(name) !== null);
     const found = await Promise.all(
       names.map(async (sha256) => {
         const status = await stat(join(this.#directory, sha256)).catch(() => null);
-        return status && { sha256, usedAtMs: Math.max(status.mtimeMs, this.#askedAtMs.get(sha256) ?? 0) };
+        const askedAtMs = this.#askedAtMs.get(sha256) ?? 0;
+        return status && { sha256, size: status.size, usedAtMs: Math.max(status.mtimeMs, askedAtMs) };
       }),
     );
-    return found.filter((blob) => blob !== null);
+    const blobs = found.filter((blob) => blob !== null);
+    // Blobs stored meanwhile may count twice, which only causes another listing.
+    this.#bytes = blobs.reduce((sum, { size }) => sum + size, Math.max(0, (this.#bytes ?? 0) - before));
+    return blobs;
   }
 
   /** Hashes the blob even if it was verified before, and removes it if it is corrupt. */
@@ -142,14 +160,17 @@ export class BlobStore implements BlobShelf, WritableBlobStore, AsyncDisposable 
     return path !== null && this.#intact.verify(sha256, path);
   }
 
-  /** Returns true if the blob was removed. A blob that was requested after `unlessAskedSinceMs` is retained. */
-  async remove(sha256: string, unlessAskedSinceMs = Number.POSITIVE_INFINITY): Promise<boolean> {
+  /** Returns true if the blob was removed. A blob stored or requested after `unlessUsedSinceMs` is retained. */
+  async remove(sha256: string, unlessUsedSinceMs = Number.POSITIVE_INFINITY): Promise<boolean> {
     const path = this.path(sha256);
-    if (path === null || (this.#askedAtMs.get(sha256) ?? 0) > unlessAskedSinceMs) return false;
+    if (path === null) return false;
+    const { size = 0, mtimeMs = 0 } = (await marksOf(path)) ?? {};
+    if (Math.max(mtimeMs, this.#askedAtMs.get(sha256) ?? 0) > unlessUsedSinceMs) return false;
     this.#askedAtMs.delete(sha256);
     this.#intact.forget(sha256);
     try {
       await unlink(path);
+      if (this.#bytes !== null) this.#bytes -= size;
       return true;
     } catch (error) {
       if (isErrno(error, 'ENOENT')) return false;
@@ -172,6 +193,7 @@ export class BlobStore implements BlobShelf, WritableBlobStore, AsyncDisposable 
       if (refusal !== null) throw new BlobWriteError('INTERRUPTED', refusal);
       await renameDurably(temporary, join(this.#directory, found.sha256));
       if (marks !== null) this.#intact.remember(found.sha256, marks);
+      if (this.#bytes !== null) this.#bytes += found.size;
       return succeed(found);
     } catch (error) {
       await rm(temporary, { force: true }).catch(() => undefined);

@@ -110,7 +110,6 @@ export class WholeNode implements Listener {
       id,
       call: (to: string, request: ControlRequest, options = {}) => network.call(this, to, request, options),
       fetchBlob: async () => fail({ code: 'REFUSED', message: 'blobs are not simulated' } as const),
-      pushBlob: async () => fail({ code: 'REFUSED', message: 'nothing is large here' } as const),
     };
     this.consensus = new ConsensusDriver<ApplyResult>(
       { ...LOG, id, onFatal: (error) => this.#onFatal(error) },
@@ -142,6 +141,11 @@ export class WholeNode implements Listener {
         }),
         host: new CurveFitHost(),
         ownToken: null,
+        ensureBlob: async () => false,
+        createBlobService: () => ({
+          ...{ start() {}, stop() {}, progress: null, obstacle: null, healthWarning: null },
+          persist: async () => fail({ code: 'UNAVAILABLE', message: 'blobs are not simulated' }),
+        }),
         post: async () => fail({ message: 'there is nobody outside' }),
         connectBroker: () => Promise.reject(new Error('the simulation has no broker')),
         readOutput: async () => null,

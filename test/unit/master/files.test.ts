@@ -5,6 +5,7 @@ import { FileService } from '../../../node/master/files/file-service.ts';
 import { OutputIntake } from '../../../node/master/files/output-intake.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import { StateStore } from '../../../node/state/state-store.ts';
+import { beginMigration, DEFAULT_STORAGE } from '../../../protocols/schema/blob-storage.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { UPLOAD_RETENTION_MS } from '../../../protocols/schema/files.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -28,6 +29,7 @@ function setUp(level = 2) {
     stateStore,
     clock: new FakeClock(),
     statusCache: { get: () => undefined },
+    ensureBlob: async () => false,
     mesh: { fetchBlob: () => assert.fail() },
     shelf: {
       ingest: async () => succeed(blob(++cluster.uploads)),
@@ -99,4 +101,16 @@ test('outputs are accepted only as declared and at a quorum; a lasting failure e
   assert.equal(await take(), 'retry');
   clock.advance(120_000);
   assert.equal(await take(), 'fail');
+});
+
+test('outputs wait for a bucket however long it is down', async () => {
+  const { intake, cluster, clock, apply } = setUp(4);
+  const bucket = { url: 's3://files', endpoint: null, region: null, namespace: 'a' };
+  assert.ok(apply({ type: 'blob-storage-set', storage: beginMigration(DEFAULT_STORAGE, bucket) }).ok);
+  const run = createRun(spec('r', { outputs: ['out'] }), assignment());
+  cluster.hasQuorum = false;
+  for (let day = 0; day < 2; day++, clock.advance(86_400_000)) {
+    const taken = await intake.take(run, 'a', { files: [{ name: 'out', ...blob(1) }] });
+    assert.equal(taken.ok || taken.error.isFinal, false);
+  }
 });

@@ -37,7 +37,9 @@ import type {
 import type { BearerFault, Principal } from '../../../node/rest/principal.ts';
 import { EventLog } from '../../../node/service/events/event-log.ts';
 import { ArrayTable } from '../../../node/state/arrays.ts';
+import { BucketCounters } from '../../../node/store/blobs/statistics.ts';
 import { tokenId } from '../../../protocols/proof/token-keys.ts';
+import { DEFAULT_STORAGE } from '../../../protocols/schema/blob-storage.ts';
 import type { Member } from '../../../protocols/schema/member.ts';
 import type { LearnedFrom } from '../../../protocols/schema/model.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
@@ -491,6 +493,9 @@ export class FakeBackend implements RestBackend {
       health: { state: 'degraded', reasons: ['node-b is away: start it'] },
     };
   }
+
+  blobStorage = () => ({ storage: DEFAULT_STORAGE, migration: null, obstacle: null, members: [] });
+  blobStatistics = () => ({ localBytes: 0, evictions: 0, isStoreUp: null, counters: new BucketCounters() });
 
   backUp: RestBackend['backUp'] = async () =>
     succeed(Readable.from([Buffer.from('a back'), Buffer.from('up')]));

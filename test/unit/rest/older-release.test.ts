@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { duplexPair } from 'node:stream';
-import { test } from 'node:test';
+import { mock, test } from 'node:test';
 import { other, startRest } from './harness.ts';
 
 const RELEASED_CLI = { accept: 'application/json, */*;q=0.5' };
@@ -67,16 +67,18 @@ test("a missing object stays a 404, and so does the command line's probe for an 
   assert.equal((await ofOlder.call('GET', '/functions/f')).status, 409);
 });
 
-test('only a released command line is refused a backup, and only above feature level 3', async () => {
+test('only a released command line gets a backup with an outline, and only above feature level 3', async () => {
   await using rest = await startRest();
   const view = rest.backend.cluster();
-  for (const [featureLevel, headers, status] of [
-    [3, RELEASED_CLI, 200],
-    [4, RELEASED_CLI, 409],
-    [4, { accept: '*/*' }, 200],
-    [4, { accept: 'application/octet-stream' }, 200],
+  const backups = mock.method(rest.backend, 'backUp');
+  for (const [featureLevel, headers, forReleasedCli] of [
+    [3, RELEASED_CLI, false],
+    [4, RELEASED_CLI, true],
+    [4, { accept: '*/*' }, false],
+    [4, { accept: 'application/octet-stream' }, false],
   ] as const) {
     rest.backend.cluster = () => ({ ...view, featureLevel });
-    assert.equal((await rest.call('POST', '/cluster/backup', undefined, headers)).status, status);
+    assert.equal((await rest.call('POST', '/cluster/backup', undefined, headers)).status, 200);
+    assert.deepEqual(backups.mock.calls.at(-1)?.arguments, [{ forReleasedCli }]);
   }
 });

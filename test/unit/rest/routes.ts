@@ -27,6 +27,7 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'GET /audit': 'admin',
   'GET /calls': 'read',
   'GET /cluster': 'read',
+  'GET /cluster/blob-store': 'operate',
   'GET /cluster/worker/list': 'read',
   'GET /cluster/workers': 'read',
   'GET /events': 'read',

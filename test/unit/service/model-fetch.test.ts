@@ -1,10 +1,11 @@
 /** Model weights spread over the real mesh from one node to all voters and learners. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../node/os/adapters.ts';
 import { ModelSync } from '../../../node/service/sync/model-sync.ts';
-import { BlobKeeper } from '../../../node/store/blob-keeper.ts';
 import { FakeModelHost } from '../../support/fake-model-host.ts';
+import { quorumSync } from '../../support/quorum-sync.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { Fleet, type Node } from '../mesh/fleet.ts';
 import { candidate, stateWithTask } from '../state/fixtures.ts';
@@ -19,7 +20,7 @@ function follow(node: Node, voters: readonly string[]) {
     verify: async (sha256: string) => node.shelf.has(sha256),
   });
   const shared = { stateStore, shelf, clock: systemClock, logger: silentLogger };
-  const files = new BlobKeeper(
+  const files = quorumSync(
     { maxBytes: 1024 ** 2 },
     {
       ...shared,

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BlobKeeper } from '../../../node/store/blob-keeper.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
+import { quorumSync } from '../../support/quorum-sync.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { assignment, finish, spec, stateWithTask, TASK } from '../state/fixtures.ts';
 
@@ -17,7 +17,7 @@ function setUp(options: { readonly voters?: readonly string[]; readonly holders?
   const asked: string[] = [];
   const atMost = new Set<number>();
   const state = { caughtUp: true, broken: false, askedFor: '' };
-  const keeper = new BlobKeeper(
+  const keeper = quorumSync(
     { maxBytes: 1000 },
     {
       self: 'self',
@@ -35,7 +35,7 @@ function setUp(options: { readonly voters?: readonly string[]; readonly holders?
         },
         list: async () => {
           if (state.broken) throw new Error('EIO');
-          return [...stored].map(([sha256, usedAtMs]) => ({ sha256, usedAtMs }));
+          return [...stored].map(([sha256, usedAtMs]) => ({ sha256, size: 0, usedAtMs }));
         },
         remove: async (sha256, unlessAskedSinceMs = Number.POSITIVE_INFINITY) => {
           const isAskedFor = sha256 === state.askedFor && clock.nowMs() > unlessAskedSinceMs;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { UNREFERENCED_MS } from '../../../node/store/blob-keeper.ts';
-import { PushIntake } from '../../../node/store/push-intake.ts';
+import { UNREFERENCED_MS } from '../../../node/store/blobs/backend.ts';
+import { PushIntake } from '../../../node/store/blobs/push-intake.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 const MAX_BYTES = 1000;

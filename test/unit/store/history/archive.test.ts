@@ -7,11 +7,12 @@ import type { RunFilter } from '../../../../node/rest/backend.ts';
 import { listRuns } from '../../../../node/service/run-list.ts';
 import { resultBlobs } from '../../../../node/state/blobs.ts';
 import { hashOf } from '../../../../node/state/hash-list.ts';
-import { BlobKeeper, UNREFERENCED_MS } from '../../../../node/store/blob-keeper.ts';
-import { PushIntake } from '../../../../node/store/push-intake.ts';
+import { UNREFERENCED_MS } from '../../../../node/store/blobs/backend.ts';
+import { PushIntake } from '../../../../node/store/blobs/push-intake.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { resultOf } from '../../../builders/nouns.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
+import { quorumSync } from '../../../support/quorum-sync.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { TASK } from '../../state/fixtures.ts';
 import { blobOutput, setUp, throughSnapshot } from './rig.ts';
@@ -123,8 +124,8 @@ test('garbage collection keeps the blobs of archived runs until they expire', as
   await tick(2 * UNREFERENCED_MS);
   let isReadable = false;
   const has = async (sha256: string) => isReadable && blobs.has(sha256);
-  const list = async () => Array.from(blobs.keys(), (sha256) => ({ sha256, usedAtMs: 0 }));
-  const keeper = new BlobKeeper(
+  const list = async () => Array.from(blobs.keys(), (sha256) => ({ sha256, size: 0, usedAtMs: 0 }));
+  const keeper = quorumSync(
     { maxBytes: 1 },
     {
       ...{ self: 'self', stateStore, clock, logger: silentLogger, caughtUp: () => true },

@@ -1,12 +1,14 @@
 /**
  * Decides which blobs other members may push to this node. Only the master pushes: it stores a blob on a majority
  * before it commits the entry that refers to it. That entry may never be committed, so uncommitted blobs are limited
- * in total size and in number. `BlobKeeper` removes those that stay unreferenced.
+ * in total size and in number. `BlobSync` removes those that stay unreferenced.
  */
-import type { BlobFailure, PushGate } from '../../protocols/blob/index.ts';
-import type { NodeId } from '../consensus/types.ts';
-import type { Clock } from '../lib/ports.ts';
-import { type BlobKeeper, UNREFERENCED_MS } from './blob-keeper.ts';
+
+import type { BlobFailure, PushGate } from '../../../protocols/blob/index.ts';
+import type { NodeId } from '../../consensus/types.ts';
+import type { Clock } from '../../lib/ports.ts';
+import { UNREFERENCED_MS } from './backend.ts';
+import type { BlobSync } from './blob-sync.ts';
 
 /** The size limit for all uncommitted blobs together, as a multiple of the largest allowed blob. */
 const UNCOMMITTED_LARGEST = 4;
@@ -18,7 +20,7 @@ export interface PushIntakeOptions {
 }
 
 export interface PushIntakeDependencies {
-  readonly keeper: Pick<BlobKeeper, 'named'>;
+  readonly keeper: Pick<BlobSync, 'named'>;
   /** Whether `id` is the master. May wait briefly for this node to learn of a new master. */
   readonly isMaster: (id: NodeId) => Promise<boolean>;
   readonly clock: Clock;

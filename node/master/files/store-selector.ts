@@ -1,0 +1,122 @@
+/**
+ * Begins a migration when every voter has the same `--blob-store` and the cluster uses another. One node cannot move
+ * the cluster's data by becoming master, and the cluster does not alternate between the settings of its masters.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import {
+  addressOf,
+  type BlobLocation,
+  type BlobStorage,
+  beginMigration,
+  MAX_SOURCES,
+  QUORUM,
+  settingOf,
+} from '../../../protocols/schema/blob-storage.ts';
+import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Configuration, NodeId } from '../../consensus/types.ts';
+import type { Clock, Logger } from '../../lib/ports.ts';
+import type { StateStore } from '../../state/state-store.ts';
+import type { BucketOptions, Buckets } from '../../store/blobs/buckets.ts';
+import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
+import { type Propose, unavailable } from '../propose.ts';
+
+const RETRY_MS = 5000;
+
+export interface StoreSelectorDependencies extends ClusterState {
+  readonly self: NodeId;
+  readonly stateStore: Pick<StateStore, 'featureLevel' | 'members' | 'blobStorage'>;
+  readonly buckets: Pick<Buckets, 'create' | 'get' | 'counters'>;
+  readonly configuration: () => Configuration;
+  readonly propose: Propose;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class StoreSelector {
+  readonly #options: BucketOptions;
+  readonly #deps: StoreSelectorDependencies;
+  #obstacle: string | null = null;
+  #isReviewing = false;
+  #isStopped = false;
+  #retryAtMs = 0;
+
+  constructor(options: BucketOptions, dependencies: StoreSelectorDependencies) {
+    this.#options = options;
+    this.#deps = dependencies;
+  }
+
+  /** Why the cluster cannot move to the store that all voters name. */
+  get obstacle(): string | null {
+    return this.#obstacle;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  async review(): Promise<void> {
+    if (this.#isReviewing || this.#deps.clock.monotonicMs() < this.#retryAtMs) return;
+    this.#isReviewing = true;
+    try {
+      const { stateStore, clock } = this.#deps;
+      const storage = stateStore.blobStorage;
+      const wanted = this.#wanted(storage);
+      const obstacle = await (wanted === null ? this.#maintain(storage) : this.#moveTo(wanted, storage));
+      const setting = wanted ?? settingOf(storage.current);
+      this.#obstacle = obstacle && `the cluster cannot store its files in ${setting}: ${obstacle}`;
+      if (obstacle !== null) this.#retryAtMs = clock.monotonicMs() + RETRY_MS;
+    } finally {
+      this.#isReviewing = false;
+    }
+  }
+
+  #wanted({ current }: BlobStorage): string | null {
+    const { self, configuration, statusCache } = this.#deps;
+    const { blobStore } = this.#options;
+    if (blobStore === null || blobStore === settingOf(current)) return null;
+    const agrees = (id: NodeId) => id === self || statusCache.get(id)?.notice.blobStore === blobStore;
+    return configuration().voters.every(agrees) ? blobStore : null;
+  }
+
+  /** Returns the obstacle, or null. */
+  async #moveTo(setting: string, storage: BlobStorage): Promise<string | null> {
+    const { buckets, logger } = this.#deps;
+    const supported = requireFeature('blobStores', this.#deps);
+    if (!supported.ok) return supported.error.message;
+    if (storage.sources.length >= MAX_SOURCES) return 'too many migrations are unfinished; wait for them';
+    const target: Outcome<BlobLocation, string> =
+      setting === QUORUM ? succeed(QUORUM) : await buckets.create(setting);
+    if (!target.ok) return target.error;
+    const obstacle = await this.#commit(beginMigration(storage, target.value));
+    if (obstacle === null)
+      logger.info(
+        { from: addressOf(storage.current), to: addressOf(target.value) },
+        'blob migration started',
+      );
+    return obstacle;
+  }
+
+  /**
+   * Creates the namespace that a recovery has chosen. Also records this node's endpoint and region once they are known
+   * to work, for nodes without a setting and for the time when the bucket is the source of a migration.
+   */
+  async #maintain(storage: BlobStorage): Promise<string | null> {
+    if (storage.current === QUORUM) return null;
+    const bucket = this.#deps.buckets.get(storage.current);
+    const { isPlanned, ...current } = bucket.location;
+    const obstacle = isPlanned ? await bucket.create() : null;
+    if (obstacle !== null) return obstacle;
+    const isOutdated = bucket.health.outage === null && !isDeepStrictEqual(current, storage.current);
+    return isPlanned || isOutdated
+      ? this.#commit({ ...storage, revision: storage.revision + 1, current })
+      : null;
+  }
+
+  /** Returns the obstacle, or null. */
+  async #commit(storage: BlobStorage): Promise<string | null> {
+    if (this.#isStopped) return 'this node is no longer master';
+    const outcome = await this.#deps.propose({ type: 'blob-storage-set', storage });
+    if (!outcome.ok) return unavailable(outcome.error).error.message;
+    return outcome.value.ok ? null : 'another change came first; the master tries again';
+  }
+}

@@ -1,0 +1,38 @@
+/** The port to one bucket of an S3-compatible store. Keys are relative to the bucket. A failed operation rejects. */
+
+export interface StoredObject {
+  readonly key: string;
+  readonly size: number;
+}
+
+export interface UnfinishedUpload {
+  readonly key: string;
+  readonly id: string;
+}
+
+export interface ObjectStore {
+  /** The object appears whole or not at all. */
+  put(key: string, content: Uint8Array | { readonly path: string }, signal?: AbortSignal): Promise<void>;
+  /** The content from `offset` on, or null if there is no such object. Reading rejects if the transfer breaks. */
+  get(key: string, offset: number, signal?: AbortSignal): Promise<AsyncIterable<Uint8Array> | null>;
+  list(prefix: string, signal?: AbortSignal): AsyncIterable<StoredObject>;
+  delete(key: string, signal?: AbortSignal): Promise<void>;
+  /** Multipart uploads that were neither completed nor aborted. Their parts occupy space. */
+  unfinishedUploads(prefix: string): AsyncIterable<UnfinishedUpload>;
+  abortUpload(upload: UnfinishedUpload): Promise<void>;
+  /** Fails the requests in progress. */
+  close(): void;
+}
+
+export interface ObjectStoreAddress {
+  readonly bucket: string;
+  /** Null: the default of the AWS SDK. */
+  readonly endpoint: string | null;
+  readonly region: string | null;
+}
+
+export type ConnectObjectStore = (address: ObjectStoreAddress) => Promise<ObjectStore>;
+
+/** Most clusters have no bucket, so the AWS SDK is loaded on first use. */
+export const connectS3: ConnectObjectStore = async (address) =>
+  (await import('./s3-client.ts')).openS3(address);

@@ -1,0 +1,16 @@
+/** What a node counts about its use of buckets, for metrics. */
+
+export type BucketOperation = 'check' | 'put' | 'get' | 'list' | 'delete';
+
+/** Shared by all buckets of a node. */
+export class BucketCounters {
+  /** Each operation counts once, however many requests and retries it took. */
+  readonly operations = new Map<BucketOperation, { ok: number; failed: number }>();
+  readonly bytes = { uploaded: 0, downloaded: 0 };
+
+  count(operation: BucketOperation, outcome: 'ok' | 'failed'): void {
+    const counts = this.operations.get(operation) ?? { ok: 0, failed: 0 };
+    counts[outcome] += 1;
+    this.operations.set(operation, counts);
+  }
+}

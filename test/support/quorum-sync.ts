@@ -1,0 +1,26 @@
+/** A `BlobSync` on the embedded store alone. */
+import { BlobSync, type BlobSyncDependencies } from '../../node/store/blobs/blob-sync.ts';
+import {
+  QuorumBackend,
+  type QuorumBackendDependencies,
+  type QuorumBackendOptions,
+} from '../../node/store/blobs/quorum-backend.ts';
+
+type Dependencies = Omit<BlobSyncDependencies, 'blobStore' | 'quorum' | 'buckets' | 'held'> & {
+  readonly shelf: BlobSyncDependencies['blobStore'] & QuorumBackendDependencies['blobStore'];
+  readonly mesh: Omit<QuorumBackendDependencies['mesh'], 'pushBlob'>;
+};
+
+export function quorumSync(options: QuorumBackendOptions, { shelf, mesh, ...rest }: Dependencies): BlobSync {
+  const dependencies = { ...rest, blobStore: shelf };
+  const quorum = new QuorumBackend(options, {
+    ...dependencies,
+    mesh: {
+      peers: () => mesh.peers(),
+      fetchBlob: (...request) => mesh.fetchBlob(...request),
+      pushBlob: () => Promise.reject(new Error('only a master pushes')),
+    },
+  });
+  const buckets = { all: () => [], current: () => null, isDown: false };
+  return new BlobSync({ ...dependencies, quorum, buckets, held: () => [] });
+}
