@@ -1,5 +1,5 @@
 /** Translates EventBridge schedule expressions to the same times in fsched's syntax, or refuses them. */
-import { readTimetable } from '../../node/lib/cron.ts';
+import { parseCron } from '../../node/lib/cron.ts';
 import { ProjectError } from './document.ts';
 
 interface Field {
@@ -33,7 +33,7 @@ export function translateSchedule(expression: string): string {
   if (kind === undefined)
     throw new ProjectError(`${expression} is not supported; write rate(...) or cron(...)`);
   const cron = kind === 'rate' ? `rate(${body.replace(/\s+/, ' ')})` : translateCron(body.toUpperCase());
-  const timetable = readTimetable({ cron, timezone: 'UTC' });
+  const timetable = parseCron({ cron, timezone: 'UTC' });
   if (!timetable.ok) throw new ProjectError(timetable.error);
   return cron;
 }

@@ -67,7 +67,7 @@ export async function openDataDirectory(
   // Open the log before the other contents, because it holds the lock on the data directory.
   const store = await openPatientLogStore({
     open: () => openLevelLogStore({ directory: join(config.dataDir, 'log') }),
-    onFull: () => void watch?.look(),
+    onFull: () => void watch?.poll(),
     makeRoom,
     clock: systemClock,
     logger: logger.child({ room: 'disk' }),

@@ -12,7 +12,7 @@ const isSource = import.meta.url.endsWith('.ts');
 const SHIPPED = fileURLToPath(new URL(isSource ? '../../dist/' : './', import.meta.url));
 const SOURCE_FOLDER = fileURLToPath(new URL(isSource ? './' : './launcher/', import.meta.url));
 
-export interface LauncherPlaces {
+export interface LauncherPaths {
   /** The directory for a launcher compiled here. */
   readonly folder: string;
   /** The directory of the packaged launchers. @default the directory of the bundle */
@@ -23,7 +23,7 @@ export interface LauncherPlaces {
 
 /** Starts a launcher. A failure gives the reason and the remedy. */
 export async function openLauncher(
-  { folder, shipped = SHIPPED, compiler = 'cc' }: LauncherPlaces,
+  { folder, shipped = SHIPPED, compiler = 'cc' }: LauncherPaths,
   logger: Logger,
 ): Promise<Outcome<NativeLauncher, string>> {
   const packaged = join(shipped, `launcher-${process.arch}`);

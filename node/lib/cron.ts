@@ -33,7 +33,7 @@ function readRate(expression: string): Outcome<CronExpression, string> {
 }
 
 /** Parses an expression. A failure says what is wrong and what to write instead. */
-export function readTimetable({
+export function parseCron({
   cron,
   timezone,
 }: Pick<Schedule, 'cron' | 'timezone'>): Outcome<CronExpression, string> {

@@ -47,7 +47,7 @@ export interface AttemptDependencies extends AttemptTraceDependencies {
 /**
  * A program that ends sooner gets no start notice. Each notice costs a Raft commit, and the report has the start time.
  */
-export const START_IS_TOLD_AFTER_MS = 50;
+export const START_NOTICE_DELAY_MS = 50;
 /** The longest delay that Node's timers support, about 24 days. A longer time limit is not enforced. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 /** For deployed functions. It has no effect where the driver cannot send SIGTERM. */
@@ -158,7 +158,7 @@ export class Attempt {
     if (!launched.ok) return this.#report({ launched: null, failure: launched.error });
     this.#process = launched.value;
     const { startedAtMs } = launched.value;
-    const cancelStartNotice = clock.after(START_IS_TOLD_AFTER_MS, () => onStarted(startedAtMs));
+    const cancelStartNotice = clock.after(START_NOTICE_DELAY_MS, () => onStarted(startedAtMs));
     const cancelLimit =
       dispatch.timeLimitMs > LONGEST_TIMER_MS
         ? () => undefined

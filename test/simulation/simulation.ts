@@ -459,10 +459,10 @@ class Simulation {
   }
 
   /** Checks that honest members never commit a protocol violation that a peer can detect. */
-  #refused(node: SimNode, peer: string, objection: ViolationKind): void {
+  #refused(node: SimNode, peer: string, violation: ViolationKind): void {
     const isExpected = peer === HOSTILE || this.#hostility === 'lying voter';
-    if (isExpected || VIOLATIONS[objection].severity === 'warn') return;
-    throw new Violation('honesty', `${node.id} refuses a frame of ${peer}: ${objection}`);
+    if (isExpected || VIOLATIONS[violation].severity === 'warn') return;
+    throw new Violation('honesty', `${node.id} refuses a frame of ${peer}: ${violation}`);
   }
 
   #stepped(node: SimNode): void {

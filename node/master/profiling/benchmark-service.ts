@@ -28,7 +28,7 @@ import { halveRequest, type SizedBenchmark, sizeBenchmark } from '../functions/b
 import { type Propose, unavailable } from '../propose.ts';
 import type { BenchmarkRequest } from '../requests.ts';
 import { logTail } from '../runs/run-log-tail.ts';
-import { type RunService, taskOf, unknownTask } from '../runs/run-service.ts';
+import { findVisibleTask, type RunService, unknownTask } from '../runs/run-service.ts';
 import { describeCensus, describeColdCalls } from './profile-notes.ts';
 import {
   chooseHardwareProfiler,
@@ -107,7 +107,7 @@ export class BenchmarkService {
   /** Aborting `signal` cancels the run in progress. Only a complete curve becomes a profile. */
   async benchmark(original: BenchmarkRequest, signal: AbortSignal): Promise<Answer<Profile>> {
     const { stateStore, statusCache } = this.#deps;
-    const task = taskOf(stateStore, original);
+    const task = findVisibleTask(stateStore, original);
     if (!task) return unknownTask(original.taskId);
     const sized = sizeBenchmark(this.#deps, task, original);
     if (!sized.ok) return sized;

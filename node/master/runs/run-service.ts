@@ -110,7 +110,7 @@ export class RunService {
     const held = await this.#deps.writer.holdParents(request);
     if (!held.ok) return held;
     using _parents = held.value;
-    const task = taskOf(this.#deps.stateStore, request);
+    const task = findVisibleTask(this.#deps.stateStore, request);
     if (!task) return unknownTask(request.taskId);
     const call = this.#prepare(task, request);
     if (!call.ok) return call;
@@ -315,7 +315,7 @@ function needsOf(task: Pick<Task, 'needs'>, own: Needs = {}): Pick<RunSpec, 'nee
 }
 
 /** Returns the task if the caller is allowed to see it. */
-export function taskOf(
+export function findVisibleTask(
   stateStore: Pick<StateStore, 'task'>,
   { taskId, within = null }: Pick<ExecuteRequest, 'taskId' | 'within'>,
 ): Task | undefined {

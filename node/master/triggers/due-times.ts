@@ -1,6 +1,6 @@
 /** Computes when a schedule is due, and which due time to handle next. Pure. */
 import type { Schedule, ScheduleState } from '../../../protocols/schema/schedule.ts';
-import { type CronExpression, readTimetable } from '../../lib/cron.ts';
+import { type CronExpression, parseCron } from '../../lib/cron.ts';
 
 /** A run that is this late still counts as on time, to allow for an election or a briefly full queue. */
 const ON_TIME_MS = 60_000;
@@ -13,7 +13,7 @@ const expressions = new WeakMap<Schedule, CronExpression | null>();
 function expressionOf(schedule: Schedule): CronExpression | null {
   let expression = expressions.get(schedule);
   if (expression === undefined) {
-    const read = readTimetable(schedule);
+    const read = parseCron(schedule);
     expression = read.ok ? read.value : null;
     expressions.set(schedule, expression);
   }

@@ -10,7 +10,7 @@ import {
   type ScheduleState,
 } from '../../../protocols/schema/schedule.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import { isRate, readTimetable } from '../../lib/cron.ts';
+import { isRate, parseCron } from '../../lib/cron.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { StateStore } from '../../state/state-store.ts';
@@ -141,7 +141,7 @@ export function checkSchedule(
   { cron, timezone, parameters }: Pick<Schedule, 'cron' | 'timezone' | 'parameters'>,
   nowMs: number,
 ): Answer<never> | null {
-  const expression = readTimetable({ cron, timezone });
+  const expression = parseCron({ cron, timezone });
   if (!expression.ok) return fail({ code: 'BAD_REQUEST', message: expression.error });
   if (expression.value.after(nowMs) === null) {
     const message = `${JSON.stringify(cron)} never matches: there is no such day`;

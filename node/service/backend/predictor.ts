@@ -6,7 +6,7 @@ import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import { resolveFunction } from '../../master/names.ts';
 import { recommend } from '../../master/profiling/recommendation.ts';
 import type { BenchmarkRequest, ExplainRequest } from '../../master/requests.ts';
-import { taskOf } from '../../master/runs/run-service.ts';
+import { findVisibleTask } from '../../master/runs/run-service.ts';
 import { viewDrift } from '../../master/sizing/way-planner.ts';
 import type { Explanation, PredictorView, RestBackend } from '../../rest/backend.ts';
 import { viewCluster } from '../cluster-view.ts';
@@ -20,7 +20,7 @@ type PredictorBackend = Pick<
 
 export function predictorBackend(deps: BackendDependencies, access: MasterAccess): PredictorBackend {
   function visibleTask(taskId: string, within: string | null): Answer<Task> {
-    const task = taskOf(deps.stateStore, { taskId, within });
+    const task = findVisibleTask(deps.stateStore, { taskId, within });
     if (task) return succeed(task);
     return fail({ code: 'NOT_FOUND', message: `there is no task ${taskId}; GET /tasks lists them` });
   }

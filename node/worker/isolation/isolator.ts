@@ -84,7 +84,7 @@ export class Isolator implements AsyncDisposable {
 
   /** Allocates a user for the run in this directory. Null if all users are in use. Throws on disk errors. */
   lendUser(directory: string): Promise<LentUser | null> {
-    return this.#parts.users.lend(directory);
+    return this.#parts.users.allocate(directory);
   }
 
   /** Cleans up what crashed daemons left under per-run users. Never rejects. */
@@ -97,7 +97,7 @@ export class Isolator implements AsyncDisposable {
     const isUnenforced = this.#options.limits.cpus !== null && this.#parts.cgroups?.limitsCpu !== true;
     const unenforced =
       isUnenforced && '--cpu-limit is not enforced: run "fsched doctor" for the cause, or remove it';
-    return [this.#parts.users.trouble, unenforced].filter(Boolean).join('; ') || null;
+    return [this.#parts.users.healthWarning, unenforced].filter(Boolean).join('; ') || null;
   }
 
   /** The owner for the files of a run with this user, or null for the daemon's user. */

@@ -16,7 +16,7 @@ import { type IsolationParts, Isolator } from './isolator.ts';
 import { MemoryWatch } from './memory-watch.ts';
 import type { RunCgroup } from './run-cgroup.ts';
 import { type Identity, resolveIdentity, warningOf } from './run-user.ts';
-import { OwnUsers, oneUser, type RunUsers } from './run-users.ts';
+import { oneUser, PerRunUsers, type RunUsers } from './run-users.ts';
 import { Sandbox } from './sandbox.ts';
 import { filterFor } from './seccomp/filter.ts';
 import { FilterFile } from './seccomp/filter-file.ts';
@@ -227,7 +227,7 @@ async function openUsers({ place, parts, dependencies }: Trial, reachesShared: b
   if (identity.kind !== 'own') return oneUser(identity.user);
   const { searchPath } = place;
   const claimsDirectory = await makeRoot(place.claimsDirectory, 0o700);
-  return new OwnUsers({ range: identity.range, claimsDirectory, searchPath, reachesShared }, dependencies);
+  return new PerRunUsers({ range: identity.range, claimsDirectory, searchPath, reachesShared }, dependencies);
 }
 
 /**

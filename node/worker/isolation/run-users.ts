@@ -13,11 +13,11 @@ import { type UserSweep, userSweep } from './user-sweep.ts';
 
 export interface RunUsers {
   /** Allocates a user for the run in `directory`. Null if all are in use. Throws on disk errors. */
-  lend(directory: string): Promise<LentUser | null>;
+  allocate(directory: string): Promise<LentUser | null>;
   /** Cleans up after crashed daemons, including this node's previous process. Never rejects. */
   recover(): Promise<void>;
   /** A health warning for the operator, or null. */
-  readonly trouble: string | null;
+  readonly healthWarning: string | null;
   /** Stops retrying failed cleanups. */
   stop(): void;
 }
@@ -25,7 +25,12 @@ export interface RunUsers {
 /** One user for all runs. */
 export function oneUser(user: RunUser): RunUsers {
   const lease = { user, own: false, release: async () => undefined };
-  return { lend: async () => lease, recover: async () => undefined, trouble: null, stop: () => undefined };
+  return {
+    allocate: async () => lease,
+    recover: async () => undefined,
+    healthWarning: null,
+    stop: () => undefined,
+  };
 }
 
 export interface PerRunUsersOptions {
@@ -64,7 +69,7 @@ export async function recoverClaims(
 const RETRY = { firstMs: 10_000, longestMs: 3_600_000 };
 const RETRIES_AT_A_TIME = 4;
 
-export class OwnUsers implements RunUsers {
+export class PerRunUsers implements RunUsers {
   readonly #options: PerRunUsersOptions;
   readonly #pool: UidPool;
   readonly #claims: UidClaims;
@@ -90,7 +95,7 @@ export class OwnUsers implements RunUsers {
     this.#deps = { sweep: userSweep(dependencies), ...dependencies };
   }
 
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     const [first] = [...this.#stuck.values(), ...this.#orphans];
     if (first === undefined) return null;
     const count = this.#stuck.size + this.#orphans.length;
@@ -98,7 +103,7 @@ export class OwnUsers implements RunUsers {
     return `${what} can't be reused, such as ${first.uid}, because processes or files remain: the log says why, and the node retries`;
   }
 
-  async lend(directory: string): Promise<LentUser | null> {
+  async allocate(directory: string): Promise<LentUser | null> {
     const found = await this.#allocate(directory);
     if (found !== null) return found;
     // Another daemon may have crashed while holding many uids, and a cleanup that failed earlier may succeed now.

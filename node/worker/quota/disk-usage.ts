@@ -21,7 +21,7 @@ export interface DiskUsage {
 
 export interface Count extends DiskUsage {
   /** False if the count was cut short, so that the real usage may be higher. */
-  readonly isWhole: boolean;
+  readonly isComplete: boolean;
 }
 
 /** Limits on one count, because a program can make counting arbitrarily slow. */
@@ -144,7 +144,7 @@ export async function measureShared(
   return new Map(
     owners.map(({ uid, name }) => {
       const { bytes = 0, files = 0 } = sums.get(String(uid)) ?? {};
-      return [name, { bytes, files, isWhole: ending === 'whole' }] as const;
+      return [name, { bytes, files, isComplete: ending === 'whole' }] as const;
     }),
   );
 }
@@ -195,7 +195,7 @@ class Sum {
 
   end(ending: Ending): Count | null {
     if (ending === 'failed') return null;
-    return { bytes: this.bytes, files: this.files, isWhole: ending === 'whole' };
+    return { bytes: this.bytes, files: this.files, isComplete: ending === 'whole' };
   }
 }
 

@@ -138,7 +138,7 @@ export class DiskWatch {
 
   /** Watches a run. Call the result once the run is cleaned up. */
   watch(run: WatchedRun): Cancel {
-    const usage = { bytes: run.startBytes, files: 1, writtenBytes: 0, isWhole: true };
+    const usage = { bytes: run.startBytes, files: 1, writtenBytes: 0, isComplete: true };
     const entry: Entry = {
       run,
       name: basename(run.directory),
@@ -151,7 +151,7 @@ export class DiskWatch {
       endedAtMs: null,
     };
     this.#entries.add(entry);
-    this.#stop ??= this.#deps.clock.every(POLL_MS, () => void this.look());
+    this.#stop ??= this.#deps.clock.every(POLL_MS, () => void this.poll());
     return () => {
       this.#entries.delete(entry);
       if (this.#entries.size > 0) return;
@@ -164,7 +164,7 @@ export class DiskWatch {
   }
 
   /** Polls now, for example after a write found the disk full. It does not wait for the counts that it starts. */
-  look(): Promise<void> {
+  poll(): Promise<void> {
     this.#polling ??= this.#poll()
       .catch((error: unknown) => {
         this.#deps.logger.warn({ err: error }, 'the disk of runs could not be checked');
@@ -255,7 +255,7 @@ export class DiskWatch {
     if (usage === null) return;
     entry.usage = usage;
     entry.countedAtMs = this.#deps.clock.monotonicMs();
-    entry.incompleteCounts = usage.isWhole ? 0 : entry.incompleteCounts + 1;
+    entry.incompleteCounts = usage.isComplete ? 0 : entry.incompleteCounts + 1;
     if (this.#low === null) entry.baseline = usage;
     const why = entry.endedAtMs === null ? this.#excess(entry) : null;
     if (why !== null) this.#end(entry, why);
@@ -285,10 +285,14 @@ export class DiskWatch {
     return before.freeBytes - now.freeBytes >= byBytes || before.freeFiles - now.freeFiles >= byFiles;
   }
 
-  #excess({ usage: { bytes, files, isWhole }, incompleteCounts, run: { allowance } }: Entry): string | null {
+  #excess({
+    usage: { bytes, files, isComplete },
+    incompleteCounts,
+    run: { allowance },
+  }: Entry): string | null {
     const maxBytes = this.#limits.bytes && this.#limits.bytes + (allowance?.bytes ?? 0);
     const maxFiles = this.#limits.files && this.#limits.files + (allowance?.files ?? 0);
-    const least = isWhole ? '' : 'at least ';
+    const least = isComplete ? '' : 'at least ';
     if (maxBytes !== null && bytes > maxBytes)
       return `the run stored more than ${mebibytes(maxBytes)} on disk (${least}${mebibytes(bytes)}), which is the limit on this node; write less, or raise --disk-limit`;
     if (maxFiles !== null && files > maxFiles)

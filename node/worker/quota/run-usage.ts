@@ -89,7 +89,7 @@ export class RunUsageMeter {
       bytes: tree.bytes + (unlinked?.bytes ?? 0) + shared.bytes,
       files: tree.files + (unlinked?.files ?? 0) + shared.files,
       // An incomplete count of a shared directory is ignored, because other users may have caused it.
-      isWhole: tree.isWhole && unlinked?.isWhole !== false,
+      isComplete: tree.isComplete && unlinked?.isComplete !== false,
       // The cgroup also counts processes that were never waited for, but only once the data reaches the disk.
       writtenBytes: Math.max(written, run.readWrittenBytes()),
     };

@@ -112,7 +112,7 @@ export class SharedUsageMeter {
     // An incomplete count is still used. If the count failed, the previous one stays.
     if (counts !== null) {
       place.counts = counts;
-      place.isLarge = [...counts.values()].some(({ isWhole }) => !isWhole) && !this.#isExceeded(counts);
+      place.isLarge = [...counts.values()].some(({ isComplete }) => !isComplete) && !this.#isExceeded(counts);
     }
     place.earliestMs = endedMs + PAUSE_FACTOR * (endedMs - begunMs);
     place.dueMs = Math.max(place.earliestMs, endedMs + EVERY_MS);

@@ -14,7 +14,7 @@ import { Replica } from '../../../node/consensus/replica.ts';
 import type { Configuration, Entry, NodeId } from '../../../node/consensus/types.ts';
 import { MemoryDisk } from '../../support/memory-log-store.ts';
 
-export interface Letter {
+export interface Envelope {
   readonly from: NodeId;
   readonly to: NodeId;
   readonly message: Message;
@@ -31,16 +31,16 @@ export class BenchNode {
   /** When false, writes wait for `sync`. */
   autoSync = true;
   /** The value of `dice.next()`; 0 gives the shortest election timeout. Nodes listed later get longer timeouts. */
-  luck = 0;
+  randomValue = 0;
   core!: RaftCore;
   replica!: Replica;
   inFlight: Persist | null = null;
   /** Receives a line for each write and applied entry. */
   trace: ((line: string) => void) | null = null;
   readonly #options: CoreOptions;
-  readonly #send: (letter: Letter) => void;
+  readonly #send: (envelope: Envelope) => void;
 
-  constructor(options: CoreOptions, send: (letter: Letter) => void) {
+  constructor(options: CoreOptions, send: (envelope: Envelope) => void) {
     this.id = options.id;
     this.#options = options;
     this.#send = send;
@@ -52,7 +52,7 @@ export class BenchNode {
     this.applied.length = 0;
     const { hardState, entries, lost } = this.disk;
     const seed = { hardState, entries: [...entries], lost };
-    this.core = new RaftCore(this.#options, seed, { next: () => this.luck });
+    this.core = new RaftCore(this.#options, seed, { next: () => this.randomValue });
     this.replica = new Replica(this.core, {
       write: (persist) => {
         this.inFlight = persist;
@@ -140,18 +140,18 @@ const persistText = ({ sequence, hardState: { term, votedFor, commitIndex }, ent
 export class Bench {
   readonly nodes = new Map<NodeId, BenchNode>();
   /** Sent and neither delivered nor dropped yet. */
-  mail: Letter[] = [];
+  pendingMessages: Envelope[] = [];
   /** Everything ever sent. */
-  readonly sent: Letter[] = [];
+  readonly sent: Envelope[] = [];
 
-  onSent: ((letter: Letter) => void) | null = null;
+  onSent: ((envelope: Envelope) => void) | null = null;
   readonly #options: Partial<CoreOptions>;
 
   constructor(ids: readonly NodeId[], configuration: Configuration, options: Partial<CoreOptions> = {}) {
     this.#options = options;
     for (const [position, id] of ids.entries()) {
       const node = this.#make(id);
-      node.luck = (0.9 * position) / ids.length;
+      node.randomValue = (0.9 * position) / ids.length;
       if ([...configuration.voters, ...configuration.learners].includes(id)) {
         node.disk.write({
           hardState: { term: 1, votedFor: null, commitIndex: 1 },
@@ -168,10 +168,10 @@ export class Bench {
   }
 
   #make(id: NodeId): BenchNode {
-    const node = new BenchNode({ ...DEFAULTS, ...this.#options, id }, (letter) => {
-      this.mail.push(letter);
-      this.sent.push(letter);
-      this.onSent?.(letter);
+    const node = new BenchNode({ ...DEFAULTS, ...this.#options, id }, (envelope) => {
+      this.pendingMessages.push(envelope);
+      this.sent.push(envelope);
+      this.onSent?.(envelope);
     });
     this.nodes.set(id, node);
     return node;
@@ -184,11 +184,11 @@ export class Bench {
   }
 
   /** Delivers messages until none are left, except those that `drop` selects. */
-  deliver(drop: (letter: Letter) => boolean = () => false): void {
-    for (let round = 0; this.mail.length > 0; round++) {
+  deliver(drop: (envelope: Envelope) => boolean = () => false): void {
+    for (let round = 0; this.pendingMessages.length > 0; round++) {
       if (round > 1000) throw new Error('they never fall silent');
-      for (const letter of this.mail.splice(0)) {
-        if (!drop(letter)) this.nodes.get(letter.to)?.receive(letter.from, letter.message);
+      for (const envelope of this.pendingMessages.splice(0)) {
+        if (!drop(envelope)) this.nodes.get(envelope.to)?.receive(envelope.from, envelope.message);
       }
     }
   }
@@ -199,7 +199,7 @@ export class Bench {
   }
 
   /** Ticks `id` until it campaigns, and delivers. */
-  campaign(id: NodeId, drop?: (letter: Letter) => boolean): void {
+  campaign(id: NodeId, drop?: (envelope: Envelope) => boolean): void {
     const node = this.node(id);
     const before = this.sent.length;
     for (let tick = 0; tick < 4 * ELECTION_TICKS; tick++) {
@@ -212,7 +212,7 @@ export class Bench {
   }
 
   /** Ticks every node, and delivers after each tick. */
-  tick(times: number, drop?: (letter: Letter) => boolean): void {
+  tick(times: number, drop?: (envelope: Envelope) => boolean): void {
     for (let tick = 0; tick < times; tick++) {
       for (const node of this.nodes.values()) node.tick();
       this.deliver(drop);

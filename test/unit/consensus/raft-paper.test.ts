@@ -69,7 +69,7 @@ describe('section 5.2: leader election', () => {
     assert.equal(bench.sent.length, 0);
     bench.node('a').tick();
     assert.deepEqual(
-      bench.mail.map(({ to }) => to),
+      bench.pendingMessages.map(({ to }) => to),
       ['b', 'c'],
     );
   });
@@ -135,7 +135,7 @@ describe('section 5.2: leader election', () => {
   test('"election timeouts are chosen randomly from a fixed interval" of one to two times the shortest', () => {
     const timeouts = [0, 0.5, 0.999].map((luck) => {
       const bench = threeVoters();
-      bench.node('a').luck = luck;
+      bench.node('a').randomValue = luck;
       bench.node('a').start();
       let ticks = 0;
       while (bench.sent.length === 0) {
@@ -318,7 +318,7 @@ describe("section 6 and Ongaro's thesis: membership", () => {
     const bench = new Bench(['a', 'b'], voters('a', 'b'));
     bench.campaign('a');
     bench.node('a').step({ type: 'propose-change', change: { type: 'demote', node: 'a' } });
-    bench.mail = [];
+    bench.pendingMessages = [];
     bench.node('a').start();
     // Only a has the entry, so b is not electable; but the entry makes a a learner.
     bench.tick(6 * ELECTION_TICKS);

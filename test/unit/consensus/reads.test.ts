@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ReadIndexQueue } from '../../../node/consensus/read-index-queue.ts';
 import { settled } from '../../support/fake-clock.ts';
-import { ELECTION_TICKS, type Letter, threeVoters } from './bench.ts';
+import { ELECTION_TICKS, type Envelope, threeVoters } from './bench.ts';
 import { Rig } from './rig.ts';
 
 test('leadership is confirmed only by a majority of responses to the current round', () => {
@@ -12,7 +12,7 @@ test('leadership is confirmed only by a majority of responses to the current rou
   const a = bench.node('a');
   a.step({ type: 'confirm' });
   assert.equal(a.core.isConfirmed, false);
-  const late: Letter[] = [];
+  const late: Envelope[] = [];
   bench.deliver((letter) => letter.to === 'a' && late.push(letter) > 0);
   assert.equal(late.length, 2);
   a.step({ type: 'confirm' });
@@ -58,7 +58,7 @@ test('a leader that was deposed without knowing it is not confirmed', () => {
   bench.campaign('a');
   bench.node('b').step({ type: 'peer-unreachable', peer: 'a' });
   bench.node('c').step({ type: 'peer-unreachable', peer: 'a' });
-  const isCut = ({ from, to }: Letter): boolean => from === 'a' || to === 'a';
+  const isCut = ({ from, to }: Envelope): boolean => from === 'a' || to === 'a';
   for (let tick = 0; tick < ELECTION_TICKS && !bench.node('b').core.head().ready; tick += 1) {
     bench.node('b').tick();
     bench.deliver(isCut);
@@ -115,14 +115,14 @@ test('a single node is confirmed immediately; a follower or a partitioned leader
 });
 
 test('a read that arrives in the same turn as a failure of all reads is still answered', () => {
-  const desk = new ReadIndexQueue();
-  const told: boolean[] = [];
-  const ask = (): boolean => desk.enqueue(({ ok }) => told.push(ok));
-  assert.ok(ask());
-  desk.failAll({ code: 'UNKNOWN' });
-  assert.ok(ask());
+  const queue = new ReadIndexQueue();
+  const settled: boolean[] = [];
+  const read = (): boolean => queue.enqueue(({ ok }) => settled.push(ok));
+  assert.ok(read());
+  queue.failAll({ code: 'UNKNOWN' });
+  assert.ok(read());
   // Both reads have scheduled a round.
-  assert.deepEqual([desk.begin(), desk.begin()], [true, false]);
-  desk.confirmed();
-  assert.deepEqual(told, [false, true]);
+  assert.deepEqual([queue.begin(), queue.begin()], [true, false]);
+  queue.confirmed();
+  assert.deepEqual(settled, [false, true]);
 });

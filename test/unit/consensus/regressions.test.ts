@@ -203,7 +203,7 @@ test('the append ABA race: the durability of truncated entries does not carry ov
   const append = { type: 'append', term: 2, previousIndex: 1, previousTerm: 1, commitIndex: 1 } as const;
   node.receive('b', { ...append, entries: [command(2, 2, 'x'), command(2, 3, 'y'), command(2, 4, 'z')] });
   node.receive('c', { ...append, term: 3, entries: [command(3, 2, 'w')] });
-  bench.mail = [];
+  bench.pendingMessages = [];
   bench.campaign('a');
   assert.equal(node.core.head().role, 'leader');
   node.autoSync = false;
@@ -237,7 +237,7 @@ test('followers that lose the leader together stagger their campaigns to avoid s
     ['a', 'b', 'c', 'd', 'e'],
   ]) {
     const bench = new Bench(ids, voters(...ids), { electionTicks: 30, fastElectionTicks: 8 });
-    for (const each of ids) bench.node(each).luck = 0;
+    for (const each of ids) bench.node(each).randomValue = 0;
     bench.campaign('a');
     for (const term of [3, 4]) {
       const leader = ids.find((id) => bench.node(id).core.head().role === 'leader') ?? '';

@@ -56,7 +56,7 @@ export class RigNode implements AsyncDisposable {
         fetchChunk: async (from, ...asked) => {
           if (!rig.isHeard(from, id)) return null;
           const part = await rig.node(from).driver.snapshotChunk(...asked);
-          return part && rig.spoil(part);
+          return part && rig.corrupt(part);
         },
         logger: { ...silentLogger, error: rig.tell, warn: rig.tell },
       },
@@ -84,7 +84,7 @@ export class Rig implements AsyncDisposable {
   reads: (to: NodeId, frame: Uint8Array) => boolean = () => true;
   frames = 0;
   /** Lets a test alter or drop a snapshot chunk in transit. */
-  spoil: (part: SnapshotChunk) => SnapshotChunk | null = (part) => part;
+  corrupt: (part: SnapshotChunk) => SnapshotChunk | null = (part) => part;
   /** What was logged as a warning or an error. */
   readonly told: { readonly peer?: unknown }[] = [];
   readonly tell = (fields: object): void => void this.told.push(fields);

@@ -65,20 +65,20 @@ class Session {
         this.#deliver(words.slice(1));
         break;
       case 'drop':
-        this.#bench.mail = [];
+        this.#bench.pendingMessages = [];
         break;
       case 'propose':
-        this.#say(this.#bench.node(first).propose(...words.slice(1))?.refusal?.code);
+        this.#print(this.#bench.node(first).propose(...words.slice(1))?.refusal?.code);
         break;
       case 'change':
         if (!isChange(second)) throw new Error(`no such change: ${second}`);
-        this.#say(
+        this.#print(
           this.#bench.node(first).step({ type: 'propose-change', change: { type: second, node: third } })
             ?.refusal?.code,
         );
         break;
       case 'transfer':
-        this.#say(this.#bench.node(first).step({ type: 'transfer', to: second })?.refusal?.code);
+        this.#print(this.#bench.node(first).step({ type: 'transfer', to: second })?.refusal?.code);
         break;
       case 'hold':
         this.#bench.node(first).autoSync = false;
@@ -119,7 +119,7 @@ class Session {
     this.#bench.deliverWithout(...away);
   }
 
-  #say(line: string | undefined): void {
+  #print(line: string | undefined): void {
     if (line !== undefined) this.#lines.push(`refused: ${line}`);
   }
 

@@ -194,7 +194,7 @@ describe('the user of a run', () => {
 
 test('a node warns if its programs are not isolated from it or from each other', async () => {
   await using worker = await bench({});
-  const told = async (runAs: IsolationOptions['runAs'], sandbox: IsolationOptions['sandbox']) => {
+  const warningsOf = async (runAs: IsolationOptions['runAs'], sandbox: IsolationOptions['sandbox']) => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-isolation-'));
     const place = { directory: join(directory, 'work'), openDirectory: join(directory, 'open'), hidden: [] };
     const more = {
@@ -215,11 +215,11 @@ test('a node warns if its programs are not isolated from it or from each other',
   const shared = IS_ROOT
     ? /have full control of this machine/
     : /can read its token and keys.*install bubblewrap/;
-  assert.match(await told(null, 'off'), shared);
-  if (!NO_SANDBOX) assert.doesNotMatch(await told(null, 'on'), shared);
+  assert.match(await warningsOf(null, 'off'), shared);
+  if (!NO_SANDBOX) assert.doesNotMatch(await warningsOf(null, 'on'), shared);
   if (!IS_ROOT) return;
-  assert.match(await told('nobody', 'off'), /not isolated.* nobody, and can read/);
-  assert.doesNotMatch(await told(rangeOf(1), 'off'), /token|full control|not isolated/);
+  assert.match(await warningsOf('nobody', 'off'), /not isolated.* nobody, and can read/);
+  assert.doesNotMatch(await warningsOf(rangeOf(1), 'off'), /token|full control|not isolated/);
 });
 
 for (const [what, files] of [

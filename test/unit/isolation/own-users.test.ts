@@ -254,7 +254,7 @@ ${after}`;
       const secret = join(memory, `${runId}-1`, 'SECRET');
       assert.equal((await lstat(secret)).uid, range.first);
       assert.equal((await lstat(join(directory, 'work', `${runId}-1`))).uid, range.first);
-      const launcher = new ProcessExecutor(
+      const executor = new ProcessExecutor(
         {
           directory: join(elsewhere, 'work'),
           searchPath: process.env.PATH ?? '',
@@ -262,15 +262,15 @@ ${after}`;
         },
         { clock: systemClock, logger: silentLogger },
       );
-      await launcher.start();
+      await executor.start();
       assert.equal(isAlive(survivor), false);
       await assert.rejects(lstat(join(directory, 'work', `${runId}-1`)), { code: 'ENOENT' });
       // The next run with this uid could otherwise read it.
       assert.equal(existsSync(secret), false);
-      const lent = await launcher.lendUser('next', 1);
-      assert.equal(lent.ok && lent.value.user.uid, range.first);
-      if (lent.ok) await lent.value.release();
-      await launcher.stop();
+      const allocated = await executor.lendUser('next', 1);
+      assert.equal(allocated.ok && allocated.value.user.uid, range.first);
+      if (allocated.ok) await allocated.value.release();
+      await executor.stop();
     } finally {
       host.kill('SIGKILL');
       for (const each of [directory, elsewhere, memory]) await rm(each, { recursive: true, force: true });

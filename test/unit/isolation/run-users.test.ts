@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { systemClock } from '../../../node/os/adapters.ts';
-import { OwnUsers } from '../../../node/worker/isolation/run-users.ts';
+import { PerRunUsers } from '../../../node/worker/isolation/run-users.ts';
 import type { UserSweep } from '../../../node/worker/isolation/user-sweep.ts';
 import { eventually } from '../../support/eventually.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
@@ -23,11 +23,11 @@ class Sweeps {
 async function withUsers(
   count: number,
   task: (own: {
-    readonly users: OwnUsers;
+    readonly users: PerRunUsers;
     readonly sweeps: Sweeps;
     readonly claims: () => Promise<string[]>;
     /** Fires the pending timers. */
-    readonly ring: () => void;
+    readonly fireTimers: () => void;
   }) => Promise<void>,
 ): Promise<void> {
   const claimsDirectory = await mkdtemp(join(tmpdir(), 'fsched-users-'));
@@ -36,13 +36,13 @@ async function withUsers(
     timers.add(tick);
     return () => timers.delete(tick);
   };
-  const ring = () => {
+  const fireTimers = () => {
     const due = [...timers];
     timers.clear();
     for (const tick of due) tick();
   };
   const sweeps = new Sweeps();
-  const users = new OwnUsers(
+  const users = new PerRunUsers(
     {
       range: { first: 1, last: count },
       claimsDirectory,
@@ -53,7 +53,7 @@ async function withUsers(
   );
   try {
     const claims = async () => (await readdir(claimsDirectory)).filter((name) => /^\d/.test(name));
-    await task({ users, sweeps, claims, ring });
+    await task({ users, sweeps, claims, fireTimers });
   } finally {
     users.stop();
     await rm(claimsDirectory, { recursive: true });
@@ -65,11 +65,11 @@ const settled = () => new Promise((resolve) => setImmediate(resolve));
 describe('per-run user allocation', () => {
   test('sweeps a user once per release, even if it is released twice and several runs wait for it', () =>
     withUsers(1, async ({ users, sweeps, claims }) => {
-      const first = await users.lend('/work/a-1');
+      const first = await users.allocate('/work/a-1');
       assert.ok(first !== null);
       const releases = [first.release(), first.release()];
       // All uids are in use, so these wait for the release in progress and do not start another.
-      const wanted = [users.lend('/work/b-1'), users.lend('/work/c-1')];
+      const wanted = [users.allocate('/work/b-1'), users.allocate('/work/c-1')];
       for (let turn = 0; turn < 20; turn += 1) await settled();
       assert.deepEqual(
         sweeps.seen.map(({ uid }) => uid),
@@ -78,7 +78,7 @@ describe('per-run user allocation', () => {
       sweeps.seen[0]?.end(true);
       await Promise.all([...releases, first.release()]);
       const [second, third] = await Promise.all(wanted);
-      assert.equal([second, third].filter((lent) => lent !== null).length, 1);
+      assert.equal([second, third].filter((lease) => lease !== null).length, 1);
       assert.deepEqual(await claims(), ['1'], 'the next run keeps its claim');
       await first.release();
       assert.equal(sweeps.seen.length, 1, 'a repeated release does not sweep the next run');
@@ -89,32 +89,32 @@ describe('per-run user allocation', () => {
     }));
 
   test('reports a failed sweep as a health warning and retries until it succeeds', () =>
-    withUsers(2, async ({ users, sweeps, claims, ring }) => {
-      const lent = await users.lend('/work/a-1');
-      const release = lent?.release();
+    withUsers(2, async ({ users, sweeps, claims, fireTimers }) => {
+      const lease = await users.allocate('/work/a-1');
+      const release = lease?.release();
       sweeps.seen[0]?.end(false);
       await release;
-      assert.match(users.trouble ?? '', /\b1\b/);
+      assert.match(users.healthWarning ?? '', /\b1\b/);
       assert.deepEqual(await claims(), ['1']);
-      ring();
+      fireTimers();
       await eventually('a second try', () => sweeps.seen.length === 2);
       sweeps.seen[1]?.end(false);
       await eventually('a third', () => {
-        ring();
+        fireTimers();
         return sweeps.seen.length === 3;
       });
       sweeps.seen[2]?.end(true);
-      await eventually('the user is released', () => users.trouble === null);
+      await eventually('the user is released', () => users.healthWarning === null);
       assert.deepEqual(await claims(), []);
     }));
 
   test('retries failed sweeps a few at a time when no user is free', () =>
     withUsers(9, async ({ users, sweeps }) => {
-      const lent = await Promise.all(Array.from({ length: 9 }, (_, i) => users.lend(`/work/r${i}-1`)));
-      const releases = lent.map((each) => each?.release());
+      const lease = await Promise.all(Array.from({ length: 9 }, (_, i) => users.allocate(`/work/r${i}-1`)));
+      const releases = lease.map((each) => each?.release());
       for (const { end } of sweeps.seen) end(false);
       await Promise.all(releases);
-      const wanted = users.lend('/work/next-1');
+      const wanted = users.allocate('/work/next-1');
       await eventually('tries', () => sweeps.seen.length > 9);
       for (let turn = 0; turn < 20; turn += 1) await settled();
       assert.equal(sweeps.seen.length, 9 + 4);
@@ -123,7 +123,7 @@ describe('per-run user allocation', () => {
       assert.equal(next?.user.uid, sweeps.seen[10]?.uid, 'the others are not waited for');
       await eventually('all others', () => {
         for (const { end } of sweeps.seen) end(true);
-        return users.trouble === null;
+        return users.healthWarning === null;
       });
     }));
 });

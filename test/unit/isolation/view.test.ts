@@ -9,7 +9,7 @@ const python = { command: '/usr/bin/python3' };
 /** These paths keep everything that the sandbox exposes out of /tmp, where programs usually write. */
 const system = { searchPath: '/usr/bin:/bin', base: '/var/tmp' };
 /** `without-stage.test.ts` repeats these tests with a launcher that cannot enter its mount template. */
-const MAY_STAGE = process.env.TEST_LAUNCHER === undefined;
+const HAS_MOUNT_TEMPLATE = process.env.TEST_LAUNCHER === undefined;
 
 const users: [string, IsolationOptions['runAs']][] =
   NEEDS_ROOT === false
@@ -59,7 +59,7 @@ print(before, sent() != '0')`;
       const { result } = await worker.run('true', { command: 'sh' });
       assert.equal(result?.isolation?.sandbox, HAS_LAUNCHER ? 'launcher' : 'bubblewrap');
       const slowness = worker.native?.slowness ?? null;
-      if (MAY_STAGE || !HAS_LAUNCHER) assert.equal(slowness, null);
+      if (HAS_MOUNT_TEMPLATE || !HAS_LAUNCHER) assert.equal(slowness, null);
       else assert.match(slowness ?? '', /mount template.*operation not permitted/);
     });
   });

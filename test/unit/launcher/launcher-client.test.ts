@@ -13,7 +13,7 @@ import { eventually } from '../../support/eventually.ts';
 import { IS_EMULATED, LAUNCHER_PATH } from '../../support/launcher.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { HAS_NAMESPACES, NEEDS_ROOT } from '../isolation/machine.ts';
-import { ORDER } from './order.ts';
+import { MINIMAL_SPEC } from './spec.ts';
 
 assert.ok(LAUNCHER_PATH !== null);
 const path = LAUNCHER_PATH;
@@ -23,7 +23,7 @@ const OWN_VIEW = NEEDS_ROOT === false ? [] : ['--unshare-user'];
 const VIEW_FAULT = HAS_NAMESPACES ? 'view' : 'fork';
 
 async function start(launcher: NativeLauncher, changes: Partial<ProgramOrder> = {}): Promise<NativeProgram> {
-  const started = await launcher.start({ ...ORDER, ...changes });
+  const started = await launcher.start({ ...MINIMAL_SPEC, ...changes });
   assert.ok(started.ok);
   return started.value;
 }

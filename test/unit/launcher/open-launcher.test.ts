@@ -5,19 +5,19 @@ import { chmod, copyFile, mkdtemp, readdir, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { type LauncherPlaces, openLauncher } from '../../../node/launcher/open-launcher.ts';
+import { type LauncherPaths, openLauncher } from '../../../node/launcher/open-launcher.ts';
 import { readProcess } from '../../../node/os/procfs.ts';
 import { eventually } from '../../support/eventually.ts';
 import { LAUNCHER_PATH } from '../../support/launcher.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { ORDER } from './order.ts';
+import { MINIMAL_SPEC } from './spec.ts';
 
 const COMPILER = 'cc';
 const NO_COMPILER = spawnSync(COMPILER, ['--version']).status !== 0 && 'there is no C compiler';
 const NAME = `launcher-${process.arch}`;
 
 /** Creates an empty package directory and data directory. */
-async function places(): Promise<Required<LauncherPlaces> & AsyncDisposable> {
+async function places(): Promise<Required<LauncherPaths> & AsyncDisposable> {
   const root = await mkdtemp(join(tmpdir(), 'fsched-places-'));
   return {
     folder: join(root, 'made'),
@@ -27,7 +27,7 @@ async function places(): Promise<Required<LauncherPlaces> & AsyncDisposable> {
   };
 }
 
-async function whyNone(given: LauncherPlaces): Promise<string> {
+async function failureOf(given: LauncherPaths): Promise<string> {
   const opened = await openLauncher(given, silentLogger);
   assert.ok(!opened.ok);
   return opened.error;
@@ -61,17 +61,17 @@ describe('the launcher of a node', () => {
 
   test('fails with the reason if it has no working binary, compiler or output directory', async () => {
     await using given = await places();
-    assert.match(await whyNone(given), /no launcher.*gcc/);
+    assert.match(await failureOf(given), /no launcher.*gcc/);
     const broken = join(given.shipped, NAME);
     await writeFile(broken, '#!/bin/false\n', { mode: 0o755 });
-    assert.match(await whyNone(given), /doesn't run.*gcc/);
+    assert.match(await failureOf(given), /doesn't run.*gcc/);
     await writeFile(broken, '#!/nowhere\n');
-    assert.match(await whyNone(given), /ENOENT.*gcc/);
-    assert.match(await whyNone({ ...given, folder: join(broken, 'made') }), /ENOTDIR: not a directory/);
+    assert.match(await failureOf(given), /ENOENT.*gcc/);
+    assert.match(await failureOf({ ...given, folder: join(broken, 'made') }), /ENOTDIR: not a directory/);
     if (NO_COMPILER === false) {
       const refuses = join(given.shipped, 'refuses');
       await writeFile(refuses, '#!/bin/sh\necho "out of registers" >&2\nexit 1\n', { mode: 0o755 });
-      assert.match(await whyNone({ ...given, compiler: refuses }), /: out of registers$/);
+      assert.match(await failureOf({ ...given, compiler: refuses }), /: out of registers$/);
     }
   });
 
@@ -82,18 +82,18 @@ describe('the launcher of a node', () => {
     const opened = await openLauncher(given, silentLogger);
     assert.ok(opened.ok);
     await using launcher = opened.value;
-    const held = await launcher.start({ ...ORDER, isHeld: true });
+    const held = await launcher.start({ ...MINIMAL_SPEC, isHeld: true });
     const ready = held.ok ? await held.value.ready : held;
     assert.ok(held.ok && ready.ok);
     assert.equal(launcher.trouble, null);
     await chmod(path, 0o600);
-    const keeper = readProcess(ready.value)?.parent ?? 0;
-    process.kill(readProcess(keeper)?.parent ?? 0, 'SIGKILL');
+    const init = readProcess(ready.value)?.parent ?? 0;
+    process.kill(readProcess(init)?.parent ?? 0, 'SIGKILL');
     await held.value.ended;
-    assert.equal((await launcher.start(ORDER)).ok, false);
+    assert.equal((await launcher.start(MINIMAL_SPEC)).ok, false);
     assert.match(launcher.trouble ?? '', /EACCES/);
     await chmod(path, 0o700);
-    await eventually('it is back', async () => (await launcher.start(ORDER)).ok);
+    await eventually('it is back', async () => (await launcher.start(MINIMAL_SPEC)).ok);
     assert.equal(launcher.trouble, null);
   });
 });

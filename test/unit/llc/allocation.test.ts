@@ -62,7 +62,7 @@ const crowded: fc.Arbitrary<Shape> = fc.record({
   domains: fc.constant([0]),
 });
 
-const lends = (maxWays: number) =>
+const allocations = (maxWays: number) =>
   fc.record({
     kind: fc.constant('lend' as const),
     ways: fc.integer({ min: 1, max: maxWays }),
@@ -70,7 +70,7 @@ const lends = (maxWays: number) =>
     sensitive: fc.boolean(),
     wait: fc.constantFrom(false, false, false, true),
   });
-const gives = fc.record({ kind: fc.constant('give' as const), which: fc.nat(31) });
+const releases = fc.record({ kind: fc.constant('give' as const), which: fc.nat(31) });
 const rebases = fc.record({
   kind: fc.constant('rebase' as const),
   closids: fc.constantFrom(2, 7, 15),
@@ -80,23 +80,23 @@ const rebases = fc.record({
 
 /** Long enough to crowd a domain and to free it again. */
 const scripts = (
-  lending: fc.Arbitrary<Action>,
-  other: fc.Arbitrary<Action> = gives,
+  allocating: fc.Arbitrary<Action>,
+  other: fc.Arbitrary<Action> = releases,
 ): fc.Arbitrary<Action[]> => {
-  const action = fc.oneof({ weight: 4, arbitrary: lending }, { weight: 3, arbitrary: gives }, other);
+  const action = fc.oneof({ weight: 4, arbitrary: allocating }, { weight: 3, arbitrary: releases }, other);
   return fc.array(action, { maxLength: 40, size: 'max' });
 };
 
 const alone = (ways: number): Action => ({ kind: 'lend', ways, domain: 0, sensitive: true, wait: false });
 
 /** Fills a domain, frees some holes, and then makes requests that need compaction. */
-const riddled: fc.Arbitrary<Action[]> = fc
+const fragmented: fc.Arbitrary<Action[]> = fc
   .tuple(
-    fc.array(fc.oneof({ weight: 4, arbitrary: fc.integer({ min: 1, max: 3 }).map(alone) }, lends(2)), {
+    fc.array(fc.oneof({ weight: 4, arbitrary: fc.integer({ min: 1, max: 3 }).map(alone) }, allocations(2)), {
       minLength: 5,
       maxLength: 10,
     }),
-    fc.array(gives, { minLength: 1, maxLength: 5 }),
+    fc.array(releases, { minLength: 1, maxLength: 5 }),
     fc.array(fc.integer({ min: 2, max: 5 }).map(alone), { minLength: 1, maxLength: 3 }),
   )
   .map((parts) => parts.flat());
@@ -115,7 +115,11 @@ function open({ ways, minBits, io, foreign, reserve, closids, domains }: Shape):
 function play(
   shape: Shape,
   actions: readonly Action[],
-  onLend: (before: WayState, request: Action & { kind: 'lend' }, after: WayState | null) => void = () => {},
+  onAllocate: (
+    before: WayState,
+    request: Action & { kind: 'lend' },
+    after: WayState | null,
+  ) => void = () => {},
 ): WayState {
   let state = open(shape);
   const wanted = new Map<string, { ways: number; domain: number }>();
@@ -130,7 +134,7 @@ function play(
       const id = `r${index}`;
       const answer = allocate(state, { id, ...action });
       if (answer.ok) wanted.set(id, action);
-      onLend(state, action, answer.ok ? answer.value.state : null);
+      onAllocate(state, action, answer.ok ? answer.value.state : null);
       if (answer.ok) step(answer.value.state, answer.value.steps);
     } else if (action.kind === 'give') {
       const id = [...wanted.keys()][action.which % Math.max(1, wanted.size)];
@@ -157,14 +161,14 @@ function play(
 describe('way allocation', () => {
   test('allocates no way twice, loses none, and never overlaps masks between steps', () => {
     fc.assert(
-      fc.property(shapes(20, true), scripts(lends(8)), (shape, actions) => void play(shape, actions)),
+      fc.property(shapes(20, true), scripts(allocations(8)), (shape, actions) => void play(shape, actions)),
       { numRuns: cases(400) },
     );
   });
 
   test('moves off ways that other programs take, and never overlaps them', () => {
     fc.assert(
-      fc.property(shapes(16, false), scripts(lends(6), rebases), (shape, actions) => {
+      fc.property(shapes(16, false), scripts(allocations(6), rebases), (shape, actions) => {
         const state = play({ ...shape, io: 0 }, actions);
         for (const { partitions, pool, foreignMask } of state.domains) {
           for (const { span } of [...partitions, ...(pool === null ? [] : [{ span: pool }])]) {
@@ -182,7 +186,7 @@ describe('way allocation', () => {
     let compacted = 0;
     let refused = 0;
     fc.assert(
-      fc.property(crowded, riddled, (shape, actions) => {
+      fc.property(crowded, fragmented, (shape, actions) => {
         play(shape, actions, (before, request, after) => {
           const domain = before.domains[0];
           if (domain === undefined || request.domain !== 0 || !request.sensitive || request.wait) return;
@@ -208,7 +212,7 @@ describe('way allocation', () => {
 
   test('promotes every waiting member that fits', () => {
     fc.assert(
-      fc.property(shapes(16, false), scripts(lends(4)), (shape, actions) => {
+      fc.property(shapes(16, false), scripts(allocations(4)), (shape, actions) => {
         const last = play({ ...shape, closids: 4 }, [...actions, { kind: 'give', which: 0 }]);
         for (const domain of last.domains.filter(({ id }) => partitionsLeft(last, id) > 0)) {
           const room = Math.max(0, ...spansOf(freeMask(domain)).map(({ count }) => count));
@@ -223,7 +227,7 @@ describe('way allocation', () => {
 
   test('grants largestLoan ways and no more', () => {
     fc.assert(
-      fc.property(shapes(16, true), scripts(lends(4)), (shape, actions) => {
+      fc.property(shapes(16, true), scripts(allocations(4)), (shape, actions) => {
         const state = play({ ...shape, closids: 40 }, actions);
         const domain = state.domains[0];
         if (domain === undefined) return;
@@ -239,7 +243,7 @@ describe('way allocation', () => {
 
   test('is deterministic', () => {
     fc.assert(
-      fc.property(shapes(16, true), scripts(lends(5)), (shape, actions) => {
+      fc.property(shapes(16, true), scripts(allocations(5)), (shape, actions) => {
         assert.deepEqual(play(shape, actions), play(shape, actions));
       }),
       { numRuns: cases(50) },

@@ -112,12 +112,12 @@ test('exclusive ways overlap nothing, no class sits in the reserve, and calls re
         if (action === 'run') {
           const yields = kind === 'best-effort' ? { wanted: ways, waiting: 0 } : undefined;
           const exclusive = kind === 'exclusive';
-          const lent = await node.acquire({
+          const allocated = await node.acquire({
             ...{ runId: `r${index}`, attempt: 1, domain, ways, yields, exclusive },
             ...{ sensitive: kind !== 'pool', slowdowns: SENSITIVE.slowdowns },
           });
-          if (lent.ok) await node.enter(lent.value, rig.processes.fork());
-          if (lent.ok) runs.push({ lease: lent.value, isExclusive: exclusive });
+          if (allocated.ok) await node.enter(allocated.value, rig.processes.fork());
+          if (allocated.ok) runs.push({ lease: allocated.value, isExclusive: exclusive });
         }
         if (action === 'release')
           for (const { lease } of runs.splice(which % runs.length, 1)) await node.release(lease);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { freeWaysOf, lookAgain, Rig, take } from './partitions-rig.ts';
+import { freeWaysOf, Rig, redetect, take } from './partitions-rig.ts';
 
 describe('other programs', () => {
   test('keep their groups and their ways', async () => {
@@ -139,7 +139,7 @@ describe('two nodes on one machine', () => {
     const two = await take(rig, b, { ways: 4 });
     assert.deepEqual([one.enforcement, two.enforcement], ['enforced', 'enforced']);
     assert.equal((one.mask ?? 0) & (two.mask ?? 0), 0);
-    assert.equal((await lookAgain(a, one)).enforcement, 'enforced');
+    assert.equal((await redetect(a, one)).enforcement, 'enforced');
     await a.release(one);
     assert.equal((await rig.mask('')) & (two.mask ?? 0), 0, 'root keeps off the other node');
     await b.release(two);

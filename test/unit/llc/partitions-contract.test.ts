@@ -8,7 +8,7 @@ import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts
 import { ResctrlError, type ResctrlFs } from '../../../node/llc/resctrl/port.ts';
 import { KernelDirectory } from '../../resctrl/kernel-directory.ts';
 import { cases } from '../../support/thorough.ts';
-import { freeWaysOf, lookAgain, Rig, take, watched } from './partitions-rig.ts';
+import { freeWaysOf, Rig, redetect, take, watched } from './partitions-rig.ts';
 
 interface Implementation {
   readonly name: string;
@@ -78,7 +78,10 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
         await partitions.stop();
         assert.deepEqual(await rig.groups(), [], 'nothing is left in the kernel');
       });
-    const lend = async (partitions: Partitions, change: Partial<PartitionRequest> = {}): Promise<Lease> => {
+    const allocate = async (
+      partitions: Partitions,
+      change: Partial<PartitionRequest> = {},
+    ): Promise<Lease> => {
       const answer = await partitions.acquire({ ...request, ...change });
       assert.ok(answer.ok, answer.ok ? '' : answer.error.message);
       return answer.value;
@@ -86,7 +89,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
 
     check('allocate and count ways, and release them idempotently', async (partitions, rig) => {
       assert.equal(freeWaysOf(partitions, 0), 10);
-      const lease = await lend(partitions);
+      const lease = await allocate(partitions);
       assert.deepEqual([lease.runId, lease.attempt, lease.domain, lease.ways], ['r', 1, 0, 4]);
       assert.deepEqual({ hold: lease.hold, enforcement: lease.enforcement }, own);
       if (why === null) assert.equal(lease.reason, null);
@@ -108,8 +111,8 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
 
     check('report how each lease is enforced', async (partitions) => {
       const leases = [
-        await lend(partitions),
-        await lend(partitions, { runId: 's', ways: 1, sensitive: false }),
+        await allocate(partitions),
+        await allocate(partitions, { runId: 's', ways: 1, sensitive: false }),
       ];
       assert.deepEqual(
         leases.map(({ hold, enforcement }) => ({ hold, enforcement })),
@@ -133,11 +136,11 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
       const leases: Lease[] = [];
       const free: number[] = [];
       for (let run = 0; run < 16; run++) {
-        leases.push(await lend(partitions, { runId: `s${run}`, ways: 1, sensitive: false }));
+        leases.push(await allocate(partitions, { runId: `s${run}`, ways: 1, sensitive: false }));
         free.push(freeWaysOf(partitions, 0));
       }
       assert.deepEqual(free, [9, 9, 9, 9, 8, 8, 8, 8, 7, 7, 7, 7, 6, 6, 6, 6]);
-      leases.push(await lend(partitions, { runId: 'more', ways: 1, sensitive: false }));
+      leases.push(await allocate(partitions, { runId: 'more', ways: 1, sensitive: false }));
       assert.equal(freeWaysOf(partitions, 0), 6);
       for (const lease of leases) await partitions.release(lease);
       assert.equal(freeWaysOf(partitions, 0), 10);
@@ -160,7 +163,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
     });
 
     check('accept two leases with the same attempt number', async (partitions) => {
-      const [a, b] = await Promise.all([lend(partitions), lend(partitions)]);
+      const [a, b] = await Promise.all([allocate(partitions), allocate(partitions)]);
       assert.equal(freeWaysOf(partitions, 0), 2);
       await partitions.release(a);
       assert.equal(freeWaysOf(partitions, 0), 6);
@@ -190,7 +193,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
 
     check('report each change', async (partitions, rig) => {
       const before = rig.changes;
-      const lease = await lend(partitions);
+      const lease = await allocate(partitions);
       assert.equal(rig.changes, before + 1);
       await partitions.release(lease);
       assert.equal(rig.changes, before + 2);
@@ -199,7 +202,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
     });
 
     check('stop with active leases and pending requests', async (partitions, rig) => {
-      const lease = await lend(partitions);
+      const lease = await allocate(partitions);
       await partitions.enter(lease, rig.processes.fork());
       const late = partitions.acquire({ ...request, runId: 'late', ways: 2 });
       const stopped = partitions.stop();
@@ -305,7 +308,7 @@ describe('PartitionManager', () => {
     assert.match(late.reason ?? '', /EINVAL/);
     assert.deepEqual([held[1]?.mask, held[3]?.mask], before);
     for (const lease of [held[1], held[3]])
-      assert.equal((await lookAgain(node, lease as Lease)).enforcement, 'enforced');
+      assert.equal((await redetect(node, lease as Lease)).enforcement, 'enforced');
     assert.equal((await rig.groups()).length, 2);
   });
 

@@ -35,7 +35,7 @@ const MACHINE: EmulatedMachine = {
 };
 
 /** A note that is stored only in memory. */
-function memoryNote(): RootMaskStore {
+function memoryMaskStore(): RootMaskStore {
   let kept: string | null = null;
   return {
     load: async () => kept,
@@ -49,7 +49,7 @@ export class Rig implements AsyncDisposable {
   readonly clock = new FakeClock();
   readonly processes = new SimulatedProcesses();
   readonly fs: EmulatedResctrl;
-  readonly note: RootMaskStore = memoryNote();
+  readonly note: RootMaskStore = memoryMaskStore();
   readonly log: { level: string; message: string; fields: object }[] = [];
   /** The number of `onChange` calls. */
   changes = 0;
@@ -97,7 +97,7 @@ export class Rig implements AsyncDisposable {
       onChange: () => {
         this.changes++;
       },
-      note: nodeId === 'node-a' ? this.note : memoryNote(),
+      note: nodeId === 'node-a' ? this.note : memoryMaskStore(),
       threadsOf: async (pid) =>
         (await this.processes.threads()).filter((thread) => thread.pid === pid).map(({ tid }) => tid),
       listFamilies: async () => {
@@ -193,7 +193,7 @@ export const freeWaysOf = (partitions: Pick<Partitions, 'view'>, domain: number)
   partitions.view().domains.find(({ id }) => id === domain)?.freeWays ?? 0;
 
 /** A lease's enforcement status after the next maintenance round. */
-export async function lookAgain(manager: PartitionManager, lease: Lease): Promise<EnforcementStatus> {
+export async function redetect(manager: PartitionManager, lease: Lease): Promise<EnforcementStatus> {
   await manager.maintain();
   return { enforcement: lease.enforcement, reason: lease.reason };
 }

@@ -4,7 +4,7 @@ import { DEFAULT_POOL_LIMITS } from '../../../node/llc/allocation/types.ts';
 import type { PartitionManager } from '../../../node/llc/partitions/manager.ts';
 import type { Lease } from '../../../node/llc/partitions/types.ts';
 import { ResctrlError } from '../../../node/llc/resctrl/port.ts';
-import { freeWaysOf, inGroupOf, lookAgain, Rig, type RigOptions, take } from './partitions-rig.ts';
+import { freeWaysOf, inGroupOf, Rig, type RigOptions, redetect, take } from './partitions-rig.ts';
 
 describe('a dedicated partition', () => {
   test('is a group with a mask, narrowed in all domains before a task enters, and leaves nothing behind', async () => {
@@ -37,7 +37,7 @@ describe('a dedicated partition', () => {
     const child = rig.processes.fork(thread);
     const inside = await inGroupOf(rig, lease);
     for (const tid of [pid, thread, child]) assert.ok(inside.includes(tid), `${tid} is in`);
-    assert.equal((await lookAgain(node, lease)).enforcement, 'enforced');
+    assert.equal((await redetect(node, lease)).enforcement, 'enforced');
   });
 
   test('reports no stray threads when threads start and exit during verification', async () => {
@@ -55,7 +55,7 @@ describe('a dedicated partition', () => {
       return tasks;
     };
     assert.deepEqual(await node.enter(lease, pid), { enforcement: 'enforced', reason: null });
-    assert.deepEqual(await lookAgain(node, lease), { enforcement: 'enforced', reason: null });
+    assert.deepEqual(await redetect(node, lease), { enforcement: 'enforced', reason: null });
   });
 
   test('does not verify a process that has not entered yet', async () => {
@@ -89,7 +89,7 @@ describe('a dedicated partition', () => {
     for (const lease of [leases[1], leases[3], large]) {
       assert.equal(await rig.mask(lease?.group ?? ''), lease?.mask);
     }
-    assert.equal((await lookAgain(node, leases[1] ?? large)).enforcement, 'enforced');
+    assert.equal((await redetect(node, leases[1] ?? large)).enforcement, 'enforced');
   });
 
   test('has the same ways for data and code with CDP, and leaves memory bandwidth alone', async () => {
@@ -204,7 +204,7 @@ describe('the pool', () => {
       [true, true, false],
     );
     assert.equal(waits.recorded.enforcement, 'shared', 'its first part was shared');
-    assert.equal((await lookAgain(node, other)).enforcement, 'shared');
+    assert.equal((await redetect(node, other)).enforcement, 'shared');
   });
 
   test('is replaced by a partition when its last member is promoted', async () => {
@@ -223,7 +223,7 @@ describe('the memory bandwidth of a run', () => {
   const MBA = { closids: 8, minBandwidth: 10, granularity: 10 };
 
   /** A node that has measured 1 GB/s on each of two CPUs. */
-  async function seasoned(rig: Rig, counter: { moved: number }): Promise<PartitionManager> {
+  async function warmedUp(rig: Rig, counter: { moved: number }): Promise<PartitionManager> {
     const node = await rig.node();
     const first = await take(rig, node, { bandwidthBytesPerSecond: 1 });
     await node.enter(first, rig.processes.fork());
@@ -253,7 +253,7 @@ describe('the memory bandwidth of a run', () => {
   test('is limited to 1.5 times its need, in its own domain and for its own lifetime', async () => {
     const counter = { moved: 0 };
     await using rig = rigWith(counter);
-    const node = await seasoned(rig, counter);
+    const node = await warmedUp(rig, counter);
     for (const [needed, percent] of [
       [200e6, 30],
       [201e6, 40],
@@ -277,7 +277,7 @@ describe('the memory bandwidth of a run', () => {
   test('is limited when it is promoted to a partition', async () => {
     const counter = { moved: 0 };
     await using rig = rigWith(counter, { machine: { closids: 3 } });
-    const node = await seasoned(rig, counter);
+    const node = await warmedUp(rig, counter);
     const first = await take(rig, node);
     const waits = await take(rig, node, { bandwidthBytesPerSecond: 200e6 });
     assert.deepEqual([waits.enforcement, waits.bandwidthPercent], ['shared', null]);
@@ -290,7 +290,7 @@ describe('the memory bandwidth of a run', () => {
   test('is not estimated from very short runs or from limited ones', async () => {
     const counter = { moved: 0 };
     await using rig = rigWith(counter);
-    const node = await seasoned(rig, counter);
+    const node = await warmedUp(rig, counter);
     const limited = await take(rig, node, { bandwidthBytesPerSecond: 200e6 });
     const short = await take(rig, node);
     for (const [lease, ms] of [
@@ -322,7 +322,7 @@ describe('the memory bandwidth of a run', () => {
         if (text.startsWith('MB')) throw new ResctrlError('EINVAL', 'write', null);
         return write(path, text);
       };
-      const node = await seasoned(rig, counter);
+      const node = await warmedUp(rig, counter);
       const lease = await take(rig, node, { bandwidthBytesPerSecond: 1 });
       assert.deepEqual([lease.enforcement, lease.bandwidthPercent], ['enforced', null]);
       const warned = rig.log.filter(({ level }) => level === 'warn').map(({ message }) => message);

@@ -8,7 +8,7 @@ import type { DomainState } from '../../../node/llc/allocation/types.ts';
 import type { Lease } from '../../../node/llc/partitions/types.ts';
 import { ResctrlError } from '../../../node/llc/resctrl/port.ts';
 import { cases } from '../../support/thorough.ts';
-import { freeWaysOf, lookAgain, Rig, take } from './partitions-rig.ts';
+import { freeWaysOf, Rig, redetect, take } from './partitions-rig.ts';
 
 /** A curve on which each way up to `ways` lowers the slowdown by `by`. */
 const falling = (ways: number, by: number): number[] =>
@@ -77,7 +77,7 @@ describe('a partition', () => {
     const first = await take(rig, node, { ways: 2, slowdowns });
     await node.enter(first, rig.processes.fork());
     assert.equal(first.mask, 0x3, 'short runs cost no rewriting');
-    assert.equal((await lookAgain(node, first)).enforcement, 'enforced');
+    assert.equal((await redetect(node, first)).enforcement, 'enforced');
     assert.equal(await rig.mask(first.group ?? ''), 0x3ff);
     assert.deepEqual([first.mask, first.ways, freeWaysOf(node, 0)], [0x3ff, 2, 8], 'they are still free');
 
@@ -86,7 +86,7 @@ describe('a partition', () => {
     assert.deepEqual([first.mask, second.mask], [0x3, 0x3fc]);
     assert.equal(await rig.mask(first.group ?? ''), 0x3);
     await node.release(second);
-    assert.equal((await lookAgain(node, first)).enforcement, 'enforced');
+    assert.equal((await redetect(node, first)).enforcement, 'enforced');
     assert.equal(first.mask, 0x3ff);
     await node.release(first);
     assert.equal(await rig.mask(''), 0xfff);
@@ -99,7 +99,7 @@ describe('a partition', () => {
     await node.maintain();
     await rig.fs.mkdir('theirs');
     await rig.fs.write('theirs/schemata', 'L3:0=0f0;8=00f\n');
-    assert.equal((await lookAgain(node, lease)).enforcement, 'enforced');
+    assert.equal((await redetect(node, lease)).enforcement, 'enforced');
     assert.equal(lease.mask, 0xf);
   });
 
@@ -110,7 +110,7 @@ describe('a partition', () => {
     await node.enter(lease, rig.processes.fork());
     await node.maintain();
     await rig.fs.write(`${lease.group}/schemata`, 'L3:0=003\n');
-    assert.match((await lookAgain(node, lease)).reason ?? '', /has mask 3, not 3ff/);
+    assert.match((await redetect(node, lease)).reason ?? '', /has mask 3, not 3ff/);
   });
 
   test('keeps its mask and does not retry when the kernel rejects spare ways', async () => {
@@ -125,7 +125,7 @@ describe('a partition', () => {
       throw new ResctrlError('EINVAL', `write ${path}`, null);
     };
     for (let round = 0; round < 3; round++)
-      assert.equal((await lookAgain(node, lease)).enforcement, 'enforced');
+      assert.equal((await redetect(node, lease)).enforcement, 'enforced');
     assert.deepEqual([refused, lease.mask, await rig.mask(lease.group ?? '')], [1, 0x3, 0x3]);
   });
 

@@ -59,7 +59,7 @@ describe('discovery', () => {
 async function joining(answers: readonly [Partial<Candidate>, JoinFailure['code']][]) {
   const clock = new FakeClock();
   const asked: string[] = [];
-  const door = new JoinLoop({
+  const authenticator = new JoinLoop({
     mesh: {
       join: async (target) => {
         asked.push(target);
@@ -80,8 +80,8 @@ async function joining(answers: readonly [Partial<Candidate>, JoinFailure['code'
     random: systemRandom,
     logger: silentLogger,
   });
-  const outcome = await door.once();
-  door.stop();
+  const outcome = await authenticator.once();
+  authenticator.stop();
   return { asked, goesOn: outcome.ok };
 }
 

@@ -431,7 +431,7 @@ describe('incoming join requests and invitations', () => {
 });
 
 /** Readmits this node with a new token. */
-function letIn(apply: (command: Command) => unknown): void {
+function admit(apply: (command: Command) => unknown): void {
   const token = joinTokenOf('a token for who was removed', { createdAtMs: 3 });
   apply({ type: 'join-token-put', token, replaces: null });
   apply({ type: 'member-admit', member: member(SELF), tokenId: token.id, atMs: 4 });
@@ -531,7 +531,7 @@ describe('as a member', () => {
     clock.advance(2_000);
     world.change();
     assert.deepEqual(known(), []);
-    letIn(apply);
+    admit(apply);
     assert.ok(known()?.includes(OTHER_ID));
     clock.advance(60_000);
     assert.ok(known()?.includes(OTHER_ID));
@@ -556,7 +556,7 @@ describe('as a member', () => {
       const { membership, world, apply, clock } = setUp({ world: joined });
       apply({ type: 'member-put', member: member(SELF) });
       apply({ type: 'member-remove', id: SELF, atMs: 2 });
-      if (isBack) letIn(apply);
+      if (isBack) admit(apply);
       assert.equal((await membership.start()).ok, isBack);
       assert.equal(world.removals, isBack ? 0 : 1);
       clock.advance(10_000);
@@ -569,7 +569,7 @@ describe('as a member', () => {
     await membership.start();
     apply({ type: 'member-put', member: member(SELF) });
     apply({ type: 'member-remove', id: SELF, atMs: 2 });
-    letIn(apply);
+    admit(apply);
     await settled();
     const next = setUp({ world: { ...joined, identity: world.identity } });
     next.apply({ type: 'member-put', member: member(SELF) });

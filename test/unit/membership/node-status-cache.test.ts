@@ -8,7 +8,7 @@ import { silentLogger } from '../../support/silent-logger.ts';
 
 const FAR = Number.MAX_SAFE_INTEGER;
 /** The largest timestamp that a notice can contain. */
-const DOOMSDAY = 8_640_000_000_000_000;
+const FAR_FUTURE = 8_640_000_000_000_000;
 
 function setUp() {
   const clock = new FakeClock();
@@ -42,12 +42,12 @@ test('replayed notices do not make a silent node appear alive', () => {
 
 test('a notice with a far-future start time blocks later notices for only a few seconds', () => {
   const { statusCache, clock, hear } = setUp();
-  assert.equal(hear({ sequence: FAR, startedAtMs: DOOMSDAY }), true);
+  assert.equal(hear({ sequence: FAR, startedAtMs: FAR_FUTURE }), true);
   assert.equal(hear({ sequence: 1, startedAtMs: 300 }), false);
   clock.advance(5_001);
   assert.equal(hear({ sequence: 1, startedAtMs: 300 }), true, 'its clock may have been set back');
   assert.equal(hear({ sequence: 2, startedAtMs: 300 }), true);
-  assert.equal(hear({ sequence: FAR, startedAtMs: DOOMSDAY }), false, 'that start is over');
+  assert.equal(hear({ sequence: FAR, startedAtMs: FAR_FUTURE }), false, 'that start is over');
   assert.equal(statusCache.get('a')?.notice.sequence, 2);
 });
 

@@ -117,14 +117,14 @@ test('a stalled receiver applies backpressure to the sender', async () => {
     ),
   });
   const taking = Promise.withResolvers<void>();
-  const goOn = Promise.withResolvers<void>();
+  const resume = Promise.withResolvers<void>();
   b.shelf.put = async (_sha256, _size, content) => {
     let first = true;
     for await (const _ of content) {
       if (!first) continue;
       first = false;
       taking.resolve();
-      await goOn.promise;
+      await resume.promise;
     }
     return { ok: true, value: undefined };
   };
@@ -133,7 +133,7 @@ test('a stalled receiver applies backpressure to the sender', async () => {
   // Ten round trips give the sender ample time to run ahead.
   for (let round = 0; round < 10; round += 1) await a.mesh.call(b.mesh.id, { type: 'held' });
   assert.ok(produced < 8 * MEBIBYTE, `${produced} bytes were sent to nobody`);
-  goOn.resolve();
+  resume.resolve();
   assert.equal((await pushed).ok, true);
 });
 
@@ -164,13 +164,13 @@ test('the push gate is notified of the outcome of each push', async () => {
   const settled: [string, boolean][] = [];
   b.recorder.pushGate = { refuse: async () => null, settle: (...end) => settled.push(end) };
   const sha256 = a.shelf.add(randomBytes(100));
-  const false256 = 'f'.repeat(64);
-  a.shelf.blobs.set(false256, randomBytes(100));
-  for (const each of [sha256, sha256, false256]) await a.mesh.pushBlob(b.mesh.id, each);
+  const wrongSha256 = 'f'.repeat(64);
+  a.shelf.blobs.set(wrongSha256, randomBytes(100));
+  for (const each of [sha256, sha256, wrongSha256]) await a.mesh.pushBlob(b.mesh.id, each);
   assert.deepEqual(settled, [
     [sha256, true],
     [sha256, true],
-    [false256, false],
+    [wrongSha256, false],
   ]);
 });
 

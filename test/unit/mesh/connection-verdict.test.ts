@@ -6,14 +6,14 @@ import {
   NO_FAILED_CHECKS,
 } from '../../../node/mesh/connection-watch.ts';
 
-const FINE: CheckResult = { heard: true, gossipOut: true, gossipIn: true, gossipSilentMs: 3000 };
+const HEALTHY: CheckResult = { heard: true, gossipOut: true, gossipIn: true, gossipSilentMs: 3000 };
 
 /** The verdict after each of a series of checks. */
 function verdicts(...looks: Partial<CheckResult>[]) {
-  let complaints = NO_FAILED_CHECKS;
+  let failedChecks = NO_FAILED_CHECKS;
   return looks.map((look) => {
-    const reviewed = evaluateConnection(complaints, { ...FINE, ...look });
-    complaints = reviewed.failedChecks;
+    const reviewed = evaluateConnection(failedChecks, { ...HEALTHY, ...look });
+    failedChecks = reviewed.failedChecks;
     return reviewed.verdict;
   });
 }

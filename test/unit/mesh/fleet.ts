@@ -27,7 +27,7 @@ import { silentLogger } from '../../support/silent-logger.ts';
 export const TOKEN = 'the join token of a fleet';
 
 /** The `MeshDoor` of a node that has one token and accepts only that token. */
-export function doorOf(token: string): MeshDoor {
+export function authenticatorOf(token: string): MeshDoor {
   const credential = joinCredential(token);
   const known = { key: joinKey(token), refusal: null };
   return { credential, known: (id) => (id === credential.bearer.id ? known : null) };
@@ -176,7 +176,7 @@ export class Fleet implements AsyncDisposable {
   }
 
   async add(options: FleetNodeOptions = {}): Promise<Node> {
-    const { clock = systemClock, token = TOKEN, door = doorOf(token), ...rest } = options;
+    const { clock = systemClock, token = TOKEN, door = authenticatorOf(token), ...rest } = options;
     const keyFile = rest.keyFile ?? join(this.#directory, `key-${this.nodes.length}`);
     const shelf = new MemoryBlobStore();
     const mesh = await openMesh(

@@ -38,20 +38,20 @@ describe('FairRoom', () => {
 
 test('each key has its own token bucket, which empties and refills over time', () => {
   const clock = new FakeClock();
-  const allowance = new TokenBucket({ burst: 3, perSecond: 2 }, { clock });
+  const bucket = new TokenBucket({ burst: 3, perSecond: 2 }, { clock });
   const taken = (key: string, times: number) =>
-    Array.from({ length: times }, () => allowance.take(key)).filter(Boolean).length;
+    Array.from({ length: times }, () => bucket.take(key)).filter(Boolean).length;
   assert.equal(taken('a', 10), 3);
   assert.equal(taken('b', 10), 3);
   clock.advance(500);
   assert.equal(taken('a', 10), 1);
   clock.advance(60_000);
   assert.equal(taken('a', 10), 3);
-  assert.equal(allowance.take('c', 2.5), true);
-  assert.equal(allowance.take('c', 1), false, 'half of one is left');
-  assert.equal(allowance.take('c', 0.5), true);
+  assert.equal(bucket.take('c', 2.5), true);
+  assert.equal(bucket.take('c', 1), false, 'half of one is left');
+  assert.equal(bucket.take('c', 0.5), true);
   // A client can create any number of keys, so the number of buckets is bounded.
-  for (let key = 0; key < 5000; key += 1) allowance.take(`key ${key}`);
+  for (let key = 0; key < 5000; key += 1) bucket.take(`key ${key}`);
   assert.equal(taken('key 4999', 10), 2);
   assert.equal(taken('key 0', 10), 3, 'the longest unused is forgotten');
 });
@@ -97,13 +97,13 @@ function setUp() {
       arrival as unknown as MultiaddrConnection,
     );
   /** Completes the Noise handshake as `id`. Returns null if the connection was refused before it. */
-  const come = (host: string, id: string): Arrival | null => {
+  const arrive = (host: string, id: string): Arrival | null => {
     const arrival = new Arrival(host);
     if (call(arrival) !== false) return null;
     assert.equal(identify(arrival, id), false);
     return arrival;
   };
-  return { clock, gate, call, come };
+  return { clock, gate, call, arrive };
 }
 
 describe('the gate', () => {
@@ -118,7 +118,7 @@ describe('the gate', () => {
   });
 
   test('evicts stalled handshakes in favour of new ones', () => {
-    const { clock, call, come } = setUp();
+    const { clock, call, arrive } = setUp();
     const silent: Arrival[] = [];
     while (silent.length < 2 * MAX_HANDSHAKES) {
       const arrival = new Arrival('192.0.2.1');
@@ -130,38 +130,38 @@ describe('the gate', () => {
       [open.length, silent[0]?.aborted, silent.at(-1)?.aborted],
       [MAX_HANDSHAKES, true, false],
     );
-    assert.ok(come('192.0.2.1', 'stranger'), 'a joiner behind the same address');
-    assert.ok(come('192.0.2.2', 'member'));
+    assert.ok(arrive('192.0.2.1', 'stranger'), 'a joiner behind the same address');
+    assert.ok(arrive('192.0.2.2', 'member'));
   });
 
   test('limits unauthenticated peers by connection count, not by peer id', () => {
-    const { clock, come } = setUp();
+    const { clock, arrive } = setUp();
     const arrivals: (Arrival | null)[] = [];
     for (let count = 0; count < 2 * MAX_UNAUTHENTICATED; count += 1) {
-      arrivals.push(come('192.0.2.1', count % 2 === 0 ? 'one' : `other ${count}`));
+      arrivals.push(arrive('192.0.2.1', count % 2 === 0 ? 'one' : `other ${count}`));
       clock.advance(20);
     }
     assert.equal(arrivals.filter((arrival) => arrival?.aborted === false).length, MAX_UNAUTHENTICATED);
-    const joiner = come('192.0.2.2', 'joiner');
+    const joiner = arrive('192.0.2.2', 'joiner');
     for (let count = 0; count < 200; count += 1) {
-      come('192.0.2.1', `more ${count}`);
+      arrive('192.0.2.1', `more ${count}`);
       clock.advance(20);
     }
     assert.equal(joiner?.aborted, false, 'one from another address keeps its place');
   });
 
   test('evicts the oldest connections of a member that has too many, without affecting other members', () => {
-    const { come } = setUp();
-    const other = come('192.0.2.3', 'member too');
-    const members = Array.from({ length: 200 }, () => come('192.0.2.3', 'member'));
+    const { arrive } = setUp();
+    const other = arrive('192.0.2.3', 'member too');
+    const members = Array.from({ length: 200 }, () => arrive('192.0.2.3', 'member'));
     const open = members.map((member) => member?.aborted === false);
     assert.equal(open.filter(Boolean).length, 8);
     assert.deepEqual([open[0], open.at(-1), other?.aborted], [false, true, false]);
   });
 
   test('disconnects a peer that sends too much data before it has proved a token', () => {
-    const { gate, come } = setUp();
-    const [flood, joiner, member] = ['flood', 'joiner', 'member'].map((id) => come('192.0.2.1', id));
+    const { gate, arrive } = setUp();
+    const [flood, joiner, member] = ['flood', 'joiner', 'member'].map((id) => arrive('192.0.2.1', id));
     for (let count = 0; count < 10; count += 1) {
       joiner?.send(10_000);
       if (flood?.aborted === false) flood.send(100_000);
@@ -173,11 +173,11 @@ describe('the gate', () => {
   });
 
   test('frees the slot of a peer once it is authenticated', () => {
-    const { gate, clock, come } = setUp();
-    const first = come('192.0.2.1', 'joiner');
+    const { gate, clock, arrive } = setUp();
+    const first = arrive('192.0.2.1', 'joiner');
     gate.liftLimits('joiner');
     for (let count = 0; count < 2 * MAX_UNAUTHENTICATED; count += 1) {
-      come('192.0.2.1', `other ${count}`);
+      arrive('192.0.2.1', `other ${count}`);
       clock.advance(20);
     }
     assert.equal(first?.aborted, false);

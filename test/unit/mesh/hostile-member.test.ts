@@ -15,7 +15,7 @@ import { dispatchOf, peerId } from '../../builders/nouns.ts';
 import { Fleet } from './fleet.ts';
 
 const dispatch = dispatchOf();
-const MALICE: readonly [string, string, unknown][] = [
+const ATTACKS: readonly [string, string, unknown][] = [
   [
     'a member named garbage',
     CONTROL_PROTOCOL,
@@ -71,7 +71,7 @@ test('invalid messages from a member never reach a handler, and the node still r
   try {
     mesh.setCluster('test', [...fleet.known(), { id: host.peerId.toString(), addresses: [] }]);
     const connection = await host.dial(multiaddr(mesh.addresses()[0] ?? ''));
-    for (const [what, protocol, message] of MALICE) {
+    for (const [what, protocol, message] of ATTACKS) {
       const stream = await connection.newStream(protocol);
       const reader = new StreamReader(stream);
       await writeFrame(stream, encodeCbor(message));

@@ -12,7 +12,7 @@ import { isProof } from '../../../protocols/proof/signature.ts';
 import { joinCredential, joinKey, tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { JoinRequest } from '../../../protocols/schema/messages.ts';
 import { newMemberOf } from '../../builders/nouns.ts';
-import { doorOf, Fleet, hostPort, INSPECTION, type Node, TOKEN } from './fleet.ts';
+import { authenticatorOf, Fleet, hostPort, INSPECTION, type Node, TOKEN } from './fleet.ts';
 
 const WRONG = 'another join token';
 
@@ -64,7 +64,7 @@ test('an invitation is delivered and accepted over the join protocol', async () 
 test('a node without a token can neither join nor be invited', async () => {
   await using fleet = await Fleet.of(1);
   const member = fleet.at(0);
-  const bare = await fleet.add({ door: { ...doorOf(TOKEN), credential: null } });
+  const bare = await fleet.add({ door: { ...authenticatorOf(TOKEN), credential: null } });
   const asked = await bare.mesh.join(hostPort(member), joinRequest(bare));
   assert.equal(asked.ok ? '' : asked.error.code, 'NO_TOKEN');
   const invited = await member.mesh.join(hostPort(bare), { type: 'invite', clusterId: 'c', members: [] });
@@ -75,7 +75,7 @@ test('a node without a token can neither join nor be invited', async () => {
 for (const code of ['EXPIRED', 'REVOKED', 'USED_UP'] as const) {
   test(`a token that is ${code} is refused with that code and a remedy, and reaches no handler`, async () => {
     const dead = { key: joinKey(TOKEN), refusal: code };
-    await using fleet = await Fleet.of(1, { door: { ...doorOf(TOKEN), known: () => dead } });
+    await using fleet = await Fleet.of(1, { door: { ...authenticatorOf(TOKEN), known: () => dead } });
     const member = fleet.at(0);
     const late = await fleet.add();
     for (let round = 0; round < 4; round += 1) {

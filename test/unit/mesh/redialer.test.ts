@@ -4,7 +4,7 @@ import { Redialer } from '../../../node/mesh/redialer.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 /** A redialer with the fixed jitter `random` that records the time of each dial. */
-function chasing(random: number) {
+function redialing(random: number) {
   const clock = new FakeClock(1000);
   const start = clock.monotonicMs();
   const dials: number[] = [];
@@ -28,7 +28,7 @@ function chasing(random: number) {
 }
 
 test('the first dial is immediate, and later ones back off but never stop', async () => {
-  const { dials, redialer, advance } = chasing(0.999);
+  const { dials, redialer, advance } = redialing(0.999);
   redialer.redialNow('a');
   await advance(3_600_000, 250);
   assert.equal(dials[0], 0);
@@ -39,7 +39,7 @@ test('the first dial is immediate, and later ones back off but never stop', asyn
 });
 
 test('an address change triggers an immediate dial', async () => {
-  const { dials, redialer, advance } = chasing(0.999);
+  const { dials, redialer, advance } = redialing(0.999);
   redialer.redialNow('a');
   await advance(60_000);
   const before = dials.length;
@@ -49,7 +49,7 @@ test('an address change triggers an immediate dial', async () => {
 });
 
 test('a connected or removed peer is not dialled again', async () => {
-  const { dials, redialer, advance, clock } = chasing(0.5);
+  const { dials, redialer, advance, clock } = redialing(0.5);
   redialer.redialNow('a');
   redialer.redialNow('b');
   await advance(50);
@@ -64,7 +64,7 @@ test('a connected or removed peer is not dialled again', async () => {
 });
 
 test('a connection that is closed again at once does not reset the back-off', async () => {
-  const { redialer, advance } = chasing(0.999);
+  const { redialer, advance } = redialing(0.999);
   for (let round = 0; round < 5; round += 1) {
     redialer.lost('a');
     redialer.reached('a');
@@ -78,7 +78,7 @@ test('a connection that is closed again at once does not reset the back-off', as
 });
 
 test('stop leaves no timer behind', () => {
-  const { clock, redialer } = chasing(0.5);
+  const { clock, redialer } = redialing(0.5);
   redialer.redialNow('a');
   redialer.lost('b');
   redialer.stop();

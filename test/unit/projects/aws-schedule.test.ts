@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { translateSchedule } from '../../../cli/projects/aws-schedule.ts';
-import { readTimetable } from '../../../node/lib/cron.ts';
+import { parseCron } from '../../../node/lib/cron.ts';
 import { scheduledEvent } from '../../../node/lib/scheduled-event.ts';
 
 /** The next times after Thursday, 1 January 2026, as MM-DD HH:MM. */
 function times(expression: string, count: number): string[] {
-  const timetable = readTimetable({ cron: translateSchedule(expression), timezone: 'UTC' });
+  const timetable = parseCron({ cron: translateSchedule(expression), timezone: 'UTC' });
   assert.ok(timetable.ok);
   let atMs = Date.UTC(2026, 0, 1);
   return Array.from({ length: count }, () => {

@@ -36,7 +36,7 @@ function setUp(tenants: readonly Tenant[] = [], used: Readonly<Record<string, nu
 function serve(
   { clock, shares, waiting, submit }: ReturnType<typeof setUp>,
   ways: number,
-  { forMs, wants, lastsMs }: Play,
+  { forMs, wants, durationMs }: Scenario,
 ): Record<string, number> {
   const had: Record<string, number> = {};
   const busy: { readonly id: string; readonly endsAtMs: number }[] = [];
@@ -50,7 +50,7 @@ function serve(
       const { value: next } = waiting.queue().next();
       if (next === undefined) break;
       const { id, tenant = '' } = next.spec;
-      const lasts = lastsMs(tenant);
+      const lasts = durationMs(tenant);
       waiting.forget(id);
       shares.hold(next.spec, 1);
       busy.push({ id, endsAtMs: passed + lasts });
@@ -61,11 +61,11 @@ function serve(
   return had;
 }
 
-interface Play {
+interface Scenario {
   readonly forMs: number;
   /** The tenants that have a backlog at that time. */
   readonly wants: (atMs: number) => readonly string[];
-  readonly lastsMs: (tenant: string) => number;
+  readonly durationMs: (tenant: string) => number;
 }
 
 const about = (actual: number, expected: number, what: string): void =>
@@ -74,15 +74,15 @@ const about = (actual: number, expected: number, what: string): void =>
 describe('fair sharing of scarce ways', () => {
   test('shares are proportional to weights, regardless of run durations', () => {
     const bench = setUp([tenantOf('a'), tenantOf('b', 3)]);
-    const lastsMs = (tenant: string): number => (tenant === 'a' ? 2000 : 50);
-    const had = serve(bench, 16, { forMs: 120_000, wants: () => ['a', 'b'], lastsMs });
+    const durationMs = (tenant: string): number => (tenant === 'a' ? 2000 : 50);
+    const had = serve(bench, 16, { forMs: 120_000, wants: () => ['a', 'b'], durationMs });
     about((had.b ?? 0) / (had.a ?? 1), 3, 'b to a');
   });
 
   test("sub-tenants divide their parent's share and do not increase it", () => {
     const bench = setUp([tenantOf('a.x'), tenantOf('a.y', 2)]);
     const wants = () => ['a.x', 'a.y', 'b'];
-    const had = serve(bench, 12, { forMs: 120_000, wants, lastsMs: () => 100 });
+    const had = serve(bench, 12, { forMs: 120_000, wants, durationMs: () => 100 });
     about(((had['a.x'] ?? 0) + (had['a.y'] ?? 0)) / (had.b ?? 1), 1, 'a to b');
     about((had['a.y'] ?? 0) / (had['a.x'] ?? 1), 2, 'y to x');
   });
@@ -90,7 +90,7 @@ describe('fair sharing of scarce ways', () => {
   test("an idle tenant's share goes to the others and earns it no credit", () => {
     const bench = setUp();
     const wants = (atMs: number) => (atMs < 60_000 ? ['a'] : ['a', 'b']);
-    const had = serve(bench, 8, { forMs: 120_000, wants, lastsMs: () => 100 });
+    const had = serve(bench, 8, { forMs: 120_000, wants, durationMs: () => 100 });
     about(had.a ?? 0, 8 * 90_000, 'a');
     about(had.b ?? 0, 8 * 30_000, 'b');
   });

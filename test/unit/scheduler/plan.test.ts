@@ -336,10 +336,10 @@ test('cluster capacity is cached briefly for many domains, and recomputed each t
       looked += 1;
       return Array.from({ length: count }, (_, index) => domain(`n${index}`, 8));
     };
-    const outlook = new ClusterCapacity({ self: 'n0', domains, clock });
+    const capacity = new ClusterCapacity({ self: 'n0', domains, clock });
     for (const ms of [0, 0, 250]) {
       clock.advance(ms);
-      assert.equal(outlook.view().freeWays, 8 * count);
+      assert.equal(capacity.view().freeWays, 8 * count);
     }
     assert.equal(looked, looks);
   }
@@ -347,11 +347,11 @@ test('cluster capacity is cached briefly for many domains, and recomputed each t
 
 describe('the work of a planning pass', () => {
   test('examines only one of many equivalent runs that do not fit, and reaches the run behind them', () => {
-    for (const wish of [{ command: 'ruby' }, { needs: { cpus: 9 } }]) {
+    for (const demandOf of [{ command: 'ruby' }, { needs: { cpus: 9 } }]) {
       const tenants = { get: () => undefined, wayMsOn: () => 0 };
       const waiting = new RunQueue(new FairShare({ tenants, clock: new FakeClock() }));
       for (let run = 0; run < 100; run += 1)
-        waiting.put(createRun(spec(`r${run}`, { ways: 1, ...wish }), null));
+        waiting.put(createRun(spec(`r${run}`, { ways: 1, ...demandOf }), null));
       waiting.put(queuedRun('last', 1));
       const seen: string[] = [];
       const excludedNodes = ({ id }: { id: string }) => {

@@ -78,15 +78,15 @@ test('the next run matches a linear scan, whatever happened to the earlier ones'
 
         let most = 9;
         const queue = waiting.queue(() => most);
-        let isHopeless = false;
+        let isUnschedulable = false;
         for (const { is, most: left } of answers) {
           const expected = next(most);
-          const found = queue.next(isHopeless);
+          const found = queue.next(isUnschedulable);
           assert.equal(found.value?.spec.id, expected?.spec.id);
           if (found.done === true || expected === undefined) return;
           shown += 1;
-          isHopeless = is === 'hopeless';
-          if (isHopeless) closed.push(expected.spec);
+          isUnschedulable = is === 'hopeless';
+          if (isUnschedulable) closed.push(expected.spec);
           else there = there.filter((each) => each !== expected);
           if (is === 'placed') {
             waiting.leave(expected.spec.id);

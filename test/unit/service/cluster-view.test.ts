@@ -16,13 +16,13 @@ test('health reports a member that recently violated the Raft protocol, with a r
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'member-put', member: memberOf(liar, { id: liar, name: 'mallory' }) });
   const now = clock.monotonicMs();
-  const objections: PeerViolation[] = [
+  const violations: PeerViolation[] = [
     { peer: liar, violation: 'second-leader', count: 3, lastAtMs: now - 1000 },
     { peer: liar, violation: 'unsound-append', count: 1, lastAtMs: now - 3_600_000 },
     { peer: self, violation: 'not-a-voter', count: 1, lastAtMs: now },
   ];
   const { health } = viewCluster({
-    consensus: { status: () => emptyStatus(self), violations: () => objections },
+    consensus: { status: () => emptyStatus(self), violations: () => violations },
     stateStore,
     statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
     mesh: { id: self, peers: () => [], duplicatePeers: () => [] },

@@ -13,7 +13,7 @@ const HOST = '192.0.2.7:22';
 const MEMBER = peerId('member');
 
 /** Returns the response of `worker/add` and its latency when the dial fails with `error`. */
-async function told(error: JoinFailure, lastsMs = 0) {
+async function reportedFailure(error: JoinFailure, durationMs = 0) {
   const clock = new FakeClock();
   const logged: object[] = [];
   let beganMs = 0;
@@ -27,7 +27,7 @@ async function told(error: JoinFailure, lastsMs = 0) {
     mesh: {
       join: async () => {
         beganMs = clock.monotonicMs();
-        await pause(clock, lastsMs);
+        await pause(clock, durationMs);
         return { ok: false, error };
       },
     },
@@ -49,7 +49,7 @@ describe('worker/add', () => {
       [{ code: 'PROTOCOL', message: `what answers at ${HOST} is no fsched node` }, 5],
       [{ code: 'TIMEOUT', message: `${HOST} did not respond in time` }, 3000],
     ];
-    const heard = await Promise.all(tries.map(([error, lastsMs]) => told(error, lastsMs)));
+    const heard = await Promise.all(tries.map(([error, durationMs]) => reportedFailure(error, durationMs)));
     assert.equal(new Set(heard.map(({ answer }) => JSON.stringify(answer))).size, 1);
     const times = heard.map(({ tookMs }) => tookMs);
     for (const tookMs of times) assert.ok(Math.abs(tookMs - SILENCE_MS) <= 20, times.join());
@@ -62,13 +62,16 @@ describe('worker/add', () => {
 
   test('a refusal from an fsched node is returned immediately', async () => {
     const message = 'has another join token';
-    const { answer, tookMs } = await told({ code: 'WRONG_TOKEN', message });
+    const { answer, tookMs } = await reportedFailure({ code: 'WRONG_TOKEN', message });
     assert.equal(tookMs < 500, true);
     assert.match(answer.ok ? '' : answer.error.message, /another join token/);
   });
 
   test('a blocked address is rejected immediately with BAD_REQUEST', async () => {
-    const { answer, tookMs } = await told({ code: 'FORBIDDEN', message: 'no member should be there' });
+    const { answer, tookMs } = await reportedFailure({
+      code: 'FORBIDDEN',
+      message: 'no member should be there',
+    });
     assert.equal(answer.ok ? '' : answer.error.code, 'BAD_REQUEST');
     assert.equal(tookMs < 500, true);
   });

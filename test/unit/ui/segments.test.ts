@@ -63,7 +63,7 @@ test('the allocatable ways exclude the reserve and foreign ways', () => {
       { ways: 4, masks, runs: [] },
     ]),
     {
-      lent: 3,
+      allocated: 3,
       inAll: 10,
     },
   );

@@ -123,20 +123,20 @@ describe('the disk use of a run', {
       await writeFile(join(root, 'r-1/file'), '');
       for (let i = 0; i < 2_000; i += 1) linkSync(join(root, 'r-1/file'), join(root, `r-1/${i}`));
       const bounded = await measureTree(root, 'r-1', { files: 100, ms: 60_000 });
-      assert.deepEqual([bounded?.isWhole, bounded?.files], [false, 101]);
+      assert.deepEqual([bounded?.isComplete, bounded?.files], [false, 101]);
       const whole = await measureTree(root, 'r-1', BOUNDS);
-      assert.deepEqual([whole?.isWhole, whole?.files], [true, 2_002]);
+      assert.deepEqual([whole?.isComplete, whole?.files], [true, 2_002]);
       const owners = [{ uid: process.geteuid?.() ?? 0, name: 'r-1' }];
       const shared = await measureShared(root, owners, { files: 100, ms: 60_000 });
-      assert.deepEqual([shared?.get('r-1')?.isWhole, shared?.get('r-1')?.files], [false, 101]);
+      assert.deepEqual([shared?.get('r-1')?.isComplete, shared?.get('r-1')?.files], [false, 101]);
     }));
 
   test('is marked as incomplete if the count times out', async () => {
     // Walking /proc certainly takes longer than this timeout.
     const bounds = { files: null, ms: 5 };
-    assert.equal((await measureTree('/', 'proc', bounds))?.isWhole, false);
+    assert.equal((await measureTree('/', 'proc', bounds))?.isComplete, false);
     const owners = [{ uid: process.geteuid?.() ?? 0, name: 'r-1' }];
-    assert.equal((await measureShared('/proc', owners, bounds))?.get('r-1')?.isWhole, false);
+    assert.equal((await measureShared('/proc', owners, bounds))?.get('r-1')?.isComplete, false);
   });
 });
 

@@ -12,7 +12,7 @@ import { LaunchBench } from './launch-bench.ts';
 const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
 
-const NOBODYS = { pid: 1, uid: null, reachesShared: true, readWrittenBytes: () => 0, startBytes: 0 };
+const RUN_DEFAULTS = { pid: 1, uid: null, reachesShared: true, readWrittenBytes: () => 0, startBytes: 0 };
 
 /** A fake disk and runs on it, controlled by the test. */
 class Bench {
@@ -52,19 +52,19 @@ class Bench {
 
   run(name: string): void {
     const end = (why: string) => this.ended.push(`${name}: ${why}`);
-    this.#cancels.set(name, this.watch.watch({ ...NOBODYS, directory: `/work/${name}`, end }));
-    this.keep(name, 0);
+    this.#cancels.set(name, this.watch.watch({ ...RUN_DEFAULTS, directory: `/work/${name}`, end }));
+    this.setUsage(name, 0);
   }
 
-  keep(name: string, bytes: number, more: Partial<RunUsage> = {}): void {
-    this.usages.set(name, { bytes, files: 1, writtenBytes: 0, isWhole: true, ...more });
+  setUsage(name: string, bytes: number, more: Partial<RunUsage> = {}): void {
+    this.usages.set(name, { bytes, files: 1, writtenBytes: 0, isComplete: true, ...more });
   }
 
   get endedRuns(): string[] {
     return this.ended.map((line) => line.split(':')[0] ?? '');
   }
 
-  over(name: string): void {
+  finish(name: string): void {
     this.#cancels.get(name)?.();
   }
 }
@@ -82,8 +82,8 @@ describe('runs on a disk with free space', () => {
   test('idle pre-warmed processes are counted rarely, unless the disk fills', async () => {
     const bench = new Bench();
     let isIdle = true;
-    bench.keep('a', 0);
-    bench.watch.watch({ ...NOBODYS, directory: '/work/a', isIdle: () => isIdle, end: assert.fail });
+    bench.setUsage('a', 0);
+    bench.watch.watch({ ...RUN_DEFAULTS, directory: '/work/a', isIdle: () => isIdle, end: assert.fail });
     await bench.clock.pass(320_000);
     assert.equal(bench.counts, 1);
     bench.free -= 600 * MIB;
@@ -105,17 +105,17 @@ describe('runs on a disk with free space', () => {
     await bench.clock.pass(1_000);
     assert.equal(bench.counts, 2);
     bench.free -= 600 * MIB;
-    bench.keep('a', 600 * MIB);
+    bench.setUsage('a', 600 * MIB);
     await bench.clock.pass(250);
     assert.equal(bench.counts, 3);
     // The closer a run is to its limit, the sooner it is counted.
     bench.free -= 250 * MIB;
-    bench.keep('a', 850 * MIB);
+    bench.setUsage('a', 850 * MIB);
     await bench.clock.pass(250);
     assert.equal(bench.counts, 4);
     assert.deepEqual(bench.ended, []);
     bench.free -= 200 * MIB;
-    bench.keep('a', 1050 * MIB);
+    bench.setUsage('a', 1050 * MIB);
     await bench.clock.pass(250);
     assert.equal(bench.ended.length, 1);
     assert.match(bench.ended[0] ?? '', /^a: .*1024 MiB.*\(1050 MiB\).*--disk-limit/);
@@ -139,7 +139,7 @@ describe('runs on a disk with free space', () => {
   test('are killed for having too many files', async () => {
     const bench = new Bench();
     bench.run('a');
-    bench.keep('a', 0, { files: 1001 });
+    bench.setUsage('a', 0, { files: 1001 });
     await bench.clock.pass(300);
     assert.match(bench.ended[0] ?? '', /^a: .*1000 files.*\(1001\).*--file-limit/);
   });
@@ -148,9 +148,9 @@ describe('runs on a disk with free space', () => {
     const bench = new Bench();
     bench.run('a');
     await bench.clock.pass(300);
-    bench.over('a');
+    bench.finish('a');
     assert.deepEqual(bench.clock.pending(), []);
-    await bench.watch.look();
+    await bench.watch.poll();
     assert.equal(bench.counts, 1);
   });
 });
@@ -162,7 +162,7 @@ describe('a run whose count is slow', () => {
     bench.run('a');
     bench.usages.set('endless', null);
     await bench.clock.pass(300);
-    bench.keep('a', 1100 * MIB);
+    bench.setUsage('a', 1100 * MIB);
     bench.free -= 1100 * MIB;
     await bench.clock.pass(300);
     assert.deepEqual(bench.endedRuns, ['a']);
@@ -175,7 +175,7 @@ describe('a run whose count is slow', () => {
     await bench.clock.pass(300);
     bench.usages.set('endless', null);
     bench.isLow = true;
-    bench.keep('a', 20 * MIB);
+    bench.setUsage('a', 20 * MIB);
     await bench.clock.pass(600);
     assert.deepEqual(bench.endedRuns, ['a']);
   });
@@ -183,11 +183,11 @@ describe('a run whose count is slow', () => {
   test('is killed after two consecutive incomplete counts, but not after one', async () => {
     const bench = new Bench();
     bench.run('a');
-    bench.keep('a', 10 * MIB, { isWhole: false });
+    bench.setUsage('a', 10 * MIB, { isComplete: false });
     await bench.clock.pass(300);
-    bench.keep('a', 10 * MIB);
+    bench.setUsage('a', 10 * MIB);
     await bench.clock.pass(10_000);
-    bench.keep('a', 10 * MIB, { isWhole: false });
+    bench.setUsage('a', 10 * MIB, { isComplete: false });
     await bench.clock.pass(10_000);
     assert.deepEqual(bench.ended, []);
     await bench.clock.pass(10_000);
@@ -213,10 +213,10 @@ describe('runs on a disk that keeps filling although none is seen to grow', () =
     await fillUntil(1);
     assert.deepEqual(bench.endedRuns, ['young']);
     assert.match(bench.ended[0] ?? '', /no run was seen to write/);
-    bench.over('young');
+    bench.finish('young');
     await fillUntil(2);
     assert.deepEqual(bench.endedRuns, ['young', 'middle']);
-    bench.over('middle');
+    bench.finish('middle');
     await bench.clock.pass(60_000);
     assert.equal(bench.ended.length, 2, 'the disk has stopped filling');
   });
@@ -261,7 +261,7 @@ describe('runs on a disk that is nearly full', () => {
     bench.run('a');
     await bench.clock.pass(300);
     bench.isLow = true;
-    bench.keep('a', 0, { files: 500 });
+    bench.setUsage('a', 0, { files: 500 });
     await bench.clock.pass(600);
     assert.deepEqual(bench.endedRuns, ['a']);
   });
@@ -269,11 +269,11 @@ describe('runs on a disk that is nearly full', () => {
   test('are killed one at a time, largest first, if they are growing', async () => {
     const bench = new Bench();
     for (const name of ['small', 'large', 'idle']) bench.run(name);
-    bench.keep('idle', 900 * MIB);
+    bench.setUsage('idle', 900 * MIB);
     await bench.clock.pass(300);
     bench.isLow = true;
-    bench.keep('small', 10 * MIB);
-    bench.keep('large', 20 * MIB);
+    bench.setUsage('small', 10 * MIB);
+    bench.setUsage('large', 20 * MIB);
     await bench.clock.pass(300);
     assert.deepEqual(
       bench.ended.map((line) => line.split(':')[0]),
@@ -282,13 +282,13 @@ describe('runs on a disk that is nearly full', () => {
     assert.match(bench.ended[0] ?? '', /nearly full.*20 MiB/);
     await bench.clock.pass(1_000);
     assert.equal(bench.ended.length, 1, 'killing one run may free enough space');
-    bench.over('large');
+    bench.finish('large');
     await bench.clock.pass(300);
     assert.deepEqual(
       bench.ended.map((line) => line.split(':')[0]),
       ['large', 'small'],
     );
-    bench.over('small');
+    bench.finish('small');
     await bench.clock.pass(60_000);
     assert.equal(bench.ended.length, 2, 'a run that does not grow is not killed');
   });
@@ -299,7 +299,7 @@ describe('runs on a disk that is nearly full', () => {
     bench.run('other');
     await bench.clock.pass(300);
     bench.isLow = true;
-    bench.keep('writer', 0, { writtenBytes: 100 * MIB });
+    bench.setUsage('writer', 0, { writtenBytes: 100 * MIB });
     await bench.clock.pass(300);
     assert.deepEqual(
       bench.ended.map((line) => line.split(':')[0]),

@@ -15,9 +15,9 @@ describe('when descriptors have run out', () => {
     ['locking a directory fails', 'lock', /flock.*EMFILE/],
     ['running a tool fails', 'tool', /^false$/],
   ];
-  for (const [name, deed, expected] of cases) {
+  for (const [name, operation, expected] of cases) {
     test(`${name}, and the process keeps running`, () => {
-      const words = ['-c', 'ulimit -n 100 && exec "$@"', 'sh', process.execPath, host, deed];
+      const words = ['-c', 'ulimit -n 100 && exec "$@"', 'sh', process.execPath, host, operation];
       const { status, stdout, stderr } = spawnSync('sh', words, { encoding: 'utf8', timeout: 60_000 });
       assert.equal(status, 0, stderr);
       assert.match(String(JSON.parse(stdout).without), expected);

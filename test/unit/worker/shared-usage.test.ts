@@ -15,7 +15,7 @@ class Bench {
   ]);
   readonly counts: string[] = [];
   notifications = 0;
-  isWhole = true;
+  isComplete = true;
   readonly meter = new SharedUsageMeter(
     { places: ['/large', '/small'], files: 1000, step: { bytes: MIB, files: 100 } },
     {
@@ -34,8 +34,8 @@ class Bench {
         const isLarge = place === '/large';
         // Other users have filled it, so the count is slow.
         if (isLarge) await new Promise<void>((resolve) => this.clock.after(10_000, resolve));
-        const isWhole = !isLarge || this.isWhole;
-        return new Map(owners.map(({ name }) => [name, { bytes: MIB, files: 1, isWhole }]));
+        const isComplete = !isLarge || this.isComplete;
+        return new Map(owners.map(({ name }) => [name, { bytes: MIB, files: 1, isComplete }]));
       },
     },
   );
@@ -47,7 +47,7 @@ class Bench {
 
 test('a slow directory does not delay the others, and its incomplete count is still used', async () => {
   const bench = new Bench();
-  bench.isWhole = false;
+  bench.isComplete = false;
   await bench.clock.pass(300);
   assert.deepEqual([bench.meter.of('a').bytes, bench.notifications], [MIB, 1]);
   await bench.clock.pass(10_000);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { START_IS_TOLD_AFTER_MS } from '../../../node/worker/attempt.ts';
+import { START_NOTICE_DELAY_MS } from '../../../node/worker/attempt.ts';
 import type { Delivery } from '../../../node/worker/outbox.ts';
 import { dispatchOf } from '../../builders/nouns.ts';
 import { settled } from '../../support/fake-clock.ts';
@@ -32,7 +32,7 @@ describe('Worker', () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch({ runId: 'short' });
     await bench.dispatch({ runId: 'long' });
-    bench.clock.advance(START_IS_TOLD_AFTER_MS - 1);
+    bench.clock.advance(START_NOTICE_DELAY_MS - 1);
     bench.launcher.programs[0]?.finish();
     await settled();
     assert.deepEqual(bench.started, []);

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readTimetable } from '../../../node/lib/cron.ts';
+import { parseCron } from '../../../node/lib/cron.ts';
 
 /** Returns the first firing times after `after`, and checks that `until` finds each of them too. */
 function times(cron: string, after: string, count: number, timezone = 'Europe/Berlin'): readonly string[] {
-  const read = readTimetable({ cron, timezone });
+  const read = parseCron({ cron, timezone });
   assert.ok(read.ok, JSON.stringify(read));
   const found: string[] = [];
   for (let at: number | null = Date.parse(after); found.length < count; ) {
@@ -49,7 +49,7 @@ test('day names, nicknames and the last day of the month are supported, and UTC 
 
 test('an invalid expression or time zone is rejected with advice on what to write', () => {
   const refusal = (cron: string, timezone = 'UTC') => {
-    const read = readTimetable({ cron, timezone });
+    const read = parseCron({ cron, timezone });
     return read.ok ? null : read.error;
   };
   for (const cron of ['soon', '* * * *', '* * * * * *', '61 * * * *', '@reboot', '2025-10-27T00:00:00Z', ''])
@@ -59,7 +59,7 @@ test('an invalid expression or time zone is rejected with advice on what to writ
 });
 
 test('an expression for a date that does not exist never fires', () => {
-  const read = readTimetable({ cron: '0 0 30 2 *', timezone: 'UTC' });
+  const read = parseCron({ cron: '0 0 30 2 *', timezone: 'UTC' });
   assert.ok(read.ok);
   assert.deepEqual([read.value.after(0), read.value.until(Date.parse('2025-01-01'))], [null, null]);
 });

@@ -19,76 +19,79 @@ const ID = tokenId(TOKEN);
 function setUp({ own = null, ready = true }: { own?: string | null; ready?: boolean } = {}) {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
-  const door = new JoinAuthenticator({ token: own }, { stateStore, caughtUp: () => ready, clock });
+  const authenticator = new JoinAuthenticator({ token: own }, { stateStore, caughtUp: () => ready, clock });
   apply({ type: 'member-put', member: memberOf(MEMBER) });
   const put = (
     token: string,
     changes: Parameters<typeof joinTokenOf>[1] = {},
     replaces: string | null = null,
   ) => apply({ type: 'join-token-put', token: joinTokenOf(token, changes), replaces });
-  return { stateStore, apply, clock, door, put };
+  return { stateStore, apply, clock, authenticator, put };
 }
 const live = { key: joinKey(TOKEN), refusal: null };
 
 describe('join token lookup', () => {
   test('accepts the tokens in the replicated state while they are valid', () => {
-    const { door, put, clock, apply } = setUp();
+    const { authenticator, put, clock, apply } = setUp();
     put(TOKEN, { expiresAtMs: clock.nowMs() + 10 });
-    assert.deepEqual(door.known(ID, STRANGER), live);
-    assert.equal(door.known(tokenId('another join token'), STRANGER), null);
+    assert.deepEqual(authenticator.known(ID, STRANGER), live);
+    assert.equal(authenticator.known(tokenId('another join token'), STRANGER), null);
     clock.advance(10);
-    assert.deepEqual(door.known(ID, STRANGER), { ...live, refusal: 'EXPIRED' });
+    assert.deepEqual(authenticator.known(ID, STRANGER), { ...live, refusal: 'EXPIRED' });
     put('a token for one', { uses: 1 });
     const one = tokenId('a token for one');
     apply({ type: 'member-admit', member: memberOf(STRANGER), tokenId: one, atMs: clock.nowMs() });
-    assert.deepEqual(door.known(one, peerId('late')), {
+    assert.deepEqual(authenticator.known(one, peerId('late')), {
       key: joinKey('a token for one'),
       refusal: 'USED_UP',
     });
-    assert.deepEqual(door.known(one, STRANGER), { key: joinKey('a token for one'), refusal: null });
+    assert.deepEqual(authenticator.known(one, STRANGER), { key: joinKey('a token for one'), refusal: null });
   });
 
   test('rejects a token as soon as its revocation is applied', () => {
-    const { door, put, apply } = setUp();
+    const { authenticator, put, apply } = setUp();
     put(TOKEN);
     apply({ type: 'token-revoke', id: ID, atMs: 2 });
     for (const bearer of [STRANGER, MEMBER])
-      assert.deepEqual(door.known(ID, bearer), { ...live, refusal: 'REVOKED' });
+      assert.deepEqual(authenticator.known(ID, bearer), { ...live, refusal: 'REVOKED' });
   });
 
   test('a rotation revokes the old token and enables the new one atomically', () => {
-    const { door, put } = setUp();
+    const { authenticator, put } = setUp();
     put(TOKEN);
     put('the next join token', {}, ID);
-    assert.deepEqual(door.known(ID, STRANGER), { ...live, refusal: 'REVOKED' });
-    assert.equal((door.known(tokenId('the next join token'), STRANGER) as typeof live).refusal, null);
+    assert.deepEqual(authenticator.known(ID, STRANGER), { ...live, refusal: 'REVOKED' });
+    assert.equal(
+      (authenticator.known(tokenId('the next join token'), STRANGER) as typeof live).refusal,
+      null,
+    );
   });
 
   test("accepts the node's own token only until the log contains tokens", () => {
-    const { door, put, stateStore } = setUp({ own: TOKEN });
-    assert.equal(door.credential?.bearer.id, ID);
-    assert.deepEqual(door.known(ID, STRANGER), live);
+    const { authenticator, put, stateStore } = setUp({ own: TOKEN });
+    assert.equal(authenticator.credential?.bearer.id, ID);
+    assert.deepEqual(authenticator.known(ID, STRANGER), live);
     put('another join token');
-    assert.equal(door.known(ID, STRANGER), null, 'its own file no longer counts');
+    assert.equal(authenticator.known(ID, STRANGER), null, 'its own file no longer counts');
     stateStore.reset();
-    assert.equal(setUp({ own: null }).door.credential, null);
+    assert.equal(setUp({ own: null }).authenticator.credential, null);
   });
 
   test('a node stops using its own token when it is revoked, but not when it expires', () => {
-    const { door, put, apply, clock } = setUp({ own: TOKEN });
-    assert.equal(door.credential?.bearer.id, ID, 'before it could be committed');
+    const { authenticator, put, apply, clock } = setUp({ own: TOKEN });
+    assert.equal(authenticator.credential?.bearer.id, ID, 'before it could be committed');
     put(TOKEN, { expiresAtMs: clock.nowMs() + 10 });
     clock.advance(20);
-    assert.equal(door.credential?.bearer.id, ID);
+    assert.equal(authenticator.credential?.bearer.id, ID);
     apply({ type: 'token-revoke', id: ID, atMs: clock.nowMs() });
-    assert.equal(door.credential, null);
+    assert.equal(authenticator.credential, null);
   });
 
   test('a lagging node reports an unknown token as not-ready', () => {
-    const { door, put } = setUp({ ready: false });
+    const { authenticator, put } = setUp({ ready: false });
     put(TOKEN);
-    assert.deepEqual(door.known(ID, STRANGER), live);
-    assert.equal(door.known(tokenId('perhaps a new one'), STRANGER), 'not-ready');
+    assert.deepEqual(authenticator.known(ID, STRANGER), live);
+    assert.equal(authenticator.known(tokenId('perhaps a new one'), STRANGER), 'not-ready');
   });
 });
 

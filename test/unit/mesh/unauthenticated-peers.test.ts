@@ -23,15 +23,15 @@ import { LINK_PROTOCOL } from '../../../protocols/link/index.ts';
 import { Fleet, type Node } from './fleet.ts';
 
 /** A program that speaks libp2p but was never admitted. */
-class Stranger implements AsyncDisposable {
+class UnauthenticatedPeer implements AsyncDisposable {
   readonly host: Libp2p;
   private constructor(host: Libp2p) {
     this.host = host;
   }
-  static async arrive(): Promise<Stranger> {
+  static async arrive(): Promise<UnauthenticatedPeer> {
     const host = await createDialler(await generateKeyPair('Ed25519'));
     await host.start();
-    return new Stranger(host);
+    return new UnauthenticatedPeer(host);
   }
   dial({ mesh }: Node): Promise<Connection> {
     return this.host.dial(multiaddr(mesh.addresses()[0] ?? ''), { force: true });
@@ -50,7 +50,7 @@ function ended(stream: Stream): Promise<unknown> {
 for (const protocol of [CONTROL_PROTOCOL, LINK_PROTOCOL, BLOB_PROTOCOL, HTTP_PROTOCOL]) {
   test(`a non-member's ${protocol} stream is reset without being read`, async () => {
     await using fleet = await Fleet.of(1);
-    await using stranger = await Stranger.arrive();
+    await using stranger = await UnauthenticatedPeer.arrive();
     const node = fleet.at(0);
     let called = false;
     node.recorder.control = async () => {
@@ -71,7 +71,7 @@ for (const protocol of [CONTROL_PROTOCOL, LINK_PROTOCOL, BLOB_PROTOCOL, HTTP_PRO
 
 test('a non-member that claims to be a member cannot inspect the node', async () => {
   await using fleet = await Fleet.of(1);
-  await using stranger = await Stranger.arrive();
+  await using stranger = await UnauthenticatedPeer.arrive();
   const connection = await stranger.dial(fleet.at(0));
   const stream = await connection.newStream(INSPECT_PROTOCOL);
   const options = { credential: null, self: '', peer: '' };
@@ -89,7 +89,7 @@ test('a non-member that does not join is disconnected after ten seconds', async 
     },
   };
   await using fleet = await Fleet.of(1, { clock });
-  await using stranger = await Stranger.arrive();
+  await using stranger = await UnauthenticatedPeer.arrive();
   const connection = await stranger.dial(fleet.at(0));
   // Once a stream has been reset, the other end has seen the connection.
   await ended(await connection.newStream(CONTROL_PROTOCOL));
@@ -106,14 +106,14 @@ test('when non-members fill all slots, a newcomer evicts the oldest', async () =
       delayMs === UNAUTHENTICATED_TIMEOUT_MS ? () => {} : systemClock.after(delayMs, task),
   };
   await using fleet = await Fleet.of(2, { clock });
-  await using stranger = await Stranger.arrive();
+  await using stranger = await UnauthenticatedPeer.arrive();
   // Use one peer id for all, because the limit counts connections.
   const first = await arrive(stranger, fleet.at(0));
   const gone = once(first as unknown as EventTarget, 'close');
   const rest: Connection[] = [];
   for (let count = 1; count < MAX_UNAUTHENTICATED; count += 1) rest.push(await arrive(stranger, fleet.at(0)));
   assert.equal(first.status, 'open');
-  await using late = await Stranger.arrive();
+  await using late = await UnauthenticatedPeer.arrive();
   const lateOne = await arrive(late, fleet.at(0));
   await gone;
   assert.ok(rest.every(({ status }) => status === 'open'));
@@ -127,7 +127,7 @@ test('when non-members fill all slots, a newcomer evicts the oldest', async () =
 
 test('a non-member may open only a few streams, and a member many', async () => {
   await using fleet = await Fleet.of(1);
-  await using stranger = await Stranger.arrive();
+  await using stranger = await UnauthenticatedPeer.arrive();
   const node = fleet.at(0);
   const connection = await arrive(stranger, node);
   // Open raw muxer streams, which never negotiate a protocol.
@@ -149,7 +149,7 @@ test('a non-member may open only a few streams, and a member many', async () => 
 
 test('a member may open few links, joins and inspections at a time', async () => {
   await using fleet = await Fleet.of(1);
-  await using member = await Stranger.arrive();
+  await using member = await UnauthenticatedPeer.arrive();
   const node = fleet.at(0);
   node.mesh.setCluster('test', [...fleet.known(), { id: member.host.peerId.toString(), addresses: [] }]);
   const connection = await member.dial(node);
@@ -173,7 +173,7 @@ test('a member may open few links, joins and inspections at a time', async () =>
 
 test('an unauthenticated peer that sends too much data is disconnected', async () => {
   await using fleet = await Fleet.of(1);
-  await using stranger = await Stranger.arrive();
+  await using stranger = await UnauthenticatedPeer.arrive();
   const connection = await arrive(stranger, fleet.at(0));
   const closed = once(connection as unknown as EventTarget, 'close');
   const flood = async () => {
@@ -188,7 +188,7 @@ test('an unauthenticated peer that sends too much data is disconnected', async (
 });
 
 /** Connects, and waits until the other end has seen the connection. */
-async function arrive(stranger: Stranger, node: Node): Promise<Connection> {
+async function arrive(stranger: UnauthenticatedPeer, node: Node): Promise<Connection> {
   const connection = await stranger.dial(node);
   await ended(await connection.newStream(CONTROL_PROTOCOL));
   return connection;

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { saveLost } from '../../../node/consensus/lost-record.ts';
-import { type BenchNode, ELECTION_TICKS, type Letter, threeVoters } from './bench.ts';
+import { type BenchNode, ELECTION_TICKS, type Envelope, threeVoters } from './bench.ts';
 import { Rig } from './rig.ts';
 
 const without =
   (id: string) =>
-  ({ from, to }: Letter): boolean =>
+  ({ from, to }: Envelope): boolean =>
     from === id || to === id;
 
 test('a node that lost acknowledged entries abstains until it has them again', () => {

@@ -1,7 +1,7 @@
 import type { ProgramOrder } from '../../../node/launcher/frames.ts';
 
 /** A minimal program spec. */
-export const ORDER: ProgramOrder = {
+export const MINIMAL_SPEC: ProgramOrder = {
   words: ['/bin/true'],
   environment: { PATH: '/usr/bin:/bin' },
   directory: '/',

@@ -71,7 +71,7 @@ test('an interrupted or invalid snapshot changes nothing, and the next one is in
   rig.away.add('c');
   await proposeMany(a, 1, 300);
   let broken = 0;
-  rig.spoil = (part) => {
+  rig.corrupt = (part) => {
     broken += 1;
     if (broken < 4) return null;
     return broken < 8 ? { ...part, chunk: Uint8Array.of(0xff) } : part;
@@ -92,7 +92,7 @@ test("a snapshot from a term above the node's current term is not installed", as
   let parts = 0;
   let chunks = 0;
   // As if another election happened during the download.
-  rig.spoil = (part) => {
+  rig.corrupt = (part) => {
     chunks = part.chunks;
     return ++parts <= chunks ? { ...part, at: { ...part.at, term: part.at.term + 1 } } : part;
   };
