@@ -2,7 +2,7 @@
 import type { Explanation } from '../client/index.ts';
 import { quantileCurve } from '../predictor/choose-ways.ts';
 import { dotLabel, measuredDots, slowdownAt } from '../predictor/measured-dots.ts';
-import type { Portrait } from '../predictor/onepass/profile-summary.ts';
+import type { ProfileSummary } from '../predictor/onepass/profile-summary.ts';
 import type { CacheGeometry } from '../predictor/types.ts';
 import { formatBytes } from './format.ts';
 import { TABLE_WIDTH } from './table.ts';
@@ -10,9 +10,9 @@ import { TABLE_WIDTH } from './table.ts';
 const LABEL_WIDTH = 8;
 const INDENT = ' '.repeat(LABEL_WIDTH + 2);
 /** Leaves room for the axis and for the unit after the last count. */
-const MOST_COLUMNS = TABLE_WIDTH - LABEL_WIDTH - 10;
+const MAX_COLUMNS = TABLE_WIDTH - LABEL_WIDTH - 10;
 /** The minimum top of the slowdown axis, so that a flat curve looks flat. */
-const LEAST_TOP = 1.2;
+const MIN_AXIS_TOP = 1.2;
 const MARK = { measured: '●', between: '·', expected: '━', band: '░', chosen: '│', allowed: '╌' } as const;
 
 /** A character grid with 1 to `ways` ways on the x axis and slowdowns from 1 to `top` on the y axis. */
@@ -23,10 +23,10 @@ class Canvas {
   readonly #cells: string[][];
 
   constructor(ways: number, rows: number, slowdowns: readonly number[]) {
-    const step = Math.max(1, Math.min(4, Math.floor((MOST_COLUMNS - 1) / Math.max(1, ways - 1))));
+    const step = Math.max(1, Math.min(4, Math.floor((MAX_COLUMNS - 1) / Math.max(1, ways - 1))));
     this.#ways = ways;
-    this.top = Math.max(LEAST_TOP, ...slowdowns);
-    this.width = Math.min(MOST_COLUMNS, (ways - 1) * step + 1);
+    this.top = Math.max(MIN_AXIS_TOP, ...slowdowns);
+    this.width = Math.min(MAX_COLUMNS, (ways - 1) * step + 1);
     this.#cells = Array.from({ length: rows }, () => Array<string>(this.width).fill(' '));
   }
 
@@ -108,11 +108,11 @@ export function drawCurve(points: readonly PlottedPoint[], ways: number): readon
 }
 
 /** The number of cache sizes that are plotted. They are spaced logarithmically. */
-const SIZES = MOST_COLUMNS - 1;
+const SIZES = MAX_COLUMNS - 1;
 
 /** Plots slowdown against cache size, and marks the ways of `cache`. */
 export function drawSizes(
-  { curve, neededWays }: Portrait,
+  { curve, neededWays }: ProfileSummary,
   { ways, wayBytes }: CacheGeometry,
 ): readonly string[] {
   const [smallest = 1, largest = 1] = [curve[0]?.bytes, curve.at(-1)?.bytes];

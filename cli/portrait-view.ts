@@ -1,6 +1,6 @@
 /** Formats the results of `fsched profile`. */
 
-import { byInputSize, growthOf, type Portrait } from '../predictor/onepass/profile-summary.ts';
+import { byInputSize, growthOf, type ProfileSummary } from '../predictor/onepass/profile-summary.ts';
 import type { CacheGeometry } from '../predictor/types.ts';
 import type { ProcessCensus } from '../protocols/schema/run.ts';
 import { formatBytes, plural } from './format.ts';
@@ -8,10 +8,13 @@ import { drawSizes } from './plot.ts';
 import { formatPairs, formatTable, type Pair } from './table.ts';
 
 /** A curve with more steps than this is described as a gradual slope. */
-const MOST_STEPS = 4;
+const MAX_STEPS = 4;
 
 /** The first entry is for the requested input size. */
-export function describePortraits(portraits: readonly Portrait[], cache: CacheGeometry): readonly string[] {
+export function describePortraits(
+  portraits: readonly ProfileSummary[],
+  cache: CacheGeometry,
+): readonly string[] {
   const [first] = portraits;
   if (first === undefined) return [];
   return [
@@ -22,7 +25,7 @@ export function describePortraits(portraits: readonly Portrait[], cache: CacheGe
   ];
 }
 
-function pairsOf(portrait: Portrait, { ways, wayBytes, l2Bytes }: CacheGeometry): Pair[] {
+function pairsOf(portrait: ProfileSummary, { ways, wayBytes, l2Bytes }: CacheGeometry): Pair[] {
   const { workingSetBytes, touchedBytes, neededWays, steps, instructions, processes } = portrait;
   const all = `${plural(ways, 'way')} of ${formatBytes(wayBytes)}`;
   const least = portrait.ways[0] ?? 1;
@@ -33,7 +36,7 @@ function pairsOf(portrait: Portrait, { ways, wayBytes, l2Bytes }: CacheGeometry)
   return [
     ['working set', `${formatBytes(workingSetBytes)}: with less cache it is more than 5 % slower`],
     ['this machine', own],
-    ...(steps.length > 0 && steps.length <= MOST_STEPS
+    ...(steps.length > 0 && steps.length <= MAX_STEPS
       ? [['steps', steps.map(stepInWords).join('; ')] as const]
       : []),
     ['slowdowns', `simulated, ${l2Bytes ? `with a private L2 of ${formatBytes(l2Bytes)}` : 'without an L2'}`],
@@ -47,11 +50,11 @@ function pairsOf(portrait: Portrait, { ways, wayBytes, l2Bytes }: CacheGeometry)
 const inWords = ({ count, mostly, share }: ProcessCensus): string =>
   `${count}, each simulated with its own cache; ${Math.round(share * 100)} % of the work is ${mostly}; to exclude a wrapper, run the interpreter directly`;
 
-const stepInWords = ({ toBytes, before, after }: Portrait['steps'][number]): string =>
+const stepInWords = ({ toBytes, before, after }: ProfileSummary['steps'][number]): string =>
   `${times(before)} to ${times(after)} by ${formatBytes(toBytes)}`;
 
-function growthPairs(portraits: readonly Portrait[]): Pair[] {
-  const growth = (read: (portrait: Portrait) => number): number | null =>
+function growthPairs(portraits: readonly ProfileSummary[]): Pair[] {
+  const growth = (read: (portrait: ProfileSummary) => number): number | null =>
     growthOf(portraits.map((portrait) => ({ inputSize: portrait.inputSize ?? 0, value: read(portrait) })));
   const set = growth(({ workingSetBytes }) => workingSetBytes);
   const work = growth(({ instructions }) => instructions);
@@ -59,7 +62,7 @@ function growthPairs(portraits: readonly Portrait[]): Pair[] {
   return [['twice the size', `${times(2 ** set)} the working set, ${times(2 ** work)} the instructions`]];
 }
 
-const tableOf = (portraits: readonly Portrait[]): readonly string[] =>
+const tableOf = (portraits: readonly ProfileSummary[]): readonly string[] =>
   formatTable(portraits.toSorted(byInputSize), [
     { title: 'SIZE', value: ({ inputSize }) => String(inputSize), align: 'right' },
     { title: 'WORKING SET', value: ({ workingSetBytes }) => formatBytes(workingSetBytes), align: 'right' },

@@ -29,7 +29,7 @@ export interface AdaptiveOptions {
 /** Two samples are too few for a reliable estimate of a point's variance. */
 const MIN_SAMPLES = 3;
 /** The largest error bound of an interval between collinear points, in tolerances. It is the worst-case error. */
-const HIDDEN = 6;
+const MAX_BOUND_TOLERANCES = 6;
 /** An interval whose ends exceed this ratio is split at its geometric mean, because curves bend most at few ways. */
 const WIDE = 4;
 /** The default slowdown limit of a run. */
@@ -99,11 +99,11 @@ function toCurve(points: readonly SampledPoint[], deterministic: boolean): Point
 
 /** Of the points that need another sample and may have one, returns the one with the fewest samples. */
 function leastCertain(curve: readonly Point[], maxSamples: number, tolerance: number): Point | null {
-  const wanting = curve.filter(
+  const candidates = curve.filter(
     ({ samples, error, level }) =>
       samples < maxSamples && (samples < Math.min(MIN_SAMPLES, maxSamples) || error > tolerance * level),
   );
-  return wanting.reduce<Point | null>(
+  return candidates.reduce<Point | null>(
     (worst, point) => (worst === null || point.samples < worst.samples ? point : worst),
     null,
   );
@@ -122,7 +122,7 @@ function intervals(curve: readonly Point[]): Interval[] {
 
 function isKnown(interval: Interval, curve: readonly Point[], tolerance: number): boolean {
   if (interval.bound <= tolerance) return true;
-  if (interval.bound > HIDDEN * tolerance) return false;
+  if (interval.bound > MAX_BOUND_TOLERANCES * tolerance) return false;
   const bends = [bendAt(interval.from, curve), bendAt(interval.to, curve)].filter((bend) => bend !== null);
   return bends.length > 0 && Math.max(...bends) <= tolerance;
 }

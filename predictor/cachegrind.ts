@@ -30,7 +30,7 @@ const LL_MISS_CYCLES = 100;
 export const CYCLES_PER_SECOND = 1e9;
 
 /** The command is truncated to this length for display. */
-const MOST_COMMAND_CHARACTERS = 120;
+const MAX_COMMAND_CHARACTERS = 120;
 
 /** Parses the output of --cache-sim=yes without --branch-sim. Returns null if it is truncated or from another tool. */
 export function parseSummary(file: {
@@ -88,7 +88,7 @@ export function censusOf(
   const share = cycles === 0 ? 0 : cyclesOf(most) / cycles;
   return {
     count: summaries.length,
-    mostly: printable(most.command).slice(0, MOST_COMMAND_CHARACTERS) || 'unknown',
+    mostly: printable(most.command).slice(0, MAX_COMMAND_CHARACTERS) || 'unknown',
     share,
   };
 }

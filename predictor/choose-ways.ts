@@ -55,7 +55,7 @@ export interface WayChoice {
   readonly why: string;
 }
 
-type Believed = Pick<Prediction, 'slowdown' | 'quantiles'> &
+type PredictedCurve = Pick<Prediction, 'slowdown' | 'quantiles'> &
   Partial<Pick<Prediction, 'tail' | 'calibration'>>;
 
 /**
@@ -72,7 +72,7 @@ export const aimedSlowdown = (
  * they save at least `price` each.
  * @param prediction must cover at least one way
  */
-export function chooseWays(prediction: Believed, options: ChoiceOptions = {}): WayChoice {
+export function chooseWays(prediction: PredictedCurve, options: ChoiceOptions = {}): WayChoice {
   const maxSlowdown = options.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN;
   const price = options.price ?? Number.NEGATIVE_INFINITY;
   const { slowdown } = prediction;
@@ -80,16 +80,17 @@ export function chooseWays(prediction: Believed, options: ChoiceOptions = {}): W
   const reserve = reserveSlowdown(slowdown, options.reservedWays);
   const aimed = aimedSlowdown(allocatableTarget(maxSlowdown, reserve), prediction);
   const needed = leastCost(prediction, aimed, options.risk ?? DEFAULT_RISK);
-  const ways = Math.min(stretch(slowdown, needed, price), options.most ?? all);
+  const ways = Math.min(addSpareWays(slowdown, needed, price), options.most ?? all);
   const expected = slowdown[ways - 1] ?? 1;
-  const sure = quantileCurve(prediction, options.confidence ?? DEFAULT_CONFIDENCE)[ways - 1] ?? expected;
-  const risk = exceedings(prediction, aimed)[ways - 1] ?? 0;
+  const upperBound =
+    quantileCurve(prediction, options.confidence ?? DEFAULT_CONFIDENCE)[ways - 1] ?? expected;
+  const risk = exceedProbabilities(prediction, aimed)[ways - 1] ?? 0;
   return {
     ways,
     needed,
     expected: expected * reserve,
     // With a rare but very large slowdown, the mean can exceed the quantile.
-    atMost: Math.max(expected, sure) * reserve,
+    atMost: Math.max(expected, upperBound) * reserve,
     risk,
     why:
       reserve > maxSlowdown
@@ -99,7 +100,7 @@ export function chooseWays(prediction: Believed, options: ChoiceOptions = {}): W
 }
 
 /** Probability that the slowdown exceeds `maxSlowdown`, for 1..n ways. */
-export function exceedings({ slowdown, tail }: Believed, maxSlowdown: number): number[] {
+export function exceedProbabilities({ slowdown, tail }: PredictedCurve, maxSlowdown: number): number[] {
   if (tail == null) return slowdown.map((value) => (value <= maxSlowdown ? 0 : 1));
   return tail.exceeds.map((exceeds) => probabilityAbove(tail.thresholds, exceeds, maxSlowdown));
 }
@@ -125,11 +126,11 @@ export function quantileCurve(
 }
 
 /** Returns the way count with the least cost, or all ways if no smaller count is cheaper. */
-function leastCost(prediction: Believed, maxSlowdown: number, risk: number): number {
+function leastCost(prediction: PredictedCurve, maxSlowdown: number, risk: number): number {
   const { slowdown, tail } = prediction;
   const all = Math.max(1, slowdown.length);
   let best = { ways: all, cost: 1 };
-  for (const [i, probability] of exceedings(prediction, maxSlowdown).entries()) {
+  for (const [i, probability] of exceedProbabilities(prediction, maxSlowdown).entries()) {
     const beyond =
       tail == null
         ? Math.max(0, (slowdown[i] ?? 1) - maxSlowdown)
@@ -141,7 +142,7 @@ function leastCost(prediction: Believed, maxSlowdown: number, risk: number): num
 }
 
 /** Adds ways as long as the steepest remaining segment of the curve saves at least `price` per way. */
-function stretch(slowdown: readonly number[], needed: number, price: number): number {
+function addSpareWays(slowdown: readonly number[], needed: number, price: number): number {
   for (let ways = needed; ; ) {
     let steepest = { ways, slope: 0 };
     for (let more = ways + 1; more <= slowdown.length; more++) {
@@ -163,11 +164,11 @@ function explain(choice: {
   readonly risk: number;
 }): string {
   const { ways, needed, all, maxSlowdown, aimed, price, risk } = choice;
-  const sure = risk < 0.005 ? '' : ` (${percent(risk)} risk of exceeding it)`;
+  const riskNote = risk < 0.005 ? '' : ` (${percent(risk)} risk of exceeding it)`;
   const [allowed, within] = [percent(maxSlowdown - 1), percent(aimed - 1)];
-  const careful =
+  const targetNote =
     within === allowed ? '' : `, rather than ${allowed}, since misses may cost more than was simulated`;
-  const least = `${needed} of ${all} ways stay within ${within} of the full cache${sure}${careful}`;
+  const least = `${needed} of ${all} ways stay within ${within} of the full cache${riskNote}${targetNote}`;
   if (ways === needed) return least;
   if (ways < needed) return `${least}, judging by run time alone: it gets an equal share, ${ways}`;
   const more = ways - needed;

@@ -7,7 +7,7 @@
  */
 import { type Change, changeOf } from '../protocols/schema/change.ts';
 import { withoutOutliers } from './outliers.ts';
-import { type EvidenceRuns, isPositive, type Watched, type WatchedSeries, watch } from './run-series.ts';
+import { type EvidenceRuns, type GroupedRuns, groupRuns, isPositive, type RunSeries } from './run-series.ts';
 import { type MeasuredCurve, seesCache } from './types.ts';
 
 export interface EvidenceProfile extends Pick<MeasuredCurve, 'hierarchy' | 'reuse'> {
@@ -39,25 +39,25 @@ export interface Evidence {
 /**
  * The most curves that the predictor gets. Times of unenforced runs are dropped first, then the lightest and oldest.
  */
-export const MOST_CURVES = 64;
+export const MAX_CURVES = 64;
 /** Only this many of a point's latest samples are used. */
-export const MOST_SAMPLES = 16;
+export const MAX_SAMPLES = 16;
 
 const DAY_MS = 86_400_000;
 /** The weight of a measurement from before a change halves after this time, and after this many runs. */
 const HALF_LIFE_MS = DAY_MS;
 const HALF_LIFE_RUNS = 16;
 /** Curves with less weight than this are dropped. */
-const LEAST_WEIGHT = 1 / 8;
+const MIN_WEIGHT = 1 / 8;
 /** Without enforced ways, a drift may come from other runs and not from the task, so cache curves keep this weight. */
-const LEAST_CACHE_WEIGHT_UNHELD = 1 / 2;
+const MIN_UNENFORCED_CACHE_WEIGHT = 1 / 2;
 /** This many runs of a size without a drift show that a drift at another size does not affect it. */
 const UNCHANGED_RUNS = 3;
 /** A run's time includes the round trip to the runtime, which would make a shorter call look as if it had changed. */
 const MIN_COMPARED_CALL_SECONDS = 0.05;
 
 /** The profiler whose times are comparable to those of runs with or without enforced ways. */
-const instrumentOf = (held: boolean): string => (held ? 'resctrl' : 'wallclock');
+const profilerFor = (held: boolean): string => (held ? 'resctrl' : 'wallclock');
 
 /** @param runs one entry per input size and command. Results are cached by identity, so do not mutate the entries */
 export function evidenceOf(
@@ -66,21 +66,21 @@ export function evidenceOf(
   nowMs: number,
 ): Evidence {
   const measured = profiles.map(usableProfile).filter((profile) => profile.points.length > 0);
-  const watched = runs.map(watch).filter(({ series }) => series.length > 0);
-  const drifts = watched.flatMap((each) => driftOf(each, measured) ?? []).toSorted(latestFirst);
+  const grouped = runs.map(groupRuns).filter(({ series }) => series.length > 0);
+  const drifts = grouped.flatMap((each) => driftOf(each, measured) ?? []).toSorted(latestFirst);
   const aged = [
-    ...measured.map((profile) => agedProfile(profile, fading(profile.inputSize, drifts, watched, nowMs))),
-    ...watched.flatMap((each) => agedRuns(each, fading(each.inputSize, drifts, watched, nowMs))),
+    ...measured.map((profile) => agedProfile(profile, decayOf(profile.inputSize, drifts, grouped, nowMs))),
+    ...grouped.flatMap((each) => agedRuns(each, decayOf(each.inputSize, drifts, grouped, nowMs))),
   ].toSorted(byMerit);
-  const kept = aged.filter(({ weight }) => weight >= LEAST_WEIGHT);
+  const kept = aged.filter(({ weight }) => weight >= MIN_WEIGHT);
   // Keep one stale benchmark, so that the task is not treated as if it had never been benchmarked.
   const last = aged.find(({ origin }) => origin === 'benchmark');
   if (last && !kept.some(({ origin }) => origin === 'benchmark')) {
-    kept.splice(MOST_CURVES - 1, Number.POSITIVE_INFINITY, { ...last, weight: LEAST_WEIGHT });
+    kept.splice(MAX_CURVES - 1, Number.POSITIVE_INFINITY, { ...last, weight: MIN_WEIGHT });
   }
   const unresolved = drifts.find((drift) => !measured.some((profile) => isAfter(profile, drift)));
   const pages = footprintsOf([...profiles, ...runs]);
-  const curves = kept.slice(0, MOST_CURVES).map((curve) => toCurve(curve, pages.get(curve.inputSize)));
+  const curves = kept.slice(0, MAX_CURVES).map((curve) => toCurve(curve, pages.get(curve.inputSize)));
   return { curves, drift: unresolved ?? null };
 }
 
@@ -98,7 +98,7 @@ function usableProfile(profile: EvidenceProfile): EvidenceProfile {
   if (!isPositive(wayBytes) || !Number.isFinite(inputSize) || !Number.isFinite(measuredAtMs))
     return { ...profile, points: [] };
   const points = [...profile.points, ...(profile.beyond ?? [])]
-    .map(({ ways, seconds }) => ({ ways, seconds: seconds.filter(isPositive).slice(-MOST_SAMPLES) }))
+    .map(({ ways, seconds }) => ({ ways, seconds: seconds.filter(isPositive).slice(-MAX_SAMPLES) }))
     .filter(({ ways, seconds }) => isPositive(ways) && seconds.length > 0);
   return { ...profile, points: points.toSorted((a, b) => a.ways - b.ways || compare(a, b)) };
 }
@@ -114,7 +114,7 @@ const latestFirst = (left: Drift, right: Drift): number =>
 
 /** The latest drift, either within the run times or between them and a benchmark with comparable times. */
 function driftOf(
-  { inputSize, change, warm, isCpuTime, series }: Watched,
+  { inputSize, change, warm, isCpuTime, series }: GroupedRuns,
   profiles: readonly EvidenceProfile[],
 ): Drift | null {
   const ofSize = profiles.filter(
@@ -126,13 +126,13 @@ function driftOf(
 }
 
 function changeSince(
-  { ways, held, llc, times }: WatchedSeries,
+  { ways, held, llc, times }: RunSeries,
   profiles: readonly EvidenceProfile[],
 ): Change | null {
   const profile = profiles
     .filter(
       (each) =>
-        each.profiler === instrumentOf(held) &&
+        each.profiler === profilerFor(held) &&
         each.wayBytes === llc.wayBytes &&
         each.cpuModel === llc.cpuModel,
     )
@@ -145,30 +145,30 @@ function changeSince(
 }
 
 /** The time of a change, and the weights of the measurements from before it. */
-interface Fading {
+interface Decay {
   readonly sinceMs: number;
   /** The weights of curves that give only the duration, and of those that depend on the cache. */
   readonly timeWeight: number;
   readonly cacheWeight: number;
 }
 
-function fading(
+function decayOf(
   inputSize: number,
   drifts: readonly Drift[],
-  watched: readonly Watched[],
+  grouped: readonly GroupedRuns[],
   nowMs: number,
-): Fading | null {
+): Decay | null {
   const drift = drifts.find((each) => each.inputSize === inputSize) ?? drifts[0];
   if (drift === undefined) return null;
   const runsSince = (size: number): number =>
-    watched
+    grouped
       .flatMap((each) => (each.inputSize === size ? each.series : []))
       .reduce((sum, { times }) => sum + times.filter(({ atMs }) => atMs >= drift.sinceMs).length, 0);
   if (drift.inputSize !== inputSize && runsSince(inputSize) >= UNCHANGED_RUNS) return null;
   const ageMs = Math.max(0, nowMs - drift.sinceMs);
   const halvings = ageMs / HALF_LIFE_MS + runsSince(drift.inputSize) / HALF_LIFE_RUNS;
   const timeWeight = 2 ** -halvings;
-  const cacheWeight = drift.held ? timeWeight : Math.max(LEAST_CACHE_WEIGHT_UNHELD, timeWeight);
+  const cacheWeight = drift.held ? timeWeight : Math.max(MIN_UNENFORCED_CACHE_WEIGHT, timeWeight);
   return { sinceMs: drift.sinceMs, timeWeight, cacheWeight };
 }
 
@@ -183,48 +183,48 @@ interface AgedCurve extends Pick<MeasuredCurve, 'hierarchy' | 'reuse'> {
 }
 
 /** Times without cache information sort last, however new, because there is one such curve for every size that ran. */
-const tellsTimeOnly = ({ origin, profiler }: AgedCurve): number =>
+const isDurationOnly = ({ origin, profiler }: AgedCurve): number =>
   Number(origin === 'run' && !seesCache({ profiler }));
 
 const byMerit = (left: AgedCurve, right: AgedCurve): number =>
-  tellsTimeOnly(left) - tellsTimeOnly(right) ||
+  isDurationOnly(left) - isDurationOnly(right) ||
   right.weight - left.weight ||
   right.atMs - left.atMs ||
   left.inputSize - right.inputSize ||
   left.wayBytes - right.wayBytes ||
   compare(left, right);
 
-function weightOf(profiler: string, atMs: number, fade: Fading | null): number {
-  if (fade === null || atMs >= fade.sinceMs) return 1;
-  return seesCache({ profiler }) ? fade.cacheWeight : fade.timeWeight;
+function weightOf(profiler: string, atMs: number, decay: Decay | null): number {
+  if (decay === null || atMs >= decay.sinceMs) return 1;
+  return seesCache({ profiler }) ? decay.cacheWeight : decay.timeWeight;
 }
 
-function agedProfile(profile: EvidenceProfile, fade: Fading | null): AgedCurve {
+function agedProfile(profile: EvidenceProfile, decay: Decay | null): AgedCurve {
   const { inputSize, profiler, wayBytes, points, hierarchy, reuse, measuredAtMs: atMs } = profile;
-  const weight = weightOf(profiler, atMs, fade);
+  const weight = weightOf(profiler, atMs, decay);
   const simulation = { ...(hierarchy && { hierarchy }), ...(reuse && { reuse }) };
   return { inputSize, profiler, wayBytes, points, ...simulation, origin: 'benchmark', weight, atMs };
 }
 
 /** Caches the curves of each set of runs, with the time of the change at which they were split. */
-const agedBefore = new WeakMap<
-  Watched,
+const agedCache = new WeakMap<
+  GroupedRuns,
   { readonly sinceMs: number | null; readonly curves: readonly AgedCurve[] }
 >();
 
 /** Returns one curve for each machine, enforcement and side of the change. */
-function agedRuns(watched: Watched, fade: Fading | null): AgedCurve[] {
-  const sinceMs = fade?.sinceMs ?? null;
-  const known = agedBefore.get(watched);
-  const curves = known?.sinceMs === sinceMs ? known.curves : sidesOf(watched, sinceMs);
-  agedBefore.set(watched, { sinceMs, curves });
+function agedRuns(grouped: GroupedRuns, decay: Decay | null): AgedCurve[] {
+  const sinceMs = decay?.sinceMs ?? null;
+  const known = agedCache.get(grouped);
+  const curves = known?.sinceMs === sinceMs ? known.curves : sidesOf(grouped, sinceMs);
+  agedCache.set(grouped, { sinceMs, curves });
   return curves.map((curve) => ({
     ...curve,
-    weight: weightOf(curve.profiler, curve.atMs, fade),
+    weight: weightOf(curve.profiler, curve.atMs, decay),
   }));
 }
 
-function sidesOf({ inputSize, series }: Watched, sinceMs: number | null): readonly AgedCurve[] {
+function sidesOf({ inputSize, series }: GroupedRuns, sinceMs: number | null): readonly AgedCurve[] {
   const machines = new Set(series.map(({ machine }) => machine));
   return [...machines].flatMap((machine) => {
     const here = series.filter((each) => each.machine === machine);
@@ -239,7 +239,7 @@ function sidesOf({ inputSize, series }: Watched, sinceMs: number | null): readon
   });
 }
 
-function curveOf(inputSize: number, all: readonly WatchedSeries[]): AgedCurve | null {
+function curveOf(inputSize: number, all: readonly RunSeries[]): AgedCurve | null {
   const series = all.filter(({ times }) => times.length > 0).toSorted((a, b) => a.ways - b.ways);
   const [first] = series;
   if (first === undefined) return null;
@@ -250,7 +250,7 @@ function curveOf(inputSize: number, all: readonly WatchedSeries[]): AgedCurve | 
     points: series.map(({ ways, times }) => ({
       ways,
       seconds: withoutOutliers(times, (time) => time.seconds)
-        .slice(-MOST_SAMPLES)
+        .slice(-MAX_SAMPLES)
         .map((time) => time.seconds),
     })),
     origin: 'run',

@@ -20,10 +20,10 @@ export interface ExplainedPicture {
 const WIDTH = 720;
 const HEIGHT = 428;
 const PLOT = { left: 64, right: 24, top: 100, bottom: 72 } as const;
-const MOST_TICKS = 16;
-const LETTERS_A_LINE = 104;
+const MAX_TICKS = 16;
+const CHARACTERS_PER_LINE = 104;
 /** The y axis extends at least to this slowdown, so that a flat curve looks flat. */
-const LEAST_TOP = 1.2;
+const MIN_AXIS_TOP = 1.2;
 
 /** The styles avoid CSS variables, which viewers other than browsers do not support. */
 const rules = (
@@ -55,7 +55,7 @@ export function explainSvg(picture: ExplainedPicture): string {
   const { geometry, slowdown, quantiles, maxSlowdown, chosenWays } = picture;
   const dots = measuredDots(picture).filter(({ ways }) => ways <= geometry.ways);
   const band = quantiles.length === 0 ? null : [quantileCurve(picture, 0.05), quantileCurve(picture, 0.95)];
-  const heights = [LEAST_TOP, ...slowdown, ...(band?.[1] ?? []), ...dots.map((dot) => dot.slowdown)];
+  const heights = [MIN_AXIS_TOP, ...slowdown, ...(band?.[1] ?? []), ...dots.map((dot) => dot.slowdown)];
   // Leave out a limit far above the curve, because including it would flatten the curve.
   const tallest = Math.max(...heights);
   const top = maxSlowdown <= 1 + 2 * (tallest - 1) ? Math.max(tallest, maxSlowdown) : tallest;
@@ -97,7 +97,7 @@ function scaleOf(ways: number, top: number): Scale {
 
 function grid({ ways, wayBytes }: CacheGeometry, top: number, { x, y }: Scale): string[] {
   const rows = [0, 0.25, 0.5, 0.75, 1].map((share) => 1 + share * (top - 1));
-  const every = Math.ceil(ways / MOST_TICKS);
+  const every = Math.ceil(ways / MAX_TICKS);
   const columns = Array.from({ length: ways }, (_, i) => i + 1).filter(
     (count) => count === 1 || count % every === 0,
   );
@@ -166,7 +166,7 @@ function wrapped(text: string): string[] {
   const lines: string[] = [];
   for (const word of text.split(' ')) {
     const line = lines.at(-1);
-    if (line !== undefined && line.length + word.length < LETTERS_A_LINE)
+    if (line !== undefined && line.length + word.length < CHARACTERS_PER_LINE)
       lines[lines.length - 1] = `${line} ${word}`;
     else lines.push(word);
   }

@@ -1,7 +1,7 @@
 /**
  * Chooses the way count that a benchmark with a small budget measures next, to improve the choice of ways most. Pure.
  */
-import { DEFAULT_MAX_SLOWDOWN, DEFAULT_RISK, exceedings } from './choose-ways.ts';
+import { DEFAULT_MAX_SLOWDOWN, DEFAULT_RISK, exceedProbabilities } from './choose-ways.ts';
 import type { Prediction } from './types.ts';
 
 /** A way count whose risk is this close to 0 or 1 is not worth an execution. */
@@ -26,7 +26,7 @@ export function guidedWays(
   measured: ReadonlySet<number>,
   { executionsLeft, maxSlowdown = DEFAULT_MAX_SLOWDOWN }: GuideOptions,
 ): number | null {
-  const risks = exceedings(prediction, maxSlowdown);
+  const risks = exceedProbabilities(prediction, maxSlowdown);
   const open = risks.flatMap((risk, i) => {
     const uncertain = risk > CERTAIN && risk < 1 - CERTAIN;
     return uncertain && i + 1 < risks.length && !measured.has(i + 1) ? [i + 1] : [];

@@ -27,7 +27,7 @@ export interface EvidenceRuns {
 export const isPositive = (value: number): boolean => Number.isFinite(value) && value > 0;
 
 /** The times with one machine, way count and enforcement, oldest first. */
-export interface WatchedSeries {
+export interface RunSeries {
   readonly machine: string;
   readonly llc: EvidenceTime['llc'];
   readonly ways: number;
@@ -35,31 +35,31 @@ export interface WatchedSeries {
   readonly times: readonly EvidenceTime[];
 }
 
-export interface Watched {
+export interface GroupedRuns {
   readonly inputSize: number;
   readonly change: Change | null;
   readonly warm: boolean;
   readonly isCpuTime: boolean;
-  readonly series: readonly WatchedSeries[];
+  readonly series: readonly RunSeries[];
 }
 
 /**
  * A cache by identity. Every run reads all of its task's evidence, of which usually only one input size has changed.
  */
-const watchedBefore = new WeakMap<EvidenceRuns, Watched>();
+const groupedCache = new WeakMap<EvidenceRuns, GroupedRuns>();
 
-export function watch(runs: EvidenceRuns): Watched {
-  const before = watchedBefore.get(runs);
+export function groupRuns(runs: EvidenceRuns): GroupedRuns {
+  const before = groupedCache.get(runs);
   if (before) return before;
   const { inputSize, change, warm = false } = runs;
   const series = seriesOf(Number.isFinite(inputSize) ? runs.times : []);
-  const watched = { inputSize, change, warm, isCpuTime: runs.calls === true, series };
-  watchedBefore.set(runs, watched);
-  return watched;
+  const grouped = { inputSize, change, warm, isCpuTime: runs.calls === true, series };
+  groupedCache.set(runs, grouped);
+  return grouped;
 }
 
-function seriesOf(all: readonly EvidenceTime[]): readonly WatchedSeries[] {
-  const groups = new Map<string, WatchedSeries & { readonly times: EvidenceTime[] }>();
+function seriesOf(all: readonly EvidenceTime[]): readonly RunSeries[] {
+  const groups = new Map<string, RunSeries & { readonly times: EvidenceTime[] }>();
   for (const time of all) {
     const { seconds, ways, llc, atMs } = time;
     if (!isPositive(seconds) || !isPositive(ways) || !isPositive(llc.wayBytes) || !Number.isFinite(atMs))

@@ -3,7 +3,7 @@ import {
   aimedSlowdown,
   DEFAULT_CONFIDENCE,
   DEFAULT_MAX_SLOWDOWN,
-  exceedings,
+  exceedProbabilities,
   quantileCurve,
 } from './choose-ways.ts';
 import type { Prediction } from './types.ts';
@@ -23,7 +23,7 @@ export function gainsFromCache(
   const aimed = aimedSlowdown(maxSlowdown, prediction);
   // Both the target and the quantiles allow for the uncertain price of a miss. Using the tail counts it only once, as
   // `chooseWays` does.
-  if (prediction.tail) return (exceedings(prediction, aimed)[0] ?? 1) > 1 - confidence;
+  if (prediction.tail) return (exceedProbabilities(prediction, aimed)[0] ?? 1) > 1 - confidence;
   const [oneWay] = quantileCurve(prediction, confidence);
   return oneWay === undefined || oneWay > aimed;
 }

@@ -9,7 +9,11 @@ import { homeDirectory } from '../../node/os/home.ts';
 import { searchPathOf } from '../../node/os/search-path.ts';
 import { findValgrind } from '../../node/worker/profilers/valgrind.ts';
 import { hierarchyOf } from '../../predictor/hierarchy/miss-odds.ts';
-import { byInputSize, type Portrait, portraitOf } from '../../predictor/onepass/profile-summary.ts';
+import {
+  byInputSize,
+  type ProfileSummary,
+  summarizeProfile,
+} from '../../predictor/onepass/profile-summary.ts';
 import { profileSvg } from '../../predictor/onepass/profile-svg.ts';
 import { findOnePass, type OnePassTool } from '../../predictor/onepass/tool.ts';
 import type { CacheGeometry } from '../../predictor/types.ts';
@@ -70,9 +74,9 @@ async function profile(invocation: Invocation, flags: Flags, environment: Enviro
   for (const path of [flags.output, flags.svg]) if (path !== undefined) await checkWritable(path);
   const cache = await cacheOf(flags);
   const tool = await toolOf(environment);
-  const portraits: Portrait[] = [];
+  const portraits: ProfileSummary[] = [];
   for (const { inputSize, argv, label } of runs) {
-    const { processes, ending, said, interrupted } = await execute(tool, argv, {
+    const { processes, ending, stderr, interrupted } = await execute(tool, argv, {
       attached,
       label,
       environment,
@@ -85,10 +89,10 @@ async function profile(invocation: Invocation, flags: Flags, environment: Enviro
       break;
     }
     if (status !== 0) {
-      const reason = attached ? '' : ` (${said.trim().split('\n').at(-1) || 'no error output'})`;
+      const reason = attached ? '' : ` (${stderr.trim().split('\n').at(-1) || 'no error output'})`;
       note(`${label} ended with ${ending}${reason}; the profile covers the execution up to that point`);
     }
-    portraits.push(portraitOf(inputSize, processes.value, cache));
+    portraits.push(summarizeProfile(inputSize, processes.value, cache));
     if (interrupted) break;
   }
   if (portraits.length > 0) await report(invocation, portraits, cache, flags);
@@ -96,7 +100,7 @@ async function profile(invocation: Invocation, flags: Flags, environment: Enviro
 
 async function report(
   { attached, title, subject }: Invocation,
-  portraits: readonly Portrait[],
+  portraits: readonly ProfileSummary[],
   cache: CacheGeometry,
   flags: Flags,
 ): Promise<void> {
@@ -108,7 +112,7 @@ async function report(
   if (flags.svg !== undefined)
     await save(
       flags.svg,
-      profileSvg({ title: printable(title), cache, portraits: portraits.toSorted(byInputSize) }),
+      profileSvg({ title: printable(title), cache, summaries: portraits.toSorted(byInputSize) }),
     );
   if (flags.output !== undefined) await save(flags.output, `${text}\n`);
   else if (attached) process.stderr.write(`\n${text}\n`);

@@ -58,7 +58,7 @@ export class Ballast {
   }
 
   /** Recreates a missing ballast if it fits in addition to the reserve. */
-  keep(room: Room | null): void {
+  restore(room: Room | null): void {
     if (this.#exists || this.#making !== null || room === null || room.isLow) return;
     if (room.freeBytes < room.reserveBytes + this.#bytes) return;
     this.#making = this.#make().finally(() => {

@@ -15,7 +15,7 @@ export interface ReserveSize {
 
 export interface DiskReserveDependencies {
   /** The ballast, which is recreated when there is enough free space. */
-  readonly ballast: Pick<Ballast, 'keep' | 'stop'>;
+  readonly ballast: Pick<Ballast, 'restore' | 'stop'>;
   readonly readSpace: ReadSpace;
   /** Called when the node starts or stops accepting runs. */
   readonly onChange: () => void;
@@ -58,7 +58,7 @@ export class DiskReserve {
     await this.look();
     this.#stop = this.#deps.clock.every(PERIOD_MS, () => {
       void this.look();
-      this.#deps.ballast.keep(this.#room);
+      this.#deps.ballast.restore(this.#room);
     });
   }
 

@@ -1,7 +1,7 @@
 /** The simulated time of a program on any cache hierarchy, from its reuse distances. Pure. */
 import type { Distances, Reuse } from '../../protocols/schema/simulation.ts';
 import { CYCLES_PER_SECOND, type CycleEstimate, LINE_BYTES } from '../cachegrind.ts';
-import { distanceOf, MOST_DEPTH, waysToTell } from '../onepass/counts.ts';
+import { distanceOf, MAX_DEPTH, simulatedWayCounts } from '../onepass/counts.ts';
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 import { cyclesOf, STREAMED_MISS_CYCLES, scatteredCycles } from './miss-cost.ts';
 import { BIN_BYTES, binOf, MissOdds, weighted } from './miss-odds.ts';
@@ -94,7 +94,7 @@ export class Simulation {
 export function projected(curve: MeasuredCurve, geometry: CacheGeometry): MeasuredCurve {
   if (curve.reuse === undefined) return curve;
   const simulation = new Simulation(curve.reuse, geometry);
-  const points = waysToTell(geometry.ways, MOST_DEPTH).map((ways) => ({
+  const points = simulatedWayCounts(geometry.ways, MAX_DEPTH).map((ways) => ({
     ways,
     seconds: [simulation.withWays(ways).seconds],
   }));

@@ -1,8 +1,8 @@
 /** Network inputs from the reuse distances that are estimated from measured curves (distances.ts). Pure. */
 import { Distances } from './distances.ts';
 import type { KnownCurve } from './known-curve.ts';
-import type { Witnesses } from './reference-curves.ts';
-import { loudness } from './scales.ts';
+import type { ReferenceCurves } from './reference-curves.ts';
+import { scaleSlowdown } from './scales.ts';
 
 /**
  * For each of these costs, relative to the time with the whole cache, the network gets the distance beyond which
@@ -17,9 +17,12 @@ const WINDOW = Array.from({ length: 12 }, (_, i) => i / 2 - 2);
 const GAIN = 10;
 
 /** The numbers of columns for one curve: those shared by all rows, and those that depend on the way count. */
-const OF_CURVE = { shared: 1 + EDGES.length, byWays: POWERS.length + 2 + WINDOW.length } as const;
+const CURVE_COLUMNS = { shared: 1 + EDGES.length, byWays: POWERS.length + 2 + WINDOW.length } as const;
 /** The numbers of columns for both curves. */
-export const OF_DISTANCES = { shared: 2 * OF_CURVE.shared, byWays: 2 * OF_CURVE.byWays } as const;
+export const DISTANCE_COLUMNS = {
+  shared: 2 * CURVE_COLUMNS.shared,
+  byWays: 2 * CURVE_COLUMNS.byWays,
+} as const;
 
 interface Columns {
   readonly shared: readonly number[];
@@ -27,8 +30,8 @@ interface Columns {
 }
 
 const NONE: Columns = {
-  shared: new Array<number>(OF_CURVE.shared).fill(0),
-  byWays: () => new Array<number>(OF_CURVE.byWays).fill(0),
+  shared: new Array<number>(CURVE_COLUMNS.shared).fill(0),
+  byWays: () => new Array<number>(CURVE_COLUMNS.byWays).fill(0),
 };
 
 /**
@@ -36,7 +39,7 @@ const NONE: Columns = {
  * @param power the power of the input size by which the working set grew between the two curves
  */
 export function byDistances(
-  { first, second, pages }: Witnesses,
+  { first, second, pages }: ReferenceCurves,
   size: number,
   all: number,
   power: number | undefined,
@@ -51,13 +54,13 @@ export function byDistances(
       pages && curve.pages ? distances.stretched(Math.log2(pages / curve.pages)) : null,
     ];
     const binAt = (from: number): number =>
-      loudness(GAIN * (distances.beyond(from) - distances.beyond(from + 0.5)));
+      scaleSlowdown(GAIN * (distances.beyond(from) - distances.beyond(from + 0.5)));
     return {
       shared: [1, ...EDGES.map((cost) => distances.edge(cost) - Math.log2(all))],
       byWays: (ways) => {
         const middle = Math.log2(ways) - steps;
         return levels
-          .map((level) => loudness(level?.(ways) ?? 0))
+          .map((level) => scaleSlowdown(level?.(ways) ?? 0))
           .concat(WINDOW.map((by) => binAt(middle + by)));
       },
     };

@@ -5,8 +5,8 @@
 import { BIN_BYTES, MissOdds, privateBytes, weighted } from '../hierarchy/miss-odds.ts';
 import type { CacheGeometry } from '../types.ts';
 import type { KnownCurve } from './known-curve.ts';
-import type { Witnesses } from './reference-curves.ts';
-import { clamp, loudness } from './scales.ts';
+import type { ReferenceCurves } from './reference-curves.ts';
+import { clamp, scaleSlowdown } from './scales.ts';
 
 /** Powers of the input size by which distances may grow. */
 const POWERS = [0.5, 0.85, 1, 1.15, 2];
@@ -28,7 +28,7 @@ function edgesOf({ stalls, fullSeconds }: KnownCurve): number[] | null {
 
 /** Columns are 0 for a curve without recorded distances. */
 export function byHierarchy(
-  { first, second, pages }: Witnesses,
+  { first, second, pages }: ReferenceCurves,
   size: number,
   geometry: CacheGeometry,
 ): (ways: number) => readonly number[] {
@@ -49,7 +49,7 @@ export function byHierarchy(
     const stretched = (doublings: number) => {
       const time = (ways: number): number => work + weighted(stalls, odds.llc(ways), doublings);
       const full = time(all);
-      return (ways: number): number => loudness(Math.log(time(ways) / full));
+      return (ways: number): number => scaleSlowdown(Math.log(time(ways) / full));
     };
     const levels = [
       ...POWERS.map((power) => stretched(power * steps)),

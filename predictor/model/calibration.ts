@@ -19,19 +19,19 @@ import { widened } from './widen.ts';
 /** The prior standard deviation of the log price, which allows for about two orders of magnitude. */
 const SPREAD = 1.2;
 /** The uncertainty that no number of runs removes, because the price varies along a curve and between sizes. */
-const LEAST_SPREAD = 0.25;
+const MIN_SPREAD = 0.25;
 /** The grid of log prices: steps of a tenth of `SPREAD`, up to three times `SPREAD` on either side. */
-const TRIED = Array.from({ length: 61 }, (_, i) => (SPREAD * (i - 30)) / 10);
+const LOG_PRICES = Array.from({ length: 61 }, (_, i) => (SPREAD * (i - 30)) / 10);
 /** The relative noise of one run's time, and the systematic error that does not average out over many runs. */
 const NOISE = 0.01;
 const BIAS = 0.003;
 /** Without calibration runs, the target is half of the allowed slowdown. */
-const UNTOLD: Calibration = { price: 1, aim: 0.5, runs: 0 };
-const CAUTION = -Math.log(UNTOLD.aim) / SPREAD;
+const UNCALIBRATED: Calibration = { price: 1, aim: 0.5, runs: 0 };
+const CAUTION = -Math.log(UNCALIBRATED.aim) / SPREAD;
 /** Runs with less weight than this predate a change of behaviour, and are ignored. */
-const LEAST_WEIGHT = 0.5;
+const MIN_WEIGHT = 0.5;
 /** A repriced time is at least this fraction of the time with the whole cache. */
-const LEAST_TIME = 0.05;
+const MIN_TIME = 0.05;
 
 interface Point {
   /** The simulated time, relative to that with all ways. */
@@ -44,12 +44,12 @@ interface Point {
 /** Returns null if the price is irrelevant: nothing was simulated, or the runs show that ways are not enforced. */
 export function calibrationOf(known: readonly MeasuredCurve[], geometry: CacheGeometry): Calibration | null {
   const simulated = known.filter(isSimulated);
-  const held = known.filter((curve) => isHeld(curve, geometry));
-  if (simulated.length === 0 || (held.length === 0 && known.some(isUnheld))) return null;
+  const held = known.filter((curve) => isEnforced(curve, geometry));
+  if (simulated.length === 0 || (held.length === 0 && known.some(isUnenforced))) return null;
   const machines = held
     .map((times) => pointsOf(times, simulated, geometry))
     .filter((points) => points.length > 1);
-  if (machines.length === 0) return UNTOLD;
+  if (machines.length === 0) return UNCALIBRATED;
   const { centre, spread } = likelyPrice(machines);
   const runs = machines.flat().reduce((sum, point) => sum + point.runs, 0);
   return { price: Math.exp(centre), aim: Math.exp(-CAUTION * spread), runs };
@@ -72,9 +72,9 @@ export function predictOnMachine(
   const prediction = predictor.predict(expected, inputSize, geometry);
   if (prediction.mode === 'INOP') return prediction;
   const own = known.filter((curve) => curve.inputSize === inputSize);
-  const isTimed = own.some((curve) => isHeld(curve, geometry)) && !own.some(isSimulated);
+  const isTimed = own.some((curve) => isEnforced(curve, geometry)) && !own.some(isSimulated);
   if (isTimed) return { ...prediction, calibration };
-  const spread = Math.hypot(Math.log(aim) / CAUTION, LEAST_SPREAD);
+  const spread = Math.hypot(Math.log(aim) / CAUTION, MIN_SPREAD);
   return { ...prediction, quantiles: widened(prediction, spread, BIAS), calibration };
 }
 
@@ -97,13 +97,13 @@ function repriced(curve: MeasuredCurve, geometry: CacheGeometry, price: number):
   return { ...curve, points, stalls: curve.stalls?.map((seconds) => price * seconds) };
 }
 
-const priced = (level: number, price: number): number => Math.max(LEAST_TIME, 1 + price * (level - 1));
+const priced = (level: number, price: number): number => Math.max(MIN_TIME, 1 + price * (level - 1));
 
 /** Whether a curve was timed with enforced ways, on a cache with the target's way size, and is still current. */
-const isHeld = ({ profiler, wayBytes, weight = 1 }: MeasuredCurve, geometry: CacheGeometry): boolean =>
-  (profiler === 'run' || profiler === 'resctrl') && wayBytes === geometry.wayBytes && weight >= LEAST_WEIGHT;
+const isEnforced = ({ profiler, wayBytes, weight = 1 }: MeasuredCurve, geometry: CacheGeometry): boolean =>
+  (profiler === 'run' || profiler === 'resctrl') && wayBytes === geometry.wayBytes && weight >= MIN_WEIGHT;
 
-const isUnheld = ({ profiler, origin }: MeasuredCurve): boolean =>
+const isUnenforced = ({ profiler, origin }: MeasuredCurve): boolean =>
   origin === 'run' && profiler === 'wallclock';
 
 /** Pairs timed points with simulated ones. Returns none if the input size was not simulated. */
@@ -131,7 +131,7 @@ function likelyPrice(machines: readonly (readonly Point[])[]): {
   readonly centre: number;
   readonly spread: number;
 } {
-  const odds = TRIED.map((log) => {
+  const odds = LOG_PRICES.map((log) => {
     const misfit = machines.reduce((sum, points) => sum + misfitOf(points, Math.exp(log)), 0);
     return -(misfit + (log / SPREAD) ** 2) / 2;
   });
@@ -139,7 +139,7 @@ function likelyPrice(machines: readonly (readonly Point[])[]): {
   const weights = odds.map((each) => Math.exp(each - most));
   const all = weights.reduce((sum, weight) => sum + weight, 0);
   const expected = (of: (log: number) => number): number =>
-    TRIED.reduce((sum, log, i) => sum + of(log) * (weights[i] ?? 0), 0) / all;
+    LOG_PRICES.reduce((sum, log, i) => sum + of(log) * (weights[i] ?? 0), 0) / all;
   const centre = expected((log) => log);
   return { centre, spread: Math.sqrt(expected((log) => (log - centre) ** 2)) };
 }

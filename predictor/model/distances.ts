@@ -9,18 +9,18 @@ import { clamp } from './scales.ts';
 
 /** Distances are in log2 ways. The bins start at a quarter of a way, with four bins per doubling. */
 const NEAREST = -2;
-const A_DOUBLING = 4;
-const MOST_BINS = 12 * A_DOUBLING;
+const BINS_PER_DOUBLING = 4;
+const MAX_BINS = 12 * BINS_PER_DOUBLING;
 /** The Richardson-Lucy iterations. Each one sharpens the histogram. */
 const ROUNDS = 40;
 /** A bin is ignored for a step to more ways that turns less than this share of its accesses into hits. */
-const LEAST_SHARE = 1e-3;
+const MIN_SHARE = 1e-3;
 /** With fewer points, the estimate adds nothing to the curve itself. */
-const FEWEST_POINTS = 8;
+const MIN_POINTS = 8;
 /** Miss probabilities are tabulated for distances from 2^-6 to 2^10 ways, with 16 steps per doubling. */
 const TABLE = { from: -6, steps: 16, length: 16 * 16 + 1, mostWays: 512 } as const;
 /** At least this fraction of the time is assumed to be work other than misses. */
-const LEAST_WORK = 0.05;
+const MIN_WORK = 0.05;
 
 export class Distances {
   /** For each bin, the time lost if all its accesses miss, relative to the time with the whole cache. */
@@ -34,7 +34,7 @@ export class Distances {
 
   /** Returns null if the curve has too few points. */
   static of(curve: KnownCurve, all: number): Distances | null {
-    return curve.ways.length < FEWEST_POINTS ? null : new Distances(curve, all);
+    return curve.ways.length < MIN_POINTS ? null : new Distances(curve, all);
   }
 
   private constructor(curve: KnownCurve, all: number) {
@@ -44,7 +44,7 @@ export class Distances {
       this.#beyond[bin] = (this.#beyond[bin + 1] ?? 0) + (this.#costs[bin] ?? 0);
     this.#nearest = NEAREST + Math.log2(curve.wayShare);
     this.#all = all;
-    this.#work = Math.max(LEAST_WORK, 1 - this.#lost(all, 0));
+    this.#work = Math.max(MIN_WORK, 1 - this.#lost(all, 0));
   }
 
   /** The log slowdown by way count, after all distances have doubled this many times. */
@@ -55,7 +55,7 @@ export class Distances {
 
   /** The cost if all accesses at this distance or further miss. */
   beyond(distance: number): number {
-    const at = clamp((distance - this.#nearest) * A_DOUBLING, 0, this.#costs.length);
+    const at = clamp((distance - this.#nearest) * BINS_PER_DOUBLING, 0, this.#costs.length);
     const bin = Math.floor(at);
     return (this.#beyond[bin] ?? 0) - (at - bin) * (this.#costs[bin] ?? 0);
   }
@@ -64,7 +64,9 @@ export class Distances {
   edge(cost: number): number {
     const bin = this.#beyond.findLastIndex((each) => each > cost);
     if (bin < 0) return this.#nearest;
-    return this.#nearest + (bin + ((this.#beyond[bin] ?? 0) - cost) / (this.#costs[bin] ?? 1)) / A_DOUBLING;
+    return (
+      this.#nearest + (bin + ((this.#beyond[bin] ?? 0) - cost) / (this.#costs[bin] ?? 1)) / BINS_PER_DOUBLING
+    );
   }
 
   #lost(ways: number, doublings: number): number {
@@ -73,7 +75,7 @@ export class Distances {
     const from = placeOf(this.#nearest + doublings);
     let sum = 0;
     for (let bin = 0; bin < costs.length; bin++) {
-      const at = from + bin * (TABLE.steps / A_DOUBLING);
+      const at = from + bin * (TABLE.steps / BINS_PER_DOUBLING);
       if (at >= 0) sum += (costs[bin] ?? 0) * (at < TABLE.length ? (odds[at] ?? 1) : 1);
     }
     return sum;
@@ -97,9 +99,9 @@ function stepsOf({ ways, wayShare, levels }: KnownCurve, bins: number): Step[] {
     const shares: number[] = [];
     let from = 0;
     for (let bin = 0; bin < bins; bin++) {
-      const at = placeOf(NEAREST + bin / A_DOUBLING);
+      const at = placeOf(NEAREST + bin / BINS_PER_DOUBLING);
       const share = (before[at] ?? 0) - (after[at] ?? 0);
-      if (share >= LEAST_SHARE && shares.push(share) === 1) from = bin;
+      if (share >= MIN_SHARE && shares.push(share) === 1) from = bin;
     }
     return {
       saved: Math.max(0, Math.exp(levels[step] ?? 0) - Math.exp(levels[step + 1] ?? 0)),
@@ -114,17 +116,17 @@ function stepsOf({ ways, wayShare, levels }: KnownCurve, bins: number): Step[] {
  */
 function sharpened(curve: KnownCurve): Float64Array {
   const furthest = Math.log2((curve.ways.at(-1) ?? 1) / curve.wayShare);
-  const bins = clamp(Math.floor((furthest - NEAREST) * A_DOUBLING) + 1, 1, MOST_BINS);
+  const bins = clamp(Math.floor((furthest - NEAREST) * BINS_PER_DOUBLING) + 1, 1, MAX_BINS);
   const steps = stepsOf(curve, bins);
-  const seen = new Float64Array(bins).fill(LEAST_SHARE);
+  const seen = new Float64Array(bins).fill(MIN_SHARE);
   for (const step of steps) addShares(seen, step, 1);
   const costs = new Float64Array(bins).fill(1);
-  const blame = new Float64Array(bins);
+  const correction = new Float64Array(bins);
   for (let round = 0; round < ROUNDS; round++) {
-    blame.fill(0);
-    for (const step of steps) addShares(blame, step, step.saved / explainedBy(costs, step));
+    correction.fill(0);
+    for (const step of steps) addShares(correction, step, step.saved / explainedBy(costs, step));
     for (let bin = 0; bin < bins; bin++)
-      costs[bin] = TINY + ((costs[bin] ?? 0) * (blame[bin] ?? 0)) / (seen[bin] ?? 1);
+      costs[bin] = TINY + ((costs[bin] ?? 0) * (correction[bin] ?? 0)) / (seen[bin] ?? 1);
   }
   return costs;
 }

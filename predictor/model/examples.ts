@@ -9,8 +9,8 @@ import { normalFrom, pick, randomFrom } from '../random.ts';
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 import { FEATURE_COUNT, featuresOf } from './features.ts';
 import { KnownCurve } from './known-curve.ts';
-import type { Lesson } from './network.ts';
-import { chooseWitnesses } from './reference-curves.ts';
+import type { TrainingData } from './network.ts';
+import { chooseReferenceCurves } from './reference-curves.ts';
 import { THRESHOLDS } from './thresholds.ts';
 
 /** The curves of one function or task at several input sizes, all from one machine and profiler. */
@@ -53,13 +53,13 @@ export function makeExamples(families: readonly Family[], count: number, seed: n
 }
 
 /** Builds the training matrices, with one row for each example and way count whose answer is known. */
-export function toLesson(examples: readonly Example[]): Lesson {
+export function toTrainingData(examples: readonly Example[]): TrainingData {
   const inputs: Float32Array[] = [];
   const targets: number[][] = [];
   for (const { known, inputSize, geometry, truth } of examples) {
-    const witnesses = chooseWitnesses(known, inputSize, geometry);
-    if (witnesses === null) continue;
-    const { values } = featuresOf(witnesses, inputSize, geometry);
+    const references = chooseReferenceCurves(known, inputSize, geometry);
+    if (references === null) continue;
+    const { values } = featuresOf(references, inputSize, geometry);
     for (const [row, level] of truth.entries()) {
       if (Number.isNaN(level)) continue;
       inputs.push(values.subarray(row * FEATURE_COUNT, (row + 1) * FEATURE_COUNT));
@@ -99,13 +99,13 @@ function makeExample(family: Family, random: () => number): Example | null {
           ? others.slice(0, 2)
           : [target, ...others.slice(0, 1)];
   const known = shown.map((curve) => reveal(curve === target ? target : view(curve), geometry));
-  if (random() < RAN_SHARE) known.push(ranAt(asked, geometry));
+  if (random() < RAN_SHARE) known.push(unprofiledRun(asked, geometry));
   const evidence = random() < FOOTPRINT_SHARE ? known : known.map(({ pages: _, ...curve }) => curve);
   return { known: evidence, inputSize: asked.inputSize, geometry, truth };
 }
 
 /** Simulates an unprofiled run without enforced ways, which gives only a duration and a footprint. */
-export const ranAt = (
+export const unprofiledRun = (
   { inputSize, wayBytes, pages }: Pick<MeasuredCurve, 'inputSize' | 'wayBytes' | 'pages'>,
   { ways }: CacheGeometry,
 ): MeasuredCurve => ({
@@ -121,9 +121,9 @@ export const ranAt = (
 function pickWays({ geometry, curves }: Family, random: () => number): number {
   const all = geometry.ways;
   if (random() < 0.5) return all;
-  const told = Math.max(all, ...curves.flatMap(({ points }) => points.map(({ ways }) => ways)));
+  const maxWays = Math.max(all, ...curves.flatMap(({ points }) => points.map(({ ways }) => ways)));
   const [least, most] =
-    random() < 0.5 ? [Math.min(FEWEST_WAYS, all), all] : [all, Math.min(LARGEST * all, told)];
+    random() < 0.5 ? [Math.min(FEWEST_WAYS, all), all] : [all, Math.min(LARGEST * all, maxWays)];
   return least + Math.floor(random() * (most - least + 1));
 }
 

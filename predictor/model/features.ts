@@ -6,14 +6,14 @@
  */
 
 import type { CacheGeometry } from '../types.ts';
-import { byDistances, OF_DISTANCES } from './by-distances.ts';
+import { byDistances, DISTANCE_COLUMNS } from './by-distances.ts';
 import { byHierarchy, HIERARCHY_COLUMNS } from './by-hierarchy.ts';
-import { byFootprints, byOwnFootprint, OF_FOOTPRINTS, OWN_FOOTPRINT_COLUMNS } from './footprints.ts';
+import { byFootprints, byOwnFootprint, FOOTPRINT_COLUMNS, OWN_FOOTPRINT_COLUMNS } from './footprints.ts';
 import { DECIDING, decidingPowers, type Growth, growthBetween, levelByLaw } from './growth.ts';
 import type { KnownCurve, Level } from './known-curve.ts';
 import type { Matrix } from './network.ts';
-import type { Witnesses } from './reference-curves.ts';
-import { clamp, loudness } from './scales.ts';
+import type { ReferenceCurves } from './reference-curves.ts';
+import { clamp, scaleSlowdown } from './scales.ts';
 import type { ModelWeights } from './weights-file.ts';
 
 /** Increase this whenever the columns change, so that incompatible weights are refused. */
@@ -26,15 +26,15 @@ const NEEDS = [0.02, 0.05, 0.2];
 const OUTLINE = 3 * NEEDS.length + 2;
 
 /** The numbers of columns that all rows share: for the first curve, and for the second curve and the pair. */
-const OF_QUESTION = 11 + OUTLINE + 1;
-const OF_PAIR = OUTLINE + POWERS.length + 5;
+const SHARED_COLUMNS = 11 + OUTLINE + 1;
+const SHARED_PAIR_COLUMNS = OUTLINE + POWERS.length + 5;
 /** The numbers of columns that depend on the way count: for the first curve, and for the second curve and the pair. */
-const OF_WAYS = 3 * POWERS.length + DECIDING + 4 + 2 * LINE_POWERS.length;
-const OF_WAYS_BY_PAIR = 3 * POWERS.length + DECIDING + 6;
+const WAY_COLUMNS = 3 * POWERS.length + DECIDING + 4 + 2 * LINE_POWERS.length;
+const WAY_PAIR_COLUMNS = 3 * POWERS.length + DECIDING + 6;
 /** Version 3 added the columns of footprints at the end, and version 4 those of distances at both ends. */
-export const FEATURE_COUNT_2 = OF_QUESTION + OF_PAIR + OF_WAYS + OF_WAYS_BY_PAIR;
-export const FEATURE_COUNT_3 = FEATURE_COUNT_2 + OF_FOOTPRINTS;
-const FEATURE_COUNT_4 = OF_DISTANCES.shared + FEATURE_COUNT_3 + OF_DISTANCES.byWays;
+export const FEATURE_COUNT_2 = SHARED_COLUMNS + SHARED_PAIR_COLUMNS + WAY_COLUMNS + WAY_PAIR_COLUMNS;
+export const FEATURE_COUNT_3 = FEATURE_COUNT_2 + FOOTPRINT_COLUMNS;
+const FEATURE_COUNT_4 = DISTANCE_COLUMNS.shared + FEATURE_COUNT_3 + DISTANCE_COLUMNS.byWays;
 /** Version 5 appended the sharpness of both curves, the hierarchy and the first curve's own footprint. */
 export const FEATURE_COUNT = FEATURE_COUNT_4 + 2 + HIERARCHY_COLUMNS + OWN_FOOTPRINT_COLUMNS;
 const OLDER_COUNTS: Readonly<Record<number, number>> = {
@@ -50,7 +50,7 @@ export function upgraded(weights: ModelWeights): ModelWeights {
   const padded = (array: Float32Array, value = 0): Float32Array => {
     const aColumn = array.length / mean.length;
     const longer = new Float32Array(FEATURE_COUNT * aColumn).fill(value);
-    longer.set(array, featureVersion < 4 ? OF_DISTANCES.shared * aColumn : 0);
+    longer.set(array, featureVersion < 4 ? DISTANCE_COLUMNS.shared * aColumn : 0);
     return longer;
   };
   return {
@@ -83,7 +83,7 @@ function viewOf(curve: KnownCurve, size: number, all: number): View {
 
 /** Returns one row for each of 1..ways - 1 ways. The columns of a missing second curve or footprint are 0. */
 export function featuresOf(
-  { first, second, pages }: Witnesses,
+  { first, second, pages }: ReferenceCurves,
   inputSize: number,
   geometry: CacheGeometry,
 ): Matrix {
@@ -94,7 +94,7 @@ export function featuresOf(
   const sharp = byDistances({ first, second, pages }, size, geometry.ways, pair?.growth.power);
   const shared = sharp.shared.concat(
     ofQuestion(view, size, geometry),
-    pair ? ofPair(pair, geometry) : zeros(OF_PAIR),
+    pair ? ofPair(pair, geometry) : zeros(SHARED_PAIR_COLUMNS),
   );
   const byFirst = byWays(view);
   const byPair = pair && byWaysOfPair(pair);
@@ -107,9 +107,9 @@ export function featuresOf(
     const start = row * FEATURE_COUNT;
     values.set(shared, start);
     values.set(byFirst(row + 1), start + shared.length);
-    if (byPair) values.set(byPair(row + 1), start + shared.length + OF_WAYS);
-    if (byPages) values.set(byPages(row + 1), start + OF_DISTANCES.shared + FEATURE_COUNT_2);
-    values.set(sharp.byWays(row + 1), start + OF_DISTANCES.shared + FEATURE_COUNT_3);
+    if (byPair) values.set(byPair(row + 1), start + shared.length + WAY_COLUMNS);
+    if (byPages) values.set(byPages(row + 1), start + DISTANCE_COLUMNS.shared + FEATURE_COUNT_2);
+    values.set(sharp.byWays(row + 1), start + DISTANCE_COLUMNS.shared + FEATURE_COUNT_3);
     values.set(cliffs.concat(recorded(row + 1), ownFootprint(row + 1)), start + FEATURE_COUNT_4);
   }
   return { rows, columns: FEATURE_COUNT, values, shared: shared.length };
@@ -138,7 +138,7 @@ function ofQuestion({ curve, ratio }: View, size: number, geometry: CacheGeometr
     (kneeBytes - 2 * units) / 8,
     curve.inputSize === size ? 1 : 0,
     curve.ways.length / 16,
-    loudness(curve.levels[0] ?? 0),
+    scaleSlowdown(curve.levels[0] ?? 0),
     Math.log2(knee / all),
     ...outline(curve, geometry),
     steepness(curve),
@@ -153,7 +153,11 @@ function outline(curve: KnownCurve, { ways: all, wayBytes }: CacheGeometry): num
     const bytes = Math.log2(ways * wayBytes);
     return [Math.log2(ways / all), (bytes - units) / 8, (bytes - 2 * units) / 8];
   });
-  return [...needs, loudness((curve.levels[0] ?? 0) - curve.end), loudness(curve.middleAt(all) - curve.end)];
+  return [
+    ...needs,
+    scaleSlowdown((curve.levels[0] ?? 0) - curve.end),
+    scaleSlowdown(curve.middleAt(all) - curve.end),
+  ];
 }
 
 /** 0 for a cliff, and negative for a gradual slope. */
@@ -200,8 +204,8 @@ function mismatches(first: KnownCurve, second: KnownCurve, all: number): number[
     const full = first.middleAt(all * shift);
     let sum = 0;
     for (let ways = 1; ways < all; ways++) {
-      const expected = loudness(first.middleAt(ways * shift) - full);
-      sum += Math.abs(expected - loudness(second.middleAt(ways)));
+      const expected = scaleSlowdown(first.middleAt(ways * shift) - full);
+      sum += Math.abs(expected - scaleSlowdown(second.middleAt(ways)));
     }
     return sum / (all - 1);
   });
@@ -231,7 +235,7 @@ function byWaysOfPair({ first, second, growth, law }: Pair): ByWays {
   return (ways) => {
     const [level, otherLevel] = [own(ways), other(ways)];
     const between = share * level + (1 - share) * otherLevel;
-    const levels = [level, otherLevel, between, law(ways) - full].map(loudness);
+    const levels = [level, otherLevel, between, law(ways) - full].map(scaleSlowdown);
     const [deciding = [], otherDeciding = []] = [first.deciding[ways - 1], second.deciding[ways - 1]];
     const spare = [deciding, otherDeciding].map((powers) => (powers[1] ?? 0) - power);
     return shifted(ways).concat(otherDeciding, levels, spare);
@@ -258,7 +262,7 @@ function shiftedBy(
   return (ways) => {
     const columns: number[] = [];
     for (const { shift, full } of shifts) {
-      for (const level of read(curve.at(ways * shift))) columns.push(loudness(level - full));
+      for (const level of read(curve.at(ways * shift))) columns.push(scaleSlowdown(level - full));
     }
     return columns;
   };

@@ -4,14 +4,14 @@
  */
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 import type { KnownCurve } from './known-curve.ts';
-import { clamp, loudness } from './scales.ts';
+import { clamp, scaleSlowdown } from './scales.ts';
 
 /** The base page size of CPUs that support cache partitioning. */
 export const PAGE_BYTES = 4096;
 /** The number of footprint columns per row. */
-export const OF_FOOTPRINTS = 10;
+export const FOOTPRINT_COLUMNS = 10;
 /** A working set is assumed never to shrink below this fraction of what the curve shows. */
-const LEAST_SHARE = 0.05;
+const MIN_SHARE = 0.05;
 
 /** Footprints are extrapolated up to this factor beyond the sizes that have run. */
 const FURTHEST = 2;
@@ -48,7 +48,7 @@ export function byFootprints(
   const cache = Math.log2(all * wayBytes);
   // The growth in ways. Taking the difference removes constant parts, such as an interpreter.
   const more = ((pages - first.pages) * PAGE_BYTES) / wayBytes;
-  const needed = Math.max(LEAST_SHARE, 1 + more / first.waysFor(0.05));
+  const needed = Math.max(MIN_SHARE, 1 + more / first.waysFor(0.05));
   const shared = [
     1,
     clamp((asked - known) / Math.log2(size / first.inputSize), -1, 4),
@@ -61,7 +61,7 @@ export function byFootprints(
   const levels = [
     levelBy(first, all, (ways) => (ways * (first.pages ?? pages)) / pages),
     levelBy(first, all, (ways) => ways / needed),
-    levelBy(first, all, (ways) => Math.max(LEAST_SHARE, ways - more)),
+    levelBy(first, all, (ways) => Math.max(MIN_SHARE, ways - more)),
   ];
   return (ways) => shared.concat(levels.map((level) => level(ways)));
 }
@@ -90,5 +90,5 @@ export function byOwnFootprint(
 /** @param from maps a way count at the requested size to the equivalent way count of the measured curve */
 function levelBy(curve: KnownCurve, all: number, from: (ways: number) => number): (ways: number) => number {
   const full = curve.middleAt(from(all));
-  return (ways) => loudness(curve.middleAt(from(ways)) - full);
+  return (ways) => scaleSlowdown(curve.middleAt(from(ways)) - full);
 }

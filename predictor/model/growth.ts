@@ -3,13 +3,13 @@
  * way count would be too small. Pure.
  */
 import type { KnownCurve } from './known-curve.ts';
-import { clamp, loudness } from './scales.ts';
+import { clamp, scaleSlowdown } from './scales.ts';
 
 /** Powers from 0 to this one are tried, in steps of 1/8. */
-const MOST_POWER = 3;
-const TRIED = Array.from({ length: 8 * MOST_POWER + 1 }, (_, i) => i / 8);
+const MAX_POWER = 3;
+const TRIED = Array.from({ length: 8 * MAX_POWER + 1 }, (_, i) => i / 8);
 /** The value for a way count at which none of the tried powers is decisive. */
-const NO_POWER = MOST_POWER + 0.5;
+const NO_POWER = MAX_POWER + 0.5;
 
 /** The log slowdowns above which a way count is considered too small. */
 const TOO_SLOW: readonly number[] = [0.02, 0.05, 0.15];
@@ -56,12 +56,12 @@ export function growthBetween(first: KnownCurve, second: KnownCurve, all: number
   const step = second.inputSize / first.inputSize;
   const compared: { ways: number; level: number }[] = [];
   for (let ways = 1; ways <= COMPARED_CACHES * all; ways *= COMPARED_STEP)
-    compared.push({ ways, level: loudness(second.middleAt(ways) - second.end) });
+    compared.push({ ways, level: scaleSlowdown(second.middleAt(ways) - second.end) });
   const mismatches = TRIED.map((power) => {
     const shift = step ** -power;
     let sum = 0;
     for (const { ways, level } of compared)
-      sum += Math.abs(loudness(first.middleAt(ways * shift) - first.end) - level);
+      sum += Math.abs(scaleSlowdown(first.middleAt(ways * shift) - first.end) - level);
     return sum / compared.length;
   });
   const mismatch = Math.min(...mismatches);
@@ -83,7 +83,7 @@ export function levelByLaw(first: KnownCurve, second: KnownCurve, size: number):
   const from = Math.log(size / first.inputSize) / step > 1 ? second : first;
   const needed = LEVELS.map((level) => {
     const growth = Math.log(second.waysFor(level) / first.waysFor(level)) / step;
-    return from.waysFor(level) * (size / from.inputSize) ** clamp(growth, 0, MOST_POWER);
+    return from.waysFor(level) * (size / from.inputSize) ** clamp(growth, 0, MAX_POWER);
   });
   return (ways) => {
     const reached = needed.findIndex((each) => each <= ways);

@@ -10,8 +10,8 @@ import {
 } from '../types.ts';
 import { FEATURE_COUNT, FEATURE_VERSION, featuresOf, upgraded } from './features.ts';
 import { PlainNetworks } from './plain-network.ts';
-import { believe } from './postprocess.ts';
-import { chooseWitnesses, type Witnesses } from './reference-curves.ts';
+import { postprocess } from './postprocess.ts';
+import { chooseReferenceCurves, type ReferenceCurves } from './reference-curves.ts';
 import type { ModelWeights } from './weights-file.ts';
 
 /** A task without a benchmark still gets a prediction if this share of the ways is very likely to be enough. */
@@ -40,20 +40,20 @@ export class ModelPredictor {
       return NOTHING_KNOWN;
     // Runs without enforced ways give a duration, but almost no information about the cache.
     if (!known.some((curve) => isBenchmark(curve) || seesCache(curve))) return NOTHING_KNOWN;
-    const witnesses = chooseWitnesses(known, inputSize, geometry);
-    if (witnesses === null) return NOTHING_KNOWN;
+    const references = chooseReferenceCurves(known, inputSize, geometry);
+    if (references === null) return NOTHING_KNOWN;
     const { thresholds } = this.#weights;
-    const features = featuresOf(witnesses, inputSize, geometry);
+    const features = featuresOf(references, inputSize, geometry);
     const probabilities = features.rows === 0 ? new Float32Array() : this.#networks.probabilities(features);
-    const { first } = witnesses;
+    const { first } = references;
     const measured = first.inputSize === Math.max(1, inputSize) ? first : null;
-    const believed = believe(probabilities, thresholds, measured);
-    const mode = modeOf(known, inputSize, believed);
+    const predicted = postprocess(probabilities, thresholds, measured);
+    const mode = modeOf(known, inputSize, predicted);
     if (mode === 'INOP') return NOTHING_KNOWN;
     return {
       mode,
-      ...believed,
-      fullCacheSeconds: fullSeconds(witnesses, inputSize),
+      ...predicted,
+      fullCacheSeconds: fullSeconds(references, inputSize),
       isSimulated: first.isSimulated,
     };
   }
@@ -80,7 +80,7 @@ function modeOf(
  * Extrapolates the time with the power that fits the two curves, or linearly from one curve. The result is only
  * displayed, and affects no decision.
  */
-function fullSeconds({ first, second }: Witnesses, inputSize: number): number {
+function fullSeconds({ first, second }: ReferenceCurves, inputSize: number): number {
   const steps = Math.log(Math.max(1, inputSize) / first.inputSize);
   if (steps === 0) return first.fullSeconds;
   const growth =

@@ -39,7 +39,7 @@ export interface FitOptions {
 }
 
 /** Training data: normalized inputs, and for each row whether its slowdown exceeds each threshold (0 or 1). */
-export interface Lesson {
+export interface TrainingData {
   readonly inputs: Matrix;
   readonly targets: Matrix;
 }
@@ -52,7 +52,7 @@ export interface Lesson {
  */
 export async function fitNetwork(
   start: Network,
-  lessonAt: (step: number) => Lesson,
+  dataAt: (step: number) => TrainingData,
   options: FitOptions,
   dependencies: { readonly tf: Tf; readonly random: () => number; readonly signal?: AbortSignal | undefined },
 ): Promise<Network> {
@@ -65,7 +65,7 @@ export async function fitNetwork(
   for (let step = 0; step < options.steps && !signal?.aborted; step++) {
     // Yield to the event loop, or the signal could never be aborted.
     if (signal) await setImmediate();
-    const batch = drawBatch(lessonAt(step), options.batchSize, random);
+    const batch = drawBatch(dataAt(step), options.batchSize, random);
     const rate = options.learningRate * schedule(step / options.steps);
     (optimizer as unknown as { learningRate: number }).learningRate = rate;
     const decay = 1 - options.weightDecay * schedule(step / options.steps);
@@ -100,7 +100,7 @@ interface Variables {
   readonly bias: core.Variable<core.Rank.R1>;
 }
 
-function gradientsOf(layers: readonly Variables[], batch: Lesson, tf: Tf): NamedTensor[] {
+function gradientsOf(layers: readonly Variables[], batch: TrainingData, tf: Tf): NamedTensor[] {
   const { rows } = batch.inputs;
   const signals: core.Tensor2D[] = [tf.tensor2d(batch.inputs.values, [rows, batch.inputs.columns])];
   for (const [depth, { weights, bias }] of layers.entries()) {
@@ -126,7 +126,7 @@ function gradientsOf(layers: readonly Variables[], batch: Lesson, tf: Tf): Named
   return gradients;
 }
 
-function drawBatch({ inputs, targets }: Lesson, size: number, random: () => number): Lesson {
+function drawBatch({ inputs, targets }: TrainingData, size: number, random: () => number): TrainingData {
   const x = new Float32Array(size * inputs.columns);
   const y = new Float32Array(size * targets.columns);
   for (let row = 0; row < size; row++) {

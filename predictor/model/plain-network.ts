@@ -30,7 +30,7 @@ export class PlainNetworks {
 
   /** Returns the probabilities for each input row, averaged over the ensemble. */
   probabilities({ rows, columns, values, shared = 0 }: Matrix): Float32Array {
-    this.#makeRoom(rows, columns);
+    this.#growBuffers(rows, columns);
     const inputs = this.#inputs;
     for (let i = 0; i < rows * columns; i++) {
       const column = i % columns;
@@ -57,10 +57,10 @@ export class PlainNetworks {
     }
   }
 
-  #makeRoom(rows: number, columns: number): void {
+  #growBuffers(rows: number, columns: number): void {
     if (this.#inputs.length < rows * columns) this.#inputs = new Float32Array(rows * columns);
-    const room = rows * this.#widest;
-    if (this.#signals[0].length < room) this.#signals = [new Float32Array(room), new Float32Array(room)];
+    const size = rows * this.#widest;
+    if (this.#signals[0].length < size) this.#signals = [new Float32Array(size), new Float32Array(size)];
   }
 }
 
@@ -70,15 +70,15 @@ export class PlainNetworks {
  */
 function laidOut({ inputs, outputs, weights, bias }: DenseLayer, depth: number): DenseLayer {
   const width = depth === 0 ? inputs : padded(inputs);
-  const turned = new Float32Array(padded(outputs) * width);
+  const transposed = new Float32Array(padded(outputs) * width);
   for (let input = 0; input < inputs; input++) {
     for (let output = 0; output < outputs; output++) {
-      turned[output * width + input] = weights[input * outputs + output] ?? 0;
+      transposed[output * width + input] = weights[input * outputs + output] ?? 0;
     }
   }
   const offsets = new Float32Array(padded(outputs));
   offsets.set(bias);
-  return { inputs: width, outputs: offsets.length, weights: turned, bias: offsets };
+  return { inputs: width, outputs: offsets.length, weights: transposed, bias: offsets };
 }
 
 const padded = (count: number): number => Math.ceil(count / LANES) * LANES;

@@ -5,18 +5,18 @@ import type { KnownCurve } from './known-curve.ts';
 
 const LEVELS = [0.05, 0.25, 0.5, 0.75, 0.9, 0.95];
 /** A curve whose weight has decayed below this, after a change of behaviour, no longer constrains the prediction. */
-const FACT_WEIGHT = 0.5;
+const MIN_BINDING_WEIGHT = 0.5;
 
 /**
  * @param probabilities the probability of exceeding each threshold, with one row for each of 1..ways - 1 ways
  * @param measured the curve at the requested input size, or null if that size was not measured
  */
-export function believe(
+export function postprocess(
   probabilities: Float32Array,
   thresholds: readonly number[],
   measured: KnownCurve | null,
 ): Pick<Prediction, 'slowdown' | 'quantiles' | 'tail'> {
-  const facts = measured?.seesCache && measured.weight >= FACT_WEIGHT ? measured : null;
+  const facts = measured?.seesCache && measured.weight >= MIN_BINDING_WEIGHT ? measured : null;
   const tail = toTail(probabilities, thresholds, facts);
   const all = tail.exceeds.length;
   const within = (slowdown: number, ways: number): number => {

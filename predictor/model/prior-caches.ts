@@ -1,6 +1,6 @@
 /** The caches on which synthetic functions run. Pure. */
 import { BIN_BYTES, MissOdds, privateBytes } from '../hierarchy/miss-odds.ts';
-import { MOST_DEPTH, waysToTell } from '../onepass/counts.ts';
+import { MAX_DEPTH, simulatedWayCounts } from '../onepass/counts.ts';
 import { pick } from '../random.ts';
 import type { CacheGeometry } from '../types.ts';
 
@@ -30,7 +30,7 @@ export function drawCache(random: () => number): SyntheticCache {
   const isByAddress = random() < BY_ADDRESS_SHARE;
   const scatter = pick([0, 0, 0.2, 0.5], random);
   const table = MissOdds.of(geometry);
-  const missOdds = waysToTell(geometry.ways, isByAddress ? geometry.ways : MOST_DEPTH).map((ways) => ({
+  const missOdds = simulatedWayCounts(geometry.ways, isByAddress ? geometry.ways : MAX_DEPTH).map((ways) => ({
     ways,
     odds: isByAddress ? cliff({ ...geometry, ways }, scatter) : table.llc(ways),
   }));

@@ -44,7 +44,7 @@ interface Program {
   /** Bytes that it touches for each byte of its data. */
   readonly touched: number;
   /** The log noise of each size around the power laws, which models table resizing and garbage collection. */
-  readonly unrest: number;
+  readonly noise: number;
 }
 
 /** The same seed gives the same functions. */
@@ -89,7 +89,7 @@ function drawProgram(cache: number, random: () => number): Program {
   const power = kind < 0.75 ? 1 : kind < 0.98 ? 2 : 3;
   const shape = (): number =>
     random() < (isInterpreted ? 0.3 : 0.5) ? between(8, SWEEP, random) : between(0.15, 3, random);
-  const loudest = isInterpreted ? between(0.02, 0.8, random) : between(0.04, 6, random);
+  const mainCost = isInterpreted ? between(0.02, 0.8, random) : between(0.04, 6, random);
   const part = (own: Pick<Part, 'fixedBytes' | 'bytes' | 'growth' | 'cost'>): Part => ({
     ...own,
     shape: shape(),
@@ -99,9 +99,9 @@ function drawProgram(cache: number, random: () => number): Program {
   const fixedUnit = KIB * (random() < 0.6 ? 1 : (cache / (2048 * KIB)) ** Math.sqrt(random()));
   const fixedBytes = fixedUnit * (isInterpreted ? between(10, 300, random) : between(1, 30, random));
   const parts: Part[] = [];
-  if (random() < 0.93) parts.push(part({ fixedBytes, bytes: cache, growth: 1, cost: loudest }));
+  if (random() < 0.93) parts.push(part({ fixedBytes, bytes: cache, growth: 1, cost: mainCost }));
   while (random() < 0.5) {
-    const [bytes, cost] = [cache * between(0.03, 3, random), loudest * between(0.05, 1.5, random)];
+    const [bytes, cost] = [cache * between(0.03, 3, random), mainCost * between(0.05, 1.5, random)];
     parts.push(part({ fixedBytes, bytes, cost, growth: pick([0, 0, 0.5, 1, 1, 1, 1, 1], random) }));
   }
   if (isInterpreted) {
@@ -132,19 +132,19 @@ function drawProgram(cache: number, random: () => number): Program {
     },
     effort: pick([0, 0.5, 1, 1], random),
     touched: random() < 0.6 ? 1 : between(1, 4, random),
-    unrest: isInterpreted ? between(0.02, 0.15, random) : between(0.005, 0.08, random),
+    noise: isInterpreted ? between(0.02, 0.15, random) : between(0.005, 0.08, random),
   };
 }
 
 /** @returns for each of `BIN_BYTES`, the cost if its accesses miss, relative to the cache-independent work */
 function execute(
-  { power, unitBytes, parts, start, effort, touched, unrest }: Program,
+  { power, unitBytes, parts, start, effort, touched, noise }: Program,
   inputSize: number,
   { ways, wayBytes }: CacheGeometry,
   random: () => number,
 ): { readonly costs: Float64Array; readonly pages: number } {
   const normal = normalFrom(random);
-  const about = (value: number): number => value * Math.exp(unrest * normal());
+  const about = (value: number): number => value * Math.exp(noise * normal());
   const data = about(unitBytes * inputSize ** power);
   const filled = data / (ways * wayBytes);
   const bytesOf = (part: Part): number => part.fixedBytes + part.bytes * filled ** part.growth;

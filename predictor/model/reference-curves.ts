@@ -4,7 +4,7 @@ import { pagesAt } from './footprints.ts';
 import { KnownCurve } from './known-curve.ts';
 
 /** The reference curves of a prediction: those at the nearest input size and at one more. */
-export interface Witnesses {
+export interface ReferenceCurves {
   readonly first: KnownCurve;
   readonly second: KnownCurve | null;
   /** The program's pages at the requested size, estimated from its runs. Null if unknown. */
@@ -16,11 +16,11 @@ export interface Witnesses {
  * the other side of the requested size, because interpolation is safer than extrapolation. Returns null without
  * curves.
  */
-export function chooseWitnesses(
+export function chooseReferenceCurves(
   known: readonly MeasuredCurve[],
   inputSize: number,
   geometry: CacheGeometry,
-): Witnesses | null {
+): ReferenceCurves | null {
   const best = new Map<number, KnownCurve>();
   for (const curve of known) {
     const candidate = KnownCurve.of(curve, geometry);
@@ -38,9 +38,9 @@ export function chooseWitnesses(
       left.inputSize - right.inputSize,
   );
   if (first === undefined) return null;
-  const seeing = others.filter((curve) => curve.seesCache);
-  const across = seeing.find((curve) => (curve.inputSize - size) * (first.inputSize - size) < 0);
-  return { first, second: across ?? seeing[0] ?? null, pages: pagesAt(known, inputSize) };
+  const cacheAware = others.filter((curve) => curve.seesCache);
+  const across = cacheAware.find((curve) => (curve.inputSize - size) * (first.inputSize - size) < 0);
+  return { first, second: across ?? cacheAware[0] ?? null, pages: pagesAt(known, inputSize) };
 }
 
 const merit = ({ seesCache, weight, ways }: KnownCurve): number =>

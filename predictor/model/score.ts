@@ -7,7 +7,7 @@ import { ModelPredictor } from './model-predictor.ts';
 import type { ModelWeights } from './weights-file.ts';
 
 /** Probabilities are clamped, so that one confident mistake cannot dominate the loss. */
-const LEAST_PROBABILITY = 1e-3;
+const MIN_PROBABILITY = 1e-3;
 
 export function scoreOf(weights: ModelWeights, questions: readonly Example[]): ModelScore {
   const predictor = new ModelPredictor(weights);
@@ -47,4 +47,4 @@ export function scoreOf(weights: ModelWeights, questions: readonly Example[]): M
   };
 }
 
-const clamp = (value: number): number => Math.min(1 - LEAST_PROBABILITY, Math.max(LEAST_PROBABILITY, value));
+const clamp = (value: number): number => Math.min(1 - MIN_PROBABILITY, Math.max(MIN_PROBABILITY, value));

@@ -5,9 +5,9 @@
 import { projected } from '../hierarchy/simulation.ts';
 import { hash, randomFrom } from '../random.ts';
 import { seesCache, type TrainingRequest, type TrainingResult, type TrainingTask } from '../types.ts';
-import { type Example, type Family, makeExamples, toLesson } from './examples.ts';
+import { type Example, type Family, makeExamples, toTrainingData } from './examples.ts';
 import { FEATURE_COUNT, FEATURE_VERSION, upgraded } from './features.ts';
-import { type FitOptions, fitNetwork, type Lesson, randomNetwork } from './network.ts';
+import { type FitOptions, fitNetwork, randomNetwork, type TrainingData } from './network.ts';
 import { syntheticFamilies } from './prior.ts';
 import { scoreOf } from './score.ts';
 import type { TensorBackend } from './tensor-backend.ts';
@@ -62,7 +62,7 @@ const FURTHER: FurtherOptions = {
   fit: { steps: 600, batchSize: 256, learningRate: 3e-4, weightDecay: 3e-5 },
 };
 /** The mean number of examples per synthetic function. */
-const QUESTIONS_A_FUNCTION = 4;
+const QUESTIONS_PER_FUNCTION = 4;
 const JUDGED_QUESTIONS = 400;
 /** The share of tasks that are held out of a training to score it. */
 const HELD_OUT_SHARE = 1 / 4;
@@ -80,22 +80,22 @@ export async function trainPrior(
   { lessons, questions, fit }: PriorOptions = PRIOR,
 ): Promise<ModelWeights> {
   const { backend, onLesson } = dependencies;
-  const draw = (number: number): Lesson => {
+  const draw = (number: number): TrainingData => {
     onLesson?.(number, lessons);
-    return toLesson(syntheticExamples(questions, hash(seed, `lesson ${number}`)));
+    return toTrainingData(syntheticExamples(questions, hash(seed, `lesson ${number}`)));
   };
   const initial = dependencies.initial && upgraded(dependencies.initial);
   const first = draw(1);
   const { mean, deviation } = initial ?? momentsOf(first);
   let current = { number: 1, lesson: scale(first, mean, deviation) };
-  const lessonAt = (step: number): Lesson => {
+  const dataAt = (step: number): TrainingData => {
     const number = 1 + Math.floor((step * lessons) / fit.steps);
     if (number > current.number) current = { number, lesson: scale(draw(number), mean, deviation) };
     return current.lesson;
   };
   const random = randomFrom(hash(seed, 'prior'));
   const start = initial?.ensemble[0] ?? randomNetwork([FEATURE_COUNT, ...HIDDEN, THRESHOLDS.length], random);
-  const ensemble = [await fitNetwork(start, lessonAt, fit, { tf: backend.tf, random })];
+  const ensemble = [await fitNetwork(start, dataAt, fit, { tf: backend.tf, random })];
   return { featureVersion: FEATURE_VERSION, thresholds: THRESHOLDS, mean, deviation, ensemble };
 }
 
@@ -115,17 +115,21 @@ async function fitFurther(
   { fit, seed }: { readonly fit: FitOptions; readonly seed: number },
   { backend: { tf }, signal }: FitDependencies,
 ): Promise<ModelWeights> {
-  const lesson = scale(toLesson(examples), before.mean, before.deviation);
+  const data = scale(toTrainingData(examples), before.mean, before.deviation);
   const ensemble = [];
   for (const [i, network] of before.ensemble.entries()) {
     const random = randomFrom(hash(seed, `network ${i}`));
-    ensemble.push(await fitNetwork(network, () => lesson, fit, { tf, random, signal }));
+    ensemble.push(await fitNetwork(network, () => data, fit, { tf, random, signal }));
   }
   return { ...before, ensemble };
 }
 
 const syntheticExamples = (count: number, seed: number): Example[] =>
-  makeExamples(syntheticFamilies(Math.ceil(count / QUESTIONS_A_FUNCTION), seed), count, hash(seed, 'asked'));
+  makeExamples(
+    syntheticFamilies(Math.ceil(count / QUESTIONS_PER_FUNCTION), seed),
+    count,
+    hash(seed, 'asked'),
+  );
 
 /** Returns `count` examples from `families`, and as many from synthetic functions. */
 const mixedExamples = (families: readonly Family[], count: number, seed: number): Example[] => [
@@ -196,7 +200,10 @@ function familiesOf({ taskId, curves }: TrainingTask): Family[] {
   });
 }
 
-function momentsOf({ inputs }: Lesson): { readonly mean: Float32Array; readonly deviation: Float32Array } {
+function momentsOf({ inputs }: TrainingData): {
+  readonly mean: Float32Array;
+  readonly deviation: Float32Array;
+} {
   const { rows, columns, values } = inputs;
   const mean = new Float32Array(columns);
   const deviation = new Float32Array(columns);
@@ -213,13 +220,13 @@ function momentsOf({ inputs }: Lesson): { readonly mean: Float32Array; readonly 
   return { mean, deviation };
 }
 
-function scale(lesson: Lesson, mean: Float32Array, deviation: Float32Array): Lesson {
-  const { columns, values } = lesson.inputs;
+function scale(data: TrainingData, mean: Float32Array, deviation: Float32Array): TrainingData {
+  const { columns, values } = data.inputs;
   const scaled = new Float32Array(values.length);
   for (let start = 0; start < values.length; start += columns) {
     for (let column = 0; column < columns; column++)
       scaled[start + column] =
         ((values[start + column] ?? 0) - (mean[column] ?? 0)) / (deviation[column] ?? 1);
   }
-  return { ...lesson, inputs: { ...lesson.inputs, values: scaled } };
+  return { ...data, inputs: { ...data.inputs, values: scaled } };
 }

@@ -9,14 +9,14 @@ export interface TrainingOrder {
   readonly request: TrainingRequest;
 }
 
-const GIVEN_UP = fail('the training was cancelled');
+const CANCELLED = fail('the training was cancelled');
 
 /** The thread has exited when this settles, which happens soon after an abort. */
 export async function trainInThread(
   order: TrainingOrder,
   signal: AbortSignal,
 ): Promise<Outcome<TrainingResult, string>> {
-  if (signal.aborted) return GIVEN_UP;
+  if (signal.aborted) return CANCELLED;
   // Node runs the TypeScript source directly. In a build, the compiled worker is beside the bundle.
   const file = import.meta.url.endsWith('.ts') ? './training-worker.ts' : './training-worker.js';
   const worker = new Worker(new URL(file, import.meta.url), {
@@ -26,15 +26,15 @@ export async function trainInThread(
   });
   worker.unref();
   const answered = Promise.withResolvers<Outcome<TrainingResult, string>>();
-  const giveUp = (): void => answered.resolve(GIVEN_UP);
-  signal.addEventListener('abort', giveUp, { once: true });
+  const cancel = (): void => answered.resolve(CANCELLED);
+  signal.addEventListener('abort', cancel, { once: true });
   worker.on('message', answered.resolve);
   worker.on('error', (error) => answered.resolve(fail(`the training thread failed: ${error.message}`)));
   worker.on('exit', () => answered.resolve(fail('the training thread exited')));
   try {
     return await answered.promise;
   } finally {
-    signal.removeEventListener('abort', giveUp);
+    signal.removeEventListener('abort', cancel);
     await worker.terminate();
   }
 }

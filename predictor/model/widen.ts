@@ -9,12 +9,12 @@ import type { Prediction, Quantile } from '../types.ts';
  * @param error the standard deviation of the slowdown that misses do not explain
  */
 export function widened(
-  believed: Pick<Prediction, 'slowdown' | 'quantiles'>,
+  prediction: Pick<Prediction, 'slowdown' | 'quantiles'>,
   spread: number,
   error: number,
 ): Quantile[] {
-  const medians = quantileCurve(believed, 0.5);
-  return believed.quantiles.map(({ level, slowdown }) => {
+  const medians = quantileCurve(prediction, 0.5);
+  return prediction.quantiles.map(({ level, slowdown }) => {
     const byPrice = spread * normalQuantile(level);
     const widen = (value: number, at: number): number => {
       const median = (medians[at] ?? value) - 1;

@@ -9,9 +9,9 @@ import { LINE_BYTES } from '../cachegrind.ts';
 import type { CacheGeometry } from '../types.ts';
 
 /** The greatest LRU stack depth that the tool can record. */
-export const MOST_DEPTH = 128;
+export const MAX_DEPTH = 128;
 /** A program that starts more processes than this is not a plausible function. */
-const MOST_PROCESSES = 10_000;
+const MAX_PROCESSES = 10_000;
 
 const ProcessCounts = Type.Object({
   format: Type.Literal(1),
@@ -25,8 +25,8 @@ const ProcessCounts = Type.Object({
   stacks: listOf(
     Type.Object({
       sets: whole({ minimum: 1 }),
-      depth: whole({ minimum: 1, maximum: MOST_DEPTH }),
-      hits: listOf(whole(), MOST_DEPTH, { description: 'By depth in the stack of their set.' }),
+      depth: whole({ minimum: 1, maximum: MAX_DEPTH }),
+      hits: listOf(whole(), MAX_DEPTH, { description: 'By depth in the stack of their set.' }),
       misses: whole({ description: 'Deeper than that, or never used before.' }),
     }),
     4,
@@ -55,8 +55,7 @@ export async function readCounts(
     const found = parseLine(line);
     if (found === null) return fail("valgrind's counts can't be read");
     if (found.undecoded) return fail(ILLEGAL_INSTRUCTION);
-    if (processes.push(found) > MOST_PROCESSES)
-      return fail(`it started more than ${MOST_PROCESSES} programs`);
+    if (processes.push(found) > MAX_PROCESSES) return fail(`it started more than ${MAX_PROCESSES} programs`);
   }
   return processes.length === 0 ? fail('valgrind left no counts') : succeed(processes);
 }
@@ -74,7 +73,7 @@ function parseLine(line: string): ProcessCounts | null {
 const BEYOND = [1.125, 1.25, 1.5, 1.75, 2, 2.5, 3, 3.5, 4];
 
 /** The way counts of a curve: all of the cache's, and some beyond it up to `most`. */
-export function waysToTell(ways: number, most: number): number[] {
+export function simulatedWayCounts(ways: number, most: number): number[] {
   const own = Array.from({ length: ways }, (_, i) => i + 1);
   const beyond = BEYOND.map((factor) => Math.round(ways * factor)).filter(
     (each) => each > ways && each <= most,
@@ -104,24 +103,27 @@ export const expectedMisses = (counts: Distanced, { ways, wayBytes }: CacheGeome
 export const missesOfSize = (counts: Distanced, bytes: number): number =>
   missesWhere(counts, (distance) => (distance >= bytes / LINE_BYTES ? 1 : 0));
 
-function missesWhere({ streamed, scattered }: Distanced, isGone: (distance: number) => number): number {
+function missesWhere(
+  { streamed, scattered }: Distanced,
+  missProbability: (distance: number) => number,
+): number {
   const misses = [streamed, scattered].flatMap(({ hits, first }) => [
     first,
-    ...hits.map((count, bucket) => (count === 0 ? 0 : count * isGone(distanceOf(bucket)))),
+    ...hits.map((count, bucket) => (count === 0 ? 0 : count * missProbability(distanceOf(bucket)))),
   ]);
   return sum(misses);
 }
 
 /** Each distance below this has its own bucket. Above it, there are eight buckets per doubling. */
 const EXACT = 16;
-export const A_DOUBLING = 8;
+export const BUCKETS_PER_DOUBLING = 8;
 
 /** The middle of a bucket, in lines. */
 export function distanceOf(bucket: number): number {
   if (bucket < EXACT) return bucket;
-  const doubling = Math.floor((bucket - EXACT) / A_DOUBLING);
-  const step = ((bucket - EXACT) % A_DOUBLING) + 0.5;
-  return EXACT * 2 ** doubling * (1 + step / A_DOUBLING);
+  const doubling = Math.floor((bucket - EXACT) / BUCKETS_PER_DOUBLING);
+  const step = ((bucket - EXACT) % BUCKETS_PER_DOUBLING) + 0.5;
+  return EXACT * 2 ** doubling * (1 + step / BUCKETS_PER_DOUBLING);
 }
 
 /** The probability that a Poisson variable with this mean is at least `least`. */

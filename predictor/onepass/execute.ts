@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fail, type Outcome } from '../../protocols/schema/outcome.ts';
 import type { CacheGeometry } from '../types.ts';
 import { ILLEGAL_INSTRUCTION, type ProcessCounts, readCounts } from './counts.ts';
-import { type OnePassTool, onePassWords, verbatim } from './tool.ts';
+import { type OnePassTool, onePassArgs, verbatim } from './tool.ts';
 
 const COUNTS_FD = 3;
 /** How much of the end of the program's standard error is retained. */
@@ -18,7 +18,7 @@ export interface Execution {
   /** Exit status, or the signal that ended it. */
   readonly ending: number | NodeJS.Signals;
   /** The end of its standard error; empty if it was attached. */
-  readonly said: string;
+  readonly stderr: string;
 }
 
 export async function executeOnce(
@@ -41,7 +41,7 @@ export async function executeOnce(
     const path = join(folder, 'counts');
     await using counts = await open(path, 'wx', 0o600);
     const log = join(folder, 'log');
-    const [valgrind, ...args] = onePassWords(tool.valgrind, {
+    const [valgrind, ...args] = onePassArgs(tool.valgrind, {
       stacks: options.stacks ?? [],
       countsFd: COUNTS_FD,
       log: verbatim(log),
@@ -56,17 +56,17 @@ export async function executeOnce(
       killSignal: 'SIGKILL',
     });
     options.onSpawn?.(child);
-    let said = '';
+    let stderr = '';
     child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-      said = (said + text).slice(-KEPT_BYTES);
+      stderr = (stderr + text).slice(-KEPT_BYTES);
     });
     const ending = await new Promise<Execution['ending']>((resolve, reject) => {
       child.once('error', reject);
       child.once('close', (code, killer) => resolve(code ?? killer ?? 1));
     });
-    await using told = await open(path);
-    const processes = ending === 'SIGILL' ? fail(ILLEGAL_INSTRUCTION) : await readCounts(told.readLines());
-    return { processes, ending, said };
+    await using output = await open(path);
+    const processes = ending === 'SIGILL' ? fail(ILLEGAL_INSTRUCTION) : await readCounts(output.readLines());
+    return { processes, ending, stderr };
   } finally {
     await rm(folder, { recursive: true, force: true });
   }

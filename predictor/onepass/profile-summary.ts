@@ -11,8 +11,8 @@ const ALLOWED = 1.05;
 /**
  * A drop counts as a step if it is at least this high and spans at most this factor in size. Otherwise it is a slope.
  */
-const LEAST_STEP = 0.1;
-const LONGEST_STEP = 4;
+const MIN_STEP_HEIGHT = 0.1;
+const MAX_STEP_RATIO = 4;
 /** The largest relative drop between two points that still counts as flat. */
 const FLAT = 0.005;
 /** The smallest cache size in the curve, which is that of an L1 cache. */
@@ -32,7 +32,7 @@ export interface Step {
   readonly after: number;
 }
 
-export interface Portrait {
+export interface ProfileSummary {
   /** Null for a command that was given no size. */
   readonly inputSize: number | null;
   /** Null if the program was a single process. */
@@ -58,11 +58,11 @@ const summaryOf = (counts: ProcessCounts) => ({
   llMisses: missesOfSize(counts, Number.POSITIVE_INFINITY),
 });
 
-export function portraitOf(
+export function summarizeProfile(
   inputSize: number | null,
   all: readonly ProcessCounts[],
   cache: CacheGeometry,
-): Portrait {
+): ProfileSummary {
   const simulation = new Simulation(totalReuse(all), cache);
   const best = simulation.withBytes(Number.POSITIVE_INFINITY).seconds;
   const touchedBytes = all.reduce((sum, { lines }) => sum + lines * LINE_BYTES, 0);
@@ -87,7 +87,8 @@ export function portraitOf(
   };
 }
 
-export const byInputSize = (a: Portrait, b: Portrait): number => (a.inputSize ?? 0) - (b.inputSize ?? 0);
+export const byInputSize = (a: ProfileSummary, b: ProfileSummary): number =>
+  (a.inputSize ?? 0) - (b.inputSize ?? 0);
 
 /** The cache sizes that the distance buckets can distinguish. */
 function sizesUpTo(largest: number): number[] {
@@ -107,7 +108,7 @@ function stepsOf(curve: readonly SizePoint[]): Step[] {
     const next = curve[index + 1];
     if (from === undefined || (next !== undefined && point.slowdown - next.slowdown > FLAT * point.slowdown))
       continue;
-    if (from.slowdown - point.slowdown >= LEAST_STEP && point.bytes <= LONGEST_STEP * from.bytes)
+    if (from.slowdown - point.slowdown >= MIN_STEP_HEIGHT && point.bytes <= MAX_STEP_RATIO * from.bytes)
       steps.push({
         fromBytes: from.bytes,
         toBytes: point.bytes,

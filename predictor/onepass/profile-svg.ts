@@ -1,13 +1,13 @@
 /** Plots a program's slowdown against the cache size, with one line per input size. Pure. */
 import { svgPage } from '../svg-page.ts';
 import type { CacheGeometry } from '../types.ts';
-import type { Portrait } from './profile-summary.ts';
+import type { ProfileSummary } from './profile-summary.ts';
 
 const WIDTH = 720;
 const HEIGHT = 420;
 const PLOT = { left: 64, right: 24, top: 76, bottom: 88 } as const;
 /** The y axis extends at least to this slowdown, so that a flat curve looks flat. */
-const LEAST_TOP = 1.2;
+const MIN_AXIS_TOP = 1.2;
 const COLOURS: readonly (readonly [string, string])[] = [
   ['#0b62b8', '#6cb2ff'],
   ['#b3400a', '#ff9a5c'],
@@ -15,20 +15,20 @@ const COLOURS: readonly (readonly [string, string])[] = [
   ['#7a3db8', '#c79bff'],
   ['#8a6d00', '#e0c04a'],
 ];
-const MOST_WAYS = 20;
+const MAX_WAY_LINES = 20;
 
 export interface ProfilePicture {
   readonly title: string;
   readonly cache: CacheGeometry;
-  readonly portraits: readonly Portrait[];
+  readonly summaries: readonly ProfileSummary[];
 }
 
 const round = (value: number): number => Math.round(value * 10) / 10;
 
-export function profileSvg({ title, cache, portraits }: ProfilePicture): string {
-  const sizes = portraits.flatMap(({ curve }) => curve.map(({ bytes }) => bytes));
+export function profileSvg({ title, cache, summaries }: ProfilePicture): string {
+  const sizes = summaries.flatMap(({ curve }) => curve.map(({ bytes }) => bytes));
   const [smallest, largest] = [Math.min(...sizes), Math.max(...sizes)];
-  const top = Math.max(LEAST_TOP, ...portraits.map(({ curve }) => curve[0]?.slowdown ?? 1));
+  const top = Math.max(MIN_AXIS_TOP, ...summaries.map(({ curve }) => curve[0]?.slowdown ?? 1));
   const below = HEIGHT - PLOT.bottom;
   const x = (bytes: number): number => {
     const share = Math.log(bytes / smallest) / Math.log(largest / smallest);
@@ -39,7 +39,7 @@ export function profileSvg({ title, cache, portraits }: ProfilePicture): string 
   const doublings = Array.from({ length: 40 }, (_, i) => 2 ** i).filter(
     (bytes) => bytes >= smallest && bytes <= largest,
   );
-  const every = Math.ceil(cache.ways / MOST_WAYS);
+  const every = Math.ceil(cache.ways / MAX_WAY_LINES);
   const ways = Array.from({ length: cache.ways }, (_, i) => i + 1).filter((count) => count % every === 0);
   const parts = [
     ...rows.map(
@@ -56,11 +56,11 @@ export function profileSvg({ title, cache, portraits }: ProfilePicture): string 
         `<line class="grid" x1="${x(count * cache.wayBytes)}" x2="${x(count * cache.wayBytes)}" y1="${PLOT.top}" y2="${below}"/>`,
     ),
     `<text class="soft" text-anchor="end" x="${x(cache.ways * cache.wayBytes)}" y="${PLOT.top - 6}">${cache.ways} ways of this machine</text>`,
-    ...portraits.map(({ curve }, i) => {
+    ...summaries.map(({ curve }, i) => {
       const points = curve.map(({ bytes, slowdown }) => `${x(bytes)},${y(slowdown)}`);
       return `<path class="size${i % COLOURS.length}" d="M${points.join('L')}"/>`;
     }),
-    ...portraits.map(({ inputSize }, i) => {
+    ...summaries.map(({ inputSize }, i) => {
       if (inputSize === null) return '';
       const [left, line] = [PLOT.left + (i % 4) * 160, below + 44 + Math.floor(i / 4) * 18];
       return `<path class="size${i % COLOURS.length}" d="M${left},${line - 4}h20"/><text x="${left + 26}" y="${line}">size ${inputSize}</text>`;

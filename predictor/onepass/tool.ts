@@ -14,7 +14,7 @@ import { promisify } from 'node:util';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { LINE_BYTES } from '../cachegrind.ts';
 import type { CacheGeometry } from '../types.ts';
-import { MOST_DEPTH } from './counts.ts';
+import { MAX_DEPTH } from './counts.ts';
 
 const run = promisify(execFile);
 
@@ -111,7 +111,7 @@ export async function whyNoOnePass(valgrind: string): Promise<string | null> {
 const othersOf = (platform: string): readonly string[] => [`vgpreload_core-${platform}.so`, 'default.supp'];
 
 /** Finds the file `name` of the installed valgrind. @throws if it is missing */
-async function having(valgrind: string, name: string, { triple }: Platform): Promise<string> {
+async function findValgrindFile(valgrind: string, name: string, { triple }: Platform): Promise<string> {
   const prefix = join(dirname(valgrind), '..');
   const places = ['libexec', `lib/${triple}`, 'lib64', 'lib'].map((place) => join(prefix, place, 'valgrind'));
   for (const place of places) if (await exists(join(place, name))) return join(place, name);
@@ -128,7 +128,7 @@ async function findParts(valgrind: string, platform: Platform): Promise<Parts> {
   const headers = join(dirname(valgrind), '../include/valgrind');
   if (!(await exists(join(headers, 'pub_tool_basics.h'))))
     throw new Error(`${headers} has no headers for tools`);
-  const find = (name: string) => having(valgrind, `${name}-${platform.name}.a`, platform);
+  const find = (name: string) => findValgrindFile(valgrind, `${name}-${platform.name}.a`, platform);
   const [core, vex] = await Promise.all([find('libcoregrind'), find('libvex')]);
   // It provides the C library functions that libgcc needs, at least on arm64. Older valgrind versions lack it.
   const support = await find('libgcc-sup').catch(() => null);
@@ -166,7 +166,7 @@ const shippedFor = (platform: string): string => join(dirname(SOURCE), programOf
 /** Builds the tool in a temporary directory and renames it, so that `folder` appears atomically. */
 async function make(valgrind: string, platform: Platform, folder: string): Promise<void> {
   const { name } = platform;
-  const others = await Promise.all(othersOf(name).map((file) => having(valgrind, file, platform)));
+  const others = await Promise.all(othersOf(name).map((file) => findValgrindFile(valgrind, file, platform)));
   await mkdir(dirname(folder), { recursive: true, mode: 0o755 });
   const draft = await mkdtemp(`${folder}.`);
   try {
@@ -174,7 +174,7 @@ async function make(valgrind: string, platform: Platform, folder: string): Promi
     await linkOnePass(valgrind, draft).catch(async (error: unknown) => {
       if (!(await exists(shippedFor(name)))) throw error;
       await copyFile(shippedFor(name), join(draft, programOf(name)));
-      await tryOut(valgrind, draft);
+      await testPrebuilt(valgrind, draft);
     });
     await rename(draft, folder).catch(async (error: unknown) => {
       // Another process may have built it first.
@@ -186,8 +186,8 @@ async function make(valgrind: string, platform: Platform, folder: string): Promi
 }
 
 /** Tests the prebuilt tool, which may be linked with another valgrind version. @throws if valgrind cannot run it */
-async function tryOut(valgrind: string, folder: string): Promise<void> {
-  const words = onePassWords(valgrind, { countsFd: 1, log: '/dev/null' });
+async function testPrebuilt(valgrind: string, folder: string): Promise<void> {
+  const words = onePassArgs(valgrind, { countsFd: 1, log: '/dev/null' });
   const [program, ...args] = [...words, '/bin/true'];
   const { stdout } = await run(program, args, { timeout: LIMIT_MS, env: { VALGRIND_LIB: folder } });
   if (stdout === '') throw new Error('the tool that came with fsched does not fit this valgrind');
@@ -211,7 +211,7 @@ export interface OnePassOptions {
 export const verbatim = (path: string): string => path.replaceAll('%', '%%');
 
 /** The arguments that precede the program's. Set VALGRIND_LIB to the `folder` of the `OnePassTool`. */
-export const onePassWords = (
+export const onePassArgs = (
   valgrind: string,
   { stacks = [], countsFd, log }: OnePassOptions,
 ): readonly [string, ...string[]] => [
@@ -227,4 +227,4 @@ export const onePassWords = (
 ];
 
 const formatStack = ({ ways, wayBytes }: CacheGeometry): string =>
-  `${wayBytes / LINE_BYTES}x${Math.min(MOST_DEPTH, ways)}`;
+  `${wayBytes / LINE_BYTES}x${Math.min(MAX_DEPTH, ways)}`;

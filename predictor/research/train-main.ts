@@ -18,14 +18,14 @@ import { readSplit, trainingSets } from './dataset/corpus.ts';
 const SEED = 1;
 const INITIAL_FILE = new URL('initial.weights', PRIOR_FILE);
 
-const say = (line: string): void => void process.stderr.write(`${line}\n`);
+const print = (line: string): void => void process.stderr.write(`${line}\n`);
 
 const { values } = parseArgs({
   options: { prior: { type: 'boolean' }, 'from-scratch': { type: 'boolean' } },
 });
 const backend = await openBackend();
 const onLesson = (number: number, all: number): void =>
-  say(`synthetic functions: lesson ${number} of ${all}`);
+  print(`synthetic functions: lesson ${number} of ${all}`);
 if (values['from-scratch'])
   await writeFile(INITIAL_FILE, encodeWeights(await trainPrior(SEED, { backend, onLesson })));
 if (values.prior || values['from-scratch']) {
@@ -37,8 +37,8 @@ if (values.prior || values['from-scratch']) {
 }
 const executions = await readSplit('training');
 const families = trainingSets(executions).flatMap(toFamilies);
-say(`training on ${executions.length} executions with ${backend.name} …`);
+print(`training on ${executions.length} executions with ${backend.name} …`);
 const prior = await readWeights(PRIOR_FILE);
 const weights = encodeWeights(await trainModel(prior, { families, seed: SEED }, { backend }));
 await writeFile(WEIGHTS_FILE, weights);
-say(`${weights.length} bytes, SHA-256 ${createHash('sha256').update(weights).digest('hex')}`);
+print(`${weights.length} bytes, SHA-256 ${createHash('sha256').update(weights).digest('hex')}`);

@@ -9,11 +9,11 @@
 
 import { bestShares, type Shares } from './best-shares.ts';
 import { costsTogether } from './sharing-cost.ts';
-import { type Appetite, appetiteOf, type Believed } from './utility-curve.ts';
+import { type PredictedCurve, type UtilityCurve, utilityCurveOf } from './utility-curve.ts';
 
 export interface Demand {
   /** The predicted curve, with at least one way. All demands must be for the same cache. */
-  readonly believed: Believed;
+  readonly believed: PredictedCurve;
   /** The slowdown limit, relative to the whole cache. */
   readonly maxSlowdown: number;
   /** See `waitingShare`. @default 0 */
@@ -47,7 +47,7 @@ export interface Divided {
  * The cost of a function exceeding its slowdown limit, in units of slowdown. A higher value keeps more functions
  * within their limits and slows down the others. This one costs almost no throughput in `npm run bench:policy`.
  */
-export const DEFAULT_PROMISE = 0.1;
+export const DEFAULT_VIOLATION_COST = 0.1;
 
 /** The rounding tolerance. A smaller improvement does not count. */
 const TIE = 1e-9;
@@ -57,31 +57,31 @@ const FAVOURITES = 3;
 
 /** @returns null if the guarantees need more ways or classes of service than there are */
 export function divideWays(demands: readonly Demand[], options: DivideOptions): Divided | null {
-  const { ways, classes = Number.POSITIVE_INFINITY, promise = DEFAULT_PROMISE } = options;
-  const appetites = demands.map(({ believed, maxSlowdown, waiting = 0 }) =>
-    appetiteOf(believed, waiting, maxSlowdown, promise),
+  const { ways, classes = Number.POSITIVE_INFINITY, promise = DEFAULT_VIOLATION_COST } = options;
+  const utilities = demands.map(({ believed, maxSlowdown, waiting = 0 }) =>
+    utilityCurveOf(believed, waiting, maxSlowdown, promise),
   );
-  const appetite = (member: number): Appetite => appetites[member] as Appetite;
+  const utilityOf = (member: number): UtilityCurve => utilities[member] as UtilityCurve;
   const promised = [...demands.keys()].filter((i) => (demands[i]?.promised ?? 0) > 0);
-  const alone = promised.map((i) => appetites[i]?.alone.map(from(demands[i]?.promised ?? 0)) ?? []);
+  const alone = promised.map((i) => utilities[i]?.alone.map(from(demands[i]?.promised ?? 0)) ?? []);
   const groupsOf = (...groups: readonly (readonly number[])[]): readonly (readonly number[])[] =>
     groups.filter((members) => members.length > 0);
   const plan = (...sharing: readonly (readonly number[])[]): Shares | null => {
     const groups = groupsOf(...sharing);
     if (groups.length + promised.length > classes) return null;
     return bestShares(
-      [...groups.map((members) => costsTogether(members.map(appetite), ways)), ...alone],
+      [...groups.map((members) => costsTogether(members.map(utilityOf), ways)), ...alone],
       ways,
     );
   };
 
   let open = [...demands.keys()].filter((i) => !promised.includes(i));
-  let shut: readonly number[] = [];
+  let confined: readonly number[] = [];
   let best = plan(open);
   let candidates: readonly number[] = open;
   for (let round = 1; best !== null && open.length > 1; round += 1) {
     const tried = candidates.flatMap((each) => {
-      const found = plan(without(open, each), [...shut, each]);
+      const found = plan(without(open, each), [...confined, each]);
       return found === null ? [] : [{ each, found }];
     });
     tried.sort((a, b) => a.found.cost - b.found.cost);
@@ -89,13 +89,13 @@ export function divideWays(demands: readonly Demand[], options: DivideOptions): 
     if (first === undefined || first.found.cost >= best.cost - TIE) break;
     best = first.found;
     open = without(open, first.each);
-    shut = [...shut, first.each];
+    confined = [...confined, first.each];
     const next = tried.slice(1).map(({ each }) => each);
     candidates = round < THOROUGH_ROUNDS ? next : next.slice(0, FAVOURITES);
   }
   if (best === null) return null;
   const { shares, cost } = best;
-  const groups = [...groupsOf(open, shut), ...promised.map((i) => [i])];
+  const groups = [...groupsOf(open, confined), ...promised.map((i) => [i])];
   return { shares: groups.map((members, i) => ({ members, ways: shares[i] ?? 0 })), cost };
 }
 

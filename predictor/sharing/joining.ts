@@ -8,7 +8,7 @@
 import { type Known, progressTogether } from './sharing-cost.ts';
 
 /** A best-effort run, and the ways that it has now or would have if there were enough. */
-export interface Yielding extends Known {
+export interface BestEffortRun extends Known {
   readonly ways: number;
 }
 
@@ -22,19 +22,19 @@ export interface Newcomer extends Known {
  * wait unless the gain is positive.
  * @param ways the ways that are not dedicated to any run
  */
-export function gainOfJoining(there: readonly Yielding[], newcomer: Newcomer, ways: number): number {
+export function gainOfJoining(running: readonly BestEffortRun[], newcomer: Newcomer, ways: number): number {
   const { promised, believed } = newcomer;
-  const before = progressOf(there, ways);
-  if (promised === null) return progressTogether([...there, newcomer], ways) - before;
-  if (promised > ways || (there.length > 0 && promised === ways)) return Number.NEGATIVE_INFINITY;
-  return 1 / slowdownWith(believed, promised) + progressTogether(there, ways - promised) - before;
+  const before = progressOf(running, ways);
+  if (promised === null) return progressTogether([...running, newcomer], ways) - before;
+  if (promised > ways || (running.length > 0 && promised === ways)) return Number.NEGATIVE_INFINITY;
+  return 1 / slowdownWith(believed, promised) + progressTogether(running, ways - promised) - before;
 }
 
 /** The throughput before the new run starts. Each run can have its own ways if there are enough. */
-function progressOf(there: readonly Yielding[], ways: number): number {
-  const together = progressTogether(there, ways);
-  if (there.reduce((sum, each) => sum + each.ways, 0) > ways) return together;
-  const apart = there.reduce((sum, each) => sum + 1 / slowdownWith(each.believed, each.ways), 0);
+function progressOf(running: readonly BestEffortRun[], ways: number): number {
+  const together = progressTogether(running, ways);
+  if (running.reduce((sum, each) => sum + each.ways, 0) > ways) return together;
+  const apart = running.reduce((sum, each) => sum + 1 / slowdownWith(each.believed, each.ways), 0);
   return Math.max(together, apart);
 }
 

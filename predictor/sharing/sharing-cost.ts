@@ -2,16 +2,23 @@
  * Estimates the cost of functions that share ways. Starting from an empty partition, each gains capacity in proportion
  * to its insertion rate. The research code's `slowdownsWithin` is the slower, more exact model. Pure.
  */
-import { type Appetite, appetiteOf, type Believed, roomOf, STEPS } from './utility-curve.ts';
+import {
+  effectiveCapacity,
+  type PredictedCurve,
+  STEPS,
+  type UtilityCurve,
+  utilityCurveOf,
+} from './utility-curve.ts';
 
 /** The total cost of the members when they share 1..`ways` ways. */
-export function costsTogether(members: readonly Appetite[], ways: number): ArrayLike<number> {
+export function costsTogether(members: readonly UtilityCurve[], ways: number): ArrayLike<number> {
   const [first] = members;
   if (members.length === 1 && first !== undefined) return first.alone;
   const costs = new Float64Array(ways);
   fill(members, ways, (way, held) => {
     let cost = 0;
-    for (let i = 0; i < members.length; i += 1) cost += at((members[i] as Appetite).costs, held[i] as number);
+    for (let i = 0; i < members.length; i += 1)
+      cost += at((members[i] as UtilityCurve).costs, held[i] as number);
     costs[way - 1] = cost;
   });
   return costs;
@@ -19,7 +26,7 @@ export function costsTogether(members: readonly Appetite[], ways: number): Array
 
 /** A function's predicted curve, and how much it streams (see `waitingShare`). */
 export interface Known {
-  readonly believed: Believed;
+  readonly believed: PredictedCurve;
   /** @default 0 */
   readonly waiting?: number;
 }
@@ -30,46 +37,46 @@ export interface Known {
  */
 export function progressTogether(members: readonly Known[], ways: number): number {
   if (members.length === 0 || ways < 1) return 0;
-  const appetites = members.map(appetiteFor);
+  const utilities = members.map(utilityCurveFor);
   let progress = 0;
-  fill(appetites, ways, (way, held) => {
+  fill(utilities, ways, (way, held) => {
     if (way < ways) return;
-    for (const [i, { costs }] of appetites.entries()) progress += 1 / at(costs, held[i] as number);
+    for (const [i, { costs }] of utilities.entries()) progress += 1 / at(costs, held[i] as number);
   });
   return progress;
 }
 
-const appetites = new WeakMap<Believed, Map<number, Appetite>>();
+const utilities = new WeakMap<PredictedCurve, Map<number, UtilityCurve>>();
 
 /** The utility curve from the slowdown alone. Predictions are immutable, so it is cached by identity. */
-function appetiteFor({ believed, waiting = 0 }: Known): Appetite {
-  const known = appetites.get(believed) ?? new Map<number, Appetite>();
-  appetites.set(believed, known);
-  const found = known.get(waiting) ?? appetiteOf(believed, waiting, 1, 0);
+function utilityCurveFor({ believed, waiting = 0 }: Known): UtilityCurve {
+  const known = utilities.get(believed) ?? new Map<number, UtilityCurve>();
+  utilities.set(believed, known);
+  const found = known.get(waiting) ?? utilityCurveOf(believed, waiting, 1, 0);
   known.set(waiting, found);
   return found;
 }
 
 /** For each of 1..`ways` ways, passes every member's effective capacity, in steps, to the callback. */
 function fill(
-  members: readonly Appetite[],
+  members: readonly UtilityCurve[],
   ways: number,
-  tell: (way: number, held: Float64Array) => void,
+  onWay: (way: number, held: Float64Array) => void,
 ): void {
   const held = new Float64Array(members.length);
   const flows = Float64Array.from(members, (each) => each.flows[0] as number);
   let all = flows.reduce((sum, flow) => sum + flow, 0);
   for (let way = 1; way <= ways; way += 1) {
-    const room = ((roomOf(way) - roomOf(way - 1)) * STEPS) / all;
+    const capacity = ((effectiveCapacity(way) - effectiveCapacity(way - 1)) * STEPS) / all;
     all = 0;
     for (let i = 0; i < members.length; i += 1) {
-      const has = (held[i] as number) + room * (flows[i] as number);
-      const flow = (members[i] as Appetite).flows[Math.round(has)] as number;
+      const has = (held[i] as number) + capacity * (flows[i] as number);
+      const flow = (members[i] as UtilityCurve).flows[Math.round(has)] as number;
       held[i] = has;
       flows[i] = flow;
       all += flow;
     }
-    tell(way, held);
+    onWay(way, held);
   }
 }
 

@@ -2,13 +2,13 @@
  * Models what a function gains from a shared cache, from its predicted curve alone. It favours speed over accuracy,
  * because the master evaluates it for every candidate division. Pure.
  */
-import { exceedings } from '../choose-ways.ts';
+import { exceedProbabilities } from '../choose-ways.ts';
 import { poissonTail } from '../onepass/counts.ts';
 import type { Prediction } from '../types.ts';
 
-export type Believed = Pick<Prediction, 'slowdown' | 'quantiles' | 'tail'>;
+export type PredictedCurve = Pick<Prediction, 'slowdown' | 'quantiles' | 'tail'>;
 
-export interface Appetite {
+export interface UtilityCurve {
   /** The function's cost by its effective capacity, at 0, 1/4, 2/4 … ways. */
   readonly costs: Float64Array;
   /** The rate at which it inserts cache lines, by its effective capacity. */
@@ -20,7 +20,7 @@ export interface Appetite {
 /** The number of capacity steps per way. */
 export const STEPS = 4;
 /** Every function inserts at least some lines. */
-const LEAST_FLOW = 1e-6;
+const MIN_FLOW = 1e-6;
 /** Below one way, a curve is assumed to be this many times as steep as between one and two ways. */
 const STEEPER = 2;
 
@@ -28,25 +28,26 @@ const STEEPER = 2;
  * @param waiting the fraction of its time that the function stalls on memory even with the whole cache
  * @param promise the cost of exceeding `maxSlowdown`; see `DEFAULT_PROMISE`
  */
-export function appetiteOf(
-  believed: Believed,
+export function utilityCurveOf(
+  believed: PredictedCurve,
   waiting: number,
   maxSlowdown: number,
   promise: number,
-): Appetite {
+): UtilityCurve {
   const { slowdown } = believed;
-  const broken = promise === 0 ? [] : exceedings(believed, maxSlowdown);
+  const broken = promise === 0 ? [] : exceedProbabilities(believed, maxSlowdown);
   const alone = slowdown.map((expected, i) => expected + promise * (broken[i] ?? 0));
-  const costs = byRoom(alone);
-  const flows = byRoom(slowdown);
-  for (const [step, time] of flows.entries()) flows[step] = (waiting + time - 1) / time + LEAST_FLOW;
+  const costs = byCapacity(alone);
+  const flows = byCapacity(slowdown);
+  for (const [step, time] of flows.entries()) flows[step] = (waiting + time - 1) / time + MIN_FLOW;
   return { costs, flows, alone };
 }
 
 /** Resamples a curve over 1..all ways to one over effective capacity, starting at zero. */
-function byRoom(curve: readonly number[]): Float64Array {
+function byCapacity(curve: readonly number[]): Float64Array {
   const [one = 1, two = one] = curve;
-  const none = one + (STEEPER * (one - two) * roomOf(1)) / (roomOf(2) - roomOf(1));
+  const none =
+    one + (STEEPER * (one - two) * effectiveCapacity(1)) / (effectiveCapacity(2) - effectiveCapacity(1));
   const scale = scaleOf(curve.length);
   const found = new Float64Array(scale.length);
   for (let step = 0; step < found.length; step += 1) {
@@ -63,10 +64,10 @@ function byRoom(curve: readonly number[]): Float64Array {
 function scaleOf(all: number): Float64Array {
   const known = scales[all];
   if (known !== undefined) return known;
-  const found = new Float64Array(Math.ceil(roomOf(all) * STEPS) + 2);
+  const found = new Float64Array(Math.ceil(effectiveCapacity(all) * STEPS) + 2);
   for (let step = 0, ways = 1; step < found.length; step += 1) {
-    while (ways < all && roomOf(ways) < step / STEPS) ways += 1;
-    const [from, to] = [roomOf(ways - 1), roomOf(ways)];
+    while (ways < all && effectiveCapacity(ways) < step / STEPS) ways += 1;
+    const [from, to] = [effectiveCapacity(ways - 1), effectiveCapacity(ways)];
     found[step] = Math.min(all, ways - 1 + (step / STEPS - from) / (to - from));
   }
   scales[all] = found;
@@ -80,8 +81,8 @@ const scales: Float64Array[] = [];
  * time in four; that probability gave the best divisions of those tried. One large partition wastes less than many
  * small ones.
  */
-export function roomOf(ways: number): number {
-  const known = rooms[ways];
+export function effectiveCapacity(ways: number): number {
+  const known = capacities[ways];
   if (known !== undefined) return known;
   let [low, high] = [0, ways + 1];
   while (high - low > 1e-6) {
@@ -89,8 +90,8 @@ export function roomOf(ways: number): number {
     if (poissonTail(ways, middle) < FULL) low = middle;
     else high = middle;
   }
-  rooms[ways] = low;
+  capacities[ways] = low;
   return low;
 }
 const FULL = 1 / 4;
-const rooms: number[] = [0];
+const capacities: number[] = [0];

@@ -1,5 +1,5 @@
 /** Estimates how much a function streams through memory. Pure. */
-import { chooseWitnesses } from '../model/reference-curves.ts';
+import { chooseReferenceCurves } from '../model/reference-curves.ts';
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 
 /**
@@ -12,7 +12,7 @@ export function waitingShare(
   inputSize: number,
   geometry: CacheGeometry,
 ): number {
-  const first = chooseWitnesses(known, inputSize, geometry)?.first;
+  const first = chooseReferenceCurves(known, inputSize, geometry)?.first;
   if (first === undefined || !first.seesCache) return 0;
   const ways = (geometry.ways * first.inputSize) / Math.max(1, inputSize);
   return 1 - Math.exp(first.end - first.middleAt(ways));

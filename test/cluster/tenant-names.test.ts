@@ -19,7 +19,7 @@ import { BUNDLE, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { TenantCaller } from '../support/tenant-caller.ts';
 
-interface Party {
+interface TenantFixture {
   readonly tenant: string;
   /** Uses the tenant's own token; for `default`, the operator's. */
   readonly api: TenantCaller;
@@ -39,13 +39,13 @@ const tenantsOf = (rows: readonly { readonly tenant: string }[]): string[] =>
   [...new Set(rows.map(({ tenant }) => tenant))].sort();
 
 let cluster: TestCluster;
-let operator: Party;
-let red: Party;
-let blue: Party;
-let web: Party;
-let parties: readonly Party[];
+let operator: TenantFixture;
+let red: TenantFixture;
+let blue: TenantFixture;
+let web: TenantFixture;
+let callers: readonly TenantFixture[];
 
-async function addParty(tenant: string, sees: readonly string[]): Promise<Party> {
+async function addTenant(tenant: string, sees: readonly string[]): Promise<TenantFixture> {
   const node = cluster.first;
   let api = new TenantCaller(node);
   if (tenant !== 'default') {
@@ -73,16 +73,16 @@ const untilIdle = (): Promise<boolean> =>
 before(async () => {
   cluster = await TestCluster.of(1, ['--allow-dial', '127.0.0.0/8']);
   // Callers that see more come first, so the newest `report` in their lists is never their own.
-  operator = await addParty('default', ['blue', 'default', 'red', 'red.web']);
-  red = await addParty('red', ['red', 'red.web']);
-  blue = await addParty('blue', ['blue']);
-  web = await addParty('red.web', ['red.web']);
-  parties = [operator, red, blue, web];
+  operator = await addTenant('default', ['blue', 'default', 'red', 'red.web']);
+  red = await addTenant('red', ['red', 'red.web']);
+  blue = await addTenant('blue', ['blue']);
+  web = await addTenant('red.web', ['red.web']);
+  callers = [operator, red, blue, web];
 });
 after(() => cluster[Symbol.asyncDispose]());
 
 test('REST resolves names and versions in the tenant of the token or header', async () => {
-  for (const { tenant, api, admin, v1, v2, sees } of parties) {
+  for (const { tenant, api, admin, v1, v2, sees } of callers) {
     assert.deepEqual(tenantsOf((await api.ok('GET', '/tasks')).tasks), sees);
     for (const caller of [api, admin]) {
       for (const [name, id, version] of [
@@ -101,12 +101,12 @@ test('REST resolves names and versions in the tenant of the token or header', as
       assert.equal((await caller.request('GET', '/functions/report@3')).status, 404);
     }
   }
-  for (const { api, sees } of parties) assert.deepEqual(tenantsOf((await api.ok('GET', '/runs')).runs), sees);
+  for (const { api, sees } of callers) assert.deepEqual(tenantsOf((await api.ok('GET', '/runs')).runs), sees);
 });
 
 test('a name that only another tenant uses is not found, even by a caller that sees that tenant', async () => {
-  for (const { api, tenant } of parties) {
-    for (const other of parties.filter((each) => each.tenant !== tenant)) {
+  for (const { api, tenant } of callers) {
+    for (const other of callers.filter((each) => each.tenant !== tenant)) {
       const function_name = `only-${other.tenant}`;
       const replies = [
         await api.request('GET', `/functions/${function_name}`),
@@ -147,7 +147,7 @@ test("a tenant cannot use another tenant's ids", async () => {
 });
 
 test('the same idempotency key gives each tenant its own run, once', async () => {
-  type Start = (party: Party, headers: Record<string, string>) => Promise<{ run_id: string }>;
+  type Start = (party: TenantFixture, headers: Record<string, string>) => Promise<{ run_id: string }>;
   const submit: Start = ({ api }, key) => api.ok('POST', '/submit', REPORT, key);
   const batch: Start = async ({ api }, key) =>
     (await api.ok('POST', '/runs/batch', { runs: [REPORT] }, key)).runs[0];
@@ -155,13 +155,13 @@ test('the same idempotency key gives each tenant its own run, once', async () =>
     const body = { ...execution(v2), unmeasured: true };
     return { run_id: (await api.ok('POST', '/controller/task/run', body, key)).result.id };
   };
-  async function check(start: Start, party: Party, key: string): Promise<void> {
+  async function check(start: Start, party: TenantFixture, key: string): Promise<void> {
     const { run_id: id } = await start(party, { 'idempotency-key': key });
     assert.equal((await party.api.ok('GET', `/runs/${id}`)).task_id, party.v2, `${party.tenant}: ${key}`);
     assert.equal((await start(party, { 'idempotency-key': key })).run_id, id);
   }
   for (const [key, start] of Object.entries({ submit, batch, run }))
-    for (const party of parties) await check(start, party, key);
+    for (const party of callers) await check(start, party, key);
   // The operator and a parent tenant first use the key for another tenant's task, by id.
   for (const party of [operator, red]) {
     await check(run, { ...party, v2: web.v2 }, 'by-id');
@@ -195,7 +195,7 @@ test("CLI verbs that take a function name use the caller's own function", async 
     assert.equal(completions, `only-${tenant}\tfunction\n`);
   }
   await red.api.cli('benchmark', 'report', '1', '--profiler', 'wallclock', '--executions', '2');
-  const tasks = await Promise.all(parties.map(({ api }) => api.ok('GET', '/functions/report')));
+  const tasks = await Promise.all(callers.map(({ api }) => api.ok('GET', '/functions/report')));
   assert.deepEqual(
     tasks.map((task) => task.max_running),
     [5, 6, 7, null],
@@ -235,7 +235,11 @@ test('task list, tenants, top and what-if show only visible tenants', async () =
 });
 
 test('events are filtered by the name in one tenant, and by id in any', async () => {
-  async function uploadsSeen({ api }: Party, task: string, lastId: string): Promise<readonly string[]> {
+  async function uploadsSeen(
+    { api }: TenantFixture,
+    task: string,
+    lastId: string,
+  ): Promise<readonly string[]> {
     const args = ['events', '--task', task, '--type', 'task-uploaded', '--after', '0', '--json'];
     const child = spawn(process.execPath, [BUNDLE, ...args], { env: api.environment });
     const ids: string[] = [];
@@ -249,7 +253,7 @@ test('events are filtered by the name in one tenant, and by id in any', async ()
     }
     return ids;
   }
-  for (const party of parties.toReversed()) {
+  for (const party of callers.toReversed()) {
     const file = await fileWith('watched.sh', 'true');
     const { task_id: id } = await party.api.cliJson('task', 'upload', file);
     assert.deepEqual(await uploadsSeen(party, 'watched', id), [id]);
@@ -259,7 +263,7 @@ test('events are filtered by the name in one tenant, and by id in any', async ()
 
 test('each tenant has its own schedule of the same name', async () => {
   const body = { name: 'nightly', function_name: 'report', cron: '@yearly' };
-  for (const { api, tenant } of parties.toReversed()) {
+  for (const { api, tenant } of callers.toReversed()) {
     assert.equal((await api.request('GET', '/schedules/nightly')).status, 404);
     assert.equal((await api.request('POST', '/schedules/nightly/pause', { paused: true })).status, 404);
     assert.equal((await api.request('DELETE', '/schedules/nightly')).status, 404);
@@ -300,7 +304,7 @@ test('each webhook receives only the runs of its tenant', async (context) => {
     await api.cli('webhook', 'add', 'ci', `${url}/${tenant}`, ...scope);
     await api.cli('webhook', 'add', 'reports', `${url}/${tenant}-report`, '--function', 'report', ...scope);
   }
-  for (const party of parties) await party.api.ok('POST', '/submit', REPORT);
+  for (const party of callers) await party.api.ok('POST', '/submit', REPORT);
   await untilIdle();
   const all = async (): Promise<Webhook[]> => (await api.ok('GET', '/webhooks')).webhooks;
   await eventually('all deliveries', async () => (await all()).every(({ pending }) => pending === 0));

@@ -9,7 +9,7 @@ const HEIGHT = 450;
 const PLOT = { left: 64, right: 24, top: 70, bottom: 130 } as const;
 const TICKS_MS = [10, 20, 50, 100, 200, 500, 1000, 2000, 5000] as const;
 const SHOWN = [
-  { scenario: 'baseline', label: 'nothing', colours: ['#6f6f6f', '#a0a0a0'] },
+  { scenario: 'calm', label: 'nothing', colours: ['#6f6f6f', '#a0a0a0'] },
   { scenario: 'rolling', label: 'planned stop', colours: ['#18794e', '#4fd08f'] },
   { scenario: 'kill', label: 'kill -9', colours: ['#0b62b8', '#6cb2ff'] },
   { scenario: 'cut', label: 'link cut, silently', colours: ['#b3400a', '#ff9a5c'] },

@@ -66,7 +66,7 @@ async function masterAndOthers(cluster: TestCluster): Promise<[DaemonProcess, re
 }
 
 /** The baseline: the gap between writes without any fault. */
-const baseline: Scenario = {
+const calm: Scenario = {
   title: 'nothing happens, for as long as a kill takes',
   probe: null,
   async build(size, stack) {
@@ -211,7 +211,7 @@ const power: Scenario = {
   },
 };
 
-export const SCENARIOS = { baseline, kill, rolling, pause, cut, disk, power } as const satisfies Record<
+export const SCENARIOS = { calm, kill, rolling, pause, cut, disk, power } as const satisfies Record<
   string,
   Scenario
 >;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
-import { makeExamples, toLesson } from '../../predictor/model/examples.ts';
+import { makeExamples, toTrainingData } from '../../predictor/model/examples.ts';
 import { scoreOf } from '../../predictor/model/score.ts';
 import { openBackend, type TensorBackend } from '../../predictor/model/tensor-backend.ts';
 import { retrain, trainModel, trainPrior } from '../../predictor/model/trainer.ts';
@@ -114,7 +114,7 @@ describe('training', () => {
 test('examples are the same for the same seed, and contain only finite numbers', () => {
   const made = makeExamples(SHIPPED, 200, 5);
   assert.deepEqual(made, makeExamples(SHIPPED, 200, 5));
-  const { inputs, targets } = toLesson(made);
+  const { inputs, targets } = toTrainingData(made);
   assert.ok(inputs.rows > 200 * (GEOMETRY.ways / 4));
   assert.equal(inputs.rows, targets.rows);
   assert.ok(inputs.values.every(Number.isFinite));

@@ -36,12 +36,12 @@ describe('the queue stays bounded and no accepted run is lost when', () => {
 
 test('a tenant that floods the cluster delays its own runs, and no other tenant is refused', async () => {
   const waits = { own: [] as number[], others: [] as number[] };
-  const onOver = ({ spec, assignment }: Run): void => {
+  const onFinished = ({ spec, assignment }: Run): void => {
     const of = spec.tenant === FLOODER ? waits.own : waits.others;
     of.push((assignment?.atMs ?? 0) - spec.createdAtMs);
   };
   const options = { ...SMALL, load: 0.4, faults: ['flood'] } as const;
-  const { lost, refused, refusedOfOthers, longestQueue } = await simulateDay(options, { curves, onOver });
+  const { lost, refused, refusedOfOthers, longestQueue } = await simulateDay(options, { curves, onFinished });
   assert.deepEqual({ lost, refusedOfOthers }, { lost: 0, refusedOfOthers: 0 });
   assert.ok(refused > 100 && longestQueue <= SMALL.queueLimit, `${refused} refused, ${longestQueue} waited`);
   const mean = (all: readonly number[]): number => all.reduce((sum, each) => sum + each, 0) / all.length;

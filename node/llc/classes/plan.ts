@@ -1,9 +1,9 @@
 /** The class of a function, and the ways of each class. Pure. */
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
 import { bestShares } from '../../../predictor/sharing/best-shares.ts';
-import { DEFAULT_PROMISE } from '../../../predictor/sharing/divide-ways.ts';
+import { DEFAULT_VIOLATION_COST } from '../../../predictor/sharing/divide-ways.ts';
 import { costsTogether } from '../../../predictor/sharing/sharing-cost.ts';
-import { type Appetite, appetiteOf } from '../../../predictor/sharing/utility-curve.ts';
+import { type UtilityCurve, utilityCurveOf } from '../../../predictor/sharing/utility-curve.ts';
 import type { CacheClass } from '../../../protocols/schema/invocation.ts';
 import { overlap, type Span, spanMask, spansOf } from '../allocation/spans.ts';
 import type { DomainState, Step } from '../allocation/types.ts';
@@ -88,12 +88,13 @@ export function divideClasses(
   };
 }
 
-const utilityCurves = new WeakMap<Curve, Appetite>();
+const utilityCurves = new WeakMap<Curve, UtilityCurve>();
 
-function utilityCurveFor(curve: Curve): Appetite {
+function utilityCurveFor(curve: Curve): UtilityCurve {
   const estimate = { slowdown: curve.slowdowns, quantiles: [] };
   const found =
-    utilityCurves.get(curve) ?? appetiteOf(estimate, curve.waiting, DEFAULT_MAX_SLOWDOWN, DEFAULT_PROMISE);
+    utilityCurves.get(curve) ??
+    utilityCurveOf(estimate, curve.waiting, DEFAULT_MAX_SLOWDOWN, DEFAULT_VIOLATION_COST);
   utilityCurves.set(curve, found);
   return found;
 }

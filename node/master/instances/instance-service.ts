@@ -30,7 +30,7 @@ export interface InstanceServiceDependencies
   extends Omit<AutoscalerDependencies, 'ledger' | 'guarantees'>,
     Omit<GuaranteesDependencies, 'ledger' | 'demands' | 'clock' | 'random' | 'stateStore' | 'logger'>,
     LedgerDependencies {
-  readonly dispatcher: Pick<Dispatcher, 'orderFor'>;
+  readonly dispatcher: Pick<Dispatcher, 'buildDispatch'>;
   /** Receives the nodes' measurements, for the placement of runs. */
   readonly onUses: (from: NodeId, uses: readonly FunctionUse[]) => void;
   readonly logger: Logger;
@@ -109,7 +109,7 @@ export class InstanceService {
     const typical =
       supports(stateStore.featureLevel, 'budgets') &&
       this.#autoscaler.scalerOf(spec.taskId)?.budget.typicalCall();
-    const order = dispatcher.orderFor(typical ? { ...typical, id: spec.id } : spec, assignment);
+    const order = dispatcher.buildDispatch(typical ? { ...typical, id: spec.id } : spec, assignment);
     if (order.ok) return { type: 'instance-order', dispatch: order.value };
     void this.#replace(instance, order.error.message);
     return { type: 'refused', ...order.error };

@@ -191,7 +191,9 @@ export class BenchmarkService {
    */
   async #runBaseline(job: BenchmarkJob): Promise<Outcome<BenchmarkJob, Failure>> {
     const alone = await this.#measure(job, null);
-    return alone.ok ? succeed({ ...job, alone: alone.value.seconds, pages: alone.value.pages }) : alone;
+    return alone.ok
+      ? succeed({ ...job, baselineSeconds: alone.value.seconds, pages: alone.value.pages })
+      : alone;
   }
 
   /**

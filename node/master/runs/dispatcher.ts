@@ -116,7 +116,7 @@ export class Dispatcher {
   }
 
   /** Everything that a worker needs for a run or an instance. */
-  orderFor(
+  buildDispatch(
     spec: RunSpec,
     assignment: Assignment,
   ): Outcome<Dispatch, { readonly code: string; readonly message: string }> {
@@ -163,7 +163,7 @@ export class Dispatcher {
   async send(run: Run): Promise<void> {
     const { assignment, spec } = run;
     if (!assignment || !this.#deps.stateStore.task(spec.taskId) || !isPlaced(run)) return;
-    const prepared = this.orderFor(spec, assignment);
+    const prepared = this.buildDispatch(spec, assignment);
     if (!prepared.ok) {
       const { code, message } = prepared.error;
       // The key may arrive later, and reconciliation retries a dispatch that was never sent.

@@ -13,9 +13,9 @@ import {
   expectedMisses,
   type ProcessCounts,
   readCounts,
-  waysToTell,
+  simulatedWayCounts,
 } from '../../../predictor/onepass/counts.ts';
-import { type OnePassTool, onePassWords, verbatim } from '../../../predictor/onepass/tool.ts';
+import { type OnePassTool, onePassArgs, verbatim } from '../../../predictor/onepass/tool.ts';
 import { isValid } from '../../../protocols/schema/check.ts';
 import { MAX_WAYS } from '../../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
@@ -75,7 +75,7 @@ export class OnePassInstrument implements Instrument {
       countsFd: COUNTS_FD,
       log: `${verbatim(folder)}/%p.log`,
     };
-    const words = [`VALGRIND_LIB=${folder}`, ...onePassWords(valgrind, options)];
+    const words = [`VALGRIND_LIB=${folder}`, ...onePassArgs(valgrind, options)];
     return this.#measure.warmCalls
       ? [ENV, repeatVariable(directory), ...words, ...withoutBackgroundJit(command)]
       : [ENV, ...words, ...command];
@@ -103,7 +103,7 @@ export class OnePassInstrument implements Instrument {
     const simulation = hierarchy && new Simulation(reuse, { ...this.#measure, ...hierarchy });
     const withWays = (ways: number): CycleEstimate =>
       simulation?.withWays(ways) ?? this.#flatEstimate(records, ways);
-    const curve = waysToTell(this.#measure.ways, MAX_WAYS).map((ways) => {
+    const curve = simulatedWayCounts(this.#measure.ways, MAX_WAYS).map((ways) => {
       const { seconds, counts: all } = withWays(ways);
       return { ways, seconds, llMisses: all.llMisses };
     });

@@ -1,7 +1,7 @@
 /** Derives the curve for a given cache from the counts of one execution. Pure. */
 import { estimate, LINE_BYTES } from '../../cachegrind.ts';
 import type { CurvePoint, FunctionCurve } from '../../curves/types.ts';
-import { expectedMisses, MOST_DEPTH, waysToTell } from '../../onepass/counts.ts';
+import { expectedMisses, MAX_DEPTH, simulatedWayCounts } from '../../onepass/counts.ts';
 import type { CacheGeometry } from '../../types.ts';
 import type { Counts, Execution } from './measure.ts';
 
@@ -14,9 +14,9 @@ export function curveOf(
   counts: Counts,
   geometry: CacheGeometry,
   missesOf: (counts: Counts, geometry: CacheGeometry) => number = expectedMisses,
-  mostWays = MOST_DEPTH,
+  mostWays = MAX_DEPTH,
 ): FunctionCurve {
-  const all = waysToTell(geometry.ways, mostWays).map((ways) => {
+  const all = simulatedWayCounts(geometry.ways, mostWays).map((ways) => {
     const llMisses = Math.round(missesOf(counts, { ...geometry, ways }));
     const l1Misses = counts.codeMisses + counts.dataMisses;
     return { ways, seconds: estimate([{ iRefs: counts.instructions, l1Misses, llMisses }]).seconds };

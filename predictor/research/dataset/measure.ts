@@ -10,7 +10,7 @@ import { spawn } from 'node:child_process';
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type ProcessCounts, readCounts } from '../../onepass/counts.ts';
-import { type OnePassTool, onePassWords } from '../../onepass/tool.ts';
+import { type OnePassTool, onePassArgs } from '../../onepass/tool.ts';
 import type { CacheGeometry } from '../../types.ts';
 import type { Program } from './toolchain.ts';
 
@@ -57,10 +57,10 @@ export async function measure(execution: Execution, options: MeasureOptions): Pr
       throw new Error(`${where} did not start: ${cause instanceof Error ? cause.message : cause}`, { cause });
     });
     signal.throwIfAborted();
-    const complaint = complaintOf(ending);
-    if (complaint !== null) throw new Error(`${where} ${complaint}`);
-    await using told = await open(file);
-    const counts = await readCounts(told.readLines());
+    const problem = problemOf(ending);
+    if (problem !== null) throw new Error(`${where} ${problem}`);
+    await using output = await open(file);
+    const counts = await readCounts(output.readLines());
     if (!counts.ok) throw new Error(`${where}: ${counts.error}`);
     const [only, ...others] = counts.value;
     if (only === undefined || others.length > 0) throw new Error(`${where} has to be one process`);
@@ -71,21 +71,21 @@ export async function measure(execution: Execution, options: MeasureOptions): Pr
   }
 }
 
-function complaintOf({ code, said, printed }: Ending): string | null {
+function problemOf({ code, stderr, stdout }: Ending): string | null {
   if (code !== 0) {
     // Drop valgrind's own warnings about the machine's caches.
-    const reason = said.replace(/^--\d+--.*\n/gm, '').trim();
+    const reason = stderr.replace(/^--\d+--.*\n/gm, '').trim();
     return `ended with ${code}: ${reason.slice(-500) || 'it said nothing'}`;
   }
-  if (/^[^\n]+\n$/.test(printed)) return null;
-  return `has to print one line, but printed "${printed.slice(0, 80)}"`;
+  if (/^[^\n]+\n$/.test(stdout)) return null;
+  return `has to print one line, but printed "${stdout.slice(0, 80)}"`;
 }
 
 interface Ending {
   /** Exit status, or the signal that ended it. */
   readonly code: number | string;
-  readonly said: string;
-  readonly printed: string;
+  readonly stderr: string;
+  readonly stdout: string;
 }
 
 async function run(
@@ -95,7 +95,7 @@ async function run(
 ): Promise<Ending> {
   await using file = await open(program.file);
   await using counts = await open(countsFile, 'w');
-  const valgrind = onePassWords(tool.valgrind, { stacks: STACKS, countsFd: COUNTS_FD, log: '/dev/null' });
+  const valgrind = onePassArgs(tool.valgrind, { stacks: STACKS, countsFd: COUNTS_FD, log: '/dev/null' });
   const words = [...valgrind, ...program.interpreter, `/dev/fd/${PROGRAM_FD}`, String(inputSize)];
   const child = spawn('nice', ['-n', String(niceness), ...words], {
     cwd: '/',
@@ -107,16 +107,16 @@ async function run(
     // Detach the program from the terminal, so that only this process receives Ctrl-C.
     detached: true,
   });
-  let said = '';
-  let printed = '';
+  let stderr = '';
+  let stdout = '';
   child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-    said += text;
+    stderr += text;
   });
   child.stdout?.setEncoding('utf8').on('data', (text: string) => {
-    printed += text;
+    stdout += text;
   });
   return new Promise((resolve, reject) => {
     child.once('error', reject);
-    child.once('close', (code, killer) => resolve({ code: code ?? killer ?? 'nothing', said, printed }));
+    child.once('close', (code, killer) => resolve({ code: code ?? killer ?? 'nothing', stderr, stdout }));
   });
 }

@@ -4,7 +4,7 @@ import { LINE_BYTES } from '../../cachegrind.ts';
 import { DEFAULT_GEOMETRY } from '../../curves/sidecar.ts';
 import type { CurveSet } from '../../curves/types.ts';
 import { Simulation } from '../../hierarchy/simulation.ts';
-import { A_DOUBLING, MOST_DEPTH, waysToTell } from '../../onepass/counts.ts';
+import { BUCKETS_PER_DOUBLING, MAX_DEPTH, simulatedWayCounts } from '../../onepass/counts.ts';
 import { growthOf } from '../../onepass/profile-summary.ts';
 import type { CacheGeometry } from '../../types.ts';
 import type { CountedExecution } from './counts-file.ts';
@@ -28,7 +28,7 @@ export const bytesOf = ({ ways, wayBytes }: CacheGeometry): number => ways * way
 export function onServer(executions: readonly CountedExecution[], geometry: CacheGeometry): CurveSet {
   const curves = executions.map((execution) => {
     const simulation = new Simulation(execution, geometry);
-    const all = waysToTell(geometry.ways, MOST_DEPTH).map((ways) => ({
+    const all = simulatedWayCounts(geometry.ways, MAX_DEPTH).map((ways) => ({
       ways,
       seconds: simulation.withWays(ways).seconds,
     }));
@@ -58,7 +58,7 @@ export function scaledTo(
     const doublings = Math.max(0, Math.round(Math.log2(bytesOf(geometry) / filled)));
     const sizeFactor = 2 ** (doublings / dimensionsOf(own));
     const shifted = ({ hits, first }: Distances): Distances => ({
-      hits: new Array<number>(doublings * A_DOUBLING).fill(0).concat(hits),
+      hits: new Array<number>(doublings * BUCKETS_PER_DOUBLING).fill(0).concat(hits),
       first,
     });
     return own.map((each) => ({

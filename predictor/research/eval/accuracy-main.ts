@@ -24,7 +24,7 @@ const USAGE = `npm run predictor:accuracy -- [--held-out] [--weights FILE]
   --held-out  judge the shipped weights on the held-out split; never tune on it
   --weights   judge this weights file without training`;
 
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 function* suites(executions: readonly CountedExecution[]): Generator<readonly [string, CurveSet]> {
   yield ['2 MiB reference', onReferenceCache(executions)];
@@ -49,7 +49,9 @@ async function report(isHeldOut: boolean, file: URL | null): Promise<void> {
     mode,
     points: 'one pass' as const,
   }));
-  say(`| Cache | One size: ${ACCURACY_COLUMNS} | Two sizes: ${ACCURACY_COLUMNS} |\n|---|${'--:|'.repeat(6)}`);
+  print(
+    `| Cache | One size: ${ACCURACY_COLUMNS} | Two sizes: ${ACCURACY_COLUMNS} |\n|---|${'--:|'.repeat(6)}`,
+  );
   for (const [title, test] of suites(executions)) {
     const { rows } = await evaluate({
       train: null,
@@ -60,7 +62,7 @@ async function report(isHeldOut: boolean, file: URL | null): Promise<void> {
       folds: 3,
     });
     const own = rows.filter(({ method }) => method === methods[0]?.name);
-    say(`| ${title} | ${own.map(accuracyCells).join(' | ')} |`);
+    print(`| ${title} | ${own.map(accuracyCells).join(' | ')} |`);
   }
 }
 
@@ -73,7 +75,7 @@ try {
     },
   });
   const shipped = values['held-out'] ? WEIGHTS_FILE : null;
-  if (values.help) say(USAGE);
+  if (values.help) print(USAGE);
   else
     await report(values['held-out'], values.weights === undefined ? shipped : pathToFileURL(values.weights));
 } catch (error) {

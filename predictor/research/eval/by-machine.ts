@@ -12,9 +12,9 @@ import type { CountedExecution } from '../dataset/counts-file.ts';
 
 /** Costs in instructions. For comparison, the simulator charges 10 for an L1 miss and 100 for an LLC miss. */
 const L1_MISS = 5;
-const READ_ON = 6;
-const LEAST = 40;
-const MOST = 1000;
+const STREAMED_MISS = 6;
+const MIN_MISS = 40;
+const MAX_MISS = 1000;
 
 const NONE = { hits: [], first: 0 };
 
@@ -25,12 +25,12 @@ export function onMachine(
 ): CurveSet {
   const curves = executions.map((execution) => {
     const { name, inputSize, instructions, codeMisses, dataMisses, streamed, scattered } = execution;
-    const price = LEAST * (MOST / LEAST) ** randomFrom(hash(seed, name))();
+    const price = MIN_MISS * (MAX_MISS / MIN_MISS) ** randomFrom(hash(seed, name))();
     const points = Array.from({ length: geometry.ways }, (_, i) => {
       const cache = { ...geometry, ways: i + 1 };
-      const readOn = expectedMisses({ streamed, scattered: NONE }, cache);
+      const streamedMisses = expectedMisses({ streamed, scattered: NONE }, cache);
       const others = expectedMisses({ streamed: NONE, scattered }, cache);
-      const cost = L1_MISS * (codeMisses + dataMisses) + READ_ON * readOn + price * others;
+      const cost = L1_MISS * (codeMisses + dataMisses) + STREAMED_MISS * streamedMisses + price * others;
       return { ways: i + 1, seconds: (instructions + cost) / 1e9 };
     });
     return { name, inputSize, points };

@@ -5,9 +5,9 @@ import type { Answer, Fitted, Method } from './method.ts';
 import { plainRuns } from './plain-runs.ts';
 import { benchmark } from './sampling.ts';
 import { type Case, casesOf, SCENARIOS, type Scenario } from './scenarios.ts';
-import { judge, type Verdict } from './score.ts';
+import { scoreAnswer, type Verdict } from './score.ts';
 import { functionsOf, type LeftOut, type Split, splitsOf } from './splits.ts';
-import { type Asked, type Summary, summarise } from './summary.ts';
+import { type ScoredAnswer, type Summary, summarise } from './summary.ts';
 import { type Truth, truthOf } from './truth.ts';
 
 export interface EvaluationOptions {
@@ -37,7 +37,7 @@ export interface EvaluationPorts {
   /** A monotonic clock, in microseconds. @default predictions are not timed */
   readonly now?: () => number;
   /** Yields to the event loop. It is called every few hundred questions. */
-  readonly breathe?: () => Promise<void>;
+  readonly yieldToEventLoop?: () => Promise<void>;
   /** Receives short progress messages. */
   readonly progress?: (what: string) => void;
   readonly signal?: AbortSignal;
@@ -65,14 +65,14 @@ export const ORACLE = 'oracle';
 
 /** A method's first predictions are not timed, because its code is not compiled yet. */
 const WARM_UP = 5;
-const BREATH = 200;
+const YIELD_INTERVAL = 200;
 const NEVER = new AbortController().signal;
 
 /** @throws Error that names a method whose answer is invalid, or the signal's reason after an abort */
 export async function evaluate(options: EvaluationOptions, ports: EvaluationPorts = {}): Promise<Report> {
   const { seed = 1, methods, scenarios = SCENARIOS, onMachines = false } = options;
   const { test, train, shipped, notes } = usable(options);
-  const exam = prepare(test, options.truth ?? test, scenarios, seed);
+  const questionSet = prepare(test, options.truth ?? test, scenarios, seed);
   const protocols: readonly (LeftOut | null)[] =
     train === null ? (options.leaveOut ?? ['functions', 'sizes']) : [null];
   const rows: ReportRow[] = [];
@@ -80,7 +80,7 @@ export async function evaluate(options: EvaluationOptions, ports: EvaluationPort
     const protocol: Protocol = leftOut === null ? 'train-test' : `leave-${leftOut}-out`;
     // An untrained method gives the same answers whatever is left out, so it is evaluated only once.
     const asked = leftOut === 'sizes' ? methods.filter(({ training }) => training !== 'none') : methods;
-    const answers = new Map<string, Map<Scenario, Asked[]>>();
+    const answers = new Map<string, Map<Scenario, ScoredAnswer[]>>();
     for (const method of asked) {
       const splits = splitsFor(method, { ...options, train, test }, leftOut, seed);
       if (method.training !== 'none' && splits.some((split) => split.train.curves.length === 0)) {
@@ -89,10 +89,10 @@ export async function evaluate(options: EvaluationOptions, ports: EvaluationPort
       }
       answers.set(
         method.name,
-        await examine(method, splits, exam, { seed, protocol, shipped, onMachines, ports }),
+        await evaluateMethod(method, splits, questionSet, { seed, protocol, shipped, onMachines, ports }),
       );
     }
-    if (asked.length > 0) answers.set(ORACLE, consultOracle(exam));
+    if (asked.length > 0) answers.set(ORACLE, consultOracle(questionSet));
     for (const scenario of scenarios) {
       for (const [method, byScenario] of answers) {
         const given = byScenario.get(scenario) ?? [];
@@ -139,13 +139,13 @@ function splitsFor(
 }
 
 /** All questions of an evaluation, in order, with the true curves. */
-interface Exam {
+interface QuestionSet {
   readonly test: CurveSet;
   readonly truths: ReadonlyMap<FunctionCurve, Truth>;
-  readonly papers: readonly { readonly scenario: Scenario; readonly cases: readonly Case[] }[];
+  readonly groups: readonly { readonly scenario: Scenario; readonly cases: readonly Case[] }[];
 }
 
-function prepare(test: CurveSet, real: CurveSet, scenarios: readonly Scenario[], seed: number): Exam {
+function prepare(test: CurveSet, real: CurveSet, scenarios: readonly Scenario[], seed: number): QuestionSet {
   const keyOf = ({ name, inputSize }: FunctionCurve): string => `${name},${inputSize}`;
   const realCurves = new Map(real.curves.map((curve) => [keyOf(curve), curve]));
   const truths = new Map<FunctionCurve, Truth>();
@@ -153,11 +153,11 @@ function prepare(test: CurveSet, real: CurveSet, scenarios: readonly Scenario[],
     const truth = truthOf(realCurves.get(keyOf(curve)) ?? curve, test.geometry);
     if (truth !== null) truths.set(curve, truth);
   }
-  const papers = scenarios.map((scenario) => ({ scenario, cases: casesOf(scenario.mode, test, seed) }));
-  return { test, truths, papers };
+  const groups = scenarios.map((scenario) => ({ scenario, cases: casesOf(scenario.mode, test, seed) }));
+  return { test, truths, groups };
 }
 
-interface Sitting {
+interface EvaluationContext {
   readonly seed: number;
   readonly protocol: Protocol;
   readonly shipped: boolean;
@@ -165,21 +165,21 @@ interface Sitting {
   readonly ports: EvaluationPorts;
 }
 
-async function examine(
+async function evaluateMethod(
   method: Method,
   splits: readonly Split[],
-  exam: Exam,
-  { seed, protocol, shipped, onMachines, ports }: Sitting,
-): Promise<Map<Scenario, Asked[]>> {
+  questionSet: QuestionSet,
+  { seed, protocol, shipped, onMachines, ports }: EvaluationContext,
+): Promise<Map<Scenario, ScoredAnswer[]>> {
   const { signal = NEVER, progress } = ports;
-  const answers = new Map<Scenario, Asked[]>(exam.papers.map(({ scenario }) => [scenario, []]));
+  const answers = new Map<Scenario, ScoredAnswer[]>(questionSet.groups.map(({ scenario }) => [scenario, []]));
   for (const [index, split] of splits.entries()) {
     signal.throwIfAborted();
     progress?.(`${protocol}: ${method.name}, ${index + 1} of ${splits.length}`);
     const fitted = await method.fit(split.train, { seed, signal, shipped, onMachines });
     try {
-      const candidate = sit(fitted, exam, ports);
-      for (const { scenario, cases } of exam.papers) {
+      const candidate = scorerFor(fitted, questionSet, ports);
+      for (const { scenario, cases } of questionSet.groups) {
         const ofSplit = cases.filter(({ asked }) => split.asked.has(asked));
         const given = answers.get(scenario);
         for (const each of ofSplit) given?.push(await candidate(each, scenario));
@@ -195,7 +195,11 @@ async function examine(
 }
 
 /** Returns a function that scores one fitted method on a question. Each benchmark is replayed only once. */
-function sit(fitted: Fitted, { test, truths }: Exam, { now, breathe, signal = NEVER }: EvaluationPorts) {
+function scorerFor(
+  fitted: Fitted,
+  { test, truths }: QuestionSet,
+  { now, yieldToEventLoop, signal = NEVER }: EvaluationPorts,
+) {
   const benchmarks = new Map<string, MeasuredCurve>();
   let questions = 0;
   const measure = async (curve: FunctionCurve, { points }: Scenario): Promise<MeasuredCurve> => {
@@ -204,7 +208,7 @@ function sit(fitted: Fitted, { test, truths }: Exam, { now, breathe, signal = NE
     benchmarks.set(key, done);
     return done;
   };
-  return async (each: Case, scenario: Scenario): Promise<Asked> => {
+  return async (each: Case, scenario: Scenario): Promise<ScoredAnswer> => {
     const { asked } = each;
     const evidence: MeasuredCurve[] = [];
     for (const curve of each.known) evidence.push(await measure(curve, scenario));
@@ -214,7 +218,7 @@ function sit(fitted: Fitted, { test, truths }: Exam, { now, breathe, signal = NE
     const answer = await fitted.predict(question);
     const took = (now?.() ?? 0) - began;
     questions += 1;
-    if (questions % BREATH === 0) await breathe?.();
+    if (questions % YIELD_INTERVAL === 0) await yieldToEventLoop?.();
     signal.throwIfAborted();
     return {
       ...verdictOn(answer, asked, truths),
@@ -229,15 +233,15 @@ function sit(fitted: Fitted, { test, truths }: Exam, { now, breathe, signal = NE
 const executionsOf = (points: number, scenario: Scenario): number =>
   scenario.points === 'one pass' ? Math.min(1, points) : points;
 
-function consultOracle({ papers, truths }: Exam): Map<Scenario, Asked[]> {
-  const ask = ({ asked }: Case): Asked => {
+function consultOracle({ groups, truths }: QuestionSet): Map<Scenario, ScoredAnswer[]> {
+  const ask = ({ asked }: Case): ScoredAnswer => {
     const { slowdown, oracle } = truths.get(asked) as Truth;
     const verdict = verdictOn({ slowdown, quantiles: [], ways: oracle }, asked, truths);
     return { ...verdict, name: asked.name, executions: null, microseconds: null };
   };
-  return new Map(papers.map(({ scenario, cases }) => [scenario, cases.map(ask)]));
+  return new Map(groups.map(({ scenario, cases }) => [scenario, cases.map(ask)]));
 }
 
 function verdictOn(answer: Answer, asked: FunctionCurve, truths: ReadonlyMap<FunctionCurve, Truth>): Verdict {
-  return judge(answer, truths.get(asked) as Truth);
+  return scoreAnswer(answer, truths.get(asked) as Truth);
 }

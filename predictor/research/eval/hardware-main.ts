@@ -8,8 +8,8 @@ import { NeuralModel } from '../../model/neural-model.ts';
 import type { MeasuredCurve } from '../../types.ts';
 import { ACCURACY_COLUMNS, accuracyCells } from './accuracy-row.ts';
 import { fitCosts, type HardwareCurve, modelledCycles, parseHardware } from './hardware.ts';
-import { judge } from './score.ts';
-import { type Asked, summarise } from './summary.ts';
+import { scoreAnswer } from './score.ts';
+import { type ScoredAnswer, summarise } from './summary.ts';
 import { type Truth, truthOf } from './truth.ts';
 
 /** The way size is arbitrary, because it does not affect a prediction at the measured size. */
@@ -22,13 +22,17 @@ const curveOf = (profiler: string, times: readonly number[]): MeasuredCurve => (
   points: times.map((time, i) => ({ ways: i + 1, seconds: [time] })),
 });
 
-function ask(model: NeuralModel, { name, cycles }: HardwareCurve, known: readonly MeasuredCurve[]): Asked {
+function ask(
+  model: NeuralModel,
+  { name, cycles }: HardwareCurve,
+  known: readonly MeasuredCurve[],
+): ScoredAnswer {
   const geometry = { ways: cycles.length, wayBytes };
   // A time below that with all ways is noise.
   const points = cycles.map((time, i) => ({ ways: i + 1, seconds: Math.max(time, cycles.at(-1) ?? 0) }));
   const truth = truthOf({ name, inputSize: 1, points }, geometry) as Truth;
   const prediction = model.predict(known, 1, geometry);
-  const verdict = judge({ ...prediction, ways: chooseWays(prediction).ways }, truth);
+  const verdict = scoreAnswer({ ...prediction, ways: chooseWays(prediction).ways }, truth);
   return { ...verdict, name, executions: null, microseconds: null };
 }
 

@@ -66,7 +66,7 @@ async function run({ options, train, test, truth }: Input, signal: AbortSignal):
     },
     {
       now: () => performance.now() * 1000,
-      breathe: () => setImmediate(),
+      yieldToEventLoop: () => setImmediate(),
       progress: (what) => showsProgress && process.stderr.write(`\r\x1b[K${what}`),
       signal,
     },

@@ -1,6 +1,6 @@
 /** Simulates the evidence from unprofiled runs, which some scenarios add to the benchmarks. Pure. */
 import type { FunctionCurve } from '../../curves/types.ts';
-import { ranAt } from '../../model/examples.ts';
+import { unprofiledRun } from '../../model/examples.ts';
 import { hash, normalFrom, randomFrom } from '../../random.ts';
 import type { CacheGeometry, MeasuredCurve } from '../../types.ts';
 import type { Case, Scenario } from './scenarios.ts';
@@ -15,16 +15,16 @@ export function plainRuns(
   geometry: CacheGeometry,
   truths: ReadonlyMap<FunctionCurve, Truth>,
 ): MeasuredCurve[] {
-  if (mode.endsWith('-ran')) return [ranAt({ ...asked, wayBytes: geometry.wayBytes }, geometry)];
+  if (mode.endsWith('-ran')) return [unprofiledRun({ ...asked, wayBytes: geometry.wayBytes }, geometry)];
   if (!mode.endsWith('-held')) return [];
   return known.flatMap((curve) => {
     const slowdown = truths.get(curve)?.slowdown;
-    return slowdown === undefined ? [] : [heldRuns(curve, slowdown, geometry)];
+    return slowdown === undefined ? [] : [enforcedRuns(curve, slowdown, geometry)];
   });
 }
 
 /** Simulates two runs with enforced ways: one with a single way, and one with all. */
-function heldRuns(
+function enforcedRuns(
   { name, inputSize }: FunctionCurve,
   slowdown: readonly number[],
   { ways: all, wayBytes }: CacheGeometry,

@@ -30,7 +30,7 @@ interface Band {
 }
 
 /** @throws Error for an invalid answer, because all figures of a broken method are meaningless */
-export function judge(answer: Answer, truth: Truth): Verdict {
+export function scoreAnswer(answer: Answer, truth: Truth): Verdict {
   assertSound(answer, truth.slowdown.length);
   const trueAt = (ways: number): number => truth.slowdown[ways - 1] ?? 1;
   const { slowdown, ways } = answer;

@@ -37,7 +37,7 @@ export interface Summary {
   readonly coverage: { readonly all: number; readonly wide: number | null } | null;
 }
 
-export interface Asked extends Verdict {
+export interface ScoredAnswer extends Verdict {
   readonly name: string;
   readonly executions: number | null;
   readonly microseconds: number | null;
@@ -66,7 +66,7 @@ const METRICS = {
 
 /** @param asked must not be empty */
 export function summarise(
-  asked: readonly Asked[],
+  asked: readonly ScoredAnswer[],
   { seed, resamples }: { readonly seed: number; readonly resamples: number },
 ): Summary {
   const byFunction = [...Map.groupBy(asked, ({ name }) => name).values()].map((each) =>
@@ -111,7 +111,7 @@ const zero = (): Sums => ({
   ratios: 0,
 });
 
-function add(sums: Sums, { errors, ways, oracle, regret, within }: Asked): Sums {
+function add(sums: Sums, { errors, ways, oracle, regret, within }: ScoredAnswer): Sums {
   return merge(sums, {
     questions: 1,
     errors: errors.reduce((sum, error) => sum + error, 0),
@@ -141,7 +141,7 @@ function resample(byFunction: readonly Sums[], seed: number, resamples: number):
   });
 }
 
-function coverageOf(asked: readonly Asked[]): Summary['coverage'] {
+function coverageOf(asked: readonly ScoredAnswer[]): Summary['coverage'] {
   const bands = asked.map(({ band }) => band).filter((band) => band !== null);
   if (bands.length === 0) return null;
   const total = { all: 0, allCovered: 0, wide: 0, wideCovered: 0 };

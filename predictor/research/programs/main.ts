@@ -52,14 +52,14 @@ async function* measure(
     await writeFile(join(cwd, 'rows'), rowsOf(inputSize));
     if (input !== undefined) shell(`${input} > input`);
     const words = argv.map((word) => word.replace('{size}', String(inputSize)));
-    const { processes, ending, said } = await executeOnce(tool, words, {
+    const { processes, ending, stderr } = await executeOnce(tool, words, {
       stacks: [DEFAULT_GEOMETRY],
       environment,
       cwd,
     });
     const subject = `${name} at input size ${inputSize}`;
     if (!processes.ok) throw new Error(`${subject}: ${processes.error}`);
-    if (ending !== (name === 'diff' ? 1 : 0)) throw new Error(`${subject} ended with ${ending}: ${said}`);
+    if (ending !== (name === 'diff' ? 1 : 0)) throw new Error(`${subject} ended with ${ending}: ${stderr}`);
     const [only, ...others] = measuredPart(processes.value).records;
     if (only === undefined || others.length > 0) throw new Error(`${subject} must be one process`);
     const { pid: _pid, command: _command, marker: _marker, ...counts } = only;

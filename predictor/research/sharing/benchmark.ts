@@ -4,7 +4,7 @@ import type { CurveSet, FunctionCurve } from '../../curves/types.ts';
 import type { CountedExecution } from '../dataset/counts-file.ts';
 import type { learnedPredictor } from '../eval/learned.ts';
 import { functionsOf, type Split, splitsOf } from '../eval/splits.ts';
-import { compare, type Row, type Told } from './compare.ts';
+import { type CurveKnowledge, compare, type Row } from './compare.ts';
 import { mixesOf, SCENARIOS, type Scenario, titleOf } from './scenarios.ts';
 import { predicted, truthfully } from './tenants.ts';
 import { fromCounts, fromTimes, type Workload } from './workload.ts';
@@ -36,13 +36,13 @@ export interface BenchmarkPorts {
 export async function benchmarkPolicies(options: BenchmarkOptions, ports: BenchmarkPorts): Promise<Row[]> {
   const { curves, seed, scenarios = SCENARIOS } = options;
   const { ways } = curves.geometry;
-  const told = await tellAll(options, ports);
-  const tell = (curve: FunctionCurve): Told => told.get(curve) as Told;
+  const knowledge = await predictAll(options, ports);
+  const knowledgeOf = (curve: FunctionCurve): CurveKnowledge => knowledge.get(curve) as CurveKnowledge;
   // Skip scenarios with more functions than ways, because UCP and others give each function at least one.
   const possible = scenarios.filter(({ functions, caches }) => functions <= caches * ways);
   return possible.flatMap((scenario) => {
-    const mixes = mixesOf([...told.keys()], scenario, options.mixes, seed);
-    const steps = compare(scenario, mixes, tell, ways);
+    const mixes = mixesOf([...knowledge.keys()], scenario, options.mixes, seed);
+    const steps = compare(scenario, mixes, knowledgeOf, ways);
     for (;;) {
       const step = steps.next();
       if (step.done) return step.value;
@@ -51,14 +51,14 @@ export async function benchmarkPolicies(options: BenchmarkOptions, ports: Benchm
   });
 }
 
-async function tellAll(
+async function predictAll(
   options: BenchmarkOptions,
   { progress, learn }: BenchmarkPorts,
-): Promise<Map<FunctionCurve, Told>> {
+): Promise<Map<FunctionCurve, CurveKnowledge>> {
   const { curves, counts, seed } = options;
   const truths = truthsOf(curves, counts);
   const splits = splitsFor(options);
-  const told = new Map<FunctionCurve, Told>();
+  const knowledge = new Map<FunctionCurve, CurveKnowledge>();
   for (const [i, split] of splits.entries()) {
     const shipped = options.train !== null && split.train.curves.length === options.train.curves.length;
     const learns = `the model learns from ${functionsOf(split.train).size} functions`;
@@ -67,10 +67,10 @@ async function tellAll(
     for (const [curve, believed] of await predicted(split, curves, fit, learn)) {
       const truth = truthfully(truths.get(curve) as Workload);
       const allowed = { maxSlowdown: DEFAULT_MAX_SLOWDOWN };
-      told.set(curve, { truth: { ...truth, ...allowed }, predicted: { ...believed, ...allowed } });
+      knowledge.set(curve, { truth: { ...truth, ...allowed }, predicted: { ...believed, ...allowed } });
     }
   }
-  return told;
+  return knowledge;
 }
 
 function truthsOf(

@@ -37,7 +37,7 @@ export interface Row extends Metrics {
   readonly ofUcp: { readonly value: number; readonly spread: number };
 }
 
-export interface Told {
+export interface CurveKnowledge {
   readonly truth: Tenant;
   readonly predicted: Tenant;
 }
@@ -46,7 +46,7 @@ export interface Told {
 export function* compare(
   scenario: Scenario,
   mixes: readonly (readonly FunctionCurve[])[],
-  tell: (curve: FunctionCurve) => Told,
+  knowledgeOf: (curve: FunctionCurve) => CurveKnowledge,
   ways: number,
 ): Generator<number, Row[]> {
   const cache = { ways, classes: scenario.classes };
@@ -61,8 +61,8 @@ export function* compare(
     found.set(key, known);
   };
   for (const [done, mix] of mixes.entries()) {
-    const told = mix.map(tell);
-    const truth = told.map((each) => each.truth);
+    const knowledge = mix.map(knowledgeOf);
+    const truth = knowledge.map((each) => each.truth);
     const workloads = truth.map(({ workload }) => workload);
     const judge = (division: Division): Metrics =>
       metricsOf(
@@ -70,7 +70,7 @@ export function* compare(
         truth.map(({ maxSlowdown }) => maxSlowdown),
       );
     const divisions = CONTESTANTS.map(({ policy, knows }) => {
-      const tenants = knows === 'truth' ? truth : told.map((each) => each.predicted);
+      const tenants = knows === 'truth' ? truth : knowledge.map((each) => each.predicted);
       const division = divideAll(policy, tenants, scenario, cache);
       assertSound(policy.name, division, scenario, cache);
       note({ policy: policy.name, knows }, judge(division));
@@ -97,8 +97,8 @@ function assertSound(
 ): void {
   for (let i = 0; i < caches; i += 1) {
     const own = division.filter(({ cache = 0 }) => cache === i);
-    const lent = own.reduce((sum, each) => sum + each.ways, 0);
-    if (lent > ways || own.some((each) => each.ways < 1))
+    const allocated = own.reduce((sum, each) => sum + each.ways, 0);
+    if (allocated > ways || own.some((each) => each.ways < 1))
       throw new Error(`${name} lends ${own.map((each) => each.ways).join(' + ')} of ${ways} ways`);
   }
   const members = division.flatMap((each) => each.members);

@@ -14,13 +14,13 @@ const EXIT = { FAILED: 1, USAGE: 2 } as const;
 const sentence = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 const isTerminal = process.stderr.isTTY === true;
-let said = '';
+let lastStage = '';
 /** Rewrites one line on a terminal. Elsewhere, it prints one line per stage. */
 function progress(what: string): void {
   const [thing = what] = what.split(': ');
   if (isTerminal) process.stderr.write(`\r\x1b[K${what}`);
-  else if (thing !== said) process.stderr.write(`${thing}\n`);
-  said = thing;
+  else if (thing !== lastStage) process.stderr.write(`${thing}\n`);
+  lastStage = thing;
 }
 
 async function main(): Promise<number> {

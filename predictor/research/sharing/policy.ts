@@ -4,14 +4,14 @@
  *     tenant   a running function and its curves (unrelated to the cluster's tenants)
  *     policy   assigns tenants to classes of service
  */
-import type { Believed } from '../../sharing/utility-curve.ts';
+import type { PredictedCurve } from '../../sharing/utility-curve.ts';
 import { type Division, slowdownsOf } from './shared-cache.ts';
 import type { Workload } from './workload.ts';
 
 /** A policy's information about one function, either true or predicted. */
 export interface Tenant {
   readonly workload: Workload;
-  readonly believed: Believed;
+  readonly believed: PredictedCurve;
   /** See `waitingShare`. */
   readonly waiting: number;
   /** The ways that other predictors request, by predictor name. */

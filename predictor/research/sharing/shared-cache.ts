@@ -26,7 +26,7 @@ export type Division = readonly Class[];
 
 /** The iteration stops when the slowdowns change by less than this, or after the round limit if they oscillate. */
 const AGREED = 1e-3;
-const MOST_ROUNDS = 16;
+const MAX_ROUNDS = 16;
 
 /** The slowdown of each function in a mix, relative to having a whole cache to itself. Each is at least 1. */
 export function slowdownsOf(mix: readonly Workload[], division: Division): number[] {
@@ -47,7 +47,7 @@ export function slowdownsWithin(
 ): number[] {
   if (members.length === 1) return members.map(({ alone }) => alone[ways - 1] ?? 1);
   let slowdowns = members.map(() => 1);
-  for (let round = 0; round < MOST_ROUNDS; round += 1) {
+  for (let round = 0; round < MAX_ROUNDS; round += 1) {
     const kept = keptWithin(members, slowdowns, ways, most);
     const next = members.map(
       ({ busy, waiting }, i) => ((slowdowns[i] ?? 1) + busy + (waiting[0] ?? 0) - (kept[i] ?? 0)) / 2,

@@ -13,14 +13,14 @@ import type { Split } from '../eval/splits.ts';
 import type { Tenant } from './policy.ts';
 import { fromSlowdown, type Workload, waitingAlone } from './workload.ts';
 
-type Told = Omit<Tenant, 'maxSlowdown'>;
+type FunctionKnowledge = Omit<Tenant, 'maxSlowdown'>;
 
 /** The original Fsched's formula, on relative times. On seconds, it would give nearly every function one way. */
 const ORIGINAL = originalFit('original', 'relative');
 /** Other systems' predictors, whose requests are granted unchanged. */
 export const ASKING = [ORIGINAL, nearestNeighbour];
 
-export function truthfully(workload: Workload): Told {
+export function truthfully(workload: Workload): FunctionKnowledge {
   const waiting = waitingAlone(workload).at(-1) ?? 0;
   const believed = { slowdown: workload.alone, quantiles: [] };
   return { workload, believed, waiting, asked: new Map() };
@@ -35,14 +35,14 @@ export async function predicted(
   test: CurveSet,
   options: FitOptions,
   learn: typeof learnedPredictor = learnedPredictor,
-): Promise<Map<FunctionCurve, Told>> {
+): Promise<Map<FunctionCurve, FunctionKnowledge>> {
   const { geometry } = test;
   const model = await learn(train, options);
   const asking = await Promise.all(
     ASKING.map(async (method) => ({ name: method.name, fitted: await method.fit(train, options) })),
   );
   const known = evidenceFor(test, options.seed);
-  const told = new Map<FunctionCurve, Told>();
+  const knowledge = new Map<FunctionCurve, FunctionKnowledge>();
   for (const curve of asked) {
     const { inputSize } = curve;
     const measured: MeasuredCurve[] = [];
@@ -55,9 +55,14 @@ export async function predicted(
     const ways = new Map<string, number>();
     for (const { name, fitted } of asking)
       ways.set(name, (await fitted.predict({ known: measured, inputSize, geometry })).ways);
-    told.set(curve, { believed, waiting, workload: fromSlowdown(believed.slowdown, waiting), asked: ways });
+    knowledge.set(curve, {
+      believed,
+      waiting,
+      workload: fromSlowdown(believed.slowdown, waiting),
+      asked: ways,
+    });
   }
-  return told;
+  return knowledge;
 }
 
 function evidenceFor(test: CurveSet, seed: number): (curve: FunctionCurve) => readonly FunctionCurve[] {

@@ -5,7 +5,7 @@
 import { estimate } from '../../cachegrind.ts';
 import type { FunctionCurve } from '../../curves/types.ts';
 import { expectedMisses, missesOfSize } from '../../onepass/counts.ts';
-import { roomOf } from '../../sharing/utility-curve.ts';
+import { effectiveCapacity } from '../../sharing/utility-curve.ts';
 import type { CacheGeometry } from '../../types.ts';
 import type { CountedExecution } from '../dataset/counts-file.ts';
 import { levelAt } from '../eval/truth.ts';
@@ -49,7 +49,7 @@ export function fromCounts(execution: CountedExecution, { ways, wayBytes }: Cach
 }
 
 /** Every function inserts at least some lines. */
-const LEAST_WAITING = 1e-3;
+const MIN_WAITING = 1e-3;
 
 /**
  * Builds a workload from a slowdown curve, by mapping way counts to effective capacity. The value at zero ways is
@@ -59,9 +59,9 @@ const LEAST_WAITING = 1e-3;
  */
 export function fromSlowdown(alone: readonly number[], streaming: number): Workload {
   const [one = 1, two = one] = alone;
-  const points = [2 * one - two, ...alone].map((level, ways) => ({ ways: roomOf(ways), level }));
-  const waiting = byPart(alone.length, (held) => levelAt(points, held) - 1 + streaming + LEAST_WAITING);
-  return { alone, busy: 1 - streaming - LEAST_WAITING, waiting };
+  const points = [2 * one - two, ...alone].map((level, ways) => ({ ways: effectiveCapacity(ways), level }));
+  const waiting = byPart(alone.length, (held) => levelAt(points, held) - 1 + streaming + MIN_WAITING);
+  return { alone, busy: 1 - streaming - MIN_WAITING, waiting };
 }
 
 /** Builds a workload from measured times. Only points beyond the cache distinguish streaming from computation. */

@@ -23,7 +23,7 @@ import { handlerTask } from '../../builders/handler-task.ts';
 import { memberOf, noticeOf, profileOf, specOf } from '../../builders/nouns.ts';
 import type { EventClock } from '../../simulation/at-scale/event-clock.ts';
 import { type Prng, prng } from '../../simulation/prng.ts';
-import { emptyVault } from '../../support/empty-vault.ts';
+import { emptySecretService } from '../../support/empty-secret-service.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
 import { TASK } from '../../unit/state/fixtures.ts';
 import type { CalledFunction } from './call-scenarios.ts';
@@ -94,7 +94,7 @@ export async function startCluster(
   const common = { self: NODE, stateStore, statusCache, clock, logger, propose, call, term: () => 1 };
   const dispatcher = new Dispatcher({
     ...common,
-    vault: emptyVault,
+    vault: emptySecretService,
     slowdowns: (...run) => planner.slowdowns(...run),
     waiting: (...run) => planner.expected(...run)?.waiting ?? 0,
     callCurve: (...block) => planner.callCurve(...block),

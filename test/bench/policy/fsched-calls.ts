@@ -74,7 +74,7 @@ export const fschedCalls: CallPolicyFactory = async (server, clock, { batch, fun
     for (const [domain, own] of Map.groupBy(records, ({ assignment }) => assignment.domain)) {
       const active = own.filter(({ state }) => state === 'active');
       const [{ spec, assignment } = assert.fail()] = own;
-      const order = dispatcher.orderFor(spec, assignment);
+      const order = dispatcher.buildDispatch(spec, assignment);
       const { slowdowns, yields } = order.ok ? order.value : assert.fail();
       const held = active.find(isGuarantee);
       const request = {

@@ -28,7 +28,7 @@ test('the arm64 valgrind tool counts the misses of an arm64 program', {
     });
     assert.ok(outcome.processes.ok, outcome.processes.ok ? '' : outcome.processes.error);
     const [counts, ...others] = outcome.processes.value;
-    assert.ok(counts !== undefined && others.length === 0, outcome.said);
+    assert.ok(counts !== undefined && others.length === 0, outcome.stderr);
     const [large, small] = [2048, 512].map((kib) => missesOfSize(counts, kib * KIB) / (700 * 16));
     // The program makes twelve passes, and zeroing the memory may add one.
     assert.ok((large ?? 9) < 1.2 && (small ?? 0) > 11.5 && (small ?? 0) < 13.5, `${large} ${small}`);

@@ -27,7 +27,7 @@ import { isTerminal, type Run, type RunSpec } from '../../../protocols/schema/ru
 import { NO_LIMITS, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { encode } from '../../../protocols/wire/codec.ts';
 import { memberOf, resultOf, specOf } from '../../builders/nouns.ts';
-import { emptyVault } from '../../support/empty-vault.ts';
+import { emptySecretService } from '../../support/empty-secret-service.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import type { Prng } from '../prng.ts';
 import type { EventClock } from './event-clock.ts';
@@ -64,7 +64,7 @@ export interface ClusterDependencies {
   readonly clock: EventClock;
   readonly random: Prng;
   /** Called when an accepted run finishes. */
-  readonly onOver: (run: Run, work: Work) => void;
+  readonly onFinished: (run: Run, work: Work) => void;
 }
 
 /** Bypasses the limit of 4,096 members, so that the scheduler can be tested with more. */
@@ -123,7 +123,7 @@ export class Cluster {
     };
     const dispatcher = new Dispatcher({
       ...common,
-      vault: emptyVault,
+      vault: emptySecretService,
       slowdowns: () => null,
       waiting: () => 0,
     });
@@ -261,7 +261,7 @@ export class Cluster {
     const work = this.#work.get(run.spec.id);
     if (work === undefined) return;
     this.#work.delete(run.spec.id);
-    this.#deps.onOver(run, work);
+    this.#deps.onFinished(run, work);
   }
 }
 

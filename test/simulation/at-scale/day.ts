@@ -11,11 +11,11 @@ import { arrivals, beginOf, lengthOf, type TracedFunction, traceOf } from './tra
 const HOUR_MS = 3_600_000;
 const MIDNIGHT_MS = 1_700_006_400_000;
 const TENANTS = 16;
-const FUNCTIONS_A_NODE = 2;
+const FUNCTIONS_PER_NODE = 2;
 const FUNCTIONS = { least: 200, most: 2_000 } as const;
 /** The time that runs get to finish after the last arrival. */
-const PATIENCE_MS = 6 * HOUR_MS;
-const LOOK_MS = 1_000;
+const DRAIN_TIMEOUT_MS = 6 * HOUR_MS;
+const SAMPLE_MS = 1_000;
 
 /** The kinds of fault. Their parameters follow below. */
 export const FAULTS = ['vanishing', 'lying', 'slow', 'flood', 'clocks'] as const;
@@ -25,7 +25,7 @@ export type Fault = (typeof FAULTS)[number];
 const VANISHING = { oneIn: 10, from: 3, shortestMs: 20_000, longestMs: 300_000 } as const;
 const LYING = { oneIn: 20, from: 1 } as const;
 const SLOW = { oneIn: 50, from: 2, times: 100 } as const;
-const MOST_AHEAD_MS = 120_000;
+const MAX_CLOCK_SKEW_MS = 120_000;
 /** In the middle third of the day, one tenant submits `runs` per second and node, which exceeds the capacity. */
 const FLOOD = { runs: 12, everyMs: 250, lengthMs: 1_000 } as const;
 export const FLOODER = 'flooder';
@@ -75,7 +75,7 @@ export interface DayDependencies {
   readonly curves: CurveSet;
   readonly progress?: (hours: number) => void;
   /** Called for each finished run. */
-  readonly onOver?: (run: Run) => void;
+  readonly onFinished?: (run: Run) => void;
 }
 
 export async function simulateDay(options: DayOptions, dependencies: DayDependencies): Promise<DayResult> {
@@ -94,7 +94,7 @@ class Day {
   readonly #endMs: number;
   readonly #waits = new Tally();
   /** Slowdowns in thousandths. */
-  readonly #slower = new Tally();
+  readonly #slowdownTally = new Tally();
   readonly #tenants = new Map<string, { lengthMs: number; waitMs: number }>();
   readonly #count = {
     submitted: 0,
@@ -105,7 +105,7 @@ class Day {
     givenUp: 0,
     repeated: 0,
   };
-  readonly #had = { wayMs: 0, cpuMs: 0 };
+  readonly #usage = { wayMs: 0, cpuMs: 0 };
   #longestQueue = 0;
 
   constructor(options: DayOptions, dependencies: DayDependencies) {
@@ -119,7 +119,7 @@ class Day {
     this.#clock = new EventClock(MIDNIGHT_MS + 1000 * beginOf(hours));
     this.#trace = traceOf(
       {
-        functions: Math.min(FUNCTIONS.most, Math.max(FUNCTIONS.least, nodes * FUNCTIONS_A_NODE)),
+        functions: Math.min(FUNCTIONS.most, Math.max(FUNCTIONS.least, nodes * FUNCTIONS_PER_NODE)),
         ...{ tenants: TENANTS, curves: this.#slowdowns.length, demand: load * nodes },
         weightOf: (curve) => Math.max(1 / CPUS, waysFor(this.#slowdowns[curve] ?? []) / WAYS),
       },
@@ -130,12 +130,12 @@ class Day {
       id: `n${String(at).padStart(5, '0')}`,
       lies: faults.includes('lying') && isOneOf(LYING, at),
       slowness: faults.includes('slow') && isOneOf(SLOW, at) ? SLOW.times : 1,
-      aheadMs: faults.includes('clocks') ? machine.between(-MOST_AHEAD_MS, MOST_AHEAD_MS) : 0,
+      aheadMs: faults.includes('clocks') ? machine.between(-MAX_CLOCK_SKEW_MS, MAX_CLOCK_SKEW_MS) : 0,
     }));
     const tenants = [...Array.from({ length: TENANTS }, (_, at) => `t${at + 1}`), FLOODER];
     this.#cluster = new Cluster(
       { machines, tasks: [...this.#trace.map(({ id }) => id), FLOODER], tenants, queueLimit },
-      { clock: this.#clock, random: random.fork(), onOver: (run, work) => this.#over(run, work) },
+      { clock: this.#clock, random: random.fork(), onFinished: (run, work) => this.#onFinished(run, work) },
     );
   }
 
@@ -144,10 +144,10 @@ class Day {
     this.#cluster.start();
     // `start` has published every node's capacity, so it is known before the first arrival.
     this.#expectNext(arrivals(this.#trace, beginOf(hours), this.#random.fork()));
-    this.#clock.every(LOOK_MS, () => {
+    this.#clock.every(SAMPLE_MS, () => {
       this.#longestQueue = Math.max(this.#longestQueue, this.#cluster.queued);
     });
-    if (faults.includes('vanishing')) this.#letVanish(this.#random.fork());
+    if (faults.includes('vanishing')) this.#scheduleCrashes(this.#random.fork());
     if (faults.includes('flood')) this.#flood();
     for (let ms = 0; ms < this.#endMs; ) {
       ms = Math.min(this.#endMs, ms + HOUR_MS / 60);
@@ -155,8 +155,8 @@ class Day {
       this.#deps.progress?.(ms / HOUR_MS);
     }
     const gossip = { ...this.#cluster.gossip };
-    for (let ms = this.#endMs; this.#cluster.open > 0 && ms < this.#endMs + PATIENCE_MS; ) {
-      ms += 10 * LOOK_MS;
+    for (let ms = this.#endMs; this.#cluster.open > 0 && ms < this.#endMs + DRAIN_TIMEOUT_MS; ) {
+      ms += 10 * SAMPLE_MS;
       await this.#clock.run(ms);
     }
     this.#cluster.stop();
@@ -183,7 +183,7 @@ class Day {
     });
   }
 
-  #letVanish(random: Prng): void {
+  #scheduleCrashes(random: Prng): void {
     for (const [at, machine] of [...this.#cluster.machines.values()].entries()) {
       if (!isOneOf(VANISHING, at)) continue;
       const forMs = random.between(VANISHING.shortestMs, VANISHING.longestMs);
@@ -202,9 +202,9 @@ class Day {
     });
   }
 
-  #over(run: Run, { lengthMs }: Work): void {
+  #onFinished(run: Run, { lengthMs }: Work): void {
     const { state, assignment, attempts, result, spec } = run;
-    this.#deps.onOver?.(run);
+    this.#deps.onFinished?.(run);
     this.#count.repeated += attempts - 1;
     if (state !== 'succeeded' || assignment === null || result === null) {
       if (state === 'timed_out') this.#count.timedOut += 1;
@@ -215,7 +215,7 @@ class Day {
     const waitMs = assignment.atMs - spec.createdAtMs;
     const tookMs = result.executionTimeNs / 1e6;
     this.#waits.add(waitMs);
-    this.#slower.add((1000 * tookMs) / lengthMs);
+    this.#slowdownTally.add((1000 * tookMs) / lengthMs);
     const had = this.#tenants.get(ownerOf(run)) ?? { lengthMs: 0, waitMs: 0 };
     had.lengthMs += lengthMs;
     had.waitMs += waitMs;
@@ -223,12 +223,12 @@ class Day {
     // Utilization excludes the time after the end of the day.
     const nowMs = this.#clock.monotonicMs();
     const countedMs = Math.max(0, tookMs - Math.max(0, nowMs - this.#endMs));
-    this.#had.wayMs += countedMs * assignment.ways;
-    this.#had.cpuMs += countedMs;
+    this.#usage.wayMs += countedMs * assignment.ways;
+    this.#usage.cpuMs += countedMs;
   }
 
   #result({ messages, bytes }: { readonly messages: number; readonly bytes: number }): DayResult {
-    const [waits, slower] = [this.#waits, this.#slower];
+    const [waits, slower] = [this.#waits, this.#slowdownTally];
     const { nodes } = this.#options;
     const calm = [...this.#tenants.values()].map(({ lengthMs, waitMs }) => lengthMs / (lengthMs + waitMs));
     const seconds = this.#endMs / 1000;
@@ -236,8 +236,8 @@ class Day {
       ...this.#options,
       ...this.#count,
       lost: this.#cluster.open,
-      waysInUse: this.#had.wayMs / (this.#endMs * nodes * WAYS),
-      cpusInUse: this.#had.cpuMs / (this.#endMs * nodes * CPUS),
+      waysInUse: this.#usage.wayMs / (this.#endMs * nodes * WAYS),
+      cpusInUse: this.#usage.cpuMs / (this.#endMs * nodes * CPUS),
       waitMs: {
         ...{ mean: waits.mean, median: waits.quantile(0.5) },
         ...{ p99: waits.quantile(0.99), most: waits.quantile(1) },

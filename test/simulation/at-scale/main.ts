@@ -15,7 +15,7 @@ import { type DayResult, FAULTS, type Fault, simulateDay } from './day.ts';
 import { growthSvg } from './growth-svg.ts';
 
 const CURVES = join(import.meta.dirname, '../../../predictor/data/curves.csv');
-const MOST_NODES = 100_000;
+const MAX_NODES = 100_000;
 
 const { values } = parseArgs({
   options: {
@@ -87,7 +87,7 @@ const options = {
   queueLimit: number('queue', values.queue, 1_000_000),
   faults: faultsOf(values.faults),
 };
-const sizes = values.nodes.split(',').map((text) => number('nodes', text, MOST_NODES));
+const sizes = values.nodes.split(',').map((text) => number('nodes', text, MAX_NODES));
 const curves = await loadCurves(CURVES);
 const results: DayResult[] = [];
 for (const nodes of sizes) {

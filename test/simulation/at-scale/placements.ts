@@ -19,7 +19,7 @@ export async function digestPlacements(options: DayOptions): Promise<string> {
   const lines: string[] = [];
   await simulateDay(options, {
     curves,
-    onOver: ({ spec, assignment: at }) =>
+    onFinished: ({ spec, assignment: at }) =>
       lines.push([spec.id, at?.node, at?.domain, at?.ways, at?.atMs].join(' ')),
   });
   return `${lines.length} runs ${createHash('sha256').update(lines.join('\n')).digest('hex').slice(0, 16)}`;

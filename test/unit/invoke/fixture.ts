@@ -68,7 +68,7 @@ export function cluster(tasks: Task[], { cpus = 2, ids = [NODE_A, NODE_B], level
       }),
     awaitsBuild: () => null,
     dispatcher: {
-      orderFor: ({ id, taskId, needs }) => {
+      buildDispatch: ({ id, taskId, needs }) => {
         const scaling = stateStore.task(taskId)?.settings?.scaling;
         const limit = needs?.cpus !== undefined && { cpuLimit: needs.cpus };
         return succeed(

@@ -13,7 +13,7 @@ import { silentLogger } from '../../support/silent-logger.ts';
 const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
 
-class Bench {
+class Fixture {
   readonly clock = new FakeClock();
   readonly disks = new Map<string, DiskSpace>([['/data', spaceOf(100 * GIB)]]);
   changes = 0;
@@ -25,7 +25,7 @@ class Bench {
       { directory: '/data', size },
       {
         readSpace: async (path) => this.disks.get(path) ?? null,
-        ballast: { keep: () => void this.kept++, stop: async () => undefined },
+        ballast: { restore: () => void this.kept++, stop: async () => undefined },
         onChange: () => void this.changes++,
         clock: this.clock,
         logger: silentLogger,
@@ -44,48 +44,51 @@ describe('the disk reserve', () => {
       [100 * GIB, 5 * GIB],
       [GIB, 64 * MIB],
     ] as const) {
-      const bench = new Bench();
-      bench.disks.set('/data', spaceOf(size));
-      await bench.reserve.look();
-      assert.equal(bench.reserve.room?.reserveBytes, reserveBytes);
+      const fixture = new Fixture();
+      fixture.disks.set('/data', spaceOf(size));
+      await fixture.reserve.look();
+      assert.equal(fixture.reserve.room?.reserveBytes, reserveBytes);
     }
   });
 
   test('blocks runs and uploads when space is low, until free space is clearly above the reserve', async () => {
-    const bench = new Bench();
-    await bench.reserve.start();
-    assert.deepEqual([bench.reserve.shortage, bench.changes], [null, 0]);
-    bench.disks.set('/data', spaceOf(100 * GIB, 5 * GIB - 1));
-    await bench.clock.pass(1_000);
-    assert.match(bench.reserve.shortage ?? '', /^the disk of \/data is full: 5119 MiB are free, .* 5120 MiB/);
-    assert.equal(bench.changes, 1);
-    bench.disks.set('/data', spaceOf(100 * GIB, 5 * GIB + MIB));
-    await bench.clock.pass(5_000);
-    assert.notEqual(bench.reserve.shortage, null);
-    bench.disks.set('/data', spaceOf(100 * GIB, 6 * GIB));
-    await bench.clock.pass(1_000);
-    assert.deepEqual([bench.reserve.shortage, bench.changes], [null, 2]);
-    await bench.reserve.stop();
-    assert.deepEqual(bench.clock.pending(), []);
+    const fixture = new Fixture();
+    await fixture.reserve.start();
+    assert.deepEqual([fixture.reserve.shortage, fixture.changes], [null, 0]);
+    fixture.disks.set('/data', spaceOf(100 * GIB, 5 * GIB - 1));
+    await fixture.clock.pass(1_000);
+    assert.match(
+      fixture.reserve.shortage ?? '',
+      /^the disk of \/data is full: 5119 MiB are free, .* 5120 MiB/,
+    );
+    assert.equal(fixture.changes, 1);
+    fixture.disks.set('/data', spaceOf(100 * GIB, 5 * GIB + MIB));
+    await fixture.clock.pass(5_000);
+    assert.notEqual(fixture.reserve.shortage, null);
+    fixture.disks.set('/data', spaceOf(100 * GIB, 6 * GIB));
+    await fixture.clock.pass(1_000);
+    assert.deepEqual([fixture.reserve.shortage, fixture.changes], [null, 2]);
+    await fixture.reserve.stop();
+    assert.deepEqual(fixture.clock.pending(), []);
   });
 
   test('also covers inodes, and every disk that the node uses', async () => {
-    const bench = new Bench();
-    bench.disks.set('/data', spaceOf(100 * GIB, 100 * GIB, 1000));
-    await bench.reserve.look();
-    assert.match(bench.reserve.shortage ?? '', /inodes/);
-    bench.disks.set('/data', spaceOf(100 * GIB));
-    bench.reserve.include('/work');
-    bench.disks.set('/work', spaceOf(GIB, 0));
-    await bench.reserve.look();
-    assert.match(bench.reserve.shortage ?? '', /the disk of \/work is full/);
+    const fixture = new Fixture();
+    fixture.disks.set('/data', spaceOf(100 * GIB, 100 * GIB, 1000));
+    await fixture.reserve.look();
+    assert.match(fixture.reserve.shortage ?? '', /inodes/);
+    fixture.disks.set('/data', spaceOf(100 * GIB));
+    fixture.reserve.include('/work');
+    fixture.disks.set('/work', spaceOf(GIB, 0));
+    await fixture.reserve.look();
+    assert.match(fixture.reserve.shortage ?? '', /the disk of \/work is full/);
   });
 
   test('blocks nothing if the free space is unknown', async () => {
-    const bench = new Bench();
-    bench.disks.clear();
-    await bench.reserve.look();
-    assert.deepEqual([bench.reserve.shortage, bench.reserve.room], [null, null]);
+    const fixture = new Fixture();
+    fixture.disks.clear();
+    await fixture.reserve.look();
+    assert.deepEqual([fixture.reserve.shortage, fixture.reserve.room], [null, null]);
   });
 });
 
@@ -111,14 +114,14 @@ describe('the ballast', () => {
     inDirectory(async (path) => {
       const ballast = open(path);
       await ballast.start();
-      ballast.keep({ ...roomy, isLow: true });
-      ballast.keep({ ...roomy, freeBytes: 2 * MIB });
-      ballast.keep(null);
+      ballast.restore({ ...roomy, isLow: true });
+      ballast.restore({ ...roomy, freeBytes: 2 * MIB });
+      ballast.restore(null);
       assert.equal(await ballast.giveUp(), false);
-      ballast.keep(roomy);
+      ballast.restore(roomy);
       assert.equal(await ballast.giveUp(), true, 'it is released even while it is being created');
       assert.equal(await ballast.giveUp(), false);
-      ballast.keep(roomy);
+      ballast.restore(roomy);
       await ballast.stop();
       assert.ok(statSync(path).blocks * 512 >= 3 * MIB);
       assert.equal(statSync(path).size, 3 * MIB + 5);
@@ -129,7 +132,7 @@ describe('the ballast', () => {
       await writeFile(path, 'half');
       const first = open(path);
       await first.start();
-      first.keep(roomy);
+      first.restore(roomy);
       await first.stop();
       assert.equal(statSync(path).size, 3 * MIB + 5);
       const second = open(path);

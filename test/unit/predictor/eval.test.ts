@@ -15,9 +15,9 @@ import {
   NONE,
 } from '../../../predictor/research/eval/sampling.ts';
 import { casesOf, SCENARIOS, type Scenario } from '../../../predictor/research/eval/scenarios.ts';
-import { judge } from '../../../predictor/research/eval/score.ts';
+import { scoreAnswer } from '../../../predictor/research/eval/score.ts';
 import { splitsOf } from '../../../predictor/research/eval/splits.ts';
-import { type Asked, summarise } from '../../../predictor/research/eval/summary.ts';
+import { type ScoredAnswer, summarise } from '../../../predictor/research/eval/summary.ts';
 import { type Truth, truthOf } from '../../../predictor/research/eval/truth.ts';
 import { cliff, curve, flat, GEOMETRY, LIGHT, rowOf, SET } from './eval-fixture.ts';
 
@@ -47,10 +47,10 @@ describe('scoring an answer', () => {
   const one = new Array(16).fill(1);
 
   test('computes the errors and the regret from the true curve', () => {
-    const low = judge({ slowdown: one, quantiles: [], ways: 4 }, truth);
+    const low = scoreAnswer({ slowdown: one, quantiles: [], ways: 4 }, truth);
     assert.deepEqual([low.within, low.regret, low.oracle], [false, 1, 5]);
     assert.deepEqual(low.errors, [0.5, 0.5, 0.5, 0.5, ...new Array(12).fill(0)]);
-    const high = judge({ slowdown: null, quantiles: [], ways: 9 }, truth);
+    const high = scoreAnswer({ slowdown: null, quantiles: [], ways: 9 }, truth);
     assert.deepEqual([high.within, high.regret, high.errors, high.band], [true, 0, [], null]);
   });
 
@@ -59,7 +59,7 @@ describe('scoring an answer', () => {
       { level: 0.05, slowdown: one },
       { level: 0.95, slowdown: [3, 3, 1.5, 1.5, ...new Array(12).fill(1)] },
     ];
-    const { band } = judge({ slowdown: one, quantiles, ways: 4 }, truth);
+    const { band } = scoreAnswer({ slowdown: one, quantiles, ways: 4 }, truth);
     assert.deepEqual(band, { all: 16, allCovered: 14, wide: 4, wideCovered: 2 });
   });
 
@@ -71,7 +71,7 @@ describe('scoring an answer', () => {
       { slowdown: one.with(3, Number.NaN), quantiles: [], ways: 1 },
       { slowdown: one, quantiles: [{ level: 0.5, slowdown: one.with(0, Infinity) }], ways: 1 },
     ]) {
-      assert.throws(() => judge(bad, truth), /ways were chosen|a curve has/);
+      assert.throws(() => scoreAnswer(bad, truth), /ways were chosen|a curve has/);
     }
   });
 });
@@ -83,7 +83,7 @@ describe('summary', () => {
     oracle: number,
     within: boolean,
     errors: number[] = [],
-  ): Asked => ({
+  ): ScoredAnswer => ({
     ...{ name, ways, oracle, within, errors, regret: within ? 0 : 0.2, band: null, executions: 3 },
     microseconds: ways,
   });

@@ -5,8 +5,8 @@ import {
   describeDrift,
   type EvidenceProfile,
   evidenceOf,
-  MOST_CURVES,
-  MOST_SAMPLES,
+  MAX_CURVES,
+  MAX_SAMPLES,
 } from '../../../predictor/evidence.ts';
 import type { EvidenceRuns, EvidenceTime } from '../../../predictor/run-series.ts';
 
@@ -116,7 +116,7 @@ describe('evidence', () => {
       runs(times([1], { enforcement: 'unenforced', atMs: 9_000 }), { inputSize }),
     );
     const { curves } = evidenceOf([profile()], free, 10_000);
-    assert.equal(curves.length, MOST_CURVES);
+    assert.equal(curves.length, MAX_CURVES);
     assert.equal(curves[0]?.profiler, 'cachegrind');
   });
 
@@ -243,12 +243,12 @@ test('any input gives valid, bounded curves that do not depend on its order', ()
   fc.assert(
     fc.property(anyProfiles, anyRuns, fc.nat(10 * DAY), (profiles, watched, nowMs) => {
       const evidence = evidenceOf(profiles, watched, nowMs);
-      assert.ok(evidence.curves.length <= MOST_CURVES);
+      assert.ok(evidence.curves.length <= MAX_CURVES);
       for (const { weight = 1, wayBytes, points } of evidence.curves) {
         assert.ok(weight >= 1 / 8 && weight <= 1);
         assert.ok(wayBytes > 0 && points.length > 0);
         for (const { ways, seconds } of points) {
-          assert.ok(ways > 0 && seconds.length > 0 && seconds.length <= MOST_SAMPLES);
+          assert.ok(ways > 0 && seconds.length > 0 && seconds.length <= MAX_SAMPLES);
           assert.ok(seconds.every((value) => value > 0 && Number.isFinite(value)));
         }
       }

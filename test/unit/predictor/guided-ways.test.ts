@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { guidedWays } from '../../../predictor/guided-ways.ts';
 
-const believed = (risks: readonly number[]) => ({
+const predictionOf = (risks: readonly number[]) => ({
   slowdown: risks.map((risk) => 1 + risk),
   quantiles: [],
   tail: { thresholds: [1.05], exceeds: risks.map((risk) => [risk]) },
@@ -13,13 +13,13 @@ describe('guidedWays', () => {
   test('measures the way count that improves the choice most', () => {
     // A cliff at 4 ways is very likely, so the open question is whether 4 are enough.
     const risks = [0.97, 0.97, 0.97, 0.04, 0.03, 0.03, 0.02, 0.02, 0.02, 0.01, 0.01, 0];
-    assert.equal(guidedWays(believed(risks), new Set([12]), { executionsLeft: 1 }), 4);
+    assert.equal(guidedWays(predictionOf(risks), new Set([12]), { executionsLeft: 1 }), 4);
   });
 
   test('skips way counts that are certain or already measured', () => {
-    assert.equal(guidedWays(believed([1, 1, 0, 0]), new Set([4]), { executionsLeft: 3 }), null);
-    assert.equal(guidedWays(believed([1, 0.5, 0, 0]), new Set([2, 4]), { executionsLeft: 3 }), null);
-    assert.equal(guidedWays(believed([0]), new Set(), { executionsLeft: 3 }), null);
+    assert.equal(guidedWays(predictionOf([1, 1, 0, 0]), new Set([4]), { executionsLeft: 3 }), null);
+    assert.equal(guidedWays(predictionOf([1, 0.5, 0, 0]), new Set([2, 4]), { executionsLeft: 3 }), null);
+    assert.equal(guidedWays(predictionOf([0]), new Set(), { executionsLeft: 3 }), null);
   });
 
   test('finds every cliff if the executions suffice for a bisection, whatever the model predicts', () => {
@@ -38,7 +38,7 @@ describe('guidedWays', () => {
             return [...measured].some((each) => each < edge && each >= ways) ? 1 : risk;
           });
         for (let executionsLeft = 4; executionsLeft > 0; executionsLeft--) {
-          const next = guidedWays(believed(risks()), measured, { executionsLeft });
+          const next = guidedWays(predictionOf(risks()), measured, { executionsLeft });
           if (next === null) break;
           assert.ok(!measured.has(next));
           measured.add(next);

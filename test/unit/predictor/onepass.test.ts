@@ -9,7 +9,7 @@ import {
   readCounts,
   simulatedMisses,
 } from '../../../predictor/onepass/counts.ts';
-import { growthOf, portraitOf } from '../../../predictor/onepass/profile-summary.ts';
+import { growthOf, summarizeProfile } from '../../../predictor/onepass/profile-summary.ts';
 import { profileSvg } from '../../../predictor/onepass/profile-svg.ts';
 import { curveOf } from '../../../predictor/research/dataset/curve-of.ts';
 import { placedByAddress } from '../../../predictor/research/eval/by-address.ts';
@@ -102,9 +102,9 @@ describe('the profile summary of a program', () => {
   const cache = { ways: 16, wayBytes: 128 * KIB };
 
   test('finds the step at which the data fits, and the necessary ways', () => {
-    const portrait = portraitOf(5, [sweepOf(1000, 11)], cache);
-    assert.equal(portrait.steps.length, 1);
-    const { workingSetBytes, touchedBytes, neededWays, ways } = portrait;
+    const summary = summarizeProfile(5, [sweepOf(1000, 11)], cache);
+    assert.equal(summary.steps.length, 1);
+    const { workingSetBytes, touchedBytes, neededWays, ways } = summary;
     assert.ok(workingSetBytes > 900 * KIB && workingSetBytes < 1200 * KIB, `${workingSetBytes}`);
     assert.equal(touchedBytes, 1000 * KIB);
     assert.ok(neededWays > 8 && neededWays <= 16, `${neededWays}`);
@@ -112,7 +112,7 @@ describe('the profile summary of a program', () => {
   });
 
   test('reports one way for a program that does not benefit from cache', () => {
-    const { neededWays, steps } = portraitOf(5, [sweepOf(8, 2, { instructions: 1e9 })], cache);
+    const { neededWays, steps } = summarizeProfile(5, [sweepOf(8, 2, { instructions: 1e9 })], cache);
     assert.deepEqual([neededWays, steps], [1, []]);
   });
 
@@ -123,10 +123,10 @@ describe('the profile summary of a program', () => {
   });
 
   test('the SVG has one line per size, and escapes the title', () => {
-    const portraits = [sweepOf(1000, 11), sweepOf(8, 2)].map((counts, i) =>
-      portraitOf(i + 1, [counts], cache),
+    const summaries = [sweepOf(1000, 11), sweepOf(8, 2)].map((counts, i) =>
+      summarizeProfile(i + 1, [counts], cache),
     );
-    const svg = profileSvg({ title: '<sweep> & co', cache, portraits });
+    const svg = profileSvg({ title: '<sweep> & co', cache, summaries });
     assert.match(svg, /&lt;sweep&gt; &amp; co/);
     assert.equal(svg.match(/<path class="size\d" d="M[^h]+"/g)?.length, 2);
     assert.doesNotMatch(svg, /NaN|Infinity|undefined/);

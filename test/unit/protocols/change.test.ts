@@ -11,13 +11,13 @@ const series = (held: boolean, seconds: readonly number[]) => ({
 const many = (count: number, seconds: number) => Array.from({ length: count }, () => seconds);
 const steps = (...levels: readonly [number, number][]) => levels.flatMap(([count, at]) => many(count, at));
 
-const told = (change: Change | null): string =>
+const describeChange = (change: Change | null): string =>
   change === null
     ? 'none'
     : `since ${change.sinceMs}: ${change.beforeSeconds} to ${change.afterSeconds}${change.held ? ' held' : ''}`;
 
 test('the frozen rule 1 detects the recorded changes', () => {
-  for (const [held, seconds, said] of [
+  for (const [held, seconds, expected] of [
     [true, steps([5, 1], [5, 1.26]), 'since 1005: 1 to 1.26 held'],
     [true, steps([5, 1], [5, 1.25]), 'none'],
     [true, steps([5, 1], [4, 2]), 'none'],
@@ -30,8 +30,8 @@ test('the frozen rule 1 detects the recorded changes', () => {
     [false, steps([10, 1], [9, 3]), 'none'],
     [false, steps([9, 1], [10, 3]), 'none'],
   ] as const)
-    assert.equal(told(changeOf(series(held, seconds))), said, seconds.join(' '));
-  assert.equal(told(changeOf(series(true, many(5, 2)), [1])), 'since 1000: 1 to 2 held');
+    assert.equal(describeChange(changeOf(series(held, seconds))), expected, seconds.join(' '));
+  assert.equal(describeChange(changeOf(series(true, many(5, 2)), [1])), 'since 1000: 1 to 2 held');
 });
 
 test('the frozen rule 1 merges changes as recorded', () => {

@@ -165,7 +165,7 @@ test('a member id must be a peer id that libp2p can dial', () => {
 test('a validation error names the invalid part and the expected value', () => {
   const digest = { term: 1, master: 'a', commitIndex: 0, queued: 0, running: 0 };
   const versions = { members: 0, tasks: 0, profiles: 0, runs: 0, models: 0, observations: 0 };
-  for (const [schema, value, said] of [
+  for (const [schema, value, expected] of [
     [
       CapacityNotice,
       { ...notice('a', 1), domains: [domainOf({ ways: 1e6 })] },
@@ -199,7 +199,7 @@ test('a validation error names the invalid part and the expected value', () => {
       '"stream" must be one of stdout, stderr',
     ],
   ] as const)
-    assert.deepEqual(check(schema, value), { ok: false, error: said });
+    assert.deepEqual(check(schema, value), { ok: false, error: expected });
 });
 
 test('gossip is accepted only from the member that it describes', () => {

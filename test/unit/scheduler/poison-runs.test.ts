@@ -11,7 +11,7 @@ import type { Mesh } from '../../../node/mesh/types.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { domainOf, memberOf, noticeOf, peerId } from '../../builders/nouns.ts';
-import { emptyVault } from '../../support/empty-vault.ts';
+import { emptySecretService } from '../../support/empty-secret-service.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { spec, stateWithTask } from '../state/fixtures.ts';
@@ -83,7 +83,7 @@ class World {
     const parts = { ...common, random: { next: () => 0.5, id: () => 'id' }, logger: silentLogger };
     const dispatcher = new Dispatcher({
       ...parts,
-      vault: emptyVault,
+      vault: emptySecretService,
       slowdowns: () => null,
       waiting: () => 0,
     });

@@ -12,7 +12,7 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { memberOf, peerId } from '../../builders/nouns.ts';
-import { emptyVault } from '../../support/empty-vault.ts';
+import { emptySecretService } from '../../support/empty-secret-service.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { assignment, spec, stateWithTask } from '../state/fixtures.ts';
@@ -70,7 +70,12 @@ function masterOf(
   const clock = new FakeClock();
   const statusCache = { abilities: {}, get: () => undefined };
   const parts = { stateStore, statusCache, call, propose, term: () => term, clock, logger: silentLogger };
-  const dispatcher = new Dispatcher({ ...parts, vault: emptyVault, slowdowns: () => null, waiting: () => 0 });
+  const dispatcher = new Dispatcher({
+    ...parts,
+    vault: emptySecretService,
+    slowdowns: () => null,
+    waiting: () => 0,
+  });
   return { answers, proposed, dispatcher, reconciler: new Reconciler({ ...parts, dispatcher }) };
 }
 

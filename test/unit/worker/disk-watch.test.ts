@@ -205,7 +205,7 @@ describe('runs on a disk that keeps filling although none is seen to grow', () =
     await bench.clock.pass(60_000);
     assert.deepEqual(bench.ended, [], 'no run is killed while the free space is constant');
     const fillUntil = async (ended: number) => {
-      for (let looks = 0; bench.ended.length < ended && looks < 40; looks += 1) {
+      for (let polls = 0; bench.ended.length < ended && polls < 40; polls += 1) {
         bench.free -= 4 * MIB;
         await bench.clock.pass(250);
       }

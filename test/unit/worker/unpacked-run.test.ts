@@ -5,21 +5,21 @@ import type { IsolationOptions } from '../../../node/worker/isolation/types.ts';
 import { storedZip } from '../../builders/archives.ts';
 import { LaunchBench } from './launch-bench.ts';
 
-const OWN_USERS = () => {
+const randomUidRange = () => {
   const first = 1_900_000_000 + randomInt(40_000_000);
   return { first, last: first + 7 };
 };
-const WAYS: readonly [string, () => Partial<IsolationOptions>, string | false][] = [
+const MODES: readonly [string, () => Partial<IsolationOptions>, string | false][] = [
   ['without a sandbox', () => ({}), false],
   [
     'in a sandbox, with users of their own',
-    () => ({ sandbox: 'on', runAs: OWN_USERS() }),
+    () => ({ sandbox: 'on', runAs: randomUidRange() }),
     process.geteuid?.() === 0 ? false : 'only root can give runs users of their own',
   ],
 ];
 
 describe('a program in an archive', () => {
-  for (const [name, isolation, skip] of WAYS) {
+  for (const [name, isolation, skip] of MODES) {
     test(`gets a fresh copy of its files for each run, ${name}`, { skip }, async () => {
       await using bench = await LaunchBench.create({ isolation: isolation() });
       const main = `

@@ -22,7 +22,7 @@ interface Point {
 }
 
 /** Smaller times are below any clock's resolution, and their ratios could overflow. */
-const LEAST_SECONDS = 1e-9;
+const MIN_SECONDS = 1e-9;
 
 const shape = (ways: number): number => 1 / (1 + Math.sqrt(Math.max(ways, 1) - 1));
 
@@ -38,7 +38,7 @@ function usablePoints(curve: MeasuredCurve, geometry: CacheGeometry): Point[] {
   return curve.points
     .map(({ ways, seconds }) => ({
       ways: (ways * curve.wayBytes) / geometry.wayBytes,
-      seconds: mean(seconds.filter((value) => Number.isFinite(value) && value >= LEAST_SECONDS)),
+      seconds: mean(seconds.filter((value) => Number.isFinite(value) && value >= MIN_SECONDS)),
     }))
     .filter((point) => Number.isFinite(point.seconds) && Number.isFinite(point.ways) && point.ways > 0)
     .sort((left, right) => left.ways - right.ways);

@@ -4,10 +4,10 @@
  */
 import { chooseWays } from '../../../choose-ways.ts';
 import { type Demand, divideWays } from '../../../sharing/divide-ways.ts';
-import { gainOfJoining, type Yielding } from '../../../sharing/joining.ts';
+import { type BestEffortRun, gainOfJoining } from '../../../sharing/joining.ts';
 import type { Cache, Policy, Tenant } from '../policy.ts';
 
-type Asking = Demand & Yielding;
+type Asking = Demand & BestEffortRun;
 
 const askingOf = ({ believed, maxSlowdown, waiting }: Tenant): Asking => ({
   believed,

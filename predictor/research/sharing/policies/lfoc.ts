@@ -13,8 +13,8 @@ const SENSITIVE = 1.05;
 /** A function is streaming if it stalls for this fraction of its time with the whole cache, at 100 cycles per miss. */
 const STREAMING = 0.1;
 /** The number of streaming functions per way, and the most ways for all of them. */
-const STREAMS_A_WAY = 5;
-const MOST_STREAMING_WAYS = 2;
+const STREAMS_PER_WAY = 5;
+const MAX_STREAMING_WAYS = 2;
 /** The number of light functions that fit in each unused slot for a streaming function. */
 const LIGHT_FOR_STREAM = 2;
 
@@ -28,11 +28,11 @@ export const LFOC: Policy = {
       [...tenants.keys()].filter((member) => kinds[member] === kind),
     ) as [number[], number[], number[]];
     if (sensitive.length === 0) return [{ members: [...tenants.keys()], ways }];
-    const parts = Math.min(MOST_STREAMING_WAYS, classes - 1, Math.ceil(streaming.length / STREAMS_A_WAY));
+    const parts = Math.min(MAX_STREAMING_WAYS, classes - 1, Math.ceil(streaming.length / STREAMS_PER_WAY));
     const streams = Array.from({ length: parts }, (_, part) =>
       streaming.filter((_, i) => i % parts === part),
     ).map((members) => {
-      const room = Math.max(0, STREAMS_A_WAY - members.length + 1) * LIGHT_FOR_STREAM;
+      const room = Math.max(0, STREAMS_PER_WAY - members.length + 1) * LIGHT_FOR_STREAM;
       return { members: [...members, ...light.splice(0, room)], ways: 1 };
     });
     const groups = apart(tenants, sensitive, ways - parts, classes - parts).map((group) => ({

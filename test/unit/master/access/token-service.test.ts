@@ -25,7 +25,7 @@ function setUp() {
   };
   return { stateStore, clock, service, stop };
 }
-function granted<T>(answer: Answer<T>): T {
+function unwrap<T>(answer: Answer<T>): T {
   assert.ok(answer.ok, JSON.stringify(answer));
   return answer.value;
 }
@@ -34,8 +34,8 @@ const JOIN = { kind: 'join', name: 'rack', role: 'worker', uses: 3, ttlMs: null 
 
 test('the cluster stores a verifier for each token, and never the token itself', async () => {
   const { service, stateStore } = setUp();
-  const api = granted(await service.create(API, 'root'));
-  const join = granted(await service.create(JOIN, 'root'));
+  const api = unwrap(await service.create(API, 'root'));
+  const join = unwrap(await service.create(JOIN, 'root'));
   assert.match(api.text, /^fsa_[0-9a-f]{64}$/);
   assert.match(join.text, /^fsj_[0-9a-f]{64}$/);
   assert.equal(stateStore.tokens.api(tokenId(api.text))?.sha256, apiTokenHash(api.text));
@@ -47,9 +47,9 @@ test('the cluster stores a verifier for each token, and never the token itself',
 test('rotation revokes a token and issues one with the same rights and a full lifetime', async () => {
   const { service, stateStore, clock } = setUp();
   for (const request of [API, JOIN]) {
-    const old = granted(await service.create(request, 'root'));
+    const old = unwrap(await service.create(request, 'root'));
     clock.advance(600);
-    const next = granted(await service.rotate(old.token.id, 'somebody'));
+    const next = unwrap(await service.rotate(old.token.id, 'somebody'));
     assert.notEqual(next.text, old.text);
     const { id, createdAtMs, createdBy, expiresAtMs, ...rest } = next.token;
     assert.deepEqual([id, createdBy], [tokenId(next.text), 'somebody']);
@@ -69,8 +69,8 @@ test('rotation revokes a token and issues one with the same rights and a full li
 
 test('revoking a token is idempotent, and an unknown token is not found', async () => {
   const { service } = setUp();
-  const { token } = granted(await service.create(API, 'root'));
-  for (let time = 0; time < 2; time++) assert.equal(granted(await service.revoke(token.id)).state, 'revoked');
+  const { token } = unwrap(await service.create(API, 'root'));
+  for (let time = 0; time < 2; time++) assert.equal(unwrap(await service.revoke(token.id)).state, 'revoked');
   for (const answer of [
     await service.revoke('0123456789abcdef'),
     await service.rotate('0123456789abcdef', 'root'),
@@ -80,7 +80,7 @@ test('revoking a token is idempotent, and an unknown token is not found', async 
 
 test('token changes that cannot be committed fail, and return no token', async () => {
   const { service, stop } = setUp();
-  const { token } = granted(await service.create(API, 'root'));
+  const { token } = unwrap(await service.create(API, 'root'));
   stop();
   for (const answer of [
     await service.create(API, 'root'),
@@ -93,12 +93,12 @@ test('token changes that cannot be committed fail, and return no token', async (
 
 test('active tokens are limited per kind, and expired ones do not count', async () => {
   const { service, clock } = setUp();
-  for (let made = 0; made < 1_000; made++) granted(await service.create(API, 'root'));
+  for (let made = 0; made < 1_000; made++) unwrap(await service.create(API, 'root'));
   const refused = await service.create(API, 'root');
   assert.equal(!refused.ok && refused.error.code, 'CONFLICT');
-  granted(await service.create(JOIN, 'root'));
+  unwrap(await service.create(JOIN, 'root'));
   clock.advance(1_000);
-  granted(await service.create(API, 'root'));
+  unwrap(await service.create(API, 'root'));
 });
 
 test('an access key is refused below its feature level', async () => {
@@ -115,8 +115,8 @@ test('only a new key with the operate scope manages functions, and rotation does
   const { service, stateStore } = setUp();
   const raise = (level: number) => stateStore.carryOut({ type: 'feature-level', level, members: [] }, 0);
   const issue = async (scope: 'submit' | 'operate' | 'admin') =>
-    granted(await service.create({ ...API, scope, aws: true }, 'root')).token.id;
-  const rotate = async (id: string) => granted(await service.rotate(id, 'root')).token.id;
+    unwrap(await service.create({ ...API, scope, aws: true }, 'root')).token.id;
+  const rotate = async (id: string) => unwrap(await service.rotate(id, 'root')).token.id;
   const manages = (id: string) => stateStore.tokens.api(id)?.accessKey?.manages ?? false;
   raise(3);
   const old = await issue('admin');

@@ -4,7 +4,7 @@ import { keyIdOf, open, seal } from '../../../../node/secrets/sealing.ts';
 import type { ControlResponse } from '../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { peerId } from '../../../builders/nouns.ts';
-import type { emptyVault } from '../../../support/empty-vault.ts';
+import type { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { settled } from '../../../support/fake-clock.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { bestFit, NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
@@ -146,7 +146,7 @@ describe('the secrets of a run', () => {
   const secret = (name: string, text: string) => ({ name, value: new TextEncoder().encode(text) });
   const ownSecrets = [seal(KEY, 'run r', secret('A', 'own'))];
 
-  function withSecrets(open: typeof emptyVault.open) {
+  function withSecrets(open: typeof emptySecretService.open) {
     const bench = setUp({ open });
     const { apply } = bench;
     apply({ type: 'cluster-key-put', id: keyIdOf(KEY), removals: 0 });
@@ -156,7 +156,7 @@ describe('the secrets of a run', () => {
       bench.calls.flatMap(({ request }) => (request.type === 'dispatch' ? [request.dispatch.secrets] : []));
     return { ...bench, dispatchedSecrets };
   }
-  const opener: typeof emptyVault.open = (owner, sealed) =>
+  const opener: typeof emptySecretService.open = (owner, sealed) =>
     succeed(sealed.map((each) => open(KEY, owner, each) ?? assert.fail(`${each.name} is not for ${owner}`)));
 
   test("secrets are dispatched decrypted, and a run's secret overrides the task's of the same name", async () => {

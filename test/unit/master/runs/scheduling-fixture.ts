@@ -13,7 +13,7 @@ import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import type { ControlRequest, ControlResponse } from '../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { domainOf, memberOf, noticeOf, peerId } from '../../../builders/nouns.ts';
-import { emptyVault } from '../../../support/empty-vault.ts';
+import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { stateWithTask } from '../../state/fixtures.ts';
@@ -30,7 +30,7 @@ export function setUp(
   options: {
     readonly queueLimit?: number;
     readonly nodes?: readonly CapacityNotice[];
-    readonly open?: typeof emptyVault.open;
+    readonly open?: typeof emptySecretService.open;
     readonly expected?: SchedulingLoopDependencies['expected'];
   } = {},
 ) {
@@ -60,7 +60,7 @@ export function setUp(
     statusCache,
     propose,
     call,
-    vault: { ...emptyVault, ...(options.open && { open: options.open }) },
+    vault: { ...emptySecretService, ...(options.open && { open: options.open }) },
     slowdowns: (_run, ways, cache) => [ways, cache.ways],
     waiting: () => 0,
     term: () => 1,

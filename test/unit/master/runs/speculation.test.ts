@@ -11,7 +11,7 @@ import type { ControlRequest } from '../../../../protocols/schema/messages.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
 import { domainOf, memberOf, noticeOf, peerId } from '../../../builders/nouns.ts';
-import { emptyVault } from '../../../support/empty-vault.ts';
+import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { assignment, finish, LLC, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
@@ -47,7 +47,7 @@ async function setUp(
   const propose = async (command: Parameters<typeof apply>[0]) => succeed(apply(command));
   const ids = ['s1', 's2', 's3'];
   const common = {
-    ...{ stateStore, statusCache, propose, call, clock, logger: silentLogger, vault: emptyVault },
+    ...{ stateStore, statusCache, propose, call, clock, logger: silentLogger, vault: emptySecretService },
     ...{ self: A, term: () => 1, random: { next: () => 0.5, id: () => ids.shift() ?? 'none' } },
   };
   const dispatcher = new Dispatcher({ ...common, slowdowns: () => null, waiting: () => 0 });

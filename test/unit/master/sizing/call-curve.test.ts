@@ -8,7 +8,7 @@ import type { RunSpec } from '../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../protocols/schema/task.ts';
 import { handlerTask } from '../../../builders/handler-task.ts';
 import { profileOf } from '../../../builders/nouns.ts';
-import { emptyVault } from '../../../support/empty-vault.ts';
+import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { silentLogger as logger } from '../../../support/silent-logger.ts';
 import { assignment, spec } from '../../state/fixtures.ts';
 import { NODE_A, setUp } from '../runs/scheduling-fixture.ts';
@@ -39,7 +39,7 @@ function blockWith(changes: Partial<RunSpec>) {
     predictor: new MeasuredPredictor(),
   });
   const dispatcher = new Dispatcher({
-    ...{ stateStore, statusCache, clock, logger, vault: emptyVault, term: () => 1 },
+    ...{ stateStore, statusCache, clock, logger, vault: emptySecretService, term: () => 1 },
     ...{ propose: () => assert.fail(), call: () => assert.fail(), slowdowns: () => null, waiting: () => 0 },
     callCurve: (...block) => planner.callCurve(...block),
   });
@@ -58,7 +58,7 @@ function blockWith(changes: Partial<RunSpec>) {
     apply({ type: 'profile-put', profile: profileOf({ taskId: 'f', points, ...profile }) });
   };
   const curve = () => {
-    const order = dispatcher.orderFor(block.spec, block.assignment);
+    const order = dispatcher.buildDispatch(block.spec, block.assignment);
     assert.ok(order.ok);
     return [order.value.yields?.wanted, order.value.slowdowns?.[0]];
   };

@@ -10,7 +10,7 @@ import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../protocols/schema/task.ts';
 import { CurveFitHost } from '../../../support/curve-fit-host.ts';
-import { emptyVault } from '../../../support/empty-vault.ts';
+import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
@@ -73,7 +73,7 @@ function setUp(predictor: Predictor = new FakePredictor()) {
       ...memoryArchive(stateStore),
       statusCache: { get: () => undefined },
       planner,
-      vault: emptyVault,
+      vault: emptySecretService,
       scheduler: {
         admit: async (wanted) => {
           admitted.push(wanted);

@@ -2,13 +2,17 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { Distances } from '../../../../predictor/model/distances.ts';
 import { KnownCurve } from '../../../../predictor/model/known-curve.ts';
-import { poissonTail, waysToTell } from '../../../../predictor/onepass/counts.ts';
+import { poissonTail, simulatedWayCounts } from '../../../../predictor/onepass/counts.ts';
 import { GEOMETRY } from './fixtures.ts';
 
 /** The time of a program that scans `swept` ways repeatedly, and takes twice as long if every access misses. */
 const timeOf = (swept: number) => (ways: number) => 1 + poissonTail(ways, swept);
 
-function known(time: (ways: number) => number, wayBytes = GEOMETRY.wayBytes, told = waysToTell(16, 128)) {
+function known(
+  time: (ways: number) => number,
+  wayBytes = GEOMETRY.wayBytes,
+  told = simulatedWayCounts(16, 128),
+) {
   const points = told.map((ways) => ({ ways, seconds: [time(ways)] }));
   return KnownCurve.of({ inputSize: 1, profiler: 'cachegrind', wayBytes, points }, GEOMETRY) ?? assert.fail();
 }
@@ -17,7 +21,7 @@ function known(time: (ways: number) => number, wayBytes = GEOMETRY.wayBytes, tol
 function errorOf(level: (ways: number) => number): number {
   const time = timeOf(8);
   return Math.max(
-    ...waysToTell(16, 16).map((ways) => Math.abs(level(ways) - Math.log(time(ways) / time(16)))),
+    ...simulatedWayCounts(16, 16).map((ways) => Math.abs(level(ways) - Math.log(time(ways) / time(16)))),
   );
 }
 

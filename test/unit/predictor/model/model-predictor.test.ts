@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
 import fc from 'fast-check';
-import { chooseWays, exceedings } from '../../../../predictor/choose-ways.ts';
+import { chooseWays, exceedProbabilities } from '../../../../predictor/choose-ways.ts';
 import { featuresOf } from '../../../../predictor/model/features.ts';
 import { ModelPredictor } from '../../../../predictor/model/model-predictor.ts';
 import { randomNetwork } from '../../../../predictor/model/network.ts';
 import { PlainNetworks } from '../../../../predictor/model/plain-network.ts';
-import { chooseWitnesses } from '../../../../predictor/model/reference-curves.ts';
+import { chooseReferenceCurves } from '../../../../predictor/model/reference-curves.ts';
 import { shippedFamilies, shippedWeights } from '../../../../predictor/model/shipped.ts';
 import { openBackend } from '../../../../predictor/model/tensor-backend.ts';
 import { decodeWeights, type ModelWeights, type Network } from '../../../../predictor/model/weights-file.ts';
@@ -58,7 +58,7 @@ describe('the shipped model', () => {
     for (const { ways, seconds } of curve.points) {
       const truth = (seconds[0] ?? 0) / timeOf(bytesAt(50_000), 16, GEOMETRY);
       assert.ok(Math.abs((prediction.slowdown[ways - 1] ?? 0) - truth) < 1e-6, `${ways} ways`);
-      const risk = exceedings(prediction, 1.05)[ways - 1];
+      const risk = exceedProbabilities(prediction, 1.05)[ways - 1];
       assert.equal(risk, truth > 1.05 ? 1 : 0, `${ways} ways: a measured point has a risk of 0 or 1`);
     }
   });
@@ -162,9 +162,9 @@ test('plain inference matches TensorFlow within float tolerance', async (t) => {
   const questions = (await shippedFamilies()).slice(0, 5).flatMap(({ curves, geometry }) => {
     const [first, second] = curves;
     if (first === undefined || second === undefined) return [];
-    const witnesses = chooseWitnesses([first], second.inputSize, geometry);
-    assert.ok(witnesses);
-    return [featuresOf(witnesses, second.inputSize, geometry)];
+    const references = chooseReferenceCurves([first], second.inputSize, geometry);
+    assert.ok(references);
+    return [featuresOf(references, second.inputSize, geometry)];
   });
   // The backends run one after the other, because TensorFlow has only one active at a time.
   const answersOf = async (name: 'wasm' | 'cpu'): Promise<number[]> => {
@@ -187,9 +187,9 @@ test('plain inference matches TensorFlow within float tolerance', async (t) => {
 test('folding the shared columns into the bias does not change the result', async () => {
   const plain = new PlainNetworks(await weights());
   const known = [10_000, 50_000].map((size) => curveOf(size, (each) => 16 * each));
-  const witnesses = chooseWitnesses(known, 80_000, GEOMETRY);
-  assert.ok(witnesses);
-  const features = featuresOf(witnesses, 80_000, GEOMETRY);
+  const references = chooseReferenceCurves(known, 80_000, GEOMETRY);
+  assert.ok(references);
+  const features = featuresOf(references, 80_000, GEOMETRY);
   assert.ok((features.shared ?? 0) > 0);
   const apart = plain.probabilities({ ...features, shared: 0 });
   for (const [i, value] of plain.probabilities(features).entries())

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { chooseWays } from '../../../../predictor/choose-ways.ts';
-import { OF_DISTANCES } from '../../../../predictor/model/by-distances.ts';
-import { ranAt } from '../../../../predictor/model/examples.ts';
+import { DISTANCE_COLUMNS } from '../../../../predictor/model/by-distances.ts';
+import { unprofiledRun } from '../../../../predictor/model/examples.ts';
 import { FEATURE_COUNT_2, FEATURE_COUNT_3 } from '../../../../predictor/model/features.ts';
 import { randomNetwork } from '../../../../predictor/model/network.ts';
 import { NeuralModel } from '../../../../predictor/model/neural-model.ts';
@@ -98,7 +98,7 @@ describe('the neural model', () => {
   const formerWeights = (version: 2 | 3, isPadded = false) => {
     const inputs = version === 2 ? FEATURE_COUNT_2 : FEATURE_COUNT_3;
     const cut = (array: Float32Array, width = 1): Float32Array =>
-      array.slice(OF_DISTANCES.shared * width, (OF_DISTANCES.shared + inputs) * width);
+      array.slice(DISTANCE_COLUMNS.shared * width, (DISTANCE_COLUMNS.shared + inputs) * width);
     return weightsWith((shipped) => ({
       ...shipped,
       ...(!isPadded && {
@@ -109,7 +109,7 @@ describe('the neural model', () => {
       ensemble: shipped.ensemble.map(([first, ...others]) => {
         assert.ok(first);
         const [weights, all] = [cut(first.weights, first.outputs), first.weights.map(() => 0)];
-        all.set(weights, OF_DISTANCES.shared * first.outputs);
+        all.set(weights, DISTANCE_COLUMNS.shared * first.outputs);
         return [isPadded ? { ...first, weights: all } : { ...first, inputs, weights }, ...others];
       }),
     }));
@@ -127,7 +127,7 @@ describe('the neural model', () => {
     await using model = await NeuralModel.open();
     const former = await formerWeights(2);
     const known = { ...curve, pages: 200 };
-    const grown = ranAt({ ...curve, inputSize: 80_000, pages: 3000 }, GEOMETRY);
+    const grown = unprofiledRun({ ...curve, inputSize: 80_000, pages: 3000 }, GEOMETRY);
     const slowdownOf = (...curves: MeasuredCurve[]) => model.predict(curves, 80_000, GEOMETRY).slowdown;
     assert.notDeepEqual(slowdownOf(known, grown), slowdownOf(known));
     const loaded = model.load(5, former);
@@ -141,7 +141,7 @@ describe('the neural model', () => {
     await using model = await NeuralModel.open();
     const known = { ...curve, pages: 200 };
     const waysWith = (pages: number): number => {
-      const ran = ranAt({ ...curve, inputSize: 100_000, pages }, GEOMETRY);
+      const ran = unprofiledRun({ ...curve, inputSize: 100_000, pages }, GEOMETRY);
       return chooseWays(model.predict([known, ran], 100_000, GEOMETRY)).ways;
     };
     const [same, twice] = [200, 400].map(waysWith) as [number, number];

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type { SecretService } from '../../node/master/access/secret-service.ts';
 import { succeed } from '../../protocols/schema/outcome.ts';
 
-export const emptyVault: Pick<SecretService, 'seal' | 'open'> = {
+export const emptySecretService: Pick<SecretService, 'seal' | 'open'> = {
   seal: async (_owner, secrets) => {
     assert.deepEqual(secrets, []);
     return succeed([]);
