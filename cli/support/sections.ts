@@ -26,8 +26,8 @@ const json = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
 /** Returns the sections by file name. */
 export async function sectionsOf(subject: Subject): Promise<Sections> {
   const { config, pid } = subject;
-  const { askOwnNode } = await import('../../node/doctor/check-members.ts');
-  const own = pid === null ? null : await askOwnNode(config, systemClock);
+  const { inspectOwnNode } = await import('../../node/doctor/check-members.ts');
+  const own = pid === null ? null : await inspectOwnNode(config, systemClock);
   const client = clientOf(config, own?.view.node.rest ?? null);
   const whenUp = async (text: () => Promise<string>): Promise<string> => {
     if (pid === null) throw new Error('the node is not running');

@@ -36,18 +36,18 @@ export interface ConfigChanges {
 
 export class LiveConfig {
   /** This object is updated in place, so its holders always read the current values. */
-  readonly now: NodeConfig;
+  readonly current: NodeConfig;
 
   constructor(config: NodeConfig) {
-    this.now = { ...config };
+    this.current = { ...config };
   }
 
-  take(next: NodeConfig): ConfigChanges {
+  apply(next: NodeConfig): ConfigChanges {
     const keys = Object.keys(next) as (keyof NodeConfig)[];
-    const differing = keys.filter((key) => !isDeepStrictEqual(next[key], this.now[key]));
+    const differing = keys.filter((key) => !isDeepStrictEqual(next[key], this.current[key]));
     const isLive = (key: keyof NodeConfig): boolean => (LIVE_OPTIONS as readonly string[]).includes(key);
     const changed = Object.fromEntries(differing.filter(isLive).map((key) => [key, next[key]]));
-    Object.assign(this.now, changed);
+    Object.assign(this.current, changed);
     return { changed, needRestart: differing.filter((key) => !isLive(key)) };
   }
 }

@@ -211,8 +211,8 @@ function onMessage(s: CoreState, from: NodeId, message: Message): void {
   } else if (message.term < s.term) {
     onEarlierTerm(s, from, message);
   } else {
-    const objection = violationOf(s, from, message);
-    if (objection !== null) s.recordViolation(from, objection);
+    const violation = violationOf(s, from, message);
+    if (violation !== null) s.recordViolation(from, violation);
     else if (message.term === s.term || onLaterTerm(s, from, message)) dispatch(s, from, message);
   }
 }

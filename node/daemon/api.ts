@@ -31,9 +31,9 @@ export function createApi(
     InvocationParts,
 ) {
   const { config, ports, log, health, changed } = context;
-  const { reserve, launcher, apiToken, shelf, loopback } = parts;
+  const { reserve, launcher, apiToken, blobStore, loopback } = parts;
   const { common, mesh, watch, events, digests, traces } = parts;
-  const { host, history, keeper } = parts;
+  const { host, history, blobSync } = parts;
   const { master } = parts;
   const { enforcement, shutdown } = parts;
   const { membership, clusterId, knownPeers } = parts;
@@ -52,8 +52,8 @@ export function createApi(
     clusterId,
     master,
     changed,
-    shelf,
-    keeper,
+    blobStore,
+    blobSync,
     blobStatistics: parts.blobStatistics,
     watch,
     events,
@@ -89,7 +89,7 @@ export function createApi(
       createGateways: gatewayFactory(context, parts, backend),
     },
   );
-  health.add(() => rest.certificateTrouble());
+  health.add(() => rest.certificateWarning());
   return { backend, authenticator, rest };
 }
 

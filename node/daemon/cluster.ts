@@ -27,7 +27,7 @@ export type ClusterParts = Awaited<ReturnType<typeof openCluster>>;
 
 export async function openCluster(context: Context, parts: StorageParts, isMaster: () => boolean) {
   const { config, options, stack, clock, ports, log, health, onFatal, startServices } = context;
-  const { store, token, shelf } = parts;
+  const { store, token, blobStore } = parts;
 
   const stateStore = new StateStore();
   const statusCache = new NodeStatusCache({ clock, logger: log('membership') });
@@ -55,7 +55,7 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
         allowDial: config.allowDial,
         trustedTargets: config.join,
       },
-      { ...ports, logger: log('mesh'), shelf, authenticator },
+      { ...ports, logger: log('mesh'), blobStore, authenticator },
     ),
   );
   const tracing = await openTracing(config, { node: mesh.id, logger: log('tracing') });

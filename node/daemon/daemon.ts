@@ -71,7 +71,7 @@ export async function startDaemon(config: NodeConfig, options: StartOptions): Pr
 async function startOnce(config: NodeConfig, options: StartOptions): Promise<Daemon> {
   await using stack = new AsyncDisposableStack();
   const live = new LiveConfig(config);
-  const context = createContext(live.now, options, stack);
+  const context = createContext(live.current, options, stack);
   const parts = await buildParts(context);
   await startParts(context, parts);
 
@@ -86,11 +86,11 @@ async function startOnce(config: NodeConfig, options: StartOptions): Promise<Dae
       ...(rest.functionUrls && { function_urls: rest.functionUrls }),
     },
     failed: context.failed,
-    leave: (hurry) => shutdown.say(hurry),
+    leave: (hurry) => shutdown.drain(hurry),
     reload: () => rest.reloadTls(),
     configure: (next) => {
-      const changes = live.take(next);
-      rest.limitRate(live.now.rateLimit);
+      const changes = live.apply(next);
+      rest.limitRate(live.current.rateLimit);
       return changes;
     },
     stop: () => {
@@ -102,7 +102,7 @@ async function startOnce(config: NodeConfig, options: StartOptions): Promise<Dae
 
 async function buildParts(context: Context) {
   // The only references to later stages. Nothing calls them before `startParts`.
-  const ensureBlob = (sha256: string): Promise<boolean> => sync.keeper.ensureDespiteOutage(sha256);
+  const ensureBlob = (sha256: string): Promise<boolean> => sync.blobSync.ensureDespiteOutage(sha256);
   const onOutput = (sha256: string): void => sync.pendingOutputs.add(sha256);
   const isMaster = (): boolean => masterRole.master() !== null;
   const announce = (): void => peers.gossiper.publish();
@@ -132,7 +132,7 @@ async function startParts(context: Context, parts: Awaited<ReturnType<typeof bui
   await startMesh(parts);
   stack.defer(() => parts.watch.stop());
   await stack.use(parts.consensus).start();
-  startServices(parts.masterLifecycle, parts.keeper, parts.keySync, parts.modelSync);
+  startServices(parts.masterLifecycle, parts.blobSync, parts.keySync, parts.modelSync);
   startServices(parts.heldToken, parts.gossiper, parts.rediscovery, parts.invocations);
   await joinCluster(context, parts);
   await stack.use(parts.rest).start();
@@ -163,15 +163,15 @@ function untilServing(
       for (const cancel of cancels) cancel();
       resolve();
     };
-    const look = (): void => {
+    const check = (): void => {
       if (serves()) done();
     };
     const cancels = [
       systemClock.after(SERVING_WITHIN_MS, done),
-      consensus.onChange(look),
-      stateStore.onApplied(look),
-      stateStore.onReplaced(look),
+      consensus.onChange(check),
+      stateStore.onApplied(check),
+      stateStore.onReplaced(check),
     ];
-    look();
+    check();
   });
 }

@@ -54,7 +54,7 @@ interface DataDirectory {
   readonly token: string | null;
   /** The `apiTokenHash` of this node's own API token. */
   readonly apiToken: string;
-  readonly shelf: BlobStore;
+  readonly blobStore: BlobStore;
 }
 
 export async function openDataDirectory(
@@ -80,7 +80,7 @@ export async function openDataDirectory(
   const token = await readJoinToken(config, store, logger);
   const apiToken = await loadApiToken(apiTokenFile(config), config.apiTokenFile === null, systemRandom);
   await warnIfOpen(apiTokenFile(config), 'API token', logger);
-  const shelf = stack.use(
+  const blobStore = stack.use(
     new BlobStore(
       { directory: join(config.dataDir, 'blobs') },
       {
@@ -91,8 +91,8 @@ export async function openDataDirectory(
       },
     ),
   );
-  await shelf.start();
-  return { store, token, apiToken: apiTokenHash(apiToken), shelf };
+  await blobStore.start();
+  return { store, token, apiToken: apiTokenHash(apiToken), blobStore };
 }
 
 /** With --join, the cluster decides whether a node that lost its log may return. */

@@ -21,7 +21,7 @@ export type MasterParts = ReturnType<typeof createMasterRole>;
 
 export function createMasterRole(context: Context, parts: StorageParts & ClusterParts & SyncParts) {
   const { config, clock, ports, log, health, onChange } = context;
-  const { token, shelf, functions, keys } = parts;
+  const { token, blobStore, functions, keys } = parts;
   const { common, stateStore, consensus, watch, traces } = parts;
   const { host, history } = parts;
 
@@ -34,7 +34,7 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
     ...common,
     ...traces,
     ...ports,
-    shelf,
+    blobStore,
     bundles: functions.bundles,
     images: functions.images,
     keys,
@@ -43,8 +43,8 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
     post: postBy({ timeoutMs: WEBHOOK_TIMEOUT_MS }, dialRules),
     connectBroker,
     createBlobService: parts.createBlobService,
-    ensureBlob: (sha256: string, size: number) => parts.keeper.ensure(sha256, size),
-    readOutput: (output: Output) => readOutput(output, shelf, (sha256) => parts.keeper.ensure(sha256)),
+    ensureBlob: (sha256: string, size: number) => parts.blobSync.ensure(sha256, size),
+    readOutput: (output: Output) => readOutput(output, blobStore, (sha256) => parts.blobSync.ensure(sha256)),
     eventOf: (run: Run) => presentEvent(run, stateStore.task(run.spec.taskId)?.name ?? null),
     ownToken: token === null ? null : { id: tokenId(token), key: joinKey(token) },
     logger: log('master'),
@@ -68,8 +68,8 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
   });
 
   health.add(() => loop.trouble);
-  health.add(() => masterLifecycle.master?.archiver.trouble);
-  health.add(() => masterLifecycle.master?.scheduler.trouble);
+  health.add(() => masterLifecycle.master?.archiver.healthWarning);
+  health.add(() => masterLifecycle.master?.scheduler.healthWarning);
   health.add(() => masterLifecycle.master?.triggers.healthWarning);
   health.add(() => masterLifecycle.master?.blobs.healthWarning);
   return { masterLifecycle, master, loop };

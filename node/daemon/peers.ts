@@ -13,7 +13,7 @@ import type { Context } from './context.ts';
 import type { InvocationParts } from './invocations.ts';
 import type { MasterParts } from './master.ts';
 import type { MembershipParts } from './membership.ts';
-import { runsTwice } from './preflight.ts';
+import { duplicateIdentityError } from './preflight.ts';
 import { RpcRouter } from './rpc-router.ts';
 import type { StorageParts } from './storage.ts';
 import type { SyncParts } from './sync.ts';
@@ -35,7 +35,7 @@ export function createPeerServices(
   const { config, options, clock, log, health, onFatal, changed } = context;
   const { reserve, launcher, functions } = parts;
   const { common, stateStore, statusCache, mesh, lastDigest, check } = parts;
-  const { host, keeper, modelSync, keySync, maxBytes } = parts;
+  const { host, blobSync, modelSync, keySync, maxBytes } = parts;
   const { masterLifecycle, master } = parts;
   const { worker, topology, profilers, interpreters, enforcement, shutdown } = parts;
   const { clusterId } = parts;
@@ -74,7 +74,7 @@ export function createPeerServices(
   const meetTwin = async (addresses: readonly string[]): Promise<void> => {
     const twin = await mesh.findTwin(addresses);
     if (twin === null) return;
-    const reason = runsTwice(twin);
+    const reason = duplicateIdentityError(twin);
     log('mesh').error({}, reason.message);
     onFatal(reason);
   };
@@ -83,7 +83,7 @@ export function createPeerServices(
     ...{ master, worker, keys: keySync, log: options.logger, meetTwin },
     invocations: parts.invocations,
   });
-  const pushGate = new PushIntake({ maxBytes }, { keeper, isMaster: (id) => control.isMaster(id), clock });
+  const pushGate = new PushIntake({ maxBytes }, { blobSync, isMaster: (id) => control.isMaster(id), clock });
   stateStore.onApplied((command, { ok }) => ok && pushGate.committed(resultBlobs(command)));
   return { self, gossiper, control, pushGate };
 }
@@ -100,7 +100,7 @@ export async function startMesh(
   // This node is not listening yet, so anything that answers with its key at its last address is another process.
   const known = await loadIdentity(store);
   const twin = await mesh.findTwin(known?.peers.find(({ id }) => id === mesh.id)?.addresses ?? []);
-  if (twin !== null) throw runsTwice(twin);
+  if (twin !== null) throw duplicateIdentityError(twin);
   await mesh.start({
     pushGate,
     onRaftFrame: (from, frame) => {
@@ -109,7 +109,7 @@ export async function startMesh(
     onControl: (from, request) => control.answer(from, request),
     onInvoke: (taskId, call) => parts.invocations.serve(taskId, call),
     onHttp: (from, stream) => rest.acceptForwarded(stream, from),
-    onCapacity: (notice) => statusCache.hear(levels.screen(notice)),
+    onCapacity: (notice) => statusCache.receive(levels.screen(notice)),
     onDigest: (digest) => digests.receive(digest),
     onJoin: (from, request, proof) => membership.handleJoin(from, request, proof),
     onInspect: () => self.inspection(),

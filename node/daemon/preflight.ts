@@ -21,7 +21,7 @@ export class StartError extends Error {
 }
 
 /** @param address the address of the other process that has this node's identity */
-export const runsTwice = (address: string): StartError =>
+export const duplicateIdentityError = (address: string): StartError =>
   new StartError(
     'TWIN',
     `another process with the identity of this node runs at ${address}, so this data directory is a copy: remove it, and let this node join as a new one`,

@@ -24,7 +24,7 @@ export interface RpcRouterDependencies {
   readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'onChange' | 'snapshotChunk'>;
   readonly worker: Pick<Worker, 'dispatch' | 'cancel' | 'held' | 'output'>;
   readonly invocations: Pick<Invocations, 'report' | 'preload'>;
-  readonly keys: Pick<KeySync, 'keep' | 'give'>;
+  readonly keys: Pick<KeySync, 'keep' | 'handleRequest'>;
   readonly log: Pick<DaemonLog, 'level'>;
   /** Checks whether another process with this node's identity runs at these addresses. */
   readonly meetTwin: (addresses: readonly string[]) => void;
@@ -74,7 +74,7 @@ export class RpcRouter {
         return refusal ?? this.#deps.keys.keep(request.key);
       }
       case 'cluster-key-ask':
-        return this.#deps.keys.give(from, request.id);
+        return this.#deps.keys.handleRequest(from, request.id);
       case 'image':
         return this.#image(request.index, request.chunk);
       case 'output': {

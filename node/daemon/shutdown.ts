@@ -47,7 +47,7 @@ export class GracefulShutdown {
   }
 
   /** Resolves when the node can stop without disruption. When `hurry` aborts, it stops waiting for runs. */
-  async say(hurry: AbortSignal): Promise<void> {
+  async drain(hurry: AbortSignal): Promise<void> {
     const { worker, announce } = this.#deps;
     this.#isStopping = true;
     worker.leave();

@@ -32,7 +32,7 @@ export async function openStorage(context: Context, { ensureBlob, onOutput, pred
     ? null
     : `programs take longer to start without the native launcher: ${native.error}`;
   if (slowness !== null) log('launcher').warn({}, slowness);
-  const launcher = new ProcessExecutor(launcherOptions(config, options), {
+  const launcher = new ProcessExecutor(executorOptions(config, options), {
     clock,
     logger: log('worker'),
     disk: disk.watch,
@@ -40,8 +40,8 @@ export async function openStorage(context: Context, { ensureBlob, onOutput, pred
     functions: () => functions.services,
     native: native.ok ? stack.use(native.value) : null,
   });
-  const makeRoom = async (): Promise<boolean> => (await ballast.giveUp()) || launcher.sweep();
-  const { store, token, apiToken, shelf } = await openDataDirectory(
+  const makeRoom = async (): Promise<boolean> => (await ballast.release()) || launcher.sweep();
+  const { store, token, apiToken, blobStore } = await openDataDirectory(
     config,
     options.logger,
     { ...disk, makeRoom },
@@ -51,7 +51,7 @@ export async function openStorage(context: Context, { ensureBlob, onOutput, pred
   const functions: FunctionSupport = new FunctionSupport(
     { ...config, searchPath: options.searchPath, environment: options.environment ?? {} },
     {
-      blobs: shelf,
+      blobs: blobStore,
       ensureBlob,
       onOutput,
       predatesProxy,
@@ -63,17 +63,17 @@ export async function openStorage(context: Context, { ensureBlob, onOutput, pred
   );
   const keys = await KeyRing.open(join(config.dataDir, 'cluster-key'));
   health.add(() => reserve.shortage);
-  health.add(() => shelf.trouble);
+  health.add(() => blobStore.trouble);
   health.add(() => slowness);
   health.add(() => launcher.trouble);
   health.add(() =>
     buildNetworkWarning(config, { predatesProxy: predatesProxy(), sandboxed: launcher.sandboxed }),
   );
-  health.add(() => disk.watch?.trouble);
-  return { reserve, launcher, store, token, apiToken, shelf, loopback, functions, keys };
+  health.add(() => disk.watch?.healthWarning);
+  return { reserve, launcher, store, token, apiToken, blobStore, loopback, functions, keys };
 }
 
-function launcherOptions(
+function executorOptions(
   config: NodeConfig,
   { searchPath, lang }: Pick<StartOptions, 'searchPath' | 'lang'>,
 ): ProcessExecutorOptions {

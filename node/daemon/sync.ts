@@ -3,9 +3,9 @@
 import { NeuralModel } from '../../predictor/model/neural-model.ts';
 import { MAX_WEIGHTS_BYTES } from '../../predictor/model/weights-file.ts';
 import { MAX_OUTPUT_BYTES } from '../../protocols/schema/fields.ts';
-import { RunHistory } from '../history/run-history.ts';
 import { KeySync } from '../service/sync/key-sync.ts';
 import { ModelSync } from '../service/sync/model-sync.ts';
+import { RunHistory } from '../store/history/run-history.ts';
 import { openBlobs } from './blobs.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
@@ -15,21 +15,21 @@ export type SyncParts = Awaited<ReturnType<typeof openSync>>;
 
 export async function openSync(context: Context, parts: StorageParts & ClusterParts) {
   const { config, stack, clock, log, health, onChange } = context;
-  const { shelf, keys } = parts;
+  const { blobStore, keys } = parts;
   const { common, stateStore } = parts;
 
   const maxBytes = Math.max(config.maxUploadBytes, config.maxFileBytes, MAX_OUTPUT_BYTES, MAX_WEIGHTS_BYTES);
-  const { blobSync: keeper, ...blobs } = openBlobs(context, parts, maxBytes);
+  const { blobSync, ...blobs } = openBlobs(context, parts, maxBytes);
   const history = new RunHistory({
     stateStore,
-    shelf,
-    ensureBlob: (sha256) => keeper.ensure(sha256),
+    blobStore,
+    ensureBlob: (sha256) => blobSync.ensure(sha256),
   });
   const host = stack.use(await NeuralModel.open());
   const modelSync = new ModelSync({
     stateStore,
-    keeper,
-    shelf,
+    blobSync,
+    blobStore,
     host,
     onChange,
     clock,
@@ -39,5 +39,5 @@ export async function openSync(context: Context, parts: StorageParts & ClusterPa
   const keySync = new KeySync({ ...common, keys, logger: log('master') });
 
   health.add(() => keySync.trouble);
-  return { ...blobs, host, history, keeper, modelSync, keySync, maxBytes };
+  return { ...blobs, host, history, blobSync, modelSync, keySync, maxBytes };
 }

@@ -29,9 +29,9 @@ export async function openWorker(
   announce: () => void,
 ) {
   const { config, options, stack, clock, ports, log, health, onChange } = context;
-  const { reserve, launcher, shelf } = parts;
+  const { reserve, launcher, blobStore } = parts;
   const { common, stateStore, mesh, traces } = parts;
-  const { keeper } = parts;
+  const { blobSync } = parts;
 
   const llc = await openPartitions(config, options, { nodeId: mesh.id, onChange, logger: log('llc') });
   const { partitions, topology } = llc;
@@ -59,7 +59,7 @@ export async function openWorker(
         instrument: (measure) => profilers.instrument(measure),
         partitions,
         taskFile: async ({ sha256 }) =>
-          (await keeper.ensureDespiteOutage(sha256)) ? shelf.path(sha256) : null,
+          (await blobSync.ensureDespiteOutage(sha256)) ? blobStore.path(sha256) : null,
         onChange,
         deliverStarted: (notice) => deliverStarted(notice, common),
         deliverReport: (report) => deliverReport(report, common),

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { open, rm, stat, unlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Logger } from '../lib/ports.ts';
-import type { Room } from './reserve.ts';
+import type { DiskStatus } from './reserve.ts';
 import type { ReadSpace } from './space.ts';
 
 /** Enough for LevelDB to rewrite its 4 MiB log as a table when it opens, and to compact tables afterwards. */
@@ -41,11 +41,11 @@ export class Ballast {
     const found = await stat(this.#path).catch(() => null);
     this.#exists = found !== null && found.blocks * BLOCK_BYTES >= this.#bytes;
     const space = await this.#deps.readSpace(dirname(this.#path));
-    if (space !== null && space.freeBytes < this.#bytes) await this.giveUp();
+    if (space !== null && space.freeBytes < this.#bytes) await this.release();
   }
 
   /** Deletes the ballast. Returns true if it existed, and so freed space. */
-  async giveUp(): Promise<boolean> {
+  async release(): Promise<boolean> {
     await this.#making;
     const gone = await unlink(this.#path).then(
       () => true,
@@ -58,7 +58,7 @@ export class Ballast {
   }
 
   /** Recreates a missing ballast if it fits in addition to the reserve. */
-  restore(room: Room | null): void {
+  restore(room: DiskStatus | null): void {
     if (this.#exists || this.#making !== null || room === null || room.isLow) return;
     if (room.freeBytes < room.reserveBytes + this.#bytes) return;
     this.#making = this.#make().finally(() => {

@@ -24,7 +24,7 @@ export interface DiskReserveDependencies {
 }
 
 /** The status of the file system with the least free space relative to its reserve. */
-export interface Room {
+export interface DiskStatus {
   readonly directory: string;
   readonly freeBytes: number;
   readonly reserveBytes: number;
@@ -41,7 +41,7 @@ export class DiskReserve {
   readonly #size: ReserveSize;
   readonly #deps: DiskReserveDependencies;
   readonly #directories: Set<string>;
-  #room: Room | null = null;
+  #room: DiskStatus | null = null;
   #looking: Promise<void> | null = null;
   #stop: Cancel | null = null;
 
@@ -73,7 +73,7 @@ export class DiskReserve {
   }
 
   /** Null until the disk has been measured. */
-  get room(): Room | null {
+  get room(): DiskStatus | null {
     return this.#room;
   }
 
@@ -93,7 +93,7 @@ export class DiskReserve {
   }
 
   async #look(): Promise<void> {
-    const rooms: Room[] = [];
+    const rooms: DiskStatus[] = [];
     for (const directory of this.#directories) {
       const space = await this.#deps.readSpace(directory);
       if (space !== null) rooms.push(this.#judge(directory, space));
@@ -108,7 +108,7 @@ export class DiskReserve {
     this.#deps.onChange();
   }
 
-  #judge(directory: string, space: DiskSpace): Room {
+  #judge(directory: string, space: DiskSpace): DiskStatus {
     return { directory, ...assessDisk(space, this.#size, this.#room?.isLow === true ? HYSTERESIS : 1) };
   }
 }
@@ -118,10 +118,10 @@ export function assessDisk(
   { sizeBytes, freeBytes, files, freeFiles }: DiskSpace,
   size: ReserveSize,
   factor = 1,
-): Omit<Room, 'directory'> {
+): Omit<DiskStatus, 'directory'> {
   const reserveBytes = Math.max(size.bytes, Math.floor(size.share * sizeBytes));
   const lacksFiles = files > 0 && freeFiles < RESERVED_FILES * factor;
   return { freeBytes, reserveBytes, isLow: freeBytes < reserveBytes * factor || lacksFiles };
 }
 
-const spare = ({ freeBytes, reserveBytes }: Room): number => freeBytes - reserveBytes;
+const spare = ({ freeBytes, reserveBytes }: DiskStatus): number => freeBytes - reserveBytes;

@@ -7,7 +7,7 @@ import { formatDuration } from '../config/values.ts';
 import type { Clock } from '../lib/ports.ts';
 import { isLoopback } from '../net/addresses.ts';
 import { readSmallFile } from '../os/small-file.ts';
-import { certificateTrouble, loadTls, TlsError } from '../rest/tls.ts';
+import { certificateWarning, loadTls, TlsError } from '../rest/tls.ts';
 import { type Finding, finding } from './finding.ts';
 
 const OTHERS = 0o077;
@@ -80,7 +80,7 @@ async function checkRest({ rest, tlsCert, tlsKey }: NodeConfig, clock: Clock): P
   const what = 'REST over HTTPS';
   if (tlsCert !== null && tlsKey !== null) {
     try {
-      const warning = certificateTrouble(
+      const warning = certificateWarning(
         await loadTls({ certFile: tlsCert, keyFile: tlsKey }),
         clock.nowMs(),
       );

@@ -36,7 +36,7 @@ async function ask(target: string, credential: Credential, clock: Clock): Promis
 }
 
 /** Inspects the node that is running in the data directory, on whichever port it listens. */
-export async function askOwnNode({ dataDir }: NodeConfig, clock: Clock): Promise<MemberAnswer | null> {
+export async function inspectOwnNode({ dataDir }: NodeConfig, clock: Clock): Promise<MemberAnswer | null> {
   const credential = await loadCredential(join(dataDir, 'peer-key')).catch(() => null);
   const pid = await nodeIn(dataDir);
   if (credential === null || pid === null) return null;

@@ -48,7 +48,7 @@ export async function checkDataDirectory(config: NodeConfig): Promise<Finding> {
 }
 
 /** Checks that there is enough free space to accept runs and uploads. */
-export async function checkRoom({ dataDir, diskReserve }: NodeConfig): Promise<Finding> {
+export async function checkDiskSpace({ dataDir, diskReserve }: NodeConfig): Promise<Finding> {
   const space = await readSpace(await findExisting(join(dataDir, 'log')));
   if (space === null) return finding('disk', 'missing', `cannot determine the free space in ${dataDir}`);
   const { reserveBytes, isLow } = assessDisk(space, diskReserve);

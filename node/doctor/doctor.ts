@@ -21,14 +21,14 @@ import { checkBlobStore } from './check-blob-store.ts';
 import { checkHardening } from './check-hardening.ts';
 import { checkIsolation, SILENT } from './check-isolation.ts';
 import { checkLimits } from './check-limits.ts';
-import { askOwnNode, checkMembers } from './check-members.ts';
+import { checkMembers, inspectOwnNode } from './check-members.ts';
 import {
   checkDataDirectory,
+  checkDiskSpace,
   checkExecutable,
   checkLatency,
   checkPorts,
   checkReach,
-  checkRoom,
 } from './check-place.ts';
 import { checkLeftovers } from './cleanup.ts';
 import { type Finding, finding } from './finding.ts';
@@ -68,7 +68,7 @@ async function examineWith(
   clock: Clock,
   launcher: NativeLauncher | null,
 ): Promise<readonly Finding[]> {
-  const own = await askOwnNode(config, clock);
+  const own = await inspectOwnNode(config, clock);
   const found = await Promise.all([
     checkNode(),
     checkInterpreters(searchPath),
@@ -79,7 +79,7 @@ async function examineWith(
     checkResctrl(config),
     checkLeftovers(config, searchPath, clock),
     checkDataDirectory(config),
-    checkRoom(config),
+    checkDiskSpace(config),
     checkLatency(config),
     checkExecutable(config),
     checkBlobStore(config, clock),

@@ -13,7 +13,6 @@ import { isTerminal, type Run } from '../../protocols/schema/run.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
 import type { Bundles } from '../bundle/types.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
-import type { RunHistory } from '../history/run-history.ts';
 import type { Images } from '../images/image-store.ts';
 import type { Clock, Logger, Random } from '../lib/ports.ts';
 import type { NodeStatusCache } from '../membership/node-status-cache.ts';
@@ -21,6 +20,7 @@ import type { Mesh } from '../mesh/types.ts';
 import type { KeyRing } from '../secrets/key-ring.ts';
 import type { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
+import type { RunHistory } from '../store/history/run-history.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import {
   type FoundingTokenDependencies,
@@ -54,7 +54,7 @@ import { LambdaService } from './lambda/service.ts';
 import { BackgroundProfiler, type BackgroundProfilerOptions } from './profiling/background-profiler.ts';
 import { BenchmarkService } from './profiling/benchmark-service.ts';
 import { type Propose, proposeTo, unavailable } from './propose.ts';
-import type { Deed } from './requests.ts';
+import type { AuditEvent } from './requests.ts';
 import { Dispatcher, type DispatcherDependencies } from './runs/dispatcher.ts';
 import { Reconciler } from './runs/reconciler.ts';
 import { ReportHandler } from './runs/report-handler.ts';
@@ -94,7 +94,7 @@ export interface MasterDependencies
   readonly mesh: Pick<Mesh, 'id' | 'call' | 'fetchBlob'>;
   readonly createBlobService: (master: Pick<BlobServiceDependencies, 'term' | 'propose'>) => Blobs;
   readonly ensureBlob: OutputIntakeDependencies['ensureBlob'];
-  readonly shelf: LocalBlobStore;
+  readonly blobStore: LocalBlobStore;
   readonly bundles: Bundles;
   readonly images: Images;
   /** The cluster keys that this node holds. */
@@ -113,7 +113,7 @@ export interface MasterDependencies
 export class Master {
   readonly #deps: MasterDependencies;
   readonly #propose: Propose;
-  readonly #reportDesk: ReportHandler;
+  readonly #reportHandler: ReportHandler;
   readonly #instances: InstanceService;
   readonly #reconciler: Reconciler;
   readonly #traces: RunTraces | null;
@@ -121,10 +121,10 @@ export class Master {
   readonly #levelRaiser: LevelRaiser;
   readonly #retention: Retention;
   readonly archiver: Archiver;
-  readonly #stragglers: Speculation;
+  readonly #speculation: Speculation;
   readonly leaderTransfer: LeaderTransfer;
   readonly #putFoundingToken: () => Promise<void>;
-  readonly admission: JoinHandler;
+  readonly joinHandler: JoinHandler;
   readonly #secrets: SecretService;
   readonly scheduler: SchedulingLoop;
   readonly tasks: TaskService;
@@ -151,7 +151,7 @@ export class Master {
   readonly triggers: TriggerService;
 
   constructor(options: MasterOptions, dependencies: MasterDependencies) {
-    const { consensus, mesh, shelf, watch } = dependencies;
+    const { consensus, mesh, blobStore, watch } = dependencies;
     this.#deps = dependencies;
     const propose = proposeTo(consensus, dependencies);
     this.#propose = propose;
@@ -162,8 +162,8 @@ export class Master {
     const writer = new ArchiveWriter({ ...dependencies, replicate, propose });
     this.archiver = new Archiver(options, { ...dependencies, writer });
     // The term is fixed at construction. If this node leads again, leftover work must not use the new term.
-    const own = consensus.status().term;
-    const term = (): number => own;
+    const ownTerm = consensus.status().term;
+    const term = (): number => ownTerm;
     const vault = new SecretService({ ...dependencies, self: mesh.id, configuration, term, call, propose });
     this.#secrets = vault;
     const slowdowns: DispatcherDependencies['slowdowns'] = (...run) => this.planner.slowdowns(...run);
@@ -171,16 +171,16 @@ export class Master {
     const dispatcher = new Dispatcher({
       ...dependencies,
       ...{ propose, call, vault, term, slowdowns },
-      waiting: (...run) => expected(...run)?.waiting ?? 0,
+      memoryStallShare: (...run) => expected(...run)?.waiting ?? 0,
       callCurve: (...block) => this.planner.callCurve(...block),
     });
     this.scheduler = new SchedulingLoop(options, {
       ...dependencies,
       ...{ self: mesh.id, dispatcher, propose, term, expected },
       backpressure: () => this.archiver.backpressure,
-      awaitsBuild: (spec) => this.functions.holds(spec),
+      awaitsBuild: (spec) => this.functions.awaitsBuild(spec),
     });
-    this.tasks = new TaskService(options, { ...dependencies, shelf, replicate, propose, vault });
+    this.tasks = new TaskService(options, { ...dependencies, blobStore, replicate, propose, vault });
     this.routes = new RouteService({ ...dependencies, propose });
     const load = (taskId: string, how: LoadOptions) => this.#instances.load(taskId, how, call);
     this.aliases = new AliasService({ ...dependencies, propose, load });
@@ -230,7 +230,7 @@ export class Master {
     });
     const outputs = new OutputIntake(options, { ...dependencies, replicate, files: this.files });
     const mayMove = this.scheduler.mayMove.bind(this.scheduler);
-    this.#reportDesk = new ReportHandler({
+    this.#reportHandler = new ReportHandler({
       ...dependencies,
       ...{ propose, replicate, mayMove, outputs },
     });
@@ -243,17 +243,17 @@ export class Master {
       onUses: (from, uses) => this.scheduler.measured.report(from, uses),
       domains: () => this.scheduler.domains(),
       specOf: (task, inputSize) => this.runs.typicalCall(task, inputSize),
-      awaitsBuild: (spec) => this.functions.holds(spec),
+      awaitsBuild: (spec) => this.functions.awaitsBuild(spec),
     });
     this.#reconciler = new Reconciler({ ...dependencies, dispatcher, call, term });
-    this.#stragglers = new Speculation({ ...dependencies, scheduler: this.scheduler, vault });
+    this.#speculation = new Speculation({ ...dependencies, scheduler: this.scheduler, vault });
     const { tracing } = dependencies;
     this.#traces = tracing === undefined ? null : new RunTraces({ ...dependencies, tracing });
     this.#autopilot = new Autopilot(options, dependencies);
     this.#retention = new Retention(options, { ...dependencies, propose });
     this.#levelRaiser = new LevelRaiser({ ...dependencies, self: mesh.id, propose });
     this.leaderTransfer = new LeaderTransfer(dependencies);
-    this.admission = new JoinHandler({ ...dependencies, propose });
+    this.joinHandler = new JoinHandler({ ...dependencies, propose });
     this.#putFoundingToken = () => putFoundingToken(options, { ...dependencies, self: mesh.id, propose });
     this.tokens = new TokenService({ ...dependencies, propose });
     this.tenants = new TenantService({ ...dependencies, scheduler: this.scheduler, propose });
@@ -278,7 +278,7 @@ export class Master {
     this.#instances.start();
     this.scheduler.start();
     this.#reconciler.start();
-    this.#stragglers.start();
+    this.#speculation.start();
     this.#autopilot.start();
     this.#retention.start();
     this.archiver.start();
@@ -312,7 +312,7 @@ export class Master {
     this.archiver.stop();
     this.#retention.stop();
     this.#autopilot.stop();
-    this.#stragglers.stop();
+    this.#speculation.stop();
     this.#reconciler.stop();
     this.scheduler.stop();
     this.#instances.stop();
@@ -339,26 +339,26 @@ export class Master {
     switch (request.type) {
       case 'admit':
       case 'admit-joiner':
-        return this.admission.answer(from, request);
+        return this.joinHandler.handle(from, request);
       case 'started':
-        return this.#reportDesk.started(from, request);
+        return this.#reportHandler.started(from, request);
       case 'report':
-        return this.#reportDesk.report(from, request.report);
+        return this.#reportHandler.report(from, request.report);
       case 'instance-load':
       case 'instance-order':
       case 'instance-released':
       case 'instance-unfit':
         return this.#instances.answer(from, request);
       case 'given-back':
-        return this.#reportDesk.givenBack(from, request);
+        return this.#reportHandler.givenBack(from, request);
       default:
         return { type: 'refused', code: 'WRONG_NODE', message: `${request.type} is for workers` };
     }
   }
 
   /** Call it before the audited action, and skip the action if recording fails. */
-  async record(deed: Deed): Promise<Answer<void>> {
-    const entry = { ...deed, atMs: this.#deps.clock.nowMs() };
+  async record(event: AuditEvent): Promise<Answer<void>> {
+    const entry = { ...event, atMs: this.#deps.clock.nowMs() };
     const outcome = await this.#propose({ type: 'audit', entry });
     return outcome.ok ? succeed(undefined) : unavailable(outcome.error);
   }

@@ -121,4 +121,4 @@ export type TokenRequest = {
 );
 
 /** An action that is about to be performed, for the audit trail. */
-export type Deed = Omit<AuditEntry, 'atMs'>;
+export type AuditEvent = Omit<AuditEntry, 'atMs'>;

@@ -44,7 +44,7 @@ export class NodeStatusCache {
   }
 
   /** Stores a notice. Returns false if it is stale or inconsistent: gossip can be reordered or false. */
-  hear(notice: CapacityNotice): boolean {
+  receive(notice: CapacityNotice): boolean {
     const known = this.#entries.get(notice.node);
     if (known !== undefined && !this.#supersedes(known, notice)) return false;
     const receivedAtMs = this.#clock.monotonicMs();

@@ -2,7 +2,7 @@
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub';
 import type { Connection, Libp2p, PrivateKey } from '@libp2p/interface';
 import { peerIdFromPrivateKey, peerIdFromString } from '@libp2p/peer-id';
-import type { BlobShelf } from '../../protocols/blob/index.ts';
+import type { BlobTransferStore } from '../../protocols/blob/index.ts';
 import { FrameKind } from '../../protocols/link/index.ts';
 import type { CapacityNotice, ClusterDigest } from '../../protocols/schema/capacity.ts';
 import type { KnownPeer } from '../../protocols/schema/member.ts';
@@ -31,15 +31,21 @@ import { ProtocolServer } from './protocol-server.ts';
 import { RaftLinks } from './raft-links.ts';
 import { Redialer } from './redialer.ts';
 import { TimerScope } from './timer-scope.ts';
-import { type Mesh, type MeshDoor, MeshError, type MeshHandlers, type MeshOptions } from './types.ts';
+import {
+  type Mesh,
+  type MeshAuthenticator,
+  MeshError,
+  type MeshHandlers,
+  type MeshOptions,
+} from './types.ts';
 import { dialTarget, joinThrough } from './unauthenticated-requests.ts';
 
 export interface Libp2pMeshDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly shelf: BlobShelf;
-  readonly authenticator: MeshDoor;
+  readonly blobStore: BlobTransferStore;
+  readonly authenticator: MeshAuthenticator;
 }
 
 /** Creates a mesh with the key in `options.keyFile`, without starting it. @throws MeshError KEY_FILE */
@@ -86,7 +92,7 @@ export class Libp2pMesh implements Mesh {
     options: MeshOptions & { readonly privateKey: PrivateKey },
     dependencies: Libp2pMeshDependencies,
   ) {
-    const { logger, random, shelf } = dependencies;
+    const { logger, random, blobStore } = dependencies;
     const clock = new TimerScope(dependencies.clock);
     this.#options = options;
     this.#dialRules = new DialRules({ listen: options.listen, allowed: options.allowDial ?? [] });
@@ -127,7 +133,7 @@ export class Libp2pMesh implements Mesh {
       {
         clock,
         logger,
-        shelf,
+        blobStore,
         connection: (id) => (this.#table.isMember(id) ? connection(id) : null),
         handlers: () => this.#running?.handlers ?? null,
       },

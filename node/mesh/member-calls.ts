@@ -3,7 +3,7 @@
 import { duplexPair } from 'node:stream';
 import type { Connection, Stream } from '@libp2p/interface';
 import { type BlobClientDependencies, fetchBlob, pushBlob } from '../../protocols/blob/client.ts';
-import { BLOB_PROTOCOL, type BlobOutcome, type BlobShelf } from '../../protocols/blob/index.ts';
+import { BLOB_PROTOCOL, type BlobOutcome, type BlobTransferStore } from '../../protocols/blob/index.ts';
 import { StreamDuplex } from '../../protocols/http/duplex.ts';
 import { HTTP_PROTOCOL } from '../../protocols/http/index.ts';
 import { isValid } from '../../protocols/schema/check.ts';
@@ -24,7 +24,7 @@ export const STOPPED: MeshFailure = { code: 'STOPPED', message: 'the mesh is not
 export interface MemberCallsDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly shelf: BlobShelf;
+  readonly blobStore: BlobTransferStore;
   /** Returns an open connection to a member, or null. */
   readonly connection: (id: NodeId) => Connection | null;
   /** This node's own handlers, or null while the mesh is not running. */
@@ -89,16 +89,16 @@ export class MemberCalls {
   }
 
   async #transfer(peer: NodeId, sha256: string, transfer: BlobTransfer): Promise<Outcome<void, MeshFailure>> {
-    const { clock, shelf } = this.#deps;
+    const { clock, blobStore } = this.#deps;
     if (peer !== this.#self) {
       if (!isValid(Sha256, sha256))
         return fail({ code: 'PROTOCOL', message: `"${sha256}" is not a SHA-256` });
       return this.#withStream(peer, BLOB_PROTOCOL, STREAM_LIMITS.blob, async (stream) =>
-        blobOutcome(await transfer(stream, { shelf, timers: clock })),
+        blobOutcome(await transfer(stream, { blobStore, timers: clock })),
       );
     }
     if (this.#deps.handlers() === null) return fail(STOPPED);
-    if (await shelf.has(sha256)) return succeed(undefined);
+    if (await blobStore.has(sha256)) return succeed(undefined);
     return fail({ code: 'REFUSED', message: `this node doesn't hold the blob ${sha256}` });
   }
 

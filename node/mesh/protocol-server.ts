@@ -3,7 +3,7 @@
 import type { Connection, Libp2p, Stream, StreamHandler, StreamHandlerOptions } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import { serveBlob } from '../../protocols/blob/handler.ts';
-import { BLOB_PROTOCOL, type BlobShelf } from '../../protocols/blob/index.ts';
+import { BLOB_PROTOCOL, type BlobTransferStore } from '../../protocols/blob/index.ts';
 import { serveControl } from '../../protocols/control/handler.ts';
 import { CONTROL_PROTOCOL } from '../../protocols/control/index.ts';
 import { StreamDuplex } from '../../protocols/http/duplex.ts';
@@ -16,7 +16,7 @@ import { serveJoin } from '../../protocols/join/handler.ts';
 import { JOIN_PROTOCOL } from '../../protocols/join/index.ts';
 import { serveLink } from '../../protocols/link/handler.ts';
 import { FrameKind, LINK_PROTOCOL } from '../../protocols/link/index.ts';
-import type { LookUp } from '../../protocols/proof/index.ts';
+import type { CredentialLookup } from '../../protocols/proof/index.ts';
 import type {
   Bearer,
   ControlRequest,
@@ -38,7 +38,7 @@ import { STREAM_LIMITS } from './libp2p-settings.ts';
 import type { PeerTable } from './peer-table.ts';
 import type { RaftLinks } from './raft-links.ts';
 import { sourceOf } from './source.ts';
-import type { MeshDoor, MeshHandlers } from './types.ts';
+import type { MeshAuthenticator, MeshHandlers } from './types.ts';
 import { tokensOnly } from './unauthenticated-requests.ts';
 
 /** Maximum bytes of incomplete requests buffered for one member. Fits ten reports of the maximum size. */
@@ -51,14 +51,14 @@ export interface ProtocolServerOptions {
 export interface ProtocolServerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly shelf: BlobShelf;
+  readonly blobStore: BlobTransferStore;
   readonly table: PeerTable;
   readonly gate: Gate;
   readonly links: RaftLinks;
   readonly watch: ConnectionWatch;
   readonly duplicates: Pick<DuplicatePeerDetector, 'admits' | 'isBlocked'>;
   readonly handlers: MeshHandlers;
-  readonly authenticator: MeshDoor;
+  readonly authenticator: MeshAuthenticator;
   /**
    * Called when a non-member has proved a token and requests to join. Returns a function to call after the response.
    */
@@ -80,7 +80,7 @@ export class ProtocolServer {
   }
 
   async register(host: Libp2p): Promise<void> {
-    const { clock: timers, shelf, handlers } = this.#deps;
+    const { clock: timers, blobStore, handlers } = this.#deps;
     const member = (serve: Serve) => this.#membersOnly(serve);
     const anyone = (serve: Serve) => this.#public(serve);
     const protocols: [string, StreamHandler, StreamHandlerOptions][] = [
@@ -90,7 +90,7 @@ export class ProtocolServer {
       [LINK_PROTOCOL, member((...opened) => this.#link(...opened)), STREAM_LIMITS.link],
       [
         BLOB_PROTOCOL,
-        member((stream, from) => serveBlob(stream, from, { shelf, timers, gate: handlers.pushGate })),
+        member((stream, from) => serveBlob(stream, from, { blobStore, timers, gate: handlers.pushGate })),
         STREAM_LIMITS.blob,
       ],
       [
@@ -235,7 +235,7 @@ export class ProtocolServer {
   }
 
   /** Looks up an inspect client's credential: a join token, or the key of a member or of this node itself. */
-  #inspector({ type, id }: Bearer, peer: NodeId): ReturnType<LookUp> {
+  #inspector({ type, id }: Bearer, peer: NodeId): ReturnType<CredentialLookup> {
     const { table, authenticator } = this.#deps;
     if (type === 'token') return authenticator.known(id, peer);
     if (id !== this.#options.self && !table.isMember(id)) return null;

@@ -6,7 +6,7 @@
 import type { Duplex } from 'node:stream';
 import type { PushGate } from '../../protocols/blob/index.ts';
 import type { JoinAnswer } from '../../protocols/join/client.ts';
-import type { LookUp, TokenCredential } from '../../protocols/proof/index.ts';
+import type { CredentialLookup, TokenCredential } from '../../protocols/proof/index.ts';
 import type { CapacityNotice, ClusterDigest } from '../../protocols/schema/capacity.ts';
 import type { Call, CallResult } from '../../protocols/schema/invocation.ts';
 import type { KnownPeer } from '../../protocols/schema/member.ts';
@@ -45,11 +45,11 @@ export interface JoinOutcome extends JoinAnswer {
 }
 
 /** The join tokens with which this node and a non-member authenticate each other. */
-export interface MeshDoor {
+export interface MeshAuthenticator {
   /** The credential with which this node joins or accepts an invitation. Null if it has no token. */
   readonly credential: TokenCredential | null;
   /** Looks up a join token that the peer `bearer` presents or is challenged to prove. */
-  known(id: TokenId, bearer: NodeId): ReturnType<LookUp>;
+  known(id: TokenId, bearer: NodeId): ReturnType<CredentialLookup>;
 }
 
 export interface MeshHandlers {

@@ -9,7 +9,7 @@ import { requestInspection } from '../../protocols/inspect/client.ts';
 import { INSPECT_PROTOCOL } from '../../protocols/inspect/index.ts';
 import { requestJoin } from '../../protocols/join/client.ts';
 import { JOIN_PROTOCOL } from '../../protocols/join/index.ts';
-import type { Credential, LookUp } from '../../protocols/proof/index.ts';
+import type { Credential, CredentialLookup } from '../../protocols/proof/index.ts';
 import type { JoinRequest, ProofRefusal } from '../../protocols/schema/messages.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { deadline } from '../../protocols/wire/deadline.ts';
@@ -29,7 +29,7 @@ import {
 } from './failures.ts';
 import { createDialler, JOIN_DIAL_TIMEOUT_MS } from './libp2p-settings.ts';
 import { openStream } from './open-stream.ts';
-import type { JoinFailure, JoinOutcome, MeshDoor } from './types.ts';
+import type { JoinFailure, JoinOutcome, MeshAuthenticator } from './types.ts';
 
 interface Dialler {
   readonly host: Libp2p;
@@ -44,7 +44,7 @@ interface Dialler {
 export async function joinThrough(
   target: string,
   request: JoinRequest,
-  authenticator: MeshDoor,
+  authenticator: MeshAuthenticator,
   dialler: Dialler,
 ): Promise<Outcome<JoinOutcome, JoinFailure>> {
   const response = await requestOnce(target, JOIN_PROTOCOL, dialler, (stream, ids) =>
@@ -60,7 +60,7 @@ export async function joinThrough(
 
 /** A lookup that accepts only join tokens. Joining and invited nodes cannot authenticate with a node key. */
 export const tokensOnly =
-  (authenticator: MeshDoor, peer: NodeId): LookUp =>
+  (authenticator: MeshAuthenticator, peer: NodeId): CredentialLookup =>
   ({ type, id }) =>
     type === 'token' ? authenticator.known(id, peer) : null;
 

@@ -9,7 +9,7 @@
 import { runCount } from '../../protocols/schema/archive.ts';
 import type { Run } from '../../protocols/schema/run.ts';
 import type { Task } from '../../protocols/schema/task.ts';
-import { encodeRows, type Row } from '../state/image.ts';
+import { encodeRows, type Row } from '../state/snapshot.ts';
 import type { StateStore } from '../state/state-store.ts';
 
 /** Above this, archived runs are counted by their segments, which release 6155459 cannot decode. */

@@ -10,9 +10,9 @@ import type { Logger } from '../lib/ports.ts';
 import { VERSION } from '../lib/version.ts';
 import { isJson } from '../runtimes/json-syntax.ts';
 import type { Tracing } from '../tracing/tracing.ts';
-import { checkConfig, recordDeeds } from './audit.ts';
+import { addAuditHook, checkConfig } from './audit.ts';
 import { checkScope, identify, needsToken } from './auth.ts';
-import { ApiError, answerAtOnce, INTERNAL_ERROR, noMaster, notJson, toApiError } from './errors.ts';
+import { ApiError, INTERNAL_ERROR, noMaster, notJson, respondAndClose, toApiError } from './errors.ts';
 import type { Forwarder } from './forward.ts';
 import { hasBody, isRead, loggable, NOT_MASTER_HEADER } from './http-headers.ts';
 import { isLambdaRequest, LambdaApi } from './lambda/api.ts';
@@ -50,7 +50,7 @@ import { tenantRoutes } from './routes/tenants.ts';
 import { tokenRoutes } from './routes/tokens.ts';
 import { triggerRoutes } from './routes/triggers.ts';
 import { webhookRoutes } from './routes/webhooks.ts';
-import { mayBeOld } from './staleness.ts';
+import { mayServeStale } from './staleness.ts';
 import { checkTenant, reachOf } from './tenancy.ts';
 import { warnOfUnknownKeys } from './unknown-keys.ts';
 import { exceededLimit, tooLarge } from './upload.ts';
@@ -188,22 +188,22 @@ function admission(context: AppContext, lambda: LambdaApi): Admission {
     const { scope = 'read' } = request.routeOptions.config;
     // Answering a probe is cheaper than authenticating it.
     if (scope === 'probe') return;
-    if (request.routeOptions.config.isPublic) return rates.countStranger(request);
+    if (request.routeOptions.config.isPublic) return rates.countUnauthenticated(request);
     let counted: Promise<void> | null = null;
-    const countStranger = () => (counted ??= rates.countStranger(request));
+    const countUnauthenticated = () => (counted ??= rates.countUnauthenticated(request));
     const identified = isLambdaRequest(request)
-      ? lambda.identify(reply, countStranger)
-      : identify(request, options, context, countStranger);
+      ? lambda.identify(reply, countUnauthenticated)
+      : identify(request, options, context, countUnauthenticated);
     request.principal = await identified.catch(async (error: unknown) => {
-      await countStranger();
+      await countUnauthenticated();
       throw error;
     });
-    if (request.principal === null) await rates.countUnnamed(request);
-    else await rates.countKnown(request);
+    if (request.principal === null) await rates.countTokenless(request);
+    else await rates.countAuthenticated(request);
     if (scope === 'anyone') return;
     if (request.principal === null) throw needsToken();
     checkScope(request.principal, scope);
-    checkTenant(request.principal, scope, request.routeOptions.config.ofTenants === true);
+    checkTenant(request.principal, scope, request.routeOptions.config.isTenantScoped === true);
     holdConnection(request, reply, context);
     traceRequest(request, reply, context);
   };
@@ -237,7 +237,7 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
     if (!request.is404) checkEncoding(request.raw);
     const { local, isDirect } = request.routeOptions.config;
     if (request.is404 || local === true || isDirect?.(request)) return payload;
-    if (mayBeOld(request, reply, backend)) return payload;
+    if (mayServeStale(request, reply, backend)) return payload;
     let authority = await nextMaster.known(reply);
     // Only reads must confirm the leadership. A write confirms it by committing to the log.
     if (authority.kind === 'self' && isRead(request.method) && !(await backend.leads()))
@@ -254,7 +254,7 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
     return (await forwarder.forward(request, reply, payload as IncomingMessage)) ?? payload;
   });
 
-  recordDeeds(app, context);
+  addAuditHook(app, context);
   warnOfUnknownKeys(app);
 
   app.addHook('onSend', async (request, reply) => {
@@ -384,5 +384,5 @@ export function answerBrokenRequest(error: Error & { code?: string }, socket: Du
       : error.code === 'HPE_HEADER_OVERFLOW'
         ? new ApiError('HEADERS_TOO_LARGE', 'the headers are too large')
         : new ApiError('BAD_REQUEST', 'this is not a valid HTTP request');
-  answerAtOnce(socket, shown);
+  respondAndClose(socket, shown);
 }

@@ -16,7 +16,7 @@ export function checkConfig({ method, url, config: { scope, subject } = {} }: Ro
 }
 
 /** Adds the audit hook. It runs on the master after validation, and refuses a request that cannot be recorded. */
-export function recordDeeds(
+export function addAuditHook(
   app: App,
   { backend, senderOf }: Pick<RouteContext, 'backend' | 'senderOf'>,
 ): void {

@@ -11,9 +11,9 @@ import { unbracket } from '../net/addresses.ts';
 import type { RestBackend } from './backend.ts';
 import { ApiError } from './errors.ts';
 import type { RestOptions } from './options.ts';
-import { type BearerFault, includes, type Principal } from './principal.ts';
+import { includes, type Principal, type TokenRejection } from './principal.ts';
 
-export interface DoorDependencies {
+export interface AuthDependencies {
   readonly backend: Pick<RestBackend, 'bearer' | 'nodePrincipal'>;
   /** The member that forwarded the request over the mesh, or null if it arrived at this node's own listener. */
   readonly senderOf: (request: FastifyRequest) => NodeId | null;
@@ -23,7 +23,7 @@ export interface DoorDependencies {
 
 const TRY =
   'send "Authorization: Bearer TOKEN" with a token from "fsched token create" or DATA-DIR/api-token';
-const FAULTS: Readonly<Record<Exclude<BearerFault, 'UNDECIDED'>, string>> = {
+const FAULTS: Readonly<Record<Exclude<TokenRejection, 'UNDECIDED'>, string>> = {
   UNKNOWN_TOKEN: `the token is not valid for this cluster: ${TRY}`,
   REVOKED: 'the token was revoked: ask a cluster administrator for a new one (fsched token create)',
   EXPIRED: 'the token has expired: ask a cluster administrator for a new one (fsched token rotate)',
@@ -37,7 +37,7 @@ const FAULTS: Readonly<Record<Exclude<BearerFault, 'UNDECIDED'>, string>> = {
 export async function identify(
   request: FastifyRequest,
   options: Pick<RestOptions, 'allowedHosts' | 'tls'>,
-  { backend, senderOf, localUser }: DoorDependencies,
+  { backend, senderOf, localUser }: AuthDependencies,
   mayWait: () => Promise<void>,
 ): Promise<Principal | null> {
   const { headers, raw } = request;
@@ -56,7 +56,7 @@ export async function identify(
 export async function isStillAuthenticated(
   request: FastifyRequest,
   options: Pick<RestOptions, 'allowedHosts' | 'tls'>,
-  dependencies: DoorDependencies,
+  dependencies: AuthDependencies,
 ): Promise<boolean> {
   try {
     return (await identify(request, options, dependencies, async () => {})) !== null;

@@ -22,13 +22,12 @@ import type { Profile, Task } from '../../protocols/schema/task.ts';
 import type { Tenant } from '../../protocols/schema/tenant.ts';
 import type { AuditEntry, TokenId } from '../../protocols/schema/token.ts';
 import type { ClusterView, ConsensusView, DriftView } from '../../protocols/schema/views.ts';
-import type { ArrayView } from '../arrays/view.ts';
-import type { Room } from '../disk/reserve.ts';
+import type { DiskStatus } from '../disk/reserve.ts';
 import type { DirectInvocations } from '../invoke/types.ts';
 import type { Cancel } from '../lib/ports.ts';
 import type { RegistryLoginService } from '../master/access/registry-login-service.ts';
 import type { TenantView } from '../master/access/tenant-service.ts';
-import type { KnownToken, MadeToken } from '../master/access/token-service.ts';
+import type { IssuedToken, TokenView } from '../master/access/token-service.ts';
 import type { ArrayService } from '../master/arrays/service.ts';
 import type { MigrationProgress } from '../master/files/blob-migration.ts';
 import type { AliasService, AliasView } from '../master/functions/alias-service.ts';
@@ -40,8 +39,8 @@ import type { QualifiedName } from '../master/names.ts';
 import type { Recommendation } from '../master/profiling/recommendation.ts';
 import type { ProjectView } from '../master/projects/types.ts';
 import type {
+  AuditEvent,
   BenchmarkRequest,
-  Deed,
   ExplainRequest,
   RunRequest,
   ScheduleRequest,
@@ -50,13 +49,14 @@ import type {
   Upload,
   WebhookRequest,
 } from '../master/requests.ts';
-import type { Wait } from '../master/runs/scheduling-loop.ts';
-import type { Receipt } from '../master/sizing/slowdown-estimate.ts';
+import type { WaitReason } from '../master/runs/scheduling-loop.ts';
+import type { SlowdownEstimate } from '../master/sizing/slowdown-estimate.ts';
 import type { TrainingView } from '../master/sizing/trainer.ts';
 import type { TriggerRequest, TriggerView } from '../master/triggers/queue/service.ts';
 import type { ScheduleView } from '../master/triggers/schedule-service.ts';
 import type { WebhookView } from '../master/triggers/webhook-service.ts';
-import type { BearerFault, Principal } from './principal.ts';
+import type { ArrayView } from '../state/array-view.ts';
+import type { Principal, TokenRejection } from './principal.ts';
 import type { Cursor } from './schemas/pages.ts';
 
 /** The node that serves requests which need the master. */
@@ -81,9 +81,9 @@ export interface RunView {
   readonly stdout: Uint8Array | null;
   readonly stderr: Uint8Array | null;
   /** Why the run is waiting. Null if it is not, or if this node does not know. @default null */
-  readonly waits?: Wait | null;
+  readonly waits?: WaitReason | null;
   /** The slowdown estimate. Null if there is none, or if this node does not know. @default null */
-  readonly receipt?: Receipt | null;
+  readonly receipt?: SlowdownEstimate | null;
   /** The name of the run's function, or null if that was deleted. @default null */
   readonly functionName?: string | null;
   /** The handler's return value as JSON text. Null if a value exists but no reachable node has it. */
@@ -169,7 +169,7 @@ export interface EventFeed {
     filter: EventFilter,
   ): { readonly events: readonly ClusterEvent[]; readonly upTo: EventId };
   /** Calls `listener` when there may be more to read. */
-  onNews(listener: () => void): Cancel;
+  onEvents(listener: () => void): Cancel;
 }
 
 /** A run was placed on a node or has finished. */
@@ -255,7 +255,7 @@ export interface RestBackend {
     readonly troubles: readonly string[];
     readonly limits?: LimitStatus | null;
     /** Disk space status. Null until it has been measured. */
-    readonly room: Room | null;
+    readonly room: DiskStatus | null;
     /** The number of programs that this node has started cold and warm. */
     readonly starts: Readonly<Record<'cold' | 'warm', number>>;
   };
@@ -263,12 +263,12 @@ export interface RestBackend {
    * Authenticates a bearer token.
    * @param mayWait called before waiting for an unknown token to replicate; its exceptions propagate
    */
-  bearer(token: string, mayWait: () => Promise<void>): Promise<Outcome<Principal, BearerFault>>;
+  bearer(token: string, mayWait: () => Promise<void>): Promise<Outcome<Principal, TokenRejection>>;
   /** Like `bearer`, for an AWS access key id. The caller must still verify the request's signature with `secret`. */
   accessKey(
     id: string,
     mayWait: () => Promise<void>,
-  ): Promise<Outcome<{ principal: Principal; secret: string }, BearerFault>>;
+  ): Promise<Outcome<{ principal: Principal; secret: string }, TokenRejection>>;
   /** The principal for tokenless requests that a member (null: this node) vouches for. Null for a non-member. */
   nodePrincipal(id: NodeId | null): Principal | null;
   createTask(upload: Upload): Promise<Answer<Task>>;
@@ -366,13 +366,13 @@ export interface RestBackend {
   /** Starts a leadership transfer to a voter, or to any voter if `to` is null. Returns the chosen member. */
   transferMaster(to: NodeId | null): Promise<Answer<Member>>;
   /** Newest first. */
-  tokens(): readonly KnownToken[];
+  tokens(): readonly TokenView[];
   /** `by` names the caller. */
-  createToken(request: TokenRequest, by: string): Promise<Answer<MadeToken>>;
-  rotateToken(id: TokenId, by: string): Promise<Answer<MadeToken>>;
-  revokeToken(id: TokenId): Promise<Answer<KnownToken>>;
+  createToken(request: TokenRequest, by: string): Promise<Answer<IssuedToken>>;
+  rotateToken(id: TokenId, by: string): Promise<Answer<IssuedToken>>;
+  revokeToken(id: TokenId): Promise<Answer<TokenView>>;
   /** Records an action in the audit trail before it is executed. */
-  record(deed: Deed): Promise<Answer<void>>;
+  record(event: AuditEvent): Promise<Answer<void>>;
   /** Entries since `sinceMs`, or all entries if it is null. Newest first. */
   auditTrail(sinceMs: number | null): readonly AuditEntry[];
   cluster(): ClusterView;

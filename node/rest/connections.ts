@@ -8,8 +8,8 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Cancel, Clock } from '../lib/ports.ts';
 import { isLoopback, networkOf } from '../net/addresses.ts';
-import type { DoorDependencies } from './auth.ts';
-import { ApiError, answerOf } from './errors.ts';
+import type { AuthDependencies } from './auth.ts';
+import { ApiError, rawResponseOf } from './errors.ts';
 
 export interface ConnectionLimits {
   readonly maxConnections: number;
@@ -18,9 +18,9 @@ export interface ConnectionLimits {
 }
 
 /** Extra connections for trusted local users, so that an operator can connect when the limit is reached. */
-const ROOM_FOR_TRUSTED = 64;
+const EXTRA_TRUSTED_CONNECTIONS = 64;
 /** At most this many refusals are sent at a time. Further connections are closed without a response. */
-const ROOM_TO_REFUSE = 64;
+const MAX_PENDING_REFUSALS = 64;
 
 /** How long a refused client has to read the refusal, including the TLS handshake. */
 const LINGER_MS = 1000;
@@ -33,7 +33,7 @@ interface Caller {
   /** Stops counting the connection. Idempotent. */
   leave: Cancel;
   /** The socket that responses are written to. Null until the TLS handshake has finished. */
-  speaker: Socket | null;
+  responseSocket: Socket | null;
   refusal: ApiError | null;
   /** Resolves when the connection has been admitted or refused. Null if that is already decided. */
   verdict: Promise<void> | null;
@@ -41,10 +41,10 @@ interface Caller {
 
 export class Connections {
   readonly #limits: ConnectionLimits;
-  readonly #deps: { readonly clock: Clock } & Pick<DoorDependencies, 'localUser'>;
+  readonly #deps: { readonly clock: Clock } & Pick<AuthDependencies, 'localUser'>;
   readonly #callers = new WeakMap<Duplex, Caller>();
   /** Connections with an unfinished TLS handshake, by endpoints. Node does not link a TLS socket to its TCP socket. */
-  readonly #shakingHands = new Map<string, Caller>();
+  readonly #handshaking = new Map<string, Caller>();
   /** The number of admitted connections per network. Refused ones do not count. */
   readonly #counted = new Map<string, number>();
   /** Connections that are kept alive between requests, the longest idle first. */
@@ -54,7 +54,7 @@ export class Connections {
 
   constructor(
     limits: ConnectionLimits,
-    dependencies: { readonly clock: Clock } & Pick<DoorDependencies, 'localUser'>,
+    dependencies: { readonly clock: Clock } & Pick<AuthDependencies, 'localUser'>,
   ) {
     this.#limits = limits;
     this.#deps = dependencies;
@@ -65,7 +65,7 @@ export class Connections {
     // This must run before the server's own listener, which starts reading requests.
     server.prependListener('connection', (raw: Socket) => this.#arrive(raw, byTls));
     if (!byTls) return;
-    server.prependListener('secureConnection', (socket: Socket) => this.#shookHands(socket));
+    server.prependListener('secureConnection', (socket: Socket) => this.#onHandshake(socket));
     // Otherwise a pending refusal would wait forever for the failed handshake and keep the connection open.
     server.prependListener('tlsClientError', (_error: Error, socket: Socket) => socket.destroy());
   }
@@ -103,13 +103,13 @@ export class Connections {
     // The client has already disconnected.
     if (address === undefined) return void destroySoon(raw);
     const network = networkOf(address);
-    const speaker = byTls ? null : raw;
+    const responseSocket = byTls ? null : raw;
     const caller: Caller = {
       raw,
       network,
       requests: 0,
       leave: () => {},
-      speaker,
+      responseSocket,
       refusal: null,
       verdict: null,
     };
@@ -120,11 +120,11 @@ export class Connections {
     if (!isLocal && (this.#counted.get(network) ?? 0) >= maxConnectionsPerAddress && !this.#evict(network))
       return void this.#refuse(caller, `${network} has`);
     if (this.#open >= maxConnections) this.#evict(null);
-    if (this.#open >= maxConnections + (isLocal ? ROOM_FOR_TRUSTED : 0))
+    if (this.#open >= maxConnections + (isLocal ? EXTRA_TRUSTED_CONNECTIONS : 0))
       return void this.#refuse(caller, 'there are');
     const isBeyond = this.#open >= maxConnections;
     this.#enter(caller);
-    if (isBeyond) caller.verdict = this.#judge(caller);
+    if (isBeyond) caller.verdict = this.#admitIfTrusted(caller);
   }
 
   /** Closes one idle connection of that network, or of any. False if there is none. */
@@ -135,7 +135,7 @@ export class Connections {
     return idle !== undefined;
   }
 
-  async #judge(caller: Caller): Promise<void> {
+  async #admitIfTrusted(caller: Caller): Promise<void> {
     const user = await this.#deps.localUser(caller.raw).catch(() => null);
     caller.verdict = null;
     if (user !== null || caller.raw.destroyed) return;
@@ -161,28 +161,28 @@ export class Connections {
   }
 
   #expectHandshake(caller: Caller): void {
-    const ends = endsOf(caller.raw);
-    this.#shakingHands.set(ends, caller);
+    const ends = endpointsOf(caller.raw);
+    this.#handshaking.set(ends, caller);
     caller.raw.once('close', () => {
-      if (this.#shakingHands.get(ends) === caller) this.#shakingHands.delete(ends);
+      if (this.#handshaking.get(ends) === caller) this.#handshaking.delete(ends);
     });
   }
 
-  #shookHands(socket: Socket): void {
-    const ends = endsOf(socket);
-    const caller = this.#shakingHands.get(ends);
+  #onHandshake(socket: Socket): void {
+    const ends = endpointsOf(socket);
+    const caller = this.#handshaking.get(ends);
     if (caller === undefined) return void socket.destroy();
-    this.#shakingHands.delete(ends);
+    this.#handshaking.delete(ends);
     this.#callers.set(socket, caller);
-    caller.speaker = socket;
-    tell(caller);
+    caller.responseSocket = socket;
+    sendRefusal(caller);
   }
 
   #refuse(caller: Caller, whose: string): void {
     const { raw } = caller;
     const message = `${whose} too many connections to this node: close some, or try again later`;
     caller.refusal = new ApiError('UNAVAILABLE', message, { 'retry-after': '5' });
-    if (this.#refusing >= ROOM_TO_REFUSE) return void destroySoon(raw);
+    if (this.#refusing >= MAX_PENDING_REFUSALS) return void destroySoon(raw);
     this.#refusing += 1;
     // Closing immediately with unread bytes would reset the connection and could lose the response.
     const cancel = this.#deps.clock.after(LINGER_MS, () => raw.destroy());
@@ -190,14 +190,14 @@ export class Connections {
       this.#refusing -= 1;
       cancel();
     });
-    tell(caller);
+    sendRefusal(caller);
   }
 }
 
-function tell({ speaker, refusal }: Caller): void {
-  if (speaker === null || refusal === null) return;
-  speaker.on('error', () => {});
-  speaker.end(answerOf(refusal));
+function sendRefusal({ responseSocket, refusal }: Caller): void {
+  if (responseSocket === null || refusal === null) return;
+  responseSocket.on('error', () => {});
+  responseSocket.end(rawResponseOf(refusal));
 }
 
 /** Destroys the socket asynchronously, because the server's own listeners expect it to be open. */
@@ -206,5 +206,5 @@ function destroySoon(raw: Socket): void {
   setImmediate(() => raw.destroy());
 }
 
-const endsOf = ({ remoteAddress, remotePort, localAddress }: Socket): string =>
+const endpointsOf = ({ remoteAddress, remotePort, localAddress }: Socket): string =>
   `${remoteAddress} ${remotePort} ${localAddress}`;

@@ -2,7 +2,7 @@
 import type { Duplex } from 'node:stream';
 import { type Answer, type ApiFailure, FAILURE_STATUS } from '../../protocols/schema/outcome.ts';
 import { printable } from '../../protocols/schema/text.ts';
-import { ArchiveUnavailableError } from '../history/lookup.ts';
+import { ArchiveUnavailableError } from '../store/history/lookup.ts';
 
 /** The HTTP status of every error code. */
 export const STATUS_OF = {
@@ -102,12 +102,12 @@ export function toApiError(error: unknown): ApiError | null {
 }
 
 /** Writes an error response directly to the socket, bypassing Fastify, and closes the connection. */
-export function answerAtOnce(socket: Duplex, error: ApiError): void {
-  socket.end(answerOf(error), () => socket.destroy());
+export function respondAndClose(socket: Duplex, error: ApiError): void {
+  socket.end(rawResponseOf(error), () => socket.destroy());
 }
 
 /** Serializes a complete HTTP response with `Connection: close`. */
-export function answerOf(error: ApiError): string {
+export function rawResponseOf(error: ApiError): string {
   const body = JSON.stringify(error);
   const headers = {
     connection: 'close',

@@ -117,7 +117,7 @@ function waitForEvents(feed: EventFeed, clock: Clock, withinMs: number, signal: 
       signal.removeEventListener('abort', done);
       resolve();
     };
-    const cancels = [feed.onNews(done), clock.after(Math.max(0, withinMs), done)];
+    const cancels = [feed.onEvents(done), clock.after(Math.max(0, withinMs), done)];
     signal.addEventListener('abort', done);
     if (signal.aborted) done();
   });

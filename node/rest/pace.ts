@@ -27,7 +27,7 @@ interface Exchange {
   taken: Mark;
 }
 
-export class Pace {
+export class SlowClientGuard {
   readonly #options: SlowClientOptions;
   readonly #clock: Clock;
   readonly #onSlow: (exchange: Pick<Exchange, 'request' | 'response'>, what: 'body' | 'answer') => void;

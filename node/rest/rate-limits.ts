@@ -19,11 +19,11 @@ const INVOCATION_FACTOR = 100;
 /** A gateway reserves at most this share of a window at a time, which bounds what it can leave unused. */
 const MAX_RESERVED_SHARE = 0.01;
 /** The maximum number of counters. The least recently used one is evicted. */
-const MOST_CALLERS = 5_000;
+const MAX_CALLERS = 5_000;
 /** These routes have separate counters, so that monitoring still works for a caller that is over its limit. */
-const WATCHED: ReadonlySet<string> = new Set(['/healthz', '/metrics']);
+const MONITORING_ROUTES: ReadonlySet<string> = new Set(['/healthz', '/metrics']);
 /** Anonymous callers get a one-word response from this route. */
-const BRIEF = '/healthz';
+const HEALTH_ROUTE = '/healthz';
 
 export interface RateLimitOptions {
   /** Requests per second, or null for no limit. It is read for each request, because it can change at run time. */
@@ -45,7 +45,7 @@ export class RateLimits {
   readonly #options: RateLimitOptions;
   readonly #senderOf: RateLimitDependencies['senderOf'];
   readonly #clock: RateLimitDependencies['clock'];
-  readonly #windows = new LRUCache<string, Window>({ max: MOST_CALLERS });
+  readonly #windows = new LRUCache<string, Window>({ max: MAX_CALLERS });
 
   constructor(options: RateLimitOptions, { senderOf, clock }: RateLimitDependencies) {
     this.#options = options;
@@ -58,8 +58,8 @@ export class RateLimits {
    * all clients share one address, so an anonymous flood would fail the proxy's health checks.
    * @throws ApiError RATE_LIMITED
    */
-  async countUnnamed(request: FastifyRequest): Promise<void> {
-    if (request.routeOptions.url !== BRIEF) await this.countStranger(request);
+  async countTokenless(request: FastifyRequest): Promise<void> {
+    if (request.routeOptions.url !== HEALTH_ROUTE) await this.countUnauthenticated(request);
   }
 
   /**
@@ -67,7 +67,7 @@ export class RateLimits {
    * refused because of other clients behind the same proxy.
    * @throws ApiError RATE_LIMITED
    */
-  async countStranger(request: FastifyRequest): Promise<void> {
+  async countUnauthenticated(request: FastifyRequest): Promise<void> {
     const sender = this.#senderOf(request);
     const address = networkOf(request.raw.socket.remoteAddress ?? '');
     if (sender === null) await this.#check(request, `address ${address}`);
@@ -84,7 +84,7 @@ export class RateLimits {
   }
 
   /** Counts an authenticated request. @throws ApiError RATE_LIMITED */
-  async countKnown(request: FastifyRequest): Promise<void> {
+  async countAuthenticated(request: FastifyRequest): Promise<void> {
     const sender = this.#senderOf(request);
     if (sender !== null) return this.#check(request, `member ${sender}`, MEMBER_FACTOR);
     const tokenId = request.principal?.tokenId ?? null;
@@ -111,7 +111,7 @@ export class RateLimits {
     if (max === null) return;
     const nowMs = this.#clock.monotonicMs();
     const window = this.#windowOf(
-      WATCHED.has(request.routeOptions.url ?? '') ? `${caller} watch` : caller,
+      MONITORING_ROUTES.has(request.routeOptions.url ?? '') ? `${caller} watch` : caller,
       nowMs,
     );
     if (++window.count <= max) return;

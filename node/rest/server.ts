@@ -21,21 +21,21 @@ import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import { unbracket } from '../net/addresses.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import { type AppContext, answerBrokenRequest, buildApp } from './app.ts';
-import type { DoorDependencies } from './auth.ts';
+import type { AuthDependencies } from './auth.ts';
 import type { RestBackend } from './backend.ts';
 import { ConnectionShares } from './connection-shares.ts';
 import { Connections } from './connections.ts';
-import { ApiError, answerAtOnce } from './errors.ts';
+import { ApiError, respondAndClose } from './errors.ts';
 import { Forwarder } from './forward.ts';
 import { buildFunctionUrlApp } from './function-urls/app.ts';
 import { type CallGateways, type CallListener, handOff } from './handoff.ts';
 import { RestMetrics } from './metrics.ts';
 import { NextMaster } from './next-master.ts';
 import { type RestOptions, restDefaults } from './options.ts';
-import { Pace } from './pace.ts';
+import { SlowClientGuard } from './pace.ts';
 import { RateLimits } from './rate-limits.ts';
 import type { App } from './routes/context.ts';
-import { certificateTrouble, loadTls, TlsError, type TlsFiles, type TlsPair } from './tls.ts';
+import { certificateWarning, loadTls, TlsError, type TlsFiles, type TlsPair } from './tls.ts';
 import { isWebSocketHandshake, responseToHandshake } from './upgrades.ts';
 import { exceededLimit } from './upload.ts';
 
@@ -49,7 +49,7 @@ export class RestServerError extends Error {
   }
 }
 
-export interface RestDependencies extends Pick<DoorDependencies, 'localUser'> {
+export interface RestDependencies extends Pick<AuthDependencies, 'localUser'> {
   readonly backend: RestBackend;
   readonly logger: Logger;
   /** Absent if tracing is disabled. */
@@ -75,7 +75,7 @@ export interface RestServer extends AsyncDisposable {
   /** Changes the rate limit for subsequent requests. Null removes it. */
   limitRate(perSecond: number | null): void;
   /** A health warning about the certificate. Null if it is fine or TLS is not configured. */
-  certificateTrouble(): string | null;
+  certificateWarning(): string | null;
   /** `http://HOST:PORT` or `https://HOST:PORT`; empty before `start()`. */
   readonly url: string;
   /** Such as `http://*.localhost:8400`; null: this node serves no function URLs. */
@@ -86,7 +86,7 @@ export interface RestServer extends AsyncDisposable {
 const EXPIRY_PERIOD_MS = 12 * 3_600_000;
 
 /** The maximum number of pipelined requests that may wait on one connection. Few clients pipeline at all. */
-const MOST_WAITING = 8;
+const MAX_PIPELINED = 8;
 
 export const createRestServer = (options: Partial<RestOptions>, dependencies: RestDependencies): RestServer =>
   new FastifyRestServer({ ...restDefaults, ...options }, dependencies);
@@ -99,7 +99,7 @@ function endSlow(
   const { socket } = request;
   if (what === 'answer' || response.headersSent || !socket.writable) socket.destroy();
   else
-    answerAtOnce(
+    respondAndClose(
       socket,
       new ApiError('REQUEST_TIMEOUT', 'the request body arrived too slowly: retry on a faster connection'),
     );
@@ -139,7 +139,7 @@ class FastifyRestServer implements RestServer {
   /** Requests refused without `100 Continue`. Their connections must close, because a body may or may not follow. */
   readonly #refused = new WeakSet<IncomingMessage>();
   readonly #streams = new Set<Duplex>();
-  readonly #pace: Pace;
+  readonly #slowClients: SlowClientGuard;
   /** The number of pipelined requests that are waiting on each connection. */
   readonly #waiting = new WeakMap<Duplex, number>();
   #inProgress = 0;
@@ -158,7 +158,7 @@ class FastifyRestServer implements RestServer {
     const { backend, logger, clock, random, localUser } = dependencies;
     this.#options = options;
     this.#deps = dependencies;
-    this.#pace = new Pace(options, { clock, onSlow: endSlow });
+    this.#slowClients = new SlowClientGuard(options, { clock, onSlow: endSlow });
     const metrics = new RestMetrics(backend);
     const nextMaster = new NextMaster(options, dependencies);
     const unwatchMaster = nextMaster.watch();
@@ -223,7 +223,7 @@ class FastifyRestServer implements RestServer {
     await this.#gateways?.start();
     const scheme = tls === null ? 'http' : 'https';
     this.#state = 'serving';
-    this.#pace.start();
+    this.#slowClients.start();
     if (functionUrls !== null && this.#urlApp !== null) {
       const { port } = await listen(this.#urlApp, functionUrls, FUNCTION_URLS);
       this.functionUrls = `${scheme}://*.${functionUrls.domain}:${port}`;
@@ -248,12 +248,12 @@ class FastifyRestServer implements RestServer {
     const { logger } = this.#deps;
     try {
       const pair = await loadTls(tls);
-      const trouble = certificateTrouble(pair, this.#deps.clock.nowMs());
-      if (trouble?.refused) throw new TlsError('CERTIFICATE', trouble.message);
-      this.#show(pair);
+      const warning = certificateWarning(pair, this.#deps.clock.nowMs());
+      if (warning?.refused) throw new TlsError('CERTIFICATE', warning.message);
+      this.#useCertificate(pair);
       this.#gateways?.reloadTls();
       logger.info({ validTo: new Date(pair.validToMs).toISOString() }, 'certificate reloaded');
-      if (trouble !== null) logger.warn({}, trouble.message);
+      if (warning !== null) logger.warn({}, warning.message);
     } catch (error) {
       if (!(error instanceof TlsError)) throw error;
       logger.error(
@@ -267,8 +267,8 @@ class FastifyRestServer implements RestServer {
     this.#options.rateLimit = perSecond;
   }
 
-  certificateTrouble(): string | null {
-    return this.#tls && (certificateTrouble(this.#tls, this.#deps.clock.nowMs())?.message ?? null);
+  certificateWarning(): string | null {
+    return this.#tls && (certificateWarning(this.#tls, this.#deps.clock.nowMs())?.message ?? null);
   }
 
   acceptForwarded(stream: Duplex, from: NodeId): void {
@@ -286,22 +286,22 @@ class FastifyRestServer implements RestServer {
   async #startTls(files: TlsFiles): Promise<void> {
     const { clock, logger } = this.#deps;
     try {
-      this.#show(await loadTls(files));
+      this.#useCertificate(await loadTls(files));
     } catch (error) {
       if (error instanceof TlsError) throw new RestServerError('TLS', error.message, error);
       throw error;
     }
     // An expired certificate does not prevent startup, because the node can still vote and run functions.
-    const look = (): void => {
-      const trouble = this.#tls && certificateTrouble(this.#tls, clock.nowMs());
-      if (trouble?.refused) logger.error({}, trouble.message);
-      else if (trouble) logger.warn({}, trouble.message);
+    const checkExpiry = (): void => {
+      const warning = this.#tls && certificateWarning(this.#tls, clock.nowMs());
+      if (warning?.refused) logger.error({}, warning.message);
+      else if (warning) logger.warn({}, warning.message);
     };
-    look();
-    this.#stopWatching = clock.every(EXPIRY_PERIOD_MS, look);
+    checkExpiry();
+    this.#stopWatching = clock.every(EXPIRY_PERIOD_MS, checkExpiry);
   }
 
-  #show(pair: TlsPair): void {
+  #useCertificate(pair: TlsPair): void {
     this.#tls = pair;
     for (const server of this.#listeners) (server as HttpsServer).setSecureContext(pair.secureContext);
   }
@@ -324,7 +324,7 @@ class FastifyRestServer implements RestServer {
       if (verdict !== null) return void verdict.then(() => serve(request, response));
       if (socket.destroyed || connections?.isRefused(socket)) return;
       this.#inProgress += 1;
-      const unwatch = this.#pace.watch(request, response);
+      const unwatch = this.#slowClients.watch(request, response);
       const endRequest = connections?.beginRequest(socket);
       response.once('close', () => {
         unwatch();
@@ -371,7 +371,7 @@ class FastifyRestServer implements RestServer {
    */
   #awaitTurn(socket: Duplex, response: ServerResponse, begin: () => void): void {
     const waiting = this.#waiting.get(socket) ?? 0;
-    if (waiting === MOST_WAITING) return void socket.destroy();
+    if (waiting === MAX_PIPELINED) return void socket.destroy();
     this.#waiting.set(socket, waiting + 1);
     response.once('socket', () => {
       this.#waiting.set(socket, (this.#waiting.get(socket) ?? 1) - 1);
@@ -383,7 +383,7 @@ class FastifyRestServer implements RestServer {
     const wasServing = this.#state === 'serving';
     this.#stopWatching();
     this.#unwatch();
-    this.#pace.stop();
+    this.#slowClients.stop();
     this.#state = 'stopping';
     this.#stopping.abort();
     if (wasServing) {

@@ -20,7 +20,7 @@ function maxStaleMs({ method, headers }: FastifyRequest): number | null {
 }
 
 /** Whether this node may serve the request from its local state. If so, it sets the `Age` header. */
-export function mayBeOld(
+export function mayServeStale(
   request: FastifyRequest,
   reply: FastifyReply,
   backend: Pick<RestBackend, 'staleMs'>,

@@ -12,7 +12,7 @@ import type { Principal, RouteScope } from './principal.ts';
 
 export const TENANT_HEADER = 'fsched-tenant';
 
-export interface Reach {
+export interface TenantAccess {
   /** The tenant that owns what the request creates. */
   readonly own: string;
   /** The request sees only this tenant and its sub-tenants. Null means all tenants. */
@@ -20,7 +20,7 @@ export interface Reach {
 }
 
 /** @throws ApiError if the header has an invalid name, or a tenant that the token cannot access */
-export function reachOf({ headers, principal }: Pick<FastifyRequest, 'headers' | 'principal'>): Reach {
+export function reachOf({ headers, principal }: Pick<FastifyRequest, 'headers' | 'principal'>): TenantAccess {
   const asked = headers[TENANT_HEADER];
   const bound = principal?.tenant ?? null;
   if (asked === undefined) return { own: bound ?? DEFAULT_TENANT, within: bound };
@@ -40,8 +40,8 @@ export const qualify = (request: FastifyRequest, name: string): QualifiedName =>
   name,
 });
 
-export const sees = ({ within }: Reach, noun: { readonly tenant?: string }): boolean =>
-  within === null || isWithin(tenantOf(noun), within);
+export const sees = ({ within }: TenantAccess, entity: { readonly tenant?: string }): boolean =>
+  within === null || isWithin(tenantOf(entity), within);
 
 /** @throws ApiError FORBIDDEN if a token that is restricted to a tenant attempts a cluster-wide operation */
 export function checkTenant({ tenant }: Principal, scope: RouteScope, isOfTenants: boolean): void {

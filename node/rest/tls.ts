@@ -61,7 +61,7 @@ export async function loadTls({ certFile, keyFile }: TlsFiles): Promise<TlsPair>
 }
 
 /** Describes a certificate that is expired, not yet valid or about to expire. Null otherwise. */
-export function certificateTrouble(
+export function certificateWarning(
   { validFromMs, validToMs }: Pick<TlsPair, 'validFromMs' | 'validToMs'>,
   nowMs: number,
 ): { readonly refused: boolean; readonly message: string } | null {

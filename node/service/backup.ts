@@ -2,7 +2,7 @@
 
 import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { BlobShelf } from '../../protocols/blob/index.ts';
+import type { BlobTransferStore } from '../../protocols/blob/index.ts';
 import type { Segment } from '../../protocols/schema/archive.ts';
 import { QUORUM } from '../../protocols/schema/blob-storage.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
@@ -17,8 +17,8 @@ import type { BlobSync } from '../store/blobs/blob-sync.ts';
 export interface BackupDependencies {
   readonly consensus: Pick<Consensus<unknown>, 'status'>;
   readonly stateStore: StateStore;
-  readonly keeper: Pick<BlobSync, 'named' | 'fetch' | 'blobsIn' | 'whyUnavailable' | 'outage'>;
-  readonly shelf: Pick<BlobShelf, 'open'>;
+  readonly blobSync: Pick<BlobSync, 'named' | 'fetch' | 'blobsIn' | 'whyUnavailable' | 'outage'>;
+  readonly blobStore: Pick<BlobTransferStore, 'open'>;
   readonly clusterId: () => string | null;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -28,8 +28,8 @@ export async function openBackup(
   { forReleasedCli }: { readonly forReleasedCli: boolean },
   dependencies: BackupDependencies,
 ): Promise<Answer<Readable>> {
-  const { consensus, stateStore, keeper, clusterId, clock, logger } = dependencies;
-  const outage = await keeper.outage();
+  const { consensus, stateStore, blobSync, clusterId, clock, logger } = dependencies;
+  const outage = await blobSync.outage();
   if (outage !== null)
     return fail({
       code: 'UNAVAILABLE',
@@ -49,7 +49,7 @@ export async function openBackup(
     ...(current !== QUORUM && { blobStore: current.url }),
   };
   // The blob names and the snapshot both reflect this moment, however late they are read.
-  const names = withArchived(keeper.named(), stateStore.archive.segments, keeper);
+  const names = withArchived(blobSync.named(), stateStore.archive.segments, blobSync);
   const outline = forReleasedCli ? outlineOf(stateStore) : undefined;
   const content = writeBackup(
     head,
@@ -75,13 +75,13 @@ async function* yieldBetween(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8
 async function* withArchived(
   names: Set<string>,
   segments: readonly Segment[],
-  keeper: BackupDependencies['keeper'],
+  blobSync: BackupDependencies['blobSync'],
 ): AsyncGenerator<string> {
   yield* names;
   for (const segment of segments) {
-    const blobs = await keeper.blobsIn(segment);
+    const blobs = await blobSync.blobsIn(segment);
     // The segment itself may be in the backup already, so nothing would report its runs' blobs as missing.
-    const outage = blobs === null ? await keeper.outage() : null;
+    const outage = blobs === null ? await blobSync.outage() : null;
     if (outage !== null) throw new Error(outage);
     for (const { sha256 } of blobs ?? []) {
       if (!names.has(sha256)) yield sha256;
@@ -93,13 +93,13 @@ async function* withArchived(
 /** Opens each blob, fetching it if necessary. Skips blobs that no member has, but fails if a bucket may have one. */
 async function* filesOf(
   names: AsyncIterable<string>,
-  { stateStore, keeper, shelf, logger }: BackupDependencies,
+  { stateStore, blobSync, blobStore, logger }: BackupDependencies,
 ): AsyncGenerator<BackupFile> {
   for await (const sha256 of names) {
-    const fetched = await keeper.fetch(sha256);
-    const file = fetched === 'fetched' ? await shelf.open(sha256) : null;
+    const fetched = await blobSync.fetch(sha256);
+    const file = fetched === 'fetched' ? await blobStore.open(sha256) : null;
     if (file === null && fetched !== 'missing' && stateStore.blobStorage.current !== QUORUM)
-      throw new Error(keeper.whyUnavailable(sha256));
+      throw new Error(blobSync.whyUnavailable(sha256));
     if (file === null) {
       logger.warn({ sha256 }, 'backup lacks a file that no member has');
       continue;

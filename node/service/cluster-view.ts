@@ -40,7 +40,7 @@ export function viewCluster(dependencies: ClusterViewDependencies): ClusterView 
     drained: stateStore.isDrained(member.id),
     // A drain is complete only when the node's instances have finished their calls too.
     runs:
-      stateStore.lent.runsOn(member.id) +
+      stateStore.allocated.runsOn(member.id) +
       (stateStore.isDrained(member.id) ? stateStore.instances.onNode(member.id).length : 0),
     lag: lagOf(member.id, status),
     reserved: sumReservations(

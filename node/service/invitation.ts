@@ -63,7 +63,7 @@ export async function invite(host: string, dependencies: InvitationDependencies)
     return fail({ code: 'CONFLICT', message: `worker node ${host} gave the id of another node` });
   }
   const master = dependencies.master();
-  if (master) return master.admission.admitInvited(tokenId, response.member, response.featureLevel);
+  if (master) return master.joinHandler.admitInvited(tokenId, response.member, response.featureLevel);
   return fail({
     code: 'NO_MASTER',
     message: 'the master changed meanwhile; add the worker again',

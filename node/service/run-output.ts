@@ -4,15 +4,15 @@
 
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import type { BlobShelf } from '../../protocols/blob/index.ts';
+import type { BlobTransferStore } from '../../protocols/blob/index.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { isTerminal, type Output, type Run } from '../../protocols/schema/run.ts';
 import type { Consensus } from '../consensus/types.ts';
-import type { RunHistory } from '../history/run-history.ts';
 import { pause } from '../lib/pause.ts';
 import type { Clock } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { OutputChunk } from '../rest/output-frames.ts';
+import type { RunHistory } from '../store/history/run-history.ts';
 
 const POLL_MS = 200;
 
@@ -97,12 +97,12 @@ export class RunOutput {
 /** Reads a stored output, or returns null if its blob is unavailable. `fetch` copies a blob into the local store. */
 export async function readOutput(
   output: Output,
-  shelf: Pick<BlobShelf, 'open'>,
+  blobStore: Pick<BlobTransferStore, 'open'>,
   fetch: (sha256: string) => Promise<boolean>,
 ): Promise<Uint8Array | null> {
   if (output.kind === 'inline') return Buffer.from(output.data, output.encoding);
   const opened =
-    (await shelf.open(output.sha256)) ??
-    ((await fetch(output.sha256)) ? await shelf.open(output.sha256) : null);
+    (await blobStore.open(output.sha256)) ??
+    ((await fetch(output.sha256)) ? await blobStore.open(output.sha256) : null);
   return opened && (await buffer(opened.content));
 }

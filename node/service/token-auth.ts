@@ -14,7 +14,7 @@ import type { ApiToken } from '../../protocols/schema/token.ts';
 import { pause } from '../lib/pause.ts';
 import type { Clock } from '../lib/ports.ts';
 import type { RestBackend } from '../rest/backend.ts';
-import type { BearerFault, Principal } from '../rest/principal.ts';
+import type { Principal, TokenRejection } from '../rest/principal.ts';
 import type { StateStore } from '../state/state-store.ts';
 import { faultOf } from '../state/tokens.ts';
 
@@ -40,7 +40,7 @@ export interface TokenAuthenticatorDependencies {
 }
 
 /** Returns null if this node does not know the credential yet. */
-type LookUp<T> = () => Outcome<T, BearerFault> | null;
+type LookUp<T> = () => Outcome<T, TokenRejection> | null;
 
 interface PresentedToken {
   readonly id: string;
@@ -96,7 +96,7 @@ export class TokenAuthenticator {
     }, mayWait);
   };
 
-  async #decide<T>(lookUp: LookUp<T>, mayWait: () => Promise<void>): Promise<Outcome<T, BearerFault>> {
+  async #decide<T>(lookUp: LookUp<T>, mayWait: () => Promise<void>): Promise<Outcome<T, TokenRejection>> {
     const known = lookUp();
     if (known !== null) return known;
     if (!this.#deps.mayLag()) return fail('UNKNOWN_TOKEN');
@@ -117,14 +117,14 @@ export class TokenAuthenticator {
     return isSelf ? { ...known, scope: 'admin', who: `node ${name}` } : null;
   }
 
-  #principalOf(token: ApiToken): Outcome<Principal, BearerFault> {
+  #principalOf(token: ApiToken): Outcome<Principal, TokenRejection> {
     const fault = faultOf(token, this.#deps.clock.nowMs());
     if (fault === 'REVOKED' || fault === 'EXPIRED') return fail(fault);
     const { id, name, scope, tenant = null } = token;
     return succeed({ scope, tokenId: id, who: name, trusted: false, tenant });
   }
 
-  #lookUp(presented: PresentedToken): Outcome<Principal, BearerFault> | null {
+  #lookUp(presented: PresentedToken): Outcome<Principal, TokenRejection> | null {
     const token = this.#deps.stateStore.tokens.api(presented.id);
     if (token?.sha256 === presented.sha256) return this.#principalOf(token);
     if (timingSafeEqual(Buffer.from(presented.sha256), Buffer.from(this.#options.apiToken))) {
@@ -148,7 +148,7 @@ export class TokenAuthenticator {
     return this.#owners.get(sha256) ?? [];
   }
 
-  async #awaitReplication<T>(lookUp: LookUp<T>): Promise<Outcome<T, BearerFault> | null> {
+  async #awaitReplication<T>(lookUp: LookUp<T>): Promise<Outcome<T, TokenRejection> | null> {
     const arrived = new AbortController();
     const look = (): void => {
       if (lookUp() !== null) arrived.abort();

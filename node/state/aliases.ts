@@ -1,6 +1,6 @@
 /** The table of aliases, indexed by function. */
 import type { Alias, AliasKey } from '../../protocols/schema/alias.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 import { type FunctionKey, keyOfFunction } from './task-versions.ts';
 

@@ -12,7 +12,7 @@ import type { BlobRef } from '../../protocols/schema/files.ts';
 import type { Run } from '../../protocols/schema/run.ts';
 import { runBlobs } from './blobs.ts';
 import { hasHash, hashOf, packHashes, unpackHashes } from './hash-list.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 type ArchiveRow = RowOf<'segment' | 'expired-runs' | 'pinned-run'>;

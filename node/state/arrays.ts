@@ -10,10 +10,10 @@ import {
 } from '../../protocols/schema/array.ts';
 import type { StoredFile } from '../../protocols/schema/files.ts';
 import type { Run, RunSpec } from '../../protocols/schema/run.ts';
-import { type ArrayView, bytesOf, isActive, isFinished, runIdOf, stateOf } from '../arrays/view.ts';
 import { ItemStates } from './array-items.ts';
-import type { RowOf } from './image.ts';
+import { type ArrayView, bytesOf, isActive, isFinished, runIdOf, stateOf } from './array-view.ts';
 import { OK, STALE } from './results.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 import type { ApplyResult } from './types.ts';
 

@@ -1,7 +1,7 @@
 /** The audit trail: a bounded list of the latest entries. */
 
 import type { AuditEntry } from '../../protocols/schema/token.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 export const KEPT_AUDIT_ENTRIES = 10_000;

@@ -1,6 +1,6 @@
 /** The one-row table that says where the cluster stores its blobs. */
 import { type BlobStorage, DEFAULT_STORAGE } from '../../protocols/schema/blob-storage.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 export class BlobStorageTable implements Table {

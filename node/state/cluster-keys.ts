@@ -1,7 +1,7 @@
 /** The id of the key that seals secrets. Removing a member makes a rotation due, because that member knows the key. */
 
 import type { KeyId, SealedSecret } from '../../protocols/schema/secret.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 export class ClusterKeyTable implements Table {

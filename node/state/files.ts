@@ -1,7 +1,7 @@
 /** The table of uploaded input files, by tenant and hash. */
 
 import type { BlobRef, StoredFile } from '../../protocols/schema/files.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 type FileKey = Pick<StoredFile, 'tenant' | 'sha256'>;

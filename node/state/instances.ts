@@ -1,8 +1,8 @@
 /** The table of resident instances, and the CPUs and ways that they hold. */
 import type { InstanceRecord } from '../../protocols/schema/instance.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Row, RowOf } from './image.ts';
 import { AllocatedWays, holderOf } from './lent-ways.ts';
+import type { Row, RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 type Index = Map<string, Map<string, InstanceRecord>>;

@@ -1,6 +1,6 @@
 /** The table of tags, URL configurations and permissions, by function or alias and by host name. */
 import type { LambdaResource, ResourceKey } from '../../protocols/schema/lambda.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 const keyOf = ({ tenant, functionName, alias }: ResourceKey): string =>

@@ -2,7 +2,7 @@
 import { MAX_MEMBERS } from '../../protocols/schema/fields.ts';
 import type { Member } from '../../protocols/schema/member.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 export class MemberTable implements Table {

@@ -2,7 +2,7 @@
 
 import type { BlobRef } from '../../protocols/schema/files.ts';
 import { type DroppedModel, type ModelVersion, SHIPPED_VERSION } from '../../protocols/schema/model.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 /** The number of versions that can be rolled back to. The weights of older ones are deleted. */

@@ -1,6 +1,6 @@
 /** The table of profiles: one for each task, input size and profiler. */
 import type { Profile } from '../../protocols/schema/task.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 export class ProfileTable implements Table {

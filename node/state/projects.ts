@@ -1,6 +1,6 @@
 /** The table of projects, by tenant and name. */
 import type { Project } from '../../protocols/schema/project.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 type Name = Pick<Project, 'tenant' | 'name'>;

@@ -1,6 +1,6 @@
 /** The table of credentials for image registries, by tenant and registry. */
 import type { LoginKey, RegistryLogin } from '../../protocols/schema/registry-login.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 const keyOf = ({ tenant, registry }: LoginKey): string => `${tenant}\n${registry}`;

@@ -1,6 +1,6 @@
 /** The table of HTTP route sets, by tenant and name. */
 import type { RouteSet } from '../../protocols/schema/route-set.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 type Name = Pick<RouteSet, 'tenant' | 'name'>;

@@ -6,7 +6,7 @@
 import type { CallTimes } from '../../protocols/schema/call-times.ts';
 import { type Change, changeOf, changeRule, mergeChanges } from '../../protocols/schema/change.ts';
 import type { Llc, Run, RunResult, RunTime } from '../../protocols/schema/run.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 import type { RunTimes } from './types.ts';
 
@@ -104,7 +104,7 @@ export class RunTimeTable implements Table {
   }
 
   /** Restores the `pages` of a series from a run in a snapshot. */
-  recall(run: Run): void {
+  restorePages(run: Run): void {
     const sizes = this.#byTask.get(run.spec.taskId);
     const series = sizes?.get(keyOfRun(run));
     const pages = run.result?.warm ? null : timeOf(run) && pagesOf(run.result);

@@ -4,8 +4,8 @@ import type { BlobRef } from '../../protocols/schema/files.ts';
 import { isTerminal, MAX_KEPT_RUNS, type Run } from '../../protocols/schema/run.ts';
 import { ActiveRuns } from './active-runs.ts';
 import { runBlobs } from './blobs.ts';
-import { IDS_A_ROW, type RowOf } from './image.ts';
 import { recordBytes } from './record-size.ts';
+import { IDS_PER_ROW, type RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 const KEPT_FINISHED_BYTES = 64 * 1024 * 1024;
@@ -101,8 +101,8 @@ export class RunTable implements Table {
   *rows(): Iterable<RowOf<'run' | 'finished'>> {
     for (const run of this.#runs.values()) yield { type: 'run', run };
     const ids = [...this.#finished];
-    for (let at = 0; at < ids.length; at += IDS_A_ROW)
-      yield { type: 'finished', ids: ids.slice(at, at + IDS_A_ROW) };
+    for (let at = 0; at < ids.length; at += IDS_PER_ROW)
+      yield { type: 'finished', ids: ids.slice(at, at + IDS_PER_ROW) };
   }
 
   restore(row: RowOf<'run' | 'finished'>): void {

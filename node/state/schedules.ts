@@ -5,7 +5,7 @@
 import type { Command } from '../../protocols/schema/command.ts';
 import { parseOccurrenceKey, type Schedule, type ScheduleState } from '../../protocols/schema/schedule.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 type Step<T extends Command['type']> = Extract<Command, { type: T }>;

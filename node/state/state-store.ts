@@ -18,10 +18,10 @@ import type { Cancel } from '../lib/ports.ts';
 import { applyCommand } from './apply/index.ts';
 import { decodeCommand } from './commands.ts';
 import { fingerprintOf } from './fingerprint.ts';
-import { decodeRows, encodeRows, ImageError, type Row } from './image.ts';
 import { aliasesUsing, aliasNamed, taskNamed } from './references.ts';
 import { createState, type State } from './registry.ts';
 import type { RunRetention } from './runs.ts';
+import { decodeRows, encodeRows, ImageError, type Row } from './snapshot.ts';
 import type { Table } from './table.ts';
 import type { FunctionKey, numbered } from './task-versions.ts';
 import type { ApplyResult, RunTimes } from './types.ts';
@@ -33,7 +33,7 @@ export interface Applied {
   /** Whether it only repeated a known fact: that a node is a member, or its drain state. */
   readonly wasKnown: boolean;
   /** The member or task that it removed. */
-  readonly former: Pick<Task, 'name' | 'tenant' | 'staged'> | null;
+  readonly removed: Pick<Task, 'name' | 'tenant' | 'staged'> | null;
 }
 export type AppliedListener = (command: Command, result: ApplyResult, applied: Applied) => void;
 
@@ -50,12 +50,12 @@ export class StateStore implements StateMachine<ApplyResult> {
 
   apply(data: Uint8Array, index: number): ApplyResult {
     const command = decodeCommand(data);
-    return command === null ? { ok: false, code: 'MALFORMED' } : this.carryOut(command, index);
+    return command === null ? { ok: false, code: 'MALFORMED' } : this.applyDecoded(command, index);
   }
 
   /** Applies a decoded command. */
-  carryOut(command: Command, index: number): ApplyResult {
-    const applied = { index, wasKnown: this.#knows(command), former: this.#takenBy(command) };
+  applyDecoded(command: Command, index: number): ApplyResult {
+    const applied = { index, wasKnown: this.#isAlreadyKnown(command), removed: this.#removedBy(command) };
     const result = applyCommand(this.#state, command.type, command);
     for (const listener of this.#listeners) listener(command, result, applied);
     return result;
@@ -89,7 +89,7 @@ export class StateStore implements StateMachine<ApplyResult> {
       finish: () => {
         this.reset();
         for (const row of rows) this.#ownerOf(row).restore(row);
-        for (const run of this.runs()) this.#state.runTimes.recall(run);
+        for (const run of this.runs()) this.#state.runTimes.restorePages(run);
         for (const listener of [...this.#replaced]) listener(index);
       },
     };
@@ -194,7 +194,7 @@ export class StateStore implements StateMachine<ApplyResult> {
     return this.#state.runs.active.size - this.#state.runs.active.waiting;
   }
   /** The resources that the assigned and running runs hold on each LLC domain. */
-  get lent(): State['runs']['active']['lent'] {
+  get allocated(): State['runs']['active']['lent'] {
     return this.#state.runs.active.lent;
   }
   /** The durations of a task's runs, by command and input size. The most recently used series comes last. */
@@ -282,7 +282,7 @@ export class StateStore implements StateMachine<ApplyResult> {
     return table;
   }
 
-  #knows(command: Command): boolean {
+  #isAlreadyKnown(command: Command): boolean {
     switch (command.type) {
       case 'member-put':
       case 'member-admit':
@@ -294,7 +294,7 @@ export class StateStore implements StateMachine<ApplyResult> {
     }
   }
 
-  #takenBy(command: Command): Applied['former'] {
+  #removedBy(command: Command): Applied['removed'] {
     if (command.type === 'member-remove') return this.#state.members.get(command.id) ?? null;
     return command.type === 'task-delete' ? (this.#state.tasks.get(command.taskId) ?? null) : null;
   }

@@ -1,6 +1,6 @@
 /** What the state machine needs from each table in `registry.ts`. */
 import type { BlobRef } from '../../protocols/schema/files.ts';
-import type { Row } from './image.ts';
+import type { Row } from './snapshot.ts';
 
 export interface Table {
   /** The snapshot rows that belong to this table. */

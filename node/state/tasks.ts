@@ -5,7 +5,7 @@ import { isSuperseded } from '../../protocols/schema/lambda.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import { dependencyBlobs } from './blobs.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 import { type FunctionKey, keyOfFunction, numbered, parseVersion } from './task-versions.ts';
 

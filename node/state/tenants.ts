@@ -11,7 +11,7 @@ import {
   type TenantAccount,
   tenantOf,
 } from '../../protocols/schema/tenant.ts';
-import type { Row, RowOf } from './image.ts';
+import type { Row, RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 import type { VersionTable } from './versions.ts';
 

@@ -4,7 +4,7 @@ import type { Command } from '../../protocols/schema/command.ts';
 import type { Member } from '../../protocols/schema/member.ts';
 import type { ApiToken, JoinToken, TokenId } from '../../protocols/schema/token.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Row, RowOf } from './image.ts';
+import type { Row, RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 import type { TokenFault } from './types.ts';
 

@@ -1,6 +1,6 @@
 /** The table of queue triggers. Messages in progress are not recorded here: the broker still holds them. */
 import type { Trigger, TriggerSettings } from '../../protocols/schema/trigger.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 export class TriggerTable implements Table {

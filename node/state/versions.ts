@@ -1,7 +1,7 @@
 /** The change counters that nodes gossip, and the committed feature level. */
 import type { TableVersions } from '../../protocols/schema/capacity.ts';
 import { BASE_LEVEL, type Feature, supports } from '../../protocols/schema/features.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 const NO_CHANGES: TableVersions = { members: 0, tasks: 0, profiles: 0, runs: 0, models: 0, observations: 0 };

@@ -6,7 +6,7 @@ import type { Run } from '../../protocols/schema/run.ts';
 import type { SealedSecret } from '../../protocols/schema/secret.ts';
 import { isWithin, tenantOf } from '../../protocols/schema/tenant.ts';
 import { MAX_PENDING_EVENTS, type Webhook, type WebhookState } from '../../protocols/schema/webhook.ts';
-import type { RowOf } from './image.ts';
+import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 /** The pending events change with every finished run, so they are mutated in place. */

@@ -8,14 +8,14 @@ import { finishWriting } from '../wire/writer.ts';
 import {
   type BlobFailure,
   type BlobOutcome,
-  type BlobShelf,
+  type BlobTransferStore,
   IDLE_LIMIT_MS,
   MAX_FRAME_BYTES,
 } from './index.ts';
 import { receiveBytes, sendBytes } from './transfer.ts';
 
 export interface BlobClientDependencies {
-  readonly shelf: BlobShelf;
+  readonly blobStore: BlobTransferStore;
   readonly timers: Timers;
 }
 
@@ -25,7 +25,7 @@ export async function pushBlob(
   sha256: string,
   dependencies: BlobClientDependencies,
 ): Promise<BlobOutcome> {
-  const blob = await dependencies.shelf.open(sha256);
+  const blob = await dependencies.blobStore.open(sha256);
   if (blob === null) {
     stream.abort(new Error('there is nothing to push'));
     return failed({ code: 'MISSING', message: `this node doesn't hold the blob ${sha256}` });
@@ -67,7 +67,7 @@ export function fetchBlob(
       const message = `the peer offers ${reply.size} bytes for a blob of at most ${maxBytes}`;
       return failed({ code: 'MISMATCH', message });
     }
-    return receiveBytes(reader, dependencies.shelf, sha256, reply.size, idle);
+    return receiveBytes(reader, dependencies.blobStore, sha256, reply.size, idle);
   });
 }
 

@@ -5,7 +5,7 @@ import { IdleLimit } from '../wire/deadline.ts';
 import { StreamReader } from '../wire/reader.ts';
 import { finishWriting } from '../wire/writer.ts';
 import type { BlobClientDependencies } from './client.ts';
-import { type BlobShelf, IDLE_LIMIT_MS, MAX_FRAME_BYTES, type PushGate } from './index.ts';
+import { type BlobTransferStore, IDLE_LIMIT_MS, MAX_FRAME_BYTES, type PushGate } from './index.ts';
 import { receiveBytes, sendBytes } from './transfer.ts';
 
 export interface BlobHandlerDependencies extends BlobClientDependencies {
@@ -18,13 +18,13 @@ export async function serveBlob(
   from: string,
   dependencies: BlobHandlerDependencies,
 ): Promise<void> {
-  const { shelf, timers } = dependencies;
+  const { blobStore, timers } = dependencies;
   const reader = new StreamReader(stream);
   const idle = new IdleLimit(stream, IDLE_LIMIT_MS, timers);
   try {
     const request = await readMessage(reader, BlobRequest, MAX_FRAME_BYTES);
     if (request.type === 'push') await receivePush(stream, reader, from, request, idle, dependencies);
-    else await serveFetch(stream, shelf, request.sha256, idle);
+    else await serveFetch(stream, blobStore, request.sha256, idle);
     await finishWriting(stream);
   } catch (cause) {
     stream.abort(cause instanceof Error ? cause : new Error(String(cause)));
@@ -40,19 +40,19 @@ async function receivePush(
   from: string,
   request: Extract<BlobRequest, { type: 'push' }>,
   idle: IdleLimit,
-  { shelf, gate }: BlobHandlerDependencies,
+  { blobStore, gate }: BlobHandlerDependencies,
 ): Promise<void> {
   const { sha256, size } = request;
   const refusal = await gate.refuse(from, sha256, size);
   if (refusal !== null) return reply(stream, { type: 'failure', ...refusal });
   let stored = false;
   try {
-    if (await shelf.has(sha256)) {
+    if (await blobStore.has(sha256)) {
       stored = true;
       return await reply(stream, { type: 'stored' });
     }
     await reply(stream, { type: 'proceed', size });
-    const outcome = await receiveBytes(reader, shelf, sha256, size, idle);
+    const outcome = await receiveBytes(reader, blobStore, sha256, size, idle);
     stored = outcome.ok;
     await reply(stream, outcome.ok ? { type: 'stored' } : { type: 'failure', ...outcome.error });
   } finally {
@@ -60,8 +60,13 @@ async function receivePush(
   }
 }
 
-async function serveFetch(stream: Stream, shelf: BlobShelf, sha256: string, idle: IdleLimit): Promise<void> {
-  const blob = await shelf.open(sha256);
+async function serveFetch(
+  stream: Stream,
+  blobStore: BlobTransferStore,
+  sha256: string,
+  idle: IdleLimit,
+): Promise<void> {
+  const blob = await blobStore.open(sha256);
   if (blob === null) {
     const message = `the peer doesn't hold the blob ${sha256}`;
     return reply(stream, { type: 'failure', code: 'MISSING', message });

@@ -16,10 +16,10 @@ export const MAX_FRAME_BYTES = 4096;
 /** A transfer, including the final sync to disk, is aborted if it makes no progress for this long. */
 export const IDLE_LIMIT_MS = 30_000;
 /** An unfinished transfer that moves fewer bytes than this within the idle limit counts as stalled. */
-export const LEAST_PROGRESS_BYTES = 4 * 1024 ** 2;
+export const MIN_PROGRESS_BYTES = 4 * 1024 ** 2;
 
 /** The part of a node's blob store that transfers use. */
-export interface BlobShelf {
+export interface BlobTransferStore {
   has(sha256: string): Promise<boolean>;
   /** Returns null if the blob is not stored here. */
   open(sha256: string): Promise<{ readonly size: number; readonly content: Readable } | null>;
@@ -39,7 +39,7 @@ export interface PushGate {
 }
 
 /** A store for the blobs that this node creates. */
-export interface WritableBlobStore extends Pick<BlobShelf, 'open'> {
+export interface WritableBlobStore extends Pick<BlobTransferStore, 'open'> {
   /**
    * Stores content whose hash is not known yet. If it exceeds the limit, `content` is closed (a Readable is
    * destroyed). `mayUseReserve` allows use of the node's disk reserve, for data such as a run's output that has

@@ -4,7 +4,7 @@ import type { IdleLimit } from '../wire/deadline.ts';
 import { WireError } from '../wire/error.ts';
 import type { StreamReader } from '../wire/reader.ts';
 import { writeAll } from '../wire/writer.ts';
-import { type BlobOutcome, type BlobShelf, LEAST_PROGRESS_BYTES } from './index.ts';
+import { type BlobOutcome, type BlobTransferStore, MIN_PROGRESS_BYTES } from './index.ts';
 
 /** Sends exactly `size` bytes. @throws WireError TRUNCATED when the content has another length */
 export async function sendBytes(
@@ -24,19 +24,19 @@ export async function sendBytes(
 /** Writes the next `size` bytes to the store, which verifies their hash. */
 export function receiveBytes(
   reader: StreamReader,
-  shelf: BlobShelf,
+  blobStore: BlobTransferStore,
   sha256: string,
   size: number,
   idle: IdleLimit,
 ): Promise<BlobOutcome> {
-  return shelf.put(sha256, size, observed(reader.pieces(size), idle));
+  return blobStore.put(sha256, size, observed(reader.pieces(size), idle));
 }
 
 async function* observed(source: AsyncIterable<Uint8Array>, idle: IdleLimit): AsyncGenerator<Uint8Array> {
   let moved = 0;
   for await (const chunk of source) {
     moved += chunk.length;
-    if (moved >= LEAST_PROGRESS_BYTES) {
+    if (moved >= MIN_PROGRESS_BYTES) {
       idle.touch();
       moved = 0;
     }

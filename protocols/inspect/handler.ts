@@ -1,6 +1,6 @@
 import type { Stream } from '@libp2p/interface';
 import { type ProofJudge, proveAsResponder, readHello } from '../proof/handler.ts';
-import type { LookUp } from '../proof/index.ts';
+import type { CredentialLookup } from '../proof/index.ts';
 import { InspectRequest } from '../schema/messages.ts';
 import { Inspection } from '../schema/views.ts';
 import { readMessage, sendMessage } from '../wire/codec.ts';
@@ -11,7 +11,7 @@ import { finishWriting } from '../wire/writer.ts';
 import { INSPECT_LIMIT_MS, INSPECT_PURPOSE, MAX_FRAME_BYTES, MAX_REQUEST_BYTES } from './index.ts';
 
 export interface InspectHandlerOptions {
-  readonly lookUp: LookUp;
+  readonly lookUp: CredentialLookup;
   readonly self: string;
   readonly peer: string;
   readonly peerIsMember: boolean;

@@ -1,6 +1,6 @@
 import type { Stream } from '@libp2p/interface';
 import { inviteAsDialler, proveAsDialler } from '../proof/client.ts';
-import type { Credential, LookUp, ProofParties } from '../proof/index.ts';
+import type { Credential, CredentialLookup, ProofParties } from '../proof/index.ts';
 import { JoinRequest, JoinResponse, type ProofRefusal } from '../schema/messages.ts';
 import { fail, type Outcome, succeed } from '../schema/outcome.ts';
 import type { TokenId } from '../schema/token.ts';
@@ -14,7 +14,7 @@ export interface JoinClientOptions {
   /** The credential for joining. If it is null, this node can only invite. */
   readonly credential: Credential | null;
   /** Looks up the token of an invited node. */
-  readonly lookUp: LookUp;
+  readonly lookUp: CredentialLookup;
   /** Peer ids of the two ends of the stream. */
   readonly self: string;
   readonly peer: string;

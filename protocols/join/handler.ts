@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Stream } from '@libp2p/interface';
 import { inviteAsResponder, type ProofJudge, proveAsResponder, readHello } from '../proof/handler.ts';
-import type { LookUp, TokenCredential } from '../proof/index.ts';
+import type { CredentialLookup, TokenCredential } from '../proof/index.ts';
 import { JoinRequest, JoinResponse, type ProofHello, type ShownProof } from '../schema/messages.ts';
 import { fail, type Outcome, succeed } from '../schema/outcome.ts';
 import { readMessage, sendMessage } from '../wire/codec.ts';
@@ -14,7 +14,7 @@ import { MAX_FRAME_BYTES, PROOF_LIMIT_MS, purposeOf, RESPONSE_LIMIT_MS } from '.
 export interface JoinHandlerOptions {
   /** The token with which this node can be invited. Null if it is not waiting for an invitation. */
   readonly credential: TokenCredential | null;
-  readonly lookUp: LookUp;
+  readonly lookUp: CredentialLookup;
   readonly self: string;
   readonly peer: string;
 }

@@ -12,7 +12,7 @@ import { fail, type Outcome, succeed } from '../schema/outcome.ts';
 import type { TokenId } from '../schema/token.ts';
 import { readMessage, sendMessage } from '../wire/codec.ts';
 import type { StreamReader } from '../wire/reader.ts';
-import { type Credential, type LookUp, MAX_FRAME_BYTES, type ProofParties } from './index.ts';
+import { type Credential, type CredentialLookup, MAX_FRAME_BYTES, type ProofParties } from './index.ts';
 import { isMac, isSignature, macOf, publicKeyOf, signatureOf, transcriptOf } from './signature.ts';
 
 /**
@@ -45,7 +45,7 @@ export async function proveAsDialler(
 export async function inviteAsDialler(
   stream: Stream,
   reader: StreamReader,
-  lookUp: LookUp,
+  lookUp: CredentialLookup,
   parties: ProofParties,
 ): Promise<Outcome<TokenId, ProofRefusal>> {
   const ours = await sendHello(stream, parties, null);

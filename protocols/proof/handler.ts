@@ -14,7 +14,7 @@ import type { TokenId } from '../schema/token.ts';
 import { readMessage, sendMessage } from '../wire/codec.ts';
 import { WireError } from '../wire/error.ts';
 import type { StreamReader } from '../wire/reader.ts';
-import { type LookUp, MAX_FRAME_BYTES, type ProofParties, type TokenCredential } from './index.ts';
+import { type CredentialLookup, MAX_FRAME_BYTES, type ProofParties, type TokenCredential } from './index.ts';
 import { isMac, isSignature, macOf, publicKeyOf, signatureOf, transcriptOf } from './signature.ts';
 
 /**
@@ -47,7 +47,7 @@ export async function proveAsResponder(
   stream: Stream,
   reader: StreamReader,
   hello: ProofHello,
-  lookUp: LookUp,
+  lookUp: CredentialLookup,
   ends: Ends,
   judge: ProofJudge,
 ): Promise<Outcome<ShownProof, ProofRefusal>> {

@@ -58,4 +58,4 @@ export interface KnownCredential {
 }
 
 /** Returns null for an unknown bearer, and `not-ready` while this node's state lags behind the cluster's. */
-export type LookUp = (bearer: Bearer) => KnownCredential | null | 'not-ready';
+export type CredentialLookup = (bearer: Bearer) => KnownCredential | null | 'not-ready';

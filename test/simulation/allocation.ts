@@ -220,7 +220,7 @@ export class AllocationMachine implements SimMachine {
   }
 
   #domains(): DomainOffer[] {
-    return offersOf(WORKERS, [this.stateStore.lent, this.#pending.allocated]);
+    return offersOf(WORKERS, [this.stateStore.allocated, this.#pending.allocated]);
   }
 }
 

@@ -3,10 +3,10 @@ import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { RunHistory } from '../../node/history/run-history.ts';
 import { ArchiveWriter } from '../../node/master/archive/writer.ts';
 import { encodeCommand } from '../../node/state/commands.ts';
 import type { StateStore } from '../../node/state/state-store.ts';
+import { RunHistory } from '../../node/store/history/run-history.ts';
 import type { Command } from '../../protocols/schema/command.ts';
 import { type Answer, succeed } from '../../protocols/schema/outcome.ts';
 
@@ -15,7 +15,7 @@ export function memoryArchive(stateStore: StateStore, blobs = new Map<string, Ui
     replicate: async (): Promise<Answer<void>> => succeed(undefined),
     beforeApply: (_command: Command): void => {},
   };
-  const shelf = {
+  const blobStore = {
     open: async (sha256: string) => {
       const bytes = blobs.get(sha256);
       return bytes ? { size: bytes.length, content: Readable.from([bytes]) } : null;
@@ -27,7 +27,7 @@ export function memoryArchive(stateStore: StateStore, blobs = new Map<string, Ui
       return succeed({ sha256, size: bytes.length });
     },
   };
-  const history = new RunHistory({ stateStore, shelf, ensureBlob: async (sha256) => blobs.has(sha256) });
+  const history = new RunHistory({ stateStore, blobStore, ensureBlob: async (sha256) => blobs.has(sha256) });
   const propose = async (command: Command) => {
     await nextTurn();
     hooks.beforeApply(command);
@@ -37,9 +37,9 @@ export function memoryArchive(stateStore: StateStore, blobs = new Map<string, Ui
   const writer = new ArchiveWriter({
     stateStore,
     history,
-    shelf,
+    blobStore,
     propose,
     replicate: () => hooks.replicate(),
   });
-  return { history, writer, shelf, blobs, hooks };
+  return { history, writer, blobStore, blobs, hooks };
 }

@@ -7,12 +7,15 @@ import {
 } from '../../node/store/blobs/quorum-backend.ts';
 
 type Dependencies = Omit<BlobSyncDependencies, 'blobStore' | 'quorum' | 'buckets' | 'held'> & {
-  readonly shelf: BlobSyncDependencies['blobStore'] & QuorumBackendDependencies['blobStore'];
+  readonly blobStore: BlobSyncDependencies['blobStore'] & QuorumBackendDependencies['blobStore'];
   readonly mesh: Omit<QuorumBackendDependencies['mesh'], 'pushBlob'>;
 };
 
-export function quorumSync(options: QuorumBackendOptions, { shelf, mesh, ...rest }: Dependencies): BlobSync {
-  const dependencies = { ...rest, blobStore: shelf };
+export function quorumSync(
+  options: QuorumBackendOptions,
+  { blobStore, mesh, ...rest }: Dependencies,
+): BlobSync {
+  const dependencies = { ...rest, blobStore };
   const quorum = new QuorumBackend(options, {
     ...dependencies,
     mesh: {

@@ -20,8 +20,8 @@ import { isTenant, unknownTenant } from './tenant-service.ts';
 const MAX_LIVE_TOKENS = 1_000;
 
 /** A stored token and its state, without the token's text. */
-export type KnownToken = StoredToken & { readonly state: TokenState };
-export type MadeToken = KnownToken & {
+export type TokenView = StoredToken & { readonly state: TokenState };
+export type IssuedToken = TokenView & {
   /** The secret that a client presents. */
   readonly text: string;
   readonly accessKey?: AccessKey;
@@ -55,7 +55,7 @@ export class TokenService {
   }
 
   /** Newest first. */
-  list(): readonly KnownToken[] {
+  list(): readonly TokenView[] {
     const { tokens } = this.#deps.stateStore;
     const api = tokens.apiTokens().map((token) => this.#view({ kind: 'api', token }));
     const join = tokens.joinTokens().map((token) => this.#view({ kind: 'join', token }));
@@ -63,7 +63,7 @@ export class TokenService {
   }
 
   /** @param createdBy the display name of the caller */
-  async create(request: TokenRequest, createdBy: string): Promise<Answer<MadeToken>> {
+  async create(request: TokenRequest, createdBy: string): Promise<Answer<IssuedToken>> {
     const live = this.list().filter(({ kind, state }) => kind === request.kind && state === 'active');
     if (live.length >= MAX_LIVE_TOKENS) {
       const message = `the limit of ${MAX_LIVE_TOKENS} such tokens is reached; revoke unused ones (fsched token list)`;
@@ -87,7 +87,7 @@ export class TokenService {
   }
 
   /** Atomically revokes a token and creates one with the same rights and lifetime, starting now. */
-  async rotate(id: TokenId, createdBy: string): Promise<Answer<MadeToken>> {
+  async rotate(id: TokenId, createdBy: string): Promise<Answer<IssuedToken>> {
     const known = this.#find(id);
     if (known === null) return unknown(id);
     const { name, createdAtMs, expiresAtMs, revokedAtMs } = known.token;
@@ -104,7 +104,7 @@ export class TokenService {
     return this.#put(request, createdBy, { replaces: id, manages });
   }
 
-  async revoke(id: TokenId): Promise<Answer<KnownToken>> {
+  async revoke(id: TokenId): Promise<Answer<TokenView>> {
     if (this.#find(id) === null) return unknown(id);
     const outcome = await this.#deps.propose({ type: 'token-revoke', id, atMs: this.#deps.clock.nowMs() });
     if (!outcome.ok) return unavailable(outcome.error);
@@ -116,7 +116,7 @@ export class TokenService {
     request: TokenRequest,
     createdBy: string,
     { replaces, manages }: { readonly replaces: TokenId | null; readonly manages: boolean },
-  ): Promise<Answer<MadeToken>> {
+  ): Promise<Answer<IssuedToken>> {
     const { random, clock, propose } = this.#deps;
     const text = newToken(request.kind, random);
     const now = clock.nowMs();
@@ -154,14 +154,14 @@ export class TokenService {
     return succeed({ ...this.#view(created), text, ...(aws && { accessKey: aws.key }) });
   }
 
-  #find(id: TokenId): KnownToken | null {
+  #find(id: TokenId): TokenView | null {
     const { tokens } = this.#deps.stateStore;
     const [api, join] = [tokens.api(id), tokens.join(id)];
     if (api) return this.#view({ kind: 'api', token: api });
     return join ? this.#view({ kind: 'join', token: join }) : null;
   }
 
-  #view(stored: StoredToken): KnownToken {
+  #view(stored: StoredToken): TokenView {
     const fault = faultOf(stored.token, this.#deps.clock.nowMs());
     return { ...stored, state: fault === null ? 'active' : STATES[fault] };
   }

@@ -4,10 +4,10 @@ import { supports } from '../../../protocols/schema/features.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { RunHistory } from '../../history/run-history.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import { hashOf } from '../../state/hash-list.ts';
 import type { StateStore } from '../../state/state-store.ts';
+import type { RunHistory } from '../../store/history/run-history.ts';
 import { hasRoomFor, nextBatch } from './batch.ts';
 import { type ExpiryOptions, planExpiry, retentionOf } from './expiry.ts';
 import type { ArchiveWriter, Edit } from './writer.ts';
@@ -55,13 +55,13 @@ export class Archiver {
   }
 
   /** For the health report. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     return this.#failure && `finished runs cannot be archived: ${this.#failure}`;
   }
 
   /** Why no new runs are accepted; null if they are. */
   get backpressure(): string | null {
-    return this.#exceedsMemory(BACKLOG_FACTOR) ? this.trouble : null;
+    return this.#exceedsMemory(BACKLOG_FACTOR) ? this.healthWarning : null;
   }
 
   /** Does what is due, or joins the round in progress. Never rejects. */

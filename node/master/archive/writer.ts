@@ -9,11 +9,11 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Run, type RunSpec, runsBefore } from '../../../protocols/schema/run.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { asUnavailable, expiredRun } from '../../history/lookup.ts';
-import type { RunHistory } from '../../history/run-history.ts';
 import { revisionsOf, withoutFiles } from '../../state/archive.ts';
 import { hasHash, hashOf } from '../../state/hash-list.ts';
 import type { StateStore } from '../../state/state-store.ts';
+import { asUnavailable, expiredRun } from '../../store/history/lookup.ts';
+import type { RunHistory } from '../../store/history/run-history.ts';
 import { describeSegment, encodeSegment } from '../../store/history/segment.ts';
 import type { InputRequest } from '../files/run-inputs.ts';
 import { type Propose, unavailable } from '../propose.ts';
@@ -24,7 +24,7 @@ const DONE = succeed(undefined);
 export interface ArchiveWriterDependencies {
   readonly stateStore: StateStore;
   readonly history: RunHistory;
-  readonly shelf: Pick<WritableBlobStore, 'ingest'>;
+  readonly blobStore: Pick<WritableBlobStore, 'ingest'>;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly propose: Propose;
 }
@@ -157,7 +157,7 @@ export class ArchiveWriter {
   async #store(tenant: string, runs: readonly Run[]): Promise<Answer<Segment>> {
     const bytes = await encodeSegment(runs);
     // Expiry and deletion have to work on a disk that is nearly full.
-    const stored = await this.#deps.shelf.ingest(Readable.from([bytes]), bytes.length, {
+    const stored = await this.#deps.blobStore.ingest(Readable.from([bytes]), bytes.length, {
       mayUseReserve: true,
     });
     if (!stored.ok) return fail({ code: 'UNAVAILABLE', message: stored.error.message });

@@ -1,9 +1,9 @@
 /** The dependencies and helpers that the array intake, service and controller share. */
 import type { ArraySpec } from '../../../protocols/schema/array.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import type { ArrayView } from '../../arrays/view.ts';
 import type { Clock, Logger, Random } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
+import type { ArrayView } from '../../state/array-view.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import type { Propose } from '../propose.ts';

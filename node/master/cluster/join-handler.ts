@@ -73,7 +73,7 @@ export class JoinHandler {
    * A member may change only its own row. A joining node is admitted by its own token proof, and not on the word of
    * the member that relays the request, because any member could otherwise admit any node.
    */
-  async answer(from: NodeId, request: Request): Promise<ControlResponse> {
+  async handle(from: NodeId, request: Request): Promise<ControlResponse> {
     const { member } = request;
     if (!member.addresses.every(isDialable)) return { type: 'refused', ...BAD_ADDRESS };
     const admitted =

@@ -3,10 +3,10 @@ import type { IngestFailure, WritableBlobStore } from '../../../protocols/blob/i
 import { type BlobRef, type StoredFile, UPLOAD_RETENTION_MS } from '../../../protocols/schema/files.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { isWithin, lineageOf } from '../../../protocols/schema/tenant.ts';
-import type { RunHistory } from '../../history/run-history.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { StateStore } from '../../state/state-store.ts';
+import type { RunHistory } from '../../store/history/run-history.ts';
 import { isTenant, unknownTenant } from '../access/tenant-service.ts';
 import type { ArchiveWriter } from '../archive/writer.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
@@ -26,7 +26,7 @@ export interface FileServiceDependencies {
   readonly history: Pick<RunHistory, 'run'>;
   readonly writer: Pick<ArchiveWriter, 'deleteOutputs'>;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
-  readonly shelf: WritableBlobStore;
+  readonly blobStore: WritableBlobStore;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly propose: Propose;
   readonly clock: Clock;
@@ -58,7 +58,7 @@ export class FileService {
 
   /** Resolves once a quorum has the file on disk. Uploading the same content again renews it. */
   async upload(tenant: string, content: AsyncIterable<Uint8Array>): Promise<Answer<StoredFile>> {
-    const { stateStore, shelf, replicate, propose, clock } = this.#deps;
+    const { stateStore, blobStore, replicate, propose, clock } = this.#deps;
     const supported = requireFeature('functions', this.#deps);
     if (!supported.ok) return supported;
     if (!isTenant(stateStore, tenant)) return unknownTenant(tenant);
@@ -71,7 +71,7 @@ export class FileService {
       (name) => stateStore.tenants.get(name)?.limits.storedBytes ?? [],
     );
     const limit = Math.min(maxFileBytes, ...quotas);
-    const stored = await shelf.ingest(content, limit);
+    const stored = await blobStore.ingest(content, limit);
     if (!stored.ok) {
       if (stored.error.code !== 'TOO_LARGE') return refuseUpload(stored.error);
       const source = limit < maxFileBytes ? `the storage quota of ${tenant}` : '--max-file-bytes';

@@ -2,7 +2,7 @@
  * Moves the output files and the return value of an attempt from its worker to a quorum, before the result commits.
  */
 
-import type { BlobShelf } from '../../../protocols/blob/index.ts';
+import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import type { AttemptResult } from '../../../protocols/schema/attempt.ts';
 import { QUORUM } from '../../../protocols/schema/blob-storage.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
@@ -22,7 +22,7 @@ import { isBelow } from './run-inputs.ts';
 const RETRY_FOR_MS = 120_000;
 
 export interface OutputIntakeDependencies {
-  readonly shelf: Pick<BlobShelf, 'open'>;
+  readonly blobStore: Pick<BlobTransferStore, 'open'>;
   readonly stateStore: Pick<StateStore, 'blobStorage'>;
   /** Fetches a blob from wherever the cluster has it. */
   readonly ensureBlob: (sha256: string, size: number) => Promise<boolean>;
@@ -103,13 +103,13 @@ export class OutputIntake {
 
   /** Returns null once the blob is on this node, otherwise the reason. */
   async #fetch(worker: NodeId, { sha256, size }: BlobRef): Promise<string | null> {
-    const { shelf, mesh, ensureBlob } = this.#deps;
-    let local = await shelf.open(sha256);
+    const { blobStore, mesh, ensureBlob } = this.#deps;
+    let local = await blobStore.open(sha256);
     if (local === null) {
       const fetched = await mesh.fetchBlob(worker, sha256, size);
       // The worker may have evicted its copy, once another run committed the same content.
       if (!fetched.ok && !(await ensureBlob(sha256, size))) return fetched.error.message;
-      local = await shelf.open(sha256);
+      local = await blobStore.open(sha256);
     }
     local?.content.destroy();
     return local?.size === size ? null : `blob ${sha256} does not have the reported ${size} bytes`;

@@ -3,7 +3,7 @@
  * like one. Results are reused within a tenant only: a build executes that tenant's code and cannot be trusted by
  * another.
  */
-import type { BlobShelf } from '../../../protocols/blob/index.ts';
+import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import {
   type BuildStep,
@@ -33,7 +33,7 @@ export interface BuildServiceDependencies {
   readonly stateStore: Pick<StateStore, 'tasks'>;
   readonly admit: (spec: RunSpec) => Promise<Answer<Run>>;
   readonly finished: (runId: string, signal: AbortSignal) => Promise<Answer<Run>>;
-  readonly shelf: Pick<BlobShelf, 'open'>;
+  readonly blobStore: Pick<BlobTransferStore, 'open'>;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -145,7 +145,7 @@ export class BuildService {
     const { state, result, error } = finished.value;
     const [file] = result?.files ?? [];
     if (state === 'succeeded' && result !== null && file !== undefined) {
-      const log = await readOutput(result.stderr, this.#deps.shelf);
+      const log = await readOutput(result.stderr, this.#deps.blobStore);
       const warnings = warningsIn(log.subarray(0, MAX_SEARCHED_BYTES).toString(), runId);
       return succeed({ file: { sha256: file.sha256, size: file.size }, warnings });
     }
@@ -153,7 +153,7 @@ export class BuildService {
       state === 'timed_out'
         ? `it exceeded --build-time-limit-ms (${this.#options.buildTimeLimitMs / 1000} s)`
         : (error ?? state);
-    const log = await logTail(finished.value, this.#deps.shelf);
+    const log = await logTail(finished.value, this.#deps.blobStore);
     return fail({
       code: 'UNPROCESSABLE',
       message: `the dependency build (run ${runId}) failed, so the function is unchanged: ${cause}${log}`,

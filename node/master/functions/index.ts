@@ -11,7 +11,7 @@ import { PlatformBuilds, type PlatformBuildsDependencies } from './platform-buil
 
 export interface Functions
   extends Pick<DeployJobs<VersionRequest, Deployed>, 'deploy'>,
-    Pick<PlatformBuilds, 'holds'> {
+    Pick<PlatformBuilds, 'awaitsBuild'> {
   readonly service: DeployService;
   readonly deployProject: DeployJobs<ProjectRequest, DeployedProject>['deploy'];
   readonly deleteProject: ProjectService['delete'];
@@ -44,7 +44,7 @@ export function createFunctions(options: BuildServiceOptions, dependencies: Depe
     deployProject: (...request) => projectJobs.deploy(...request),
     deleteProject: (name) => projects.delete(name),
     deploy: (...request) => jobs.deploy(...request),
-    holds: (spec) => platforms.holds(spec),
+    awaitsBuild: (spec) => platforms.awaitsBuild(spec),
     start: () => {
       service.start();
       platforms.start();

@@ -61,7 +61,7 @@ export class PlatformBuilds {
   }
 
   /** Why the run has to wait for a build; null if a node can run it now, or if waiting would not help. */
-  holds({ taskId, purpose }: RunSpec): string | null {
+  awaitsBuild({ taskId, purpose }: RunSpec): string | null {
     const task = this.#deps.stateStore.task(taskId);
     const dependencies = task?.deployment?.dependencies;
     if (task === undefined || !dependencies || purpose === 'build') return null;

@@ -53,7 +53,7 @@ export interface TaskServiceDependencies {
     | 'featureLevel'
   >;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
-  readonly shelf: LocalBlobStore;
+  readonly blobStore: LocalBlobStore;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly propose: Propose;
   readonly vault: Pick<SecretService, 'seal'>;
@@ -87,7 +87,7 @@ export class TaskService {
     const { tenant = DEFAULT_TENANT } = upload;
     if (!isTenant(stateStore, tenant)) return unknownTenant(tenant);
     const head: Uint8Array[] = [];
-    const stored = await this.#deps.shelf.ingest(
+    const stored = await this.#deps.blobStore.ingest(
       keepHead(upload.content, head),
       this.#options.maxUploadBytes,
     );
@@ -228,7 +228,7 @@ export class TaskService {
     entry: string | null,
     head: Uint8Array,
   ): Promise<Answer<Uint8Array>> {
-    const path = entry === null ? null : this.#deps.shelf.path(sha256);
+    const path = entry === null ? null : this.#deps.blobStore.path(sha256);
     if (entry === null || path === null) return succeed(head);
     const refuse = (message: string) => fail({ code: 'BAD_REQUEST', message } as const);
     if (!isArchive(fileName))

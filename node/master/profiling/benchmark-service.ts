@@ -10,7 +10,7 @@ import { nextWays } from '../../../predictor/adaptive-ways.ts';
 import { guidedWays } from '../../../predictor/guided-ways.ts';
 import { hierarchyOf } from '../../../predictor/hierarchy/miss-odds.ts';
 import { type Predictor, seesCache } from '../../../predictor/types.ts';
-import type { BlobShelf } from '../../../protocols/blob/index.ts';
+import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
@@ -59,7 +59,7 @@ export interface BenchmarkServiceDependencies {
   readonly finished: (runId: string, signal: AbortSignal) => Promise<Answer<Run>>;
   readonly cancel: (runId: string) => Promise<Answer<Run>>;
   readonly propose: Propose;
-  readonly shelf: Pick<BlobShelf, 'open'>;
+  readonly blobStore: Pick<BlobTransferStore, 'open'>;
   readonly predictor: Pick<Predictor, 'predict'>;
   readonly clock: Clock;
 }
@@ -311,7 +311,7 @@ export class BenchmarkService {
     const judged = evaluateRun(outcome.value, measure, job.baselineSeconds);
     return judged.ok
       ? judged
-      : fail({ ...judged.error, log: await logTail(outcome.value, this.#deps.shelf) });
+      : fail({ ...judged.error, log: await logTail(outcome.value, this.#deps.blobStore) });
   }
 
   #timeLimitMs({ request, profiler, baselineSeconds }: BenchmarkJob, measure: Measure | null): number {

@@ -53,7 +53,7 @@ export interface DispatcherDependencies {
   /** The run's predicted slowdown with 1, 2, … ways of a cache; null if it should get no spare ways. */
   readonly slowdowns: (run: RunSpec, ways: number, cache: CacheGeometry) => readonly number[] | null;
   /** The fraction of its time that a run stalls on memory even with the whole cache. */
-  readonly waiting: (run: RunSpec, cache: CacheGeometry) => number;
+  readonly memoryStallShare: (run: RunSpec, cache: CacheGeometry) => number;
   /** The curve for the cache class of a block's function. Absent or null: there is none. */
   readonly callCurve?: (block: RunSpec, cache: CacheGeometry) => CallCurve | null;
   /** This master's term. Workers reject requests from earlier terms. */
@@ -238,7 +238,7 @@ export class Dispatcher {
       ...(spec.yields === true && {
         yields: {
           wanted: wantedWays(spec, assignment, llc),
-          waiting: llc && spec.choice ? this.#deps.waiting(spec, llc) : 0,
+          waiting: llc && spec.choice ? this.#deps.memoryStallShare(spec, llc) : 0,
         },
       }),
     };

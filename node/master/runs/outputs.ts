@@ -27,13 +27,13 @@ function inline(bytes: Uint8Array, truncated: boolean): Output {
 /** Output that is too large to inline is stored at a quorum before this resolves. */
 export async function storeOutput(
   captured: CapturedOutput,
-  shelf: WritableBlobStore,
+  blobStore: WritableBlobStore,
   replicate: (sha256: string) => Promise<Answer<void>>,
   inlineBytes = INLINE_OUTPUT_BYTES,
 ): Promise<Answer<Output>> {
   const { bytes, truncated } = captured;
   if (bytes.byteLength <= inlineBytes) return { ok: true, value: inline(bytes, truncated) };
-  const stored = await shelf.ingest(Readable.from([bytes]), bytes.byteLength, { mayUseReserve: true });
+  const stored = await blobStore.ingest(Readable.from([bytes]), bytes.byteLength, { mayUseReserve: true });
   if (!stored.ok) return { ok: false, error: { code: 'UNAVAILABLE', message: stored.error.message } };
   const replicated = await replicate(stored.value.sha256);
   if (!replicated.ok) return replicated;

@@ -1,14 +1,14 @@
 /** The last lines that a failed run wrote, for the error message of a build or a benchmark. */
 import { buffer } from 'node:stream/consumers';
-import type { BlobShelf } from '../../../protocols/blob/index.ts';
+import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import type { Output, Run } from '../../../protocols/schema/run.ts';
 
 const TAIL_BYTES = 6 * 1024;
 
 /** Standard error and the handler's stack trace, starting with a line break; empty if there is neither. */
-export async function logTail({ result }: Run, shelf: Pick<BlobShelf, 'open'>): Promise<string> {
+export async function logTail({ result }: Run, blobStore: Pick<BlobTransferStore, 'open'>): Promise<string> {
   if (result === null) return '';
-  const bytes = await readOutput(result.stderr, shelf);
+  const bytes = await readOutput(result.stderr, blobStore);
   const stderr = (bytes.length > TAIL_BYTES ? '…' : '') + bytes.subarray(-TAIL_BYTES).toString().trimEnd();
   const stack = result.exception?.stack.trimEnd() ?? '';
   const parts = [
@@ -19,8 +19,11 @@ export async function logTail({ result }: Run, shelf: Pick<BlobShelf, 'open'>): 
   return parts.map((part) => (part === '' ? '' : `\n${part}`)).join('');
 }
 
-export async function readOutput(output: Output, shelf: Pick<BlobShelf, 'open'>): Promise<Buffer> {
+export async function readOutput(
+  output: Output,
+  blobStore: Pick<BlobTransferStore, 'open'>,
+): Promise<Buffer> {
   if (output.kind === 'inline') return Buffer.from(output.data, output.encoding);
-  const blob = await shelf.open(output.sha256);
+  const blob = await blobStore.open(output.sha256);
   return blob === null ? Buffer.alloc(0) : buffer(blob.content);
 }

@@ -48,7 +48,7 @@ const PUMP_PERIOD_MS = 500;
 const EXAMINED_RUNS = 16;
 
 /** Why a run has not been placed yet. */
-export interface Wait {
+export interface WaitReason {
   /** The number of runs of the same tenant that are ahead of it. */
   readonly ahead: number;
   /** The reason, as a clause. */
@@ -129,7 +129,7 @@ export class SchedulingLoop {
   }
 
   /** A health warning about nodes that cannot start programs; null if there is none. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     return this.#state.health.runtimes.trouble(this.#state.nameOf);
   }
 
@@ -139,7 +139,7 @@ export class SchedulingLoop {
   }
 
   /** Why a run is waiting; null if it is not. */
-  waitOf(run: Run): Wait | null {
+  waitOf(run: Run): WaitReason | null {
     const { spec } = run;
     const other = this.#state.blocked.reasonFor(run);
     if (other !== null) return { ahead: 0, why: other };

@@ -7,7 +7,7 @@ import type { CacheGeometry, Prediction } from '../../../predictor/types.ts';
 import type { Run, RunResult } from '../../../protocols/schema/run.ts';
 import { plural } from '../../lib/format.ts';
 
-export interface Receipt {
+export interface SlowdownEstimate {
   readonly tookSeconds: number;
   /** The median estimate. The next two fields bound the band from 5 to 95 %. */
   readonly aloneSeconds: number;
@@ -23,10 +23,10 @@ type Curve = Pick<Prediction, 'slowdown' | 'quantiles' | 'calibration'>;
  * Returns null unless this is a successful ordinary run whose share of the cache and whose curve are known.
  * @param predictionOn the run's curve on a cache; undefined if there is none
  */
-export function receiptOf(
+export function estimateSlowdown(
   { spec, state, assignment, result }: Run,
   predictionOn: (cache: CacheGeometry) => Curve | undefined,
-): Receipt | null {
+): SlowdownEstimate | null {
   if (spec.purpose !== 'run' || state !== 'succeeded' || !assignment || !result?.llc) return null;
   if (spec.sizeGuess !== undefined) return null;
   const effective = effectiveWays(result, assignment.ways, result.llc.ways);

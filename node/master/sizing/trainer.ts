@@ -19,9 +19,9 @@ import { cachePoints, isTimeToTrain, TRAINING_RULE, type TrainingRule } from './
 
 const CHECK_PERIOD_MS = 15_000;
 /** The number of tasks to process before yielding to the event loop. */
-const TASKS_AT_ONCE = 16;
+const TASKS_PER_TURN = 16;
 /** Only the newest tasks with cache curves are used. More would lengthen training without improving the model. */
-const MOST_TASKS = 512;
+const MAX_TASKS = 512;
 
 export interface TrainingView {
   readonly running: { readonly sinceMs: number; readonly learned: LearnedFrom } | null;
@@ -38,7 +38,7 @@ export interface TrainerDependencies {
   readonly self: NodeId;
   readonly stateStore: StateStore;
   readonly host: ModelHost;
-  readonly shelf: Pick<WritableBlobStore, 'ingest'>;
+  readonly blobStore: Pick<WritableBlobStore, 'ingest'>;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly propose: Propose;
   readonly clock: Clock;
@@ -47,7 +47,7 @@ export interface TrainerDependencies {
 }
 
 /** One task to train on, and one to validate with. */
-const FEWEST_TASKS = 2;
+const MIN_TASKS = 2;
 const TOO_FEW =
   'there is only one task to train on, and none to validate with; benchmark another function first';
 const NOTHING_TO_LEARN =
@@ -62,7 +62,7 @@ export class Trainer {
   #stops: Cancel[] = [];
   #running: { readonly sinceMs: number; readonly learned: LearnedFrom } | null = null;
   /** The outcome of the last training on this node; null if there was none. */
-  #last: string | null = null;
+  #lastOutcome: string | null = null;
   /** The monotonic time of this node's last attempt. A failed attempt leaves no trace in the replicated state. */
   #triedAtMs = Number.NEGATIVE_INFINITY;
   #seen = '';
@@ -83,13 +83,13 @@ export class Trainer {
   }
 
   view(): TrainingView {
-    return { running: this.#running, last: this.#last };
+    return { running: this.#running, last: this.#lastOutcome };
   }
 
   /** Starts a training if one is due. It is cheap while there are no new measurements. */
   async check(): Promise<void> {
     const { stateStore, clock } = this.#deps;
-    if (this.#running || this.#why() !== null) return;
+    if (this.#running || this.#whyUnavailable() !== null) return;
     if (clock.monotonicMs() - this.#triedAtMs < this.#rule.intervalMs) return;
     const { profiles, observations, models } = stateStore.versions();
     const seen = `${profiles} ${observations} ${models}`;
@@ -97,28 +97,28 @@ export class Trainer {
     const sinceLastMs = last ? clock.nowMs() - last.trainedAtMs : Number.POSITIVE_INFINITY;
     if (seen === this.#seen || sinceLastMs < this.#rule.intervalMs) return;
     this.#seen = seen;
-    const learned = await this.#learnable();
+    const learned = await this.#trainingData();
     if (this.#running || this.#stopped.signal.aborted) return;
     if (isTimeToTrain(learned, last?.learned ?? null, sinceLastMs, this.#rule)) void this.#train(learned);
   }
 
   /** Starts a training on request, and returns the amount of training data. */
   async train(): Promise<Answer<LearnedFrom>> {
-    const why = this.#why();
+    const why = this.#whyUnavailable();
     if (why !== null) return fail({ code: 'CONFLICT', message: why });
-    const learned = await this.#learnable();
+    const learned = await this.#trainingData();
     if (this.#running) {
       const message = 'the model is already being trained; GET /predictor/model shows when it has finished';
       return fail({ code: 'CONFLICT', message });
     }
     if (learned.tasks === 0) return fail({ code: 'CONFLICT', message: NOTHING_TO_LEARN });
-    if (learned.tasks < FEWEST_TASKS) return fail({ code: 'CONFLICT', message: TOO_FEW });
+    if (learned.tasks < MIN_TASKS) return fail({ code: 'CONFLICT', message: TOO_FEW });
     void this.#train(learned);
     return succeed({ tasks: learned.tasks, points: learned.points });
   }
 
   /** Why this node cannot train now; null if it can. */
-  #why(): string | null {
+  #whyUnavailable(): string | null {
     const { host, stateStore } = this.#deps;
     const { version, name } = host.info();
     const { current } = stateStore.models;
@@ -128,21 +128,21 @@ export class Trainer {
     return `the master uses version ${version} of the model and does not have version ${current} yet; try again later`;
   }
 
-  async #learnable(): Promise<Learned> {
+  async #trainingData(): Promise<Learned> {
     const { stateStore } = this.#deps;
     const taskIds: string[] = [];
     let points = 0;
     for (const [at, task] of stateStore.tasks().toReversed().entries()) {
-      if (at % TASKS_AT_ONCE === TASKS_AT_ONCE - 1) await this.#breathe();
+      if (at % TASKS_PER_TURN === TASKS_PER_TURN - 1) await this.#yieldToEventLoop();
       const found = cachePoints(stateStore.profiles(task.id), stateStore.runTimes(task.id));
       if (found === 0) continue;
       points += found;
       taskIds.push(task.id);
     }
-    return { tasks: taskIds.length, points, taskIds: taskIds.slice(0, MOST_TASKS) };
+    return { tasks: taskIds.length, points, taskIds: taskIds.slice(0, MAX_TASKS) };
   }
 
-  #breathe(): Promise<void> {
+  #yieldToEventLoop(): Promise<void> {
     return new Promise((resolve) => this.#deps.clock.after(0, resolve));
   }
 
@@ -161,12 +161,12 @@ export class Trainer {
       const outcome = await host.train({ tasks, seed }, signal);
       if (signal.aborted) return;
       const ended = outcome.ok
-        ? await this.#settle(outcome.value, { base, seed, learned, trainedAtMs })
+        ? await this.#commitResult(outcome.value, { base, seed, learned, trainedAtMs })
         : fail(`the training failed: ${outcome.error}`);
-      this.#last = ended.ok ? ended.value : ended.error;
+      this.#lastOutcome = ended.ok ? ended.value : ended.error;
       if (!ended.ok) logger.warn({ base, seed, reason: ended.error }, 'training produced no model');
     } catch (error) {
-      this.#last = "the training failed unexpectedly; the master's log has the cause";
+      this.#lastOutcome = "the training failed unexpectedly; the master's log has the cause";
       logger.error({ err: error }, 'training failed unexpectedly');
     } finally {
       this.#running = null;
@@ -177,7 +177,7 @@ export class Trainer {
     const { stateStore } = this.#deps;
     const tasks: TrainingTask[] = [];
     for (const [at, taskId] of taskIds.entries()) {
-      if (at % TASKS_AT_ONCE === TASKS_AT_ONCE - 1) await this.#breathe();
+      if (at % TASKS_PER_TURN === TASKS_PER_TURN - 1) await this.#yieldToEventLoop();
       if (this.#stopped.signal.aborted) return tasks;
       const { curves } = evidenceOf(stateStore.profiles(taskId), stateStore.runTimes(taskId), nowMs);
       tasks.push({ taskId, curves });
@@ -188,12 +188,12 @@ export class Trainer {
   /**
    * Commits the result of a training. The value describes the outcome, and the error says why nothing was committed.
    */
-  async #settle(
+  async #commitResult(
     result: TrainingResult,
     origin: Pick<DroppedModel, 'base' | 'seed' | 'learned' | 'trainedAtMs'>,
   ): Promise<Outcome<string, string>> {
     const { before, after, extent, backend, weights } = result;
-    if (!isSound(before) || !isSound(after)) return fail('the training produced invalid scores');
+    if (!isFiniteScore(before) || !isFiniteScore(after)) return fail('the training produced invalid scores');
     const { self: node, logger } = this.#deps;
     const model: DroppedModel = { ...origin, before, after, extent, backend, node };
     const scores = `loss ${round(after.loss)} instead of ${round(before.loss)} on tasks that were held out`;
@@ -203,7 +203,7 @@ export class Trainer {
       logger.info({ base: origin.base, before, after }, 'model candidate dropped');
       return succeed(`a candidate was dropped: ${scores}`);
     }
-    const stored = await this.#deps.shelf.ingest(Readable.from([weights]), MAX_WEIGHTS_BYTES);
+    const stored = await this.#deps.blobStore.ingest(Readable.from([weights]), MAX_WEIGHTS_BYTES);
     if (!stored.ok) return fail(`the weights could not be stored: ${stored.error.message}`);
     const replicated = await this.#deps.replicate(stored.value.sha256);
     if (!replicated.ok) return fail(`the weights could not be stored: ${replicated.error.message}`);
@@ -221,5 +221,6 @@ export class Trainer {
   }
 }
 
-const isSound = (score: ModelScore): boolean => Object.values(score).every((value) => Number.isFinite(value));
+const isFiniteScore = (score: ModelScore): boolean =>
+  Object.values(score).every((value) => Number.isFinite(value));
 const round = (value: number): string => String(Number(value.toPrecision(4)));

@@ -172,7 +172,8 @@ class FunctionUrls {
   async #admit(reply: FastifyReply, destination: Destination): Promise<void> {
     const { request } = reply;
     let counted: Promise<void> | undefined;
-    const countAnonymous = (): Promise<void> => (counted ??= this.#context.rates.countStranger(request));
+    const countAnonymous = (): Promise<void> =>
+      (counted ??= this.#context.rates.countUnauthenticated(request));
     const refuse = async (error: unknown): Promise<never> => {
       await countAnonymous();
       throw error;
@@ -182,7 +183,9 @@ class FunctionUrls {
     request.principal = isPublic
       ? null
       : await this.#authorize(reply, destination.tenant, countAnonymous).catch(refuse);
-    await (isPublic ? this.#context.rates.countPublicCall(request) : this.#context.rates.countKnown(request));
+    await (isPublic
+      ? this.#context.rates.countPublicCall(request)
+      : this.#context.rates.countAuthenticated(request));
   }
 
   async #authorize(reply: FastifyReply, tenant: string, mayWait: () => Promise<void>): Promise<Principal> {

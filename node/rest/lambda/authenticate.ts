@@ -2,13 +2,13 @@
 import { hash, subtle } from 'node:crypto';
 import type { FastifyRequest } from 'fastify';
 import { failureToError } from '../errors.ts';
-import type { BearerFault, Principal } from '../principal.ts';
+import type { Principal, TokenRejection } from '../principal.ts';
 import type { RouteContext } from '../routes/context.ts';
 import { LambdaError } from './errors.ts';
 import { invalidSignature, isSignedBy, parseSignature, type Service } from './sigv4.ts';
 
 const REMEDY = 'use credentials from "fsched token create --aws"';
-const FAULTS: Readonly<Record<Exclude<BearerFault, 'UNDECIDED'>, readonly [string, string]>> = {
+const FAULTS: Readonly<Record<Exclude<TokenRejection, 'UNDECIDED'>, readonly [string, string]>> = {
   UNKNOWN_TOKEN: ['UnrecognizedClientException', `this cluster did not issue the access key; ${REMEDY}`],
   REVOKED: ['UnrecognizedClientException', `the access key's token was revoked; ${REMEDY}`],
   EXPIRED: [

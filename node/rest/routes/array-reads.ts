@@ -1,8 +1,8 @@
 /** Requests that read arrays: list, status, items and results. */
 import type { FastifyRequest } from 'fastify';
-import { type ArrayView, isFinished } from '../../arrays/view.ts';
 import { pause } from '../../lib/pause.ts';
 import { unknownArray } from '../../master/arrays/context.ts';
+import { type ArrayView, isFinished } from '../../state/array-view.ts';
 import type { RestBackend, RunView } from '../backend.ts';
 import { ApiError, unwrap } from '../errors.ts';
 import {

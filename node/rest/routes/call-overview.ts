@@ -103,7 +103,7 @@ export function callOverviewRoutes(app: App, { backend }: RouteContext): void {
     url: '/instances/:instance_id',
     config: {
       scope: 'operate',
-      ofTenants: true,
+      isTenantScoped: true,
       subject: ({ params }) => (params as Static<typeof InstanceParams>).instance_id,
     },
     schema: {

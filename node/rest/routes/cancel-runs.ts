@@ -4,7 +4,7 @@ import { RunId } from '../../../protocols/schema/fields.ts';
 import { unwrap } from '../errors.ts';
 import { masterErrors, Refusal } from '../schemas/fields.ts';
 import { Result } from '../schemas/run-result.ts';
-import { type Reach, reachOf, sees } from '../tenancy.ts';
+import { reachOf, sees, type TenantAccess } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 import { missingRun } from './runs.ts';
 
@@ -31,7 +31,7 @@ const CancelAnswer = Type.Object(
 );
 
 export function cancelRoutes(app: App, { backend }: RouteContext): void {
-  async function cancel(id: string, reach: Reach): Promise<Static<typeof Outcome>> {
+  async function cancel(id: string, reach: TenantAccess): Promise<Static<typeof Outcome>> {
     const run = await backend.knownRun(id);
     if (run === null || !sees(reach, run.spec))
       return { run_id: id, ...missingRun(backend, reach, id).toJSON() };

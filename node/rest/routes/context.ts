@@ -5,7 +5,7 @@ import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import type { FastifyBaseLogger, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Clock } from '../../lib/ports.ts';
-import type { DoorDependencies } from '../auth.ts';
+import type { AuthDependencies } from '../auth.ts';
 import type { RestBackend } from '../backend.ts';
 import type { ConnectionShares } from '../connection-shares.ts';
 import { ApiError } from '../errors.ts';
@@ -35,7 +35,7 @@ declare module 'fastify' {
     /** The response is the same for all callers and host names, so authentication is skipped. */
     readonly isPublic?: boolean;
     /** The route affects only the caller's tenant, so a token that is restricted to a tenant may use it. */
-    readonly ofTenants?: boolean;
+    readonly isTenantScoped?: boolean;
     /** Describes the target of an audited request, briefly and without secrets. */
     readonly subject?: (request: FastifyRequest) => string;
   }
@@ -55,7 +55,7 @@ export type App = FastifyInstance<
   TypeBoxTypeProvider
 >;
 
-export interface RouteContext extends Pick<DoorDependencies, 'senderOf' | 'localUser'> {
+export interface RouteContext extends Pick<AuthDependencies, 'senderOf' | 'localUser'> {
   readonly options: RestOptions;
   readonly backend: RestBackend;
   readonly metrics: RestMetrics;
@@ -95,7 +95,7 @@ export function idempotencyKey(request: FastifyRequest): string | null {
 }
 
 /** The wait in ms that `Prefer: respond-async` requests (RFC 7240). Null means wait until the run has finished. */
-export function patienceOf({ headers }: FastifyRequest): number | null {
+export function preferredWaitMs({ headers }: FastifyRequest): number | null {
   const preferences = [headers.prefer ?? []].flat().flatMap((each) => each.toLowerCase().split(/\s*[,;]\s*/));
   if (!preferences.includes('respond-async')) return null;
   const wait = preferences.find((each) => /^wait=\d{1,5}$/.test(each));

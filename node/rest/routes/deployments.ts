@@ -14,7 +14,7 @@ import { DeployAnswer, DeployProgress, PlanAnswer, presentDeployment } from '../
 import { masterErrors } from '../schemas/fields.ts';
 import { qualify, reachOf } from '../tenancy.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
-import { type App, idempotencyKey, patienceOf, type RouteContext } from './context.ts';
+import { type App, idempotencyKey, preferredWaitMs, type RouteContext } from './context.ts';
 
 export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: RouteContext): void {
   const config = { repeatable: true, scope: 'submit', waitsFor: () => 'POST /functions' } as const;
@@ -27,7 +27,7 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
 
   async function deploy(version: VersionRequest, request: FastifyRequest, reply: FastifyReply) {
     const key = idempotencyKey(request) ?? request.id;
-    const preferredMs = patienceOf(request);
+    const preferredMs = preferredWaitMs(request);
     const outcome = unwrap(await backend.deploy(version, key, limitWait(request, preferredMs, clock)));
     if (!('stage' in outcome)) return presentDeployment(outcome, functionUrlOf);
     if (preferredMs === null) return redirectToWait(reply, outcome.runId);

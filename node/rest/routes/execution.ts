@@ -34,13 +34,13 @@ import { toRunOptions } from '../schemas/run-options.ts';
 import { presentResult } from '../schemas/run-result.ts';
 import { toSecrets } from '../schemas/secrets.ts';
 import { presentBestTime } from '../schemas/tasks.ts';
-import { type Reach, reachOf } from '../tenancy.ts';
+import { reachOf, type TenantAccess } from '../tenancy.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
 import {
   type App,
   clientSignal,
   idempotencyKey,
-  patienceOf,
+  preferredWaitMs,
   type RouteContext,
   waitsWith,
 } from './context.ts';
@@ -76,7 +76,7 @@ function toRequest(
 export const toSubmission = (
   body: SubmitBodyJson,
   text: string,
-  { own: tenant, within }: Reach,
+  { own: tenant, within }: TenantAccess,
   nowMs: number,
 ): Omit<SubmitRequest, 'idempotencyKey'> => ({
   tenant,
@@ -144,7 +144,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
         ...(request.body.race && { race: true as const }),
         ...(request.body.unmeasured && { unmeasured: true }),
       };
-      const preferredMs = patienceOf(request);
+      const preferredMs = preferredWaitMs(request);
       const outcome = unwrap(
         await backend.run(asked, clientSignal(reply), limitWait(request, preferredMs, clock)),
       );
@@ -184,7 +184,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
         profiler: request.body.profiler ?? 'auto',
         executions: request.body.executions ?? null,
       };
-      const preferredMs = patienceOf(request);
+      const preferredMs = preferredWaitMs(request);
       const answer = await benchmarks.poll(
         JSON.stringify([asked.within, asked.idempotencyKey, request.bodyText]),
         (signal) => backend.benchmark(asked, signal),

@@ -13,7 +13,7 @@ import { Accepted } from '../schemas/execution.ts';
 import { masterErrors, toMs } from '../schemas/fields.ts';
 import { qualify, reachOf } from '../tenancy.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
-import { type App, clientSignal, idempotencyKey, patienceOf, type RouteContext } from './context.ts';
+import { type App, clientSignal, idempotencyKey, preferredWaitMs, type RouteContext } from './context.ts';
 import { accept } from './execution.ts';
 
 type InvokeRequest = FastifyRequest<{
@@ -28,7 +28,7 @@ function needsRun(request: FastifyRequest): boolean {
   const { headers } = request;
   const { durable = false, max_slowdown, time_limit_seconds } = request.query as Record<string, unknown>;
   if ((headers['idempotency-key'] ?? max_slowdown ?? time_limit_seconds) !== undefined) return true;
-  return String(durable) !== 'false' || (headers.prefer !== undefined && patienceOf(request) !== null);
+  return String(durable) !== 'false' || (headers.prefer !== undefined && preferredWaitMs(request) !== null);
 }
 
 export function invokeRoutes(app: App, context: RouteContext & { readonly newKey: () => string }): void {
@@ -114,7 +114,7 @@ async function invokeDurably(
   });
   const { id } = unwrap(submitted).spec;
   reply.header('fsched-run-id', id);
-  const preferredMs = patienceOf(request);
+  const preferredMs = preferredWaitMs(request);
   const { run, value } = unwrap(
     await backend.awaitRun(id, limitWait(request, preferredMs, clock), clientSignal(reply)),
   );

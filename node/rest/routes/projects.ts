@@ -19,7 +19,7 @@ import {
 } from '../schemas/projects.ts';
 import { qualify, reachOf, sees } from '../tenancy.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
-import { type App, idempotencyKey, patienceOf, type RouteContext } from './context.ts';
+import { type App, idempotencyKey, preferredWaitMs, type RouteContext } from './context.ts';
 
 const tags = ['projects'];
 
@@ -105,7 +105,7 @@ export function projectRoutes(app: App, context: RouteContext): void {
       const audit =
         wanted.functions.some(({ alias }) => alias !== null) && authorizeAliases(request, owner.name);
       const key = idempotencyKey(request) ?? request.id;
-      const preferredMs = patienceOf(request);
+      const preferredMs = preferredWaitMs(request);
       const waitMs = limitWait(request, preferredMs, clock);
       const outcome = unwrap(
         await backend.deployProject({ ...wanted, ...(audit && { audit }) }, key, waitMs),

@@ -3,7 +3,7 @@
 import { pipeline } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import type { Run } from '../../../protocols/schema/run.ts';
-import { expiredRun } from '../../history/lookup.ts';
+import { expiredRun } from '../../store/history/lookup.ts';
 import type { RestBackend } from '../backend.ts';
 import { ApiError, failureToError, unwrap } from '../errors.ts';
 import { HEARTBEAT_MS } from '../event-streams.ts';
@@ -13,7 +13,7 @@ import { masterErrors, RawBody } from '../schemas/fields.ts';
 import { readPage } from '../schemas/pages.ts';
 import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
 import { OutputQuery, presentRuns, RunList, RunParams, RunQuery } from '../schemas/runs.ts';
-import { qualify, type Reach, reachOf, sees } from '../tenancy.ts';
+import { qualify, reachOf, sees, type TenantAccess } from '../tenancy.ts';
 import { limitWait } from '../wait-limit.ts';
 import { type App, clientSignal, type RouteContext, waitsWith } from './context.ts';
 
@@ -22,7 +22,7 @@ const MIN_HEARTBEAT_MS = 250;
 const unknownRun = (id: string) => new ApiError('NOT_FOUND', `there is no run "${id}"; GET /runs lists them`);
 
 /** Only a caller who could have seen a run learns that it has expired. */
-export function missingRun(backend: RestBackend, reach: Reach, id: string): ApiError {
+export function missingRun(backend: RestBackend, reach: TenantAccess, id: string): ApiError {
   const tenant = backend.expiredIn(id);
   return tenant !== null && sees(reach, { tenant }) ? failureToError(expiredRun(id)) : unknownRun(id);
 }

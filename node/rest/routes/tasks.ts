@@ -120,7 +120,7 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
     url: '/tasks/:task_id/limits',
     config: {
       scope: 'operate',
-      ofTenants: true,
+      isTenantScoped: true,
       subject: ({ params }) => (params as Static<typeof TaskParams>).task_id,
     },
     schema: {
@@ -149,7 +149,7 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
     url: '/tasks/:task_id',
     config: {
       scope: 'operate',
-      ofTenants: true,
+      isTenantScoped: true,
       subject: ({ params }) => (params as Static<typeof TaskParams>).task_id,
     },
     schema: {

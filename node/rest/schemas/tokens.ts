@@ -11,7 +11,7 @@ import {
   TOKEN_STATES,
   TokenId,
 } from '../../../protocols/schema/token.ts';
-import type { KnownToken, MadeToken } from '../../master/access/token-service.ts';
+import type { IssuedToken, TokenView } from '../../master/access/token-service.ts';
 import { jsonOf, jsonProperties, toJson } from '../json.ts';
 import { named, TIMESTAMP_PATTERN } from './fields.ts';
 import { PageQuery, pageOf, pageProperties } from './pages.ts';
@@ -140,7 +140,7 @@ export const TokenList = Type.Object(
   },
 );
 
-export function presentToken(known: KnownToken): TokenJson {
+export function presentToken(known: TokenView): TokenJson {
   const { id, name, createdAtMs, createdBy, expiresAtMs, revokedAtMs } = known.token;
   const { role, uses, used } = known.kind === 'join' ? known.token : { role: null, uses: null, used: null };
   const accessKey = known.kind === 'api' ? known.token.accessKey : undefined;
@@ -159,7 +159,7 @@ export function presentToken(known: KnownToken): TokenJson {
   };
 }
 
-export const presentMade = (made: MadeToken): MadeTokenJson => ({
+export const presentMade = (made: IssuedToken): MadeTokenJson => ({
   ...presentToken(made),
   token: made.text,
   ...(made.accessKey && {

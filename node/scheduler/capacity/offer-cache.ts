@@ -16,7 +16,7 @@ import { offersOf } from './offers.ts';
 const ENDING_MS = 10_000;
 
 export interface OfferCacheDependencies {
-  readonly stateStore: Pick<StateStore, 'lent' | 'instances' | 'member' | 'members' | 'isDrained'>;
+  readonly stateStore: Pick<StateStore, 'allocated' | 'instances' | 'member' | 'members' | 'isDrained'>;
   readonly statusCache: {
     get(node: NodeId): { readonly notice: CapacityNotice; readonly receivedAtMs: number } | undefined;
     fresh(withinMs: number): readonly CapacityNotice[];
@@ -54,7 +54,7 @@ export class OfferCache {
     const { stateStore, statusCache, clock, pending, measured } = this.#deps;
     const silence = this.#silenceMs();
     const allocated = [
-      stateStore.lent,
+      stateStore.allocated,
       stateStore.instances.allocated,
       pending,
       this.#allocatedToEnding,

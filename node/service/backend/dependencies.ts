@@ -1,13 +1,12 @@
 /** What the REST backend uses of the rest of the daemon. */
 
 import type { ModelHost } from '../../../predictor/model-host.ts';
-import type { BlobShelf } from '../../../protocols/blob/index.ts';
+import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
 import type { Member } from '../../../protocols/schema/member.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Consensus } from '../../consensus/types.ts';
-import type { Room } from '../../disk/reserve.ts';
-import type { RunHistory } from '../../history/run-history.ts';
+import type { DiskStatus } from '../../disk/reserve.ts';
 import type { DirectInvocations } from '../../invoke/types.ts';
 import type { Clock } from '../../lib/ports.ts';
 import type { Signal } from '../../lib/signal.ts';
@@ -17,6 +16,7 @@ import type { BlobStatistics, EventFeed } from '../../rest/backend.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';
 import type { BlobSync } from '../../store/blobs/blob-sync.ts';
+import type { RunHistory } from '../../store/history/run-history.ts';
 import type { BackupDependencies } from '../backup.ts';
 import type { ClusterViewDependencies } from '../cluster-view.ts';
 import type { RunWatch } from '../run-watch.ts';
@@ -38,8 +38,8 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
   readonly stateStore: StateStore;
   readonly history: RunHistory;
   readonly mesh: Pick<Mesh, 'id' | 'peers' | 'duplicatePeers' | 'openHttp' | 'join' | 'call'>;
-  readonly shelf: Pick<BlobShelf, 'open'>;
-  readonly keeper: BlobSync;
+  readonly blobStore: Pick<BlobTransferStore, 'open'>;
+  readonly blobSync: BlobSync;
   readonly blobStatistics: () => BlobStatistics;
   readonly watch: RunWatch;
   readonly events: EventFeed;
@@ -55,7 +55,7 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
   readonly troubles: () => readonly string[];
   readonly limits?: () => LimitStatus | null;
   /** Free space on the node's disk, or null until it has been measured. */
-  readonly room: () => Room | null;
+  readonly room: () => DiskStatus | null;
   /** Numbers of cold and warm starts on this node. */
   readonly starts: () => Readonly<Record<'cold' | 'warm', number>>;
   /** How this node enforces cache partitions. */

@@ -4,12 +4,12 @@ import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Mode, Output, ReturnValue, Run } from '../../../protocols/schema/run.ts';
-import { expiredRun } from '../../history/lookup.ts';
 import type { Cancel } from '../../lib/ports.ts';
 import type { RunRequest, SubmitRequest } from '../../master/requests.ts';
-import { receiptOf } from '../../master/sizing/slowdown-estimate.ts';
+import { estimateSlowdown } from '../../master/sizing/slowdown-estimate.ts';
 import type { RestBackend, RunFilter, RunPage, RunProgress, RunView } from '../../rest/backend.ts';
 import { failureToError } from '../../rest/errors.ts';
+import { expiredRun } from '../../store/history/lookup.ts';
 import { progressOf } from '../events/run-progress.ts';
 import { listRuns } from '../run-list.ts';
 import { RunOutput, readOutput } from '../run-output.ts';
@@ -20,10 +20,10 @@ type RunAnswer = { readonly mode: 'INOP' } | { readonly mode: Mode; readonly vie
 
 /** Fetches the blob from another node if necessary. */
 async function openBlob(deps: BackendDependencies, sha256: string): Promise<Answer<Readable>> {
-  const blob = (await deps.keeper.ensure(sha256)) ? await deps.shelf.open(sha256) : null;
+  const blob = (await deps.blobSync.ensure(sha256)) ? await deps.blobStore.open(sha256) : null;
   return blob
     ? succeed(blob.content)
-    : fail({ code: 'UNAVAILABLE', message: `${deps.keeper.whyUnavailable(sha256)}; try again later` });
+    : fail({ code: 'UNAVAILABLE', message: `${deps.blobSync.whyUnavailable(sha256)}; try again later` });
 }
 
 type RunsBackend = Pick<
@@ -75,7 +75,10 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
         code: 'UNAVAILABLE',
         message: `run ${run.spec.id} has finished, but no reachable node has its output; try again later`,
       });
-    const estimate = receiptOf(run, (cache) => deps.master()?.planner.expectedWhereRun(run, cache)?.believed);
+    const estimate = estimateSlowdown(
+      run,
+      (cache) => deps.master()?.planner.expectedWhereRun(run, cache)?.believed,
+    );
     const sizeFrom = deps.stateStore.task(run.spec.taskId)?.settings?.sizeFrom;
     const value = result.value && (await readValue(result.value));
     return { run, functionName, stdout, stderr, receipt: estimate, value, sizeFrom };
@@ -92,7 +95,7 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
   }
 
   function read(output: Output): Promise<Uint8Array | null> {
-    return readOutput(output, deps.shelf, (sha256) => deps.keeper.ensure(sha256));
+    return readOutput(output, deps.blobStore, (sha256) => deps.blobSync.ensure(sha256));
   }
 
   return {

@@ -78,7 +78,7 @@ export class EventLog implements EventFeed {
     return { events: [...missed, ...wanted], upTo };
   }
 
-  onNews(listener: () => void): Cancel {
+  onEvents(listener: () => void): Cancel {
     return this.#appended.on(listener);
   }
 

@@ -25,18 +25,18 @@ const truncate = (text: string): string => text.slice(0, MAX_REASON_LENGTH);
 export function eventOf(
   command: Command,
   result: ApplyResult,
-  { index, wasKnown, former }: Applied,
+  { index, wasKnown, removed }: Applied,
   context: EventContext,
 ): ClusterEvent | null {
   if (!result.ok || wasKnown) return null;
-  const body = bodyOf(command, result, former, context);
+  const body = bodyOf(command, result, removed, context);
   return body && { id: index, atMs: timeOf(command), ...body };
 }
 
 function bodyOf(
   command: Command,
   result: Extract<ApplyResult, { ok: true }>,
-  former: Applied['former'],
+  former: Applied['removed'],
   context: EventContext,
 ): EventBody | null {
   const { stateStore } = context;

@@ -70,7 +70,7 @@ export class Gossiper {
     this.#publishedAtMs = clock.monotonicMs();
     this.#sequence += 1;
     const notice = { ...self.capacity(), sequence: this.#sequence };
-    statusCache.hear(notice);
+    statusCache.receive(notice);
     mesh.publishCapacity(notice);
     this.#publishDigest();
   }

@@ -74,7 +74,7 @@ export class KeySync {
     return { type: 'ok' };
   }
 
-  give(to: NodeId, id: KeyId): ControlResponse {
+  handleRequest(to: NodeId, id: KeyId): ControlResponse {
     const key = this.#mayHold(to) ? this.#deps.keys.key(id) : null;
     return key === null ? REFUSED : { type: 'cluster-key', key };
   }

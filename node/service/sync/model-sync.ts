@@ -5,7 +5,7 @@
  */
 import { buffer } from 'node:stream/consumers';
 import type { ModelHost } from '../../../predictor/model-host.ts';
-import type { BlobShelf } from '../../../protocols/blob/index.ts';
+import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import { type ModelVersion, SHIPPED_VERSION } from '../../../protocols/schema/model.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { type BackOffRange, backOff } from '../../lib/back-off.ts';
@@ -18,8 +18,8 @@ const RETRY: BackOffRange = { firstMs: 1_000, longestMs: 60_000 };
 
 export interface ModelSyncDependencies {
   readonly stateStore: StateStore;
-  readonly keeper: Pick<BlobSync, 'ensure'>;
-  readonly shelf: Pick<BlobShelf, 'open'> & {
+  readonly blobSync: Pick<BlobSync, 'ensure'>;
+  readonly blobStore: Pick<BlobTransferStore, 'open'> & {
     /** Deletes the blob and returns false if it is corrupt. */
     verify(sha256: string): Promise<boolean>;
   };
@@ -116,7 +116,7 @@ export class ModelSync {
       const weights = await this.#weights(model);
       if (!weights) return fail('no member provided its file');
       const loaded = outcomeOf(host.load(version, weights), host, version);
-      if (!loaded.ok) await this.#deps.shelf.verify(model.sha256);
+      if (!loaded.ok) await this.#deps.blobStore.verify(model.sha256);
       return loaded;
     } catch (error) {
       logger.error({ err: error, version }, 'model could not be loaded');
@@ -125,8 +125,8 @@ export class ModelSync {
   }
 
   async #weights({ sha256 }: ModelVersion): Promise<Uint8Array | null> {
-    if (!(await this.#deps.keeper.ensure(sha256))) return null;
-    const opened = await this.#deps.shelf.open(sha256);
+    if (!(await this.#deps.blobSync.ensure(sha256))) return null;
+    const opened = await this.#deps.blobStore.open(sha256);
     return opened && (await buffer(opened.content));
   }
 

@@ -2,7 +2,7 @@
 import { mkdir, open, readdir, rm, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import type { BlobShelf, IngestFailure, WritableBlobStore } from '../../../protocols/blob/index.ts';
+import type { BlobTransferStore, IngestFailure, WritableBlobStore } from '../../../protocols/blob/index.ts';
 import { MAX_OUTPUT_BYTES } from '../../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { isFull } from '../../disk/space.ts';
@@ -27,7 +27,7 @@ export interface BlobStoreDependencies {
 
 const TEMPORARY_PREFIX = 'incoming-';
 
-export class BlobStore implements BlobShelf, WritableBlobStore, AsyncDisposable {
+export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDisposable {
   readonly #directory: string;
   readonly #clock: Clock;
   readonly #random: Random;

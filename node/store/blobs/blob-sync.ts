@@ -10,12 +10,12 @@ import type { Segment } from '../../../protocols/schema/archive.ts';
 import { QUORUM, usesVoters } from '../../../protocols/schema/blob-storage.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import type { Configuration, NodeId } from '../../consensus/types.ts';
-import { ArchiveUnavailableError } from '../../history/lookup.ts';
-import { loadSegment } from '../../history/segment-reader.ts';
 import { pause } from '../../lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import { runBlobs } from '../../state/blobs.ts';
 import type { StateStore } from '../../state/state-store.ts';
+import { ArchiveUnavailableError } from '../history/lookup.ts';
+import { loadSegment } from '../history/segment-reader.ts';
 import type { BlobBackend, FetchResult } from './backend.ts';
 import type { BlobStore } from './blob-store.ts';
 import type { Buckets } from './buckets.ts';
@@ -141,7 +141,7 @@ export class BlobSync {
     if (!segment.hasBlobs) return [];
     const ensureBlob = (sha256: string) => this.ensure(sha256, segment.size);
     return (
-      (await loadSegment(segment, { shelf: this.#deps.blobStore, ensureBlob }))?.flatMap(runBlobs) ?? null
+      (await loadSegment(segment, { blobStore: this.#deps.blobStore, ensureBlob }))?.flatMap(runBlobs) ?? null
     );
   }
 

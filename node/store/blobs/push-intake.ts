@@ -20,7 +20,7 @@ export interface PushIntakeOptions {
 }
 
 export interface PushIntakeDependencies {
-  readonly keeper: Pick<BlobSync, 'named'>;
+  readonly blobSync: Pick<BlobSync, 'named'>;
   /** Whether `id` is the master. May wait briefly for this node to learn of a new master. */
   readonly isMaster: (id: NodeId) => Promise<boolean>;
   readonly clock: Clock;
@@ -86,7 +86,7 @@ export class PushIntake implements PushGate {
 
   /** Stops counting blobs that were committed, or that are old enough for garbage collection. */
   #forget(): void {
-    const named = this.#deps.keeper.named();
+    const named = this.#deps.blobSync.named();
     const before = this.#deps.clock.monotonicMs() - UNREFERENCED_MS;
     for (const [sha256, { sinceMs, pushes }] of this.#uncommitted) {
       if (pushes === 0 && (named.has(sha256) || sinceMs < before)) this.#uncommitted.delete(sha256);

@@ -130,7 +130,7 @@ export class DiskWatch {
   }
 
   /** A health warning for the operator, or null. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     const unknown = [...this.#entries].filter(({ isUnknown }) => isUnknown).length;
     if (unknown === 0) return this.#shared.healthWarning;
     return `the disk usage of ${unknown} runs can't be counted, since find can't be started: check whether processes, descriptors or memory have run out`;

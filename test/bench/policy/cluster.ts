@@ -55,7 +55,7 @@ export async function startCluster(
 ) {
   const stateStore = new StateStore();
   let index = 0;
-  const commit = (command: Command) => stateStore.carryOut(command, ++index);
+  const commit = (command: Command) => stateStore.applyDecoded(command, ++index);
   for (const command of setUpCommands(server, jobs, functions, clock.nowMs()))
     assert.ok(commit(command).ok, command.type);
 
@@ -76,7 +76,7 @@ export async function startCluster(
   const gossip = (): void => {
     const capacity = describeCapacity(topologyOf(server), partitions);
     const cpus = server.domains * server.cores;
-    statusCache.hear(
+    statusCache.receive(
       noticeOf(NODE, {
         ...capacity,
         cpus,
@@ -96,7 +96,7 @@ export async function startCluster(
     ...common,
     vault: emptySecretService,
     slowdowns: (...run) => planner.slowdowns(...run),
-    waiting: (...run) => planner.expected(...run)?.waiting ?? 0,
+    memoryStallShare: (...run) => planner.expected(...run)?.waiting ?? 0,
     callCurve: (...block) => planner.callCurve(...block),
   });
   const scheduler = new SchedulingLoop(

@@ -125,7 +125,7 @@ export class Cluster {
       ...common,
       vault: emptySecretService,
       slowdowns: () => null,
-      waiting: () => 0,
+      memoryStallShare: () => 0,
     });
     this.scheduler = new SchedulingLoop(options, {
       ...common,
@@ -137,7 +137,7 @@ export class Cluster {
     this.#reportHandler = new ReportHandler({
       outputs: { take: async () => succeed(null) },
       ...common,
-      shelf: {
+      blobStore: {
         open: async () => null,
         ingest: async () => fail({ code: 'DISK', message: 'nothing is large here' }),
       },
@@ -252,9 +252,9 @@ export class Cluster {
     return fail({ code: 'UNREACHABLE', message: 'nobody is there' });
   };
 
-  #commit(command: Command): ReturnType<StateStore['carryOut']> {
+  #commit(command: Command): ReturnType<StateStore['applyDecoded']> {
     this.#applied += 1;
-    return this.#stateStore.carryOut(command, this.#applied);
+    return this.#stateStore.applyDecoded(command, this.#applied);
   }
 
   #onFinished(run: Run): void {

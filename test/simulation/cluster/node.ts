@@ -5,7 +5,6 @@
 
 import { ConsensusDriver } from '../../../node/consensus/driver.ts';
 import { deliverReport, deliverStarted, fetchChunk, RpcRouter } from '../../../node/daemon/rpc-router.ts';
-import { RunHistory } from '../../../node/history/run-history.ts';
 import { Invocations } from '../../../node/invoke/invocations.ts';
 import type { Logger, Random } from '../../../node/lib/ports.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
@@ -17,6 +16,7 @@ import { MasterLifecycle } from '../../../node/service/master-lifecycle.ts';
 import { RunWatch } from '../../../node/service/run-watch.ts';
 import { StateStore } from '../../../node/state/state-store.ts';
 import type { ApplyResult } from '../../../node/state/types.ts';
+import { RunHistory } from '../../../node/store/history/run-history.ts';
 import { Worker } from '../../../node/worker/worker.ts';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
@@ -26,7 +26,7 @@ import { noticeOf } from '../../builders/nouns.ts';
 import { CurveFitHost } from '../../support/curve-fit-host.ts';
 import { type MemoryDisk, MemoryLogStore } from '../../support/memory-log-store.ts';
 import { NO_IMAGES } from '../../support/no-images.ts';
-import { FakeLauncher } from '../../unit/worker/fakes.ts';
+import { FakeExecutor } from '../../unit/worker/fakes.ts';
 import type { Prng } from '../prng.ts';
 import { SimulatedHandlers } from './instances.ts';
 import type { Listener, Network } from './network.ts';
@@ -87,7 +87,7 @@ export class WholeNode implements Listener {
   readonly #world: World;
   readonly #store: MemoryLogStore;
   readonly #worker: Worker;
-  readonly #seat: MasterLifecycle;
+  readonly #masterLifecycle: MasterLifecycle;
   readonly #control: RpcRouter;
   readonly #startedAtMs: number;
   #sequence = 0;
@@ -136,7 +136,7 @@ export class WholeNode implements Listener {
         watch,
         history: new RunHistory({
           stateStore,
-          shelf: { open: async () => null },
+          blobStore: { open: async () => null },
           ensureBlob: async () => false,
         }),
         host: new CurveFitHost(),
@@ -150,23 +150,23 @@ export class WholeNode implements Listener {
         connectBroker: () => Promise.reject(new Error('the simulation has no broker')),
         readOutput: async () => null,
         eventOf: () => '',
-        shelf: {
+        blobStore: {
           path: () => '',
           open: async () => null,
           ingest: async () => fail({ code: 'DISK', message: 'nothing is large here' }),
         },
       });
-    this.#seat = new MasterLifecycle({
+    this.#masterLifecycle = new MasterLifecycle({
       consensus,
       watch,
-      onChange: () => this.tell(),
+      onChange: () => this.publishCapacity(),
       create,
       clock,
       logger,
     });
     this.programs = new SimulatedPrograms(id, clock, random, () => world.onPoison(id));
     this.handlers = new SimulatedHandlers(clock, random, world.onCallStart);
-    const launcher = Object.assign(new FakeLauncher(), { launchResident: this.handlers.launch });
+    const launcher = Object.assign(new FakeExecutor(), { launchResident: this.handlers.launch });
     launcher.launch = this.programs.launch;
     this.#worker = new Worker(
       {},
@@ -180,7 +180,7 @@ export class WholeNode implements Listener {
         instrument: () => fail('nothing is measured here'),
         partitions: new UnenforcedPartitions({ reason: 'simulated' }, { topology: TOPOLOGY }),
         taskFile: async () => '/file',
-        onChange: () => this.tell(),
+        onChange: () => this.publishCapacity(),
         deliverStarted: (notice) => void deliverStarted(notice, common),
         deliverReport: (report) => deliverReport(report, common),
       },
@@ -205,7 +205,7 @@ export class WholeNode implements Listener {
       master: () => this.master,
       worker: this.#worker,
       invocations: this.invocations,
-      keys: { keep: async () => refused, give: () => refused },
+      keys: { keep: async () => refused, handleRequest: () => refused },
       log: { level: 'silent' },
       meetTwin: () => {},
     });
@@ -218,15 +218,15 @@ export class WholeNode implements Listener {
     world.network.attach(node);
     node.clock.every(1, () => node.#syncNowAndThen());
     await node.consensus.start();
-    node.#seat.start();
+    node.#masterLifecycle.start();
     node.invocations.start();
-    node.clock.every(1000, () => node.tell());
-    node.tell();
+    node.clock.every(1000, () => node.publishCapacity());
+    node.publishCapacity();
     return node;
   }
 
   get master(): Master | null {
-    return this.#seat.master;
+    return this.#masterLifecycle.master;
   }
 
   get capacity() {
@@ -244,7 +244,7 @@ export class WholeNode implements Listener {
   }
 
   /** Publishes the node's capacity notice. */
-  tell(): void {
+  publishCapacity(): void {
     this.#sequence += 1;
     const { runs, domains } = this.#worker.capacity();
     const start = {

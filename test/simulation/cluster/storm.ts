@@ -109,7 +109,7 @@ class Cluster {
       gossip: (notice) => {
         for (const node of this.#nodes.values())
           this.#clock.after(this.#random.between(1, 300), () =>
-            node.clock.run(() => node.statusCache.hear(notice)),
+            node.clock.run(() => node.statusCache.receive(notice)),
           );
       },
       onPoison: (id) => {

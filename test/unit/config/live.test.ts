@@ -7,13 +7,13 @@ const START = defaultsOf({}, { name: 'host', homeDirectory: '/home/me', memoryBy
 
 test('a running node applies reloadable options and lists those that need a restart', () => {
   const live = new LiveConfig(START);
-  const { now } = live;
+  const { current } = live;
   const next = { ...START, queueLimit: 5, listen: ['/ip4/0.0.0.0/tcp/1'], rest: { ...START.rest } };
-  assert.deepEqual(live.take(next), { changed: { queueLimit: 5 }, needRestart: ['listen'] });
+  assert.deepEqual(live.apply(next), { changed: { queueLimit: 5 }, needRestart: ['listen'] });
   assert.deepEqual(
-    [now.queueLimit, now.listen],
+    [current.queueLimit, current.listen],
     [5, START.listen],
     'an existing reference sees the new values',
   );
-  assert.deepEqual(live.take(START), { changed: { queueLimit: START.queueLimit }, needRestart: [] });
+  assert.deepEqual(live.apply(START), { changed: { queueLimit: START.queueLimit }, needRestart: [] });
 });

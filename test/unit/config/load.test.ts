@@ -218,13 +218,19 @@ describe('loadConfig', () => {
   });
 
   test('formats each default as a user would write it', () => {
-    const told = Object.fromEntries(NODE_OPTIONS.map((option) => [option.key, option.default]));
+    const shownDefaults = Object.fromEntries(NODE_OPTIONS.map((option) => [option.key, option.default]));
     assert.deepEqual(
-      [told.rest, told.maxUploadBytes, told.outputLimitBytes, told.timeLimitMs, told.heartbeatMs],
+      [
+        shownDefaults.rest,
+        shownDefaults.maxUploadBytes,
+        shownDefaults.outputLimitBytes,
+        shownDefaults.timeLimitMs,
+        shownDefaults.heartbeatMs,
+      ],
       ['127.0.0.1:8200', '256MiB', '1MiB', '60s', '100ms'],
     );
     assert.deepEqual(
-      [told.join, told.apiTokenFile, told.cpuLimit, told.voters],
+      [shownDefaults.join, shownDefaults.apiTokenFile, shownDefaults.cpuLimit, shownDefaults.voters],
       [null, 'DATA-DIR/api-token', 'none', '5'],
     );
   });

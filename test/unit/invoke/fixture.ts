@@ -22,7 +22,7 @@ import { FakeResident } from '../../support/fake-resident.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
 import { NODE_A, NODE_B, notice, setUp } from '../master/runs/scheduling-fixture.ts';
 import { spec } from '../state/fixtures.ts';
-import { FakeLauncher } from '../worker/fakes.ts';
+import { FakeExecutor } from '../worker/fakes.ts';
 
 export const MIB = 1024 ** 2;
 
@@ -36,7 +36,7 @@ export function cluster(tasks: Task[], { cpus = 2, ids = [NODE_A, NODE_B], level
   const silent = new Set<string>();
   clock.every(1000, () => {
     for (const each of notices)
-      if (!silent.has(each.node)) statusCache.hear({ ...each, sequence: clock.monotonicMs() });
+      if (!silent.has(each.node)) statusCache.receive({ ...each, sequence: clock.monotonicMs() });
   });
   const state = { hasMaster: true, commits: 0, running: 0, peak: 0, started: 0, ids: 0 };
   const machine = { fetchMs: 0, loadMs: 20, memoryBytes: 64 * 1024 * MIB, processBytes: 10 * MIB };
@@ -120,7 +120,7 @@ export function cluster(tasks: Task[], { cpus = 2, ids = [NODE_A, NODE_B], level
 
   const topology = { domains: [{ id: 0, cpus: [...Array(cpus).keys()], ways: 16, wayBytes: 1 }] };
   const nodes: Invocations[] = ids.map((id) => {
-    const launcher = Object.assign(new FakeLauncher(), {
+    const launcher = Object.assign(new FakeExecutor(), {
       launchResident: launchOn(id),
       readMemory: () => ({
         totalBytes: machine.memoryBytes,

@@ -31,7 +31,7 @@ function setUp(level = 2) {
     statusCache: { get: () => undefined },
     ensureBlob: async () => false,
     mesh: { fetchBlob: () => assert.fail() },
-    shelf: {
+    blobStore: {
       ingest: async () => succeed(blob(++cluster.uploads)),
       open: async () => ({ size: 60, content: Readable.from([]) }),
     },

@@ -15,63 +15,75 @@ function setUp() {
   const warnings: string[] = [];
   const logger = { ...silentLogger, warn: (_fields: object, message: string) => warnings.push(message) };
   const statusCache = new NodeStatusCache({ clock, logger });
-  const hear = (changes: Partial<CapacityNotice>): boolean => statusCache.hear(noticeOf('a', changes));
-  return { statusCache, clock, hear, warnings };
+  const receive = (changes: Partial<CapacityNotice>): boolean => statusCache.receive(noticeOf('a', changes));
+  return { statusCache, clock, receive, warnings };
 }
 
 test('a notice is accepted only if it is newer than the stored one', () => {
-  const { statusCache, hear } = setUp();
-  assert.equal(hear({ sequence: 5, startedAtMs: 100 }), true);
-  assert.equal(hear({ sequence: 4, startedAtMs: 100 }), false);
-  assert.equal(hear({ sequence: 5, startedAtMs: 100 }), false);
-  assert.equal(hear({ sequence: 1, startedAtMs: 200 }), true, 'a restart');
-  assert.equal(hear({ sequence: 9, startedAtMs: 100 }), false, 'of the start before');
+  const { statusCache, receive } = setUp();
+  assert.equal(receive({ sequence: 5, startedAtMs: 100 }), true);
+  assert.equal(receive({ sequence: 4, startedAtMs: 100 }), false);
+  assert.equal(receive({ sequence: 5, startedAtMs: 100 }), false);
+  assert.equal(receive({ sequence: 1, startedAtMs: 200 }), true, 'a restart');
+  assert.equal(receive({ sequence: 9, startedAtMs: 100 }), false, 'of the start before');
   assert.equal(statusCache.get('a')?.notice.startedAtMs, 200);
 });
 
 test('replayed notices do not make a silent node appear alive', () => {
-  const { statusCache, clock, hear } = setUp();
-  hear({ sequence: 9, startedAtMs: 100 });
-  hear({ sequence: 3, startedAtMs: 200 });
+  const { statusCache, clock, receive } = setUp();
+  receive({ sequence: 9, startedAtMs: 100 });
+  receive({ sequence: 3, startedAtMs: 200 });
   clock.advance(60_000);
-  assert.equal(hear({ sequence: 3, startedAtMs: 200 }), false, 'its last word');
-  assert.equal(hear({ sequence: 2, startedAtMs: 200 }), false);
-  assert.equal(hear({ sequence: 9, startedAtMs: 100 }), false, 'a start that is over');
+  assert.equal(receive({ sequence: 3, startedAtMs: 200 }), false, 'its last word');
+  assert.equal(receive({ sequence: 2, startedAtMs: 200 }), false);
+  assert.equal(receive({ sequence: 9, startedAtMs: 100 }), false, 'a start that is over');
   assert.deepEqual(statusCache.fresh(5_000), []);
 });
 
 test('a notice with a far-future start time blocks later notices for only a few seconds', () => {
-  const { statusCache, clock, hear } = setUp();
-  assert.equal(hear({ sequence: FAR, startedAtMs: FAR_FUTURE }), true);
-  assert.equal(hear({ sequence: 1, startedAtMs: 300 }), false);
+  const { statusCache, clock, receive } = setUp();
+  assert.equal(receive({ sequence: FAR, startedAtMs: FAR_FUTURE }), true);
+  assert.equal(receive({ sequence: 1, startedAtMs: 300 }), false);
   clock.advance(5_001);
-  assert.equal(hear({ sequence: 1, startedAtMs: 300 }), true, 'its clock may have been set back');
-  assert.equal(hear({ sequence: 2, startedAtMs: 300 }), true);
-  assert.equal(hear({ sequence: FAR, startedAtMs: FAR_FUTURE }), false, 'that start is over');
+  assert.equal(receive({ sequence: 1, startedAtMs: 300 }), true, 'its clock may have been set back');
+  assert.equal(receive({ sequence: 2, startedAtMs: 300 }), true);
+  assert.equal(receive({ sequence: FAR, startedAtMs: FAR_FUTURE }), false, 'that start is over');
   assert.equal(statusCache.get('a')?.notice.sequence, 2);
 });
 
 test('a hardware change without a restart is rejected and logged once', () => {
-  const { statusCache, hear, warnings } = setUp();
-  hear({ sequence: 1, domains: [domainOf({ ways: 16 })] });
+  const { statusCache, receive, warnings } = setUp();
+  receive({ sequence: 1, domains: [domainOf({ ways: 16 })] });
   for (const [sequence, domain] of [
     domainOf({ ways: 64 }),
     domainOf({ wayBytes: 2 ** 40 }),
     domainOf({ cpus: [0, 1, 2, 3] }),
     domainOf({ id: 7 }),
   ].entries()) {
-    assert.equal(hear({ sequence: 2 + sequence, domains: [domain] }), false, JSON.stringify(domain));
+    assert.equal(receive({ sequence: 2 + sequence, domains: [domain] }), false, JSON.stringify(domain));
   }
-  assert.equal(hear({ sequence: 9, domains: [domainOf(), domainOf({ id: 1 })] }), false, 'one more domain');
+  assert.equal(
+    receive({ sequence: 9, domains: [domainOf(), domainOf({ id: 1 })] }),
+    false,
+    'one more domain',
+  );
   assert.equal(warnings.length, 1);
-  assert.equal(hear({ sequence: 10, domains: [domainOf({ freeWays: 3 })] }), true, 'what changes may change');
-  assert.equal(hear({ sequence: 1, startedAtMs: 999, domains: [domainOf({ ways: 64 })] }), true, 'a restart');
+  assert.equal(
+    receive({ sequence: 10, domains: [domainOf({ freeWays: 3 })] }),
+    true,
+    'what changes may change',
+  );
+  assert.equal(
+    receive({ sequence: 1, startedAtMs: 999, domains: [domainOf({ ways: 64 })] }),
+    true,
+    'a restart',
+  );
   assert.equal(statusCache.get('a')?.notice.domains[0]?.ways, 64);
 });
 
 test('the notice of a removed member is discarded', () => {
-  const { statusCache, hear } = setUp();
-  hear({ sequence: 5 });
+  const { statusCache, receive } = setUp();
+  receive({ sequence: 5 });
   statusCache.forget('a');
   assert.deepEqual([statusCache.get('a'), statusCache.fresh(5_000)], [undefined, []]);
 });

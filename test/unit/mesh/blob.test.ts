@@ -13,10 +13,10 @@ test('a 64 MiB blob arrives unchanged after a push and a fetch', async () => {
   await using fleet = await Fleet.of(3);
   await fleet.form();
   const [a, b, c] = [fleet.at(0), fleet.at(1), fleet.at(2)];
-  const sha256 = a.shelf.add(randomBytes(64 * MEBIBYTE));
+  const sha256 = a.blobStore.add(randomBytes(64 * MEBIBYTE));
   assert.deepEqual(await a.mesh.pushBlob(b.mesh.id, sha256), { ok: true, value: undefined });
   assert.deepEqual(await c.mesh.fetchBlob(b.mesh.id, sha256, 64 * MEBIBYTE), { ok: true, value: undefined });
-  const bytes = c.shelf.blobs.get(sha256) ?? new Uint8Array();
+  const bytes = c.blobStore.blobs.get(sha256) ?? new Uint8Array();
   assert.equal(createHash('sha256').update(bytes).digest('hex'), sha256);
 });
 
@@ -24,11 +24,11 @@ test('a receiver that is slower than the sender receives the whole blob', async 
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
-  const sha256 = a.shelf.add(randomBytes(24 * MEBIBYTE));
-  const put = b.shelf.put.bind(b.shelf);
-  b.shelf.put = (name, size, content) => put(name, size, slowly(content));
+  const sha256 = a.blobStore.add(randomBytes(24 * MEBIBYTE));
+  const put = b.blobStore.put.bind(b.blobStore);
+  b.blobStore.put = (name, size, content) => put(name, size, slowly(content));
   assert.deepEqual(await a.mesh.pushBlob(b.mesh.id, sha256), { ok: true, value: undefined });
-  assert.equal(b.shelf.blobs.get(sha256)?.length, 24 * MEBIBYTE);
+  assert.equal(b.blobStore.blobs.get(sha256)?.length, 24 * MEBIBYTE);
 });
 
 /** Waits a few event loop iterations between chunks, like a slow disk. */
@@ -44,12 +44,12 @@ test('empty and one-byte blobs are transferred, and an existing blob is not sent
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
   for (const bytes of [new Uint8Array(), new Uint8Array([1])]) {
-    const sha256 = a.shelf.add(bytes);
+    const sha256 = a.blobStore.add(bytes);
     assert.equal((await a.mesh.pushBlob(b.mesh.id, sha256)).ok, true);
-    assert.deepEqual(Buffer.from(b.shelf.blobs.get(sha256) ?? 'none'), Buffer.from(bytes));
-    b.shelf.put = () => assert.fail('it was sent again');
+    assert.deepEqual(Buffer.from(b.blobStore.blobs.get(sha256) ?? 'none'), Buffer.from(bytes));
+    b.blobStore.put = () => assert.fail('it was sent again');
     assert.equal((await a.mesh.pushBlob(b.mesh.id, sha256)).ok, true);
-    delete (b.shelf as { put?: unknown }).put;
+    delete (b.blobStore as { put?: unknown }).put;
   }
 });
 
@@ -58,14 +58,14 @@ test('content with the wrong hash is rejected on push and fetch, and is not stor
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
   const claimed = createHash('sha256').update('what it claims to be').digest('hex');
-  a.shelf.blobs.set(claimed, randomBytes(3 * MEBIBYTE));
+  a.blobStore.blobs.set(claimed, randomBytes(3 * MEBIBYTE));
   for (const outcome of [
     await a.mesh.pushBlob(b.mesh.id, claimed),
     await b.mesh.fetchBlob(a.mesh.id, claimed, 64 * MEBIBYTE),
   ]) {
     assert.equal(outcome.ok ? '' : outcome.error.code, 'PROTOCOL');
   }
-  assert.equal(b.shelf.blobs.size, 0);
+  assert.equal(b.blobStore.blobs.size, 0);
 });
 
 test('content that is shorter or longer than its size is refused', async () => {
@@ -73,13 +73,13 @@ test('content that is shorter or longer than its size is refused', async () => {
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
   const bytes = randomBytes(100_000);
-  const sha256 = a.shelf.add(bytes);
+  const sha256 = a.blobStore.add(bytes);
   for (const size of [99_999, 100_001]) {
-    a.shelf.open = async () => ({ size, content: Readable.from([bytes]) });
+    a.blobStore.open = async () => ({ size, content: Readable.from([bytes]) });
     assert.equal((await a.mesh.pushBlob(b.mesh.id, sha256)).ok, false, `push of ${size}`);
     assert.equal((await b.mesh.fetchBlob(a.mesh.id, sha256, 64 * MEBIBYTE)).ok, false, `fetch of ${size}`);
   }
-  assert.equal(b.shelf.blobs.size, 0);
+  assert.equal(b.blobStore.blobs.size, 0);
 });
 
 test('a missing blob, an invalid hash and a full disk are returned as failures', async () => {
@@ -95,8 +95,8 @@ test('a missing blob, an invalid hash and a full disk are returned as failures',
   ] as const) {
     assert.equal(outcome.ok ? '' : outcome.error.code, code);
   }
-  b.shelf.put = async () => ({ ok: false, error: { code: 'DISK', message: 'no space left' } }) as never;
-  const sha256 = a.shelf.add(randomBytes(5 * MEBIBYTE));
+  b.blobStore.put = async () => ({ ok: false, error: { code: 'DISK', message: 'no space left' } }) as never;
+  const sha256 = a.blobStore.add(randomBytes(5 * MEBIBYTE));
   const full = await a.mesh.pushBlob(b.mesh.id, sha256);
   assert.equal(full.ok ? '' : full.error.code, 'REFUSED');
   assert.equal((await a.mesh.pushBlob(a.mesh.id, sha256)).ok, true, 'to oneself: it is here');
@@ -108,7 +108,7 @@ test('a stalled receiver applies backpressure to the sender', async () => {
   const [a, b] = [fleet.at(0), fleet.at(1)];
   const size = 64 * MEBIBYTE;
   let produced = 0;
-  a.shelf.open = async () => ({
+  a.blobStore.open = async () => ({
     size,
     content: Readable.from(
       (function* () {
@@ -118,7 +118,7 @@ test('a stalled receiver applies backpressure to the sender', async () => {
   });
   const taking = Promise.withResolvers<void>();
   const resume = Promise.withResolvers<void>();
-  b.shelf.put = async (_sha256, _size, content) => {
+  b.blobStore.put = async (_sha256, _size, content) => {
     let first = true;
     for await (const _ of content) {
       if (!first) continue;
@@ -149,12 +149,12 @@ test('a push that the receiver refuses sends no content', async () => {
     },
     settle: () => asked.push('settled'),
   };
-  const sha256 = a.shelf.add(randomBytes(MEBIBYTE));
+  const sha256 = a.blobStore.add(randomBytes(MEBIBYTE));
   const pushed = await a.mesh.pushBlob(b.mesh.id, sha256);
   // Check the message, because a reset stream also gives REFUSED.
   assert.match(pushed.ok ? '' : pushed.error.message, /only the master brings files/);
   assert.deepEqual(asked, [[a.mesh.id, sha256, MEBIBYTE]]);
-  assert.equal(b.shelf.blobs.has(sha256), false);
+  assert.equal(b.blobStore.blobs.has(sha256), false);
 });
 
 test('the push gate is notified of the outcome of each push', async () => {
@@ -163,9 +163,9 @@ test('the push gate is notified of the outcome of each push', async () => {
   const [a, b] = [fleet.at(0), fleet.at(1)];
   const settled: [string, boolean][] = [];
   b.recorder.pushGate = { refuse: async () => null, settle: (...end) => settled.push(end) };
-  const sha256 = a.shelf.add(randomBytes(100));
+  const sha256 = a.blobStore.add(randomBytes(100));
   const wrongSha256 = 'f'.repeat(64);
-  a.shelf.blobs.set(wrongSha256, randomBytes(100));
+  a.blobStore.blobs.set(wrongSha256, randomBytes(100));
   for (const each of [sha256, sha256, wrongSha256]) await a.mesh.pushBlob(b.mesh.id, each);
   assert.deepEqual(settled, [
     [sha256, true],
@@ -178,8 +178,8 @@ test('a fetch rejects a blob that is larger than its size limit', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
-  const sha256 = a.shelf.add(randomBytes(101));
-  b.shelf.put = () => assert.fail('it was stored');
+  const sha256 = a.blobStore.add(randomBytes(101));
+  b.blobStore.put = () => assert.fail('it was stored');
   const fetched = await b.mesh.fetchBlob(a.mesh.id, sha256, 100);
   assert.equal(fetched.ok ? '' : fetched.error.code, 'PROTOCOL');
 });
@@ -191,7 +191,7 @@ test('a transfer that is too slow is aborted', async () => {
   const [a, b] = [fleet.at(0), fleet.at(1)];
   const size = 64 * MEBIBYTE;
   const trickle = Promise.withResolvers<void>();
-  a.shelf.open = async () => ({
+  a.blobStore.open = async () => ({
     size,
     content: Readable.from(
       (async function* () {

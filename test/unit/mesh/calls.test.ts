@@ -106,7 +106,7 @@ test('Raft frames of all sizes arrive intact and in order during a blob transfer
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
   const sizes = [0, 1, 100, 70_000, 4 * 1024 * 1024, 3, 300_000, 1_000_000, 0, 5];
-  const sha256 = a.shelf.add(new Uint8Array(16 * 1024 * 1024));
+  const sha256 = a.blobStore.add(new Uint8Array(16 * 1024 * 1024));
   const pushed = a.mesh.pushBlob(b.mesh.id, sha256);
   sizes.forEach((size, index) => {
     a.mesh.sendRaftFrame(b.mesh.id, new Uint8Array(size).fill(index));

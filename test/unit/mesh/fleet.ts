@@ -8,9 +8,9 @@ import type { Duplex } from 'node:stream';
 import { Readable } from 'node:stream';
 import type { Clock } from '../../../node/lib/ports.ts';
 import { type Libp2pMesh, openMesh } from '../../../node/mesh/libp2p-mesh.ts';
-import type { MeshDoor, MeshHandlers, MeshOptions } from '../../../node/mesh/types.ts';
+import type { MeshAuthenticator, MeshHandlers, MeshOptions } from '../../../node/mesh/types.ts';
 import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
-import type { BlobShelf, PushGate } from '../../../protocols/blob/index.ts';
+import type { BlobTransferStore, PushGate } from '../../../protocols/blob/index.ts';
 import { joinCredential, joinKey } from '../../../protocols/proof/token-keys.ts';
 import type { CapacityNotice, ClusterDigest } from '../../../protocols/schema/capacity.ts';
 import type { KnownPeer } from '../../../protocols/schema/member.ts';
@@ -27,14 +27,14 @@ import { silentLogger } from '../../support/silent-logger.ts';
 export const TOKEN = 'the join token of a fleet';
 
 /** The `MeshDoor` of a node that has one token and accepts only that token. */
-export function authenticatorOf(token: string): MeshDoor {
+export function authenticatorOf(token: string): MeshAuthenticator {
   const credential = joinCredential(token);
   const known = { key: joinKey(token), refusal: null };
   return { credential, known: (id) => (id === credential.bearer.id ? known : null) };
 }
 
 /** An in-memory blob store that verifies content like the real one. */
-export class MemoryBlobStore implements BlobShelf {
+export class MemoryBlobStore implements BlobTransferStore {
   readonly blobs = new Map<string, Uint8Array>();
 
   add(bytes: Uint8Array): string {
@@ -151,14 +151,14 @@ export class Recorder implements MeshHandlers {
 export interface Node {
   readonly mesh: Libp2pMesh;
   readonly recorder: Recorder;
-  readonly shelf: MemoryBlobStore;
+  readonly blobStore: MemoryBlobStore;
   readonly keyFile: string;
 }
 
 export interface FleetNodeOptions extends Partial<MeshOptions> {
   readonly clock?: Clock;
   readonly token?: string;
-  readonly door?: MeshDoor;
+  readonly door?: MeshAuthenticator;
 }
 
 export class Fleet implements AsyncDisposable {
@@ -178,13 +178,13 @@ export class Fleet implements AsyncDisposable {
   async add(options: FleetNodeOptions = {}): Promise<Node> {
     const { clock = systemClock, token = TOKEN, door = authenticatorOf(token), ...rest } = options;
     const keyFile = rest.keyFile ?? join(this.#directory, `key-${this.nodes.length}`);
-    const shelf = new MemoryBlobStore();
+    const blobStore = new MemoryBlobStore();
     const mesh = await openMesh(
       { listen: ['/ip4/127.0.0.1/tcp/0'], ...rest, keyFile },
-      { clock, random: systemRandom, logger: silentLogger, shelf, authenticator: door },
+      { clock, random: systemRandom, logger: silentLogger, blobStore, authenticator: door },
     );
     const recorder = new Recorder();
-    const node = { mesh, recorder, shelf, keyFile };
+    const node = { mesh, recorder, blobStore, keyFile };
     this.nodes.push(node);
     await mesh.start(recorder);
     return node;

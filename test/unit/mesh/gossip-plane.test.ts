@@ -36,7 +36,7 @@ function setUp() {
   const plane = new GossipPlane({
     ...{ gossip: gossip as unknown as GossipSub, logger: silentLogger, table, guard },
     watch: { recordGossip: () => {} },
-    handlers: { onCapacity: (notice) => statusCache.hear(notice), onDigest: () => true },
+    handlers: { onCapacity: (notice) => statusCache.receive(notice), onDigest: () => true },
   });
   plane.setCluster('cluster');
   const validate = topicValidators.get(capacityTopic('cluster')) as Validate;

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import type { Clock } from '../../../node/lib/ports.ts';
 import { loadCredential } from '../../../node/mesh/key-file.ts';
-import type { MeshDoor, MeshError } from '../../../node/mesh/types.ts';
+import type { MeshAuthenticator, MeshError } from '../../../node/mesh/types.ts';
 import { inspectPeer, tokensOnly } from '../../../node/mesh/unauthenticated-requests.ts';
 import { systemClock } from '../../../node/os/adapters.ts';
 import { purposeOf } from '../../../protocols/join/index.ts';
@@ -217,7 +217,7 @@ test('inspect accepts the key of a member or of the node itself, even without a 
   const liar = { ...member, seed: joinCredential(TOKEN).seed };
   assert.equal((await inspectPeer(hostPort(node), liar)).ok, false);
   // A node key authorizes only inspect. Joining requires a token.
-  const credential = member as unknown as MeshDoor['credential'];
+  const credential = member as unknown as MeshAuthenticator['credential'];
   const asking = await fleet.add({ door: { ...door, credential } });
   const joined = await asking.mesh.join(hostPort(node), joinRequest(asking));
   assert.equal(joined.ok ? 'JOINED' : joined.error.code, 'WRONG_TOKEN');

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { Ballast } from '../../../node/disk/ballast.ts';
-import { DiskReserve, type ReserveSize, type Room } from '../../../node/disk/reserve.ts';
+import { DiskReserve, type DiskStatus, type ReserveSize } from '../../../node/disk/reserve.ts';
 import type { DiskSpace } from '../../../node/disk/space.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
@@ -93,7 +93,7 @@ describe('the disk reserve', () => {
 });
 
 describe('the ballast', () => {
-  const roomy: Room = { directory: '/', freeBytes: GIB, reserveBytes: MIB, isLow: false };
+  const roomy: DiskStatus = { directory: '/', freeBytes: GIB, reserveBytes: MIB, isLow: false };
 
   async function inDirectory(work: (path: string) => Promise<void>): Promise<void> {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-ballast-'));
@@ -117,10 +117,10 @@ describe('the ballast', () => {
       ballast.restore({ ...roomy, isLow: true });
       ballast.restore({ ...roomy, freeBytes: 2 * MIB });
       ballast.restore(null);
-      assert.equal(await ballast.giveUp(), false);
+      assert.equal(await ballast.release(), false);
       ballast.restore(roomy);
-      assert.equal(await ballast.giveUp(), true, 'it is released even while it is being created');
-      assert.equal(await ballast.giveUp(), false);
+      assert.equal(await ballast.release(), true, 'it is released even while it is being created');
+      assert.equal(await ballast.release(), false);
       ballast.restore(roomy);
       await ballast.stop();
       assert.ok(statSync(path).blocks * 512 >= 3 * MIB);

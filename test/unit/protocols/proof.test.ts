@@ -9,8 +9,8 @@ import { serveJoin } from '../../../protocols/join/handler.ts';
 import { inviteAsDialler, proveAsDialler } from '../../../protocols/proof/client.ts';
 import { inviteAsResponder, proveAsResponder, readHello } from '../../../protocols/proof/handler.ts';
 import {
+  type CredentialLookup,
   type KnownCredential,
-  type LookUp,
   MAX_FRAME_BYTES,
   type ProofParties,
 } from '../../../protocols/proof/index.ts';
@@ -42,11 +42,11 @@ const judge = async (right: boolean) => (right ? null : ('WRONG_TOKEN' as const)
 
 /** The credential lookup of a member whose cluster has this token. */
 const knows =
-  (token: string, refusal: KnownCredential['refusal'] = null): LookUp =>
+  (token: string, refusal: KnownCredential['refusal'] = null): CredentialLookup =>
   ({ type, id }) =>
     type === 'token' && id === tokenId(token) ? { key: joinKey(token), refusal } : null;
 
-async function answer(stream: Stream, lookUp: LookUp, ends: Partial<ProofParties> = {}) {
+async function answer(stream: Stream, lookUp: CredentialLookup, ends: Partial<ProofParties> = {}) {
   const reader = new StreamReader(stream);
   return proveAsResponder(stream, reader, await readHello(reader), lookUp, { ...PARTIES, ...ends }, judge);
 }
@@ -54,7 +54,7 @@ async function answer(stream: Stream, lookUp: LookUp, ends: Partial<ProofParties
 /** Runs both sides of the proof, and returns the refusal that each one sees, or null. */
 async function proof(
   dialler: { readonly token?: string; readonly parties?: Partial<ProofParties> },
-  answerer: { readonly lookUp?: LookUp; readonly parties?: Partial<ProofParties> } = {},
+  answerer: { readonly lookUp?: CredentialLookup; readonly parties?: Partial<ProofParties> } = {},
 ) {
   const [near, far] = await streamPair();
   const credential = joinCredential(dialler.token ?? TOKEN);
@@ -71,7 +71,7 @@ test('the holder of a token and a member that knows its key authenticate each ot
 
 test('a wrong token is refused, whether or not its id is known', async () => {
   assert.deepEqual(await proof({ token: WRONG }), ['WRONG_TOKEN', 'WRONG_TOKEN']);
-  const mistaken: LookUp = () => ({ key: joinKey(WRONG), refusal: null });
+  const mistaken: CredentialLookup = () => ({ key: joinKey(WRONG), refusal: null });
   assert.deepEqual(await proof({}, { lookUp: mistaken }), ['WRONG_TOKEN', 'WRONG_TOKEN']);
 });
 
@@ -90,7 +90,7 @@ for (const code of ['EXPIRED', 'REVOKED', 'USED_UP'] as const) {
     assert.deepEqual(await proof({}, { lookUp }), [code, code]);
     assert.deepEqual(await proof({ token: WRONG }, { lookUp }), ['WRONG_TOKEN', 'WRONG_TOKEN']);
     // The id is not secret, so naming it without a valid proof must reveal no more than naming an unknown id.
-    const named: LookUp = () => ({ key: joinKey(TOKEN), refusal: code });
+    const named: CredentialLookup = () => ({ key: joinKey(TOKEN), refusal: code });
     assert.deepEqual(await proof({ token: WRONG }, { lookUp: named }), ['WRONG_TOKEN', 'WRONG_TOKEN']);
   });
 }
@@ -120,7 +120,7 @@ test('a node that has not caught up responds NOT_READY, and counts no failed pro
 });
 
 test('an inviting member and the invited node authenticate each other', async () => {
-  const invited = async (lookUp: LookUp, token: string | null) => {
+  const invited = async (lookUp: CredentialLookup, token: string | null) => {
     const [near, far] = await streamPair();
     const reader = new StreamReader(far);
     const [dialled, answered] = await Promise.all([
@@ -141,7 +141,7 @@ test('an inviting member and the invited node authenticate each other', async ()
   assert.deepEqual(await invited(knows(TOKEN), WRONG), ['WRONG_TOKEN', 'broken off']);
   assert.deepEqual(await invited(knows(TOKEN, 'EXPIRED'), TOKEN), ['EXPIRED', 'broken off']);
   assert.deepEqual(await invited(knows(TOKEN), null), ['NO_TOKEN', 'broken off']);
-  const mistaken: LookUp = () => ({ key: joinKey(WRONG), refusal: null });
+  const mistaken: CredentialLookup = () => ({ key: joinKey(WRONG), refusal: null });
   assert.deepEqual(await invited(mistaken, TOKEN), ['WRONG_TOKEN', 'WRONG_TOKEN']);
 });
 

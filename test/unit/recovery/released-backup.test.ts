@@ -3,7 +3,7 @@ import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { readBackup, summaryOf, writeBackup } from '../../../node/recovery/backup-file.ts';
 import { outlineOf } from '../../../node/recovery/released-backup.ts';
-import { decodeRows } from '../../../node/state/image.ts';
+import { decodeRows } from '../../../node/state/snapshot.ts';
 import { stateWithFile } from './fixtures.ts';
 
 test('a backup for a released command line restores the real state, and not its outline', async () => {

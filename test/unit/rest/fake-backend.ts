@@ -3,16 +3,16 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import type { ConsensusStatus } from '../../../node/consensus/types.ts';
-import type { Room } from '../../../node/disk/reserve.ts';
+import type { DiskStatus } from '../../../node/disk/reserve.ts';
 import type { Cancel } from '../../../node/lib/ports.ts';
 import { Signal } from '../../../node/lib/signal.ts';
 import type { TenantView } from '../../../node/master/access/tenant-service.ts';
-import type { KnownToken, MadeToken } from '../../../node/master/access/token-service.ts';
+import type { IssuedToken, TokenView } from '../../../node/master/access/token-service.ts';
 import type { DeletedTask } from '../../../node/master/functions/delete-task.ts';
 import { type QualifiedName, unknownName } from '../../../node/master/names.ts';
 import type {
+  AuditEvent,
   BenchmarkRequest,
-  Deed,
   ExplainRequest,
   RunRequest,
   ScheduleRequest,
@@ -34,7 +34,7 @@ import type {
   RunProgress,
   RunView,
 } from '../../../node/rest/backend.ts';
-import type { BearerFault, Principal } from '../../../node/rest/principal.ts';
+import type { Principal, TokenRejection } from '../../../node/rest/principal.ts';
 import { EventLog } from '../../../node/service/events/event-log.ts';
 import { ArrayTable } from '../../../node/state/arrays.ts';
 import { BucketCounters } from '../../../node/store/blobs/statistics.ts';
@@ -198,7 +198,7 @@ export class FakeBackend implements RestBackend {
   removed: string | null = null;
   leaving: string | null = null;
   troubles: readonly string[] = [];
-  room: Room | null = null;
+  room: DiskStatus | null = null;
 
   readonly #runListeners = new Set<(progress: RunProgress) => void>();
   onRunProgress(listener: (progress: RunProgress) => void): Cancel {
@@ -228,7 +228,7 @@ export class FakeBackend implements RestBackend {
     };
   }
 
-  readonly authenticator = new Map<string, Outcome<Principal, BearerFault>>();
+  readonly authenticator = new Map<string, Outcome<Principal, TokenRejection>>();
   /** The scope of each member, including this node. */
   readonly scopes = new Map<string, Scope>([
     ['node-a', 'admin'],
@@ -451,35 +451,35 @@ export class FakeBackend implements RestBackend {
       ? fail({ code: 'CONFLICT', message: 'node-a is master already' })
       : succeed(aMember(to ?? 'node-b', '10.0.0.2', true).member);
 
-  readonly known: KnownToken[] = [
+  readonly known: TokenView[] = [
     { kind: 'api', state: 'active', token: apiTokenOf('a token of a person', { createdAtMs: NOW }) },
     { kind: 'join', state: 'expired', token: joinTokenOf('a token to join by', { createdAtMs: NOW }) },
   ];
   readonly tokenRequests: (TokenRequest & { readonly by: string })[] = [];
   tokens = () => this.known;
-  async createToken(request: TokenRequest, by: string): Promise<Answer<MadeToken>> {
+  async createToken(request: TokenRequest, by: string): Promise<Answer<IssuedToken>> {
     this.tokenRequests.push({ ...request, by });
-    const known = this.known.find(({ kind }) => kind === request.kind) as KnownToken;
+    const known = this.known.find(({ kind }) => kind === request.kind) as TokenView;
     return succeed({ ...known, text: SECRET_TOKEN });
   }
-  async rotateToken(id: string): Promise<Answer<MadeToken>> {
+  async rotateToken(id: string): Promise<Answer<IssuedToken>> {
     const known = await this.revokeToken(id);
     return known.ok ? succeed({ ...known.value, text: SECRET_TOKEN }) : known;
   }
-  async revokeToken(id: string): Promise<Answer<KnownToken>> {
+  async revokeToken(id: string): Promise<Answer<TokenView>> {
     const known = this.known.find(({ token }) => token.id === id);
     return known ? succeed(known) : fail({ code: 'NOT_FOUND', message: `there is no token ${id}` });
   }
-  readonly deeds: Deed[] = [];
+  readonly auditEvents: AuditEvent[] = [];
   recordAnswer: Answer<void> = succeed(undefined);
-  async record(deed: Deed): Promise<Answer<void>> {
-    if (this.recordAnswer.ok) this.deeds.push(deed);
+  async record(event: AuditEvent): Promise<Answer<void>> {
+    if (this.recordAnswer.ok) this.auditEvents.push(event);
     return this.recordAnswer;
   }
   lastAuditSinceMs: number | null = null;
   auditTrail(sinceMs: number | null): readonly AuditEntry[] {
     this.lastAuditSinceMs = sinceMs;
-    return this.deeds.toReversed().map((deed) => ({ ...deed, atMs: NOW }));
+    return this.auditEvents.toReversed().map((event) => ({ ...event, atMs: NOW }));
   }
 
   cluster(): ClusterView {

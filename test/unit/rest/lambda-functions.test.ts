@@ -164,7 +164,7 @@ test('only a current master answers, and it audits changes without their values'
   await master.send('GET', F);
   await master.send('POST', `${F}/aliases`, { Name: 'live', FunctionVersion: '$LATEST' });
   await master.send('DELETE', `${F}/policy/s?Qualifier=live`);
-  assert.deepEqual(column(master.backend.deeds, 'subject'), [
+  assert.deepEqual(column(master.backend.auditEvents, 'subject'), [
     'CreateFunction in default: f (FunctionName, Role, Runtime, Handler, Code)',
     'UpdateFunctionConfiguration in default: f (Timeout)',
     'CreateAlias in default: f live (Name, FunctionVersion)',

@@ -109,7 +109,7 @@ test('the concurrency limit of a function can be set and removed', async () => {
   };
   assert.deepEqual([await put(3), await put(null), await put(1, 'none')], [3, null, 404]);
   for (const wrong of [0, 1.5, 'many', undefined]) assert.equal(await put(wrong), 400);
-  const { action, subject } = rest.backend.deeds[0] ?? {};
+  const { action, subject } = rest.backend.auditEvents[0] ?? {};
   assert.deepEqual([action, subject], ['PUT /tasks/:task_id/limits', 't1']);
 });
 
@@ -124,7 +124,7 @@ test('deleting a task with unfinished runs needs force, and deletion is audited'
   assert.deepEqual(forced.json, { task_id: 't1', name: 'name of t1', cancelled_runs: ['q1'] });
   assert.deepEqual((await rest.call('DELETE', '/tasks/t2')).json.cancelled_runs, []);
   assert.deepEqual([(await rest.call('DELETE', '/tasks/t2')).status, left()], [404, []]);
-  const { action, subject } = rest.backend.deeds[0] ?? {};
+  const { action, subject } = rest.backend.auditEvents[0] ?? {};
   assert.deepEqual([action, subject], ['DELETE /tasks/:task_id', 't1']);
 });
 
@@ -381,7 +381,7 @@ test('changing the log level of a member reaches the backend and is audited', as
   assert.equal((await rest.call('PUT', path, { level: 'loud' })).status, 400);
   assert.deepEqual(rest.backend.logLevels, [['node-b', 'debug']]);
   assert.deepEqual(
-    rest.backend.deeds.map(({ action, subject }) => [action, subject]),
+    rest.backend.auditEvents.map(({ action, subject }) => [action, subject]),
     [['PUT /cluster/workers/:id/log-level', 'node-b: debug']],
   );
   assert.equal((await rest.call('PUT', '/cluster/workers/x/log-level', { level: 'info' })).status, 404);

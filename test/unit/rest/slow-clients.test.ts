@@ -140,7 +140,7 @@ describe('a response that the client does not read', () => {
         read += 1;
         return { events: Array.from({ length: 10_000 }, () => one), upTo: after + 1 };
       },
-      onNews: () => () => {},
+      onEvents: () => () => {},
     };
     await using rest = await startRest({ ...QUICK, maxEventStreams: 1 }, backend);
     const socket = connect(rest.port, '127.0.0.1');

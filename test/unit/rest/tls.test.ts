@@ -7,7 +7,7 @@ import type { Logger } from '../../../node/lib/ports.ts';
 import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
 import type { RestOptions } from '../../../node/rest/options.ts';
 import { createRestServer, type RestServer } from '../../../node/rest/server.ts';
-import { certificateTrouble, loadTls } from '../../../node/rest/tls.ts';
+import { certificateWarning, loadTls } from '../../../node/rest/tls.ts';
 import { Authority, noCertificates } from '../../support/certificates.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { FakeBackend } from './fake-backend.ts';
@@ -128,20 +128,20 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
 
   test('warns before its certificate expires', async () => {
     await using soon = await start(authority.issue({ days: 3 }));
-    assert.match(soon.server.certificateTrouble() ?? '', /expires at .*SIGHUP/);
+    assert.match(soon.server.certificateWarning() ?? '', /expires at .*SIGHUP/);
     assert.equal(soon.logged.at(-1)?.level, 'warn');
     // The node can still run functions, so it starts, but it logs an error.
     await using late = await start(authority.issue({ days: -1 }));
-    assert.match(late.server.certificateTrouble() ?? '', /expired at/);
+    assert.match(late.server.certificateWarning() ?? '', /expired at/);
     assert.equal(late.logged.at(-1)?.level, 'error');
     await using fine = await start(authority.issue());
-    assert.equal(fine.server.certificateTrouble(), null);
+    assert.equal(fine.server.certificateWarning(), null);
     assert.deepEqual(fine.logged, []);
   });
 
   test('a certificate causes a warning two weeks before it expires, and before it becomes valid', async () => {
     const pair = await loadTls(authority.issue({ days: 30 }));
-    const at = (ms: number) => certificateTrouble(pair, ms);
+    const at = (ms: number) => certificateWarning(pair, ms);
     assert.equal(at(pair.validToMs - 14 * DAY_MS - 1), null);
     assert.equal(at(pair.validToMs - 14 * DAY_MS)?.refused, false);
     assert.equal(at(pair.validToMs)?.refused, true);

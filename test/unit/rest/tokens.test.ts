@@ -110,7 +110,7 @@ describe('the audit trail', () => {
     const token = rest.backend.addToken('of-a-person', 'admin');
     for (const [method, path, body] of AUDITED_REQUESTS) await rest.call(method, path, body, token);
     assert.deepEqual(
-      rest.backend.deeds,
+      rest.backend.auditEvents,
       AUDITED_REQUESTS.map(([, , , action, subject]) => ({
         who: 'bearer of admin',
         tokenId: tokenId('of-a-person'),
@@ -126,7 +126,7 @@ describe('the audit trail', () => {
       ['POST', '/tokens', { kind: 'none' }],
     ] as const)
       await rest.call(method, path, body, token);
-    assert.equal(rest.backend.deeds.length, AUDITED_REQUESTS.length);
+    assert.equal(rest.backend.auditEvents.length, AUDITED_REQUESTS.length);
   });
 
   test('refuses an action that cannot be recorded', async () => {
@@ -148,8 +148,8 @@ describe('the audit trail', () => {
     follower.backend.authorityNow = other(master, 'node-m', 'node-c');
     master.backend.scopes.set('node-c', 'admin');
     assert.equal((await follower.call('DELETE', '/cluster/workers/node-b')).status, 200);
-    assert.deepEqual(follower.backend.deeds, []);
-    const [{ who, node } = { who: '', node: '' }] = master.backend.deeds;
+    assert.deepEqual(follower.backend.auditEvents, []);
+    const [{ who, node } = { who: '', node: '' }] = master.backend.auditEvents;
     assert.deepEqual([who, node], ['node node-c', 'node-c']);
   });
 
@@ -158,7 +158,7 @@ describe('the audit trail', () => {
     await rest.call('DELETE', `/cluster/workers/${encodeURIComponent('a\u202eb\u0007')}`);
     await rest.call('POST', '/cluster/worker/add', { host: 'h'.repeat(512) });
     assert.deepEqual(
-      rest.backend.deeds.map(({ subject }) => subject),
+      rest.backend.auditEvents.map(({ subject }) => subject),
       ['a�b�', 'h'.repeat(512)],
     );
   });

@@ -36,7 +36,7 @@ test('a webhook is created from a URL and a base64 secret with or without its pr
   assert.deepEqual(second?.secret, first?.secret);
   assert.deepEqual([first?.url, first?.functionName, second?.functionName], [BODY.url, null, 'sort']);
   assert.deepEqual(
-    rest.backend.deeds.map(({ action, subject }) => [action, subject]),
+    rest.backend.auditEvents.map(({ action, subject }) => [action, subject]),
     [
       ['POST /webhooks', 'ci'],
       ['POST /webhooks', 'ci'],

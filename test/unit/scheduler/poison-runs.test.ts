@@ -85,7 +85,7 @@ class World {
       ...parts,
       vault: emptySecretService,
       slowdowns: () => null,
-      waiting: () => 0,
+      memoryStallShare: () => 0,
     });
     this.scheduler = new SchedulingLoop(
       { queueLimit: 1000 },
@@ -150,7 +150,9 @@ class World {
       const domain = domainOf({ cpus: Array.from({ length: WAYS }, (_, cpu) => cpu), ways: WAYS });
       const sequence = ++this.#notices;
       if (isUp)
-        this.#statusCache.hear(noticeOf(id, { missingInterpreters, takesRuns, sequence, domains: [domain] }));
+        this.#statusCache.receive(
+          noticeOf(id, { missingInterpreters, takesRuns, sequence, domains: [domain] }),
+        );
     }
   }
 

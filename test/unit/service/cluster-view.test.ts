@@ -67,7 +67,7 @@ test('health reports a member whose clock differs from the majority, with the di
   const { atMs: _, ...untold } = noticeOf(old);
   const notices = [noticeOf(self, { atMs: now }), noticeOf(right, { atMs: now - 100 }), untold];
   for (const notice of [...notices, noticeOf(wrong, { atMs: now - 35_000 })])
-    assert.ok(statusCache.hear(notice));
+    assert.ok(statusCache.receive(notice));
   const peers = ids.map((id) => ({ ...peerOf(id), lastHeardAtMs: clock.monotonicMs() }));
   const { health } = viewCluster({
     consensus: { status: () => emptyStatus(self), violations: () => [] },

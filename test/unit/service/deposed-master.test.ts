@@ -37,7 +37,7 @@ async function workerOf(bench: WorkerBench) {
       },
     },
     worker: bench.worker,
-    keys: { keep: ok, give: () => ({ type: 'ok' }) },
+    keys: { keep: ok, handleRequest: () => ({ type: 'ok' }) },
     log: { level: 'silent' },
     meetTwin: () => {},
     clock: bench.clock,
@@ -74,7 +74,7 @@ function masterOf(
     ...parts,
     vault: emptySecretService,
     slowdowns: () => null,
-    waiting: () => 0,
+    memoryStallShare: () => 0,
   });
   return { answers, proposed, dispatcher, reconciler: new Reconciler({ ...parts, dispatcher }) };
 }

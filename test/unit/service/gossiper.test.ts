@@ -22,7 +22,7 @@ function setUp(members: number) {
   const changed = new Signal();
   const gossiper = new Gossiper({
     ...{ clock, changed, members: () => members },
-    statusCache: { hear: () => undefined },
+    statusCache: { receive: () => undefined },
     self: { capacity: () => ({}), digest: () => ({}) },
     mesh: {
       publishCapacity: () => told.push(clock.monotonicMs() - startMs),

@@ -13,13 +13,13 @@ import { candidate, stateWithTask } from '../state/fixtures.ts';
 function follow(node: Node, voters: readonly string[]) {
   const { stateStore, apply } = stateWithTask();
   const host = new FakeModelHost();
-  const shelf = Object.assign(node.shelf, {
-    looksWhole: async (sha256: string) => node.shelf.has(sha256),
+  const blobStore = Object.assign(node.blobStore, {
+    looksWhole: async (sha256: string) => node.blobStore.has(sha256),
     list: async () => [],
-    remove: async (sha256: string) => node.shelf.blobs.delete(sha256),
-    verify: async (sha256: string) => node.shelf.has(sha256),
+    remove: async (sha256: string) => node.blobStore.blobs.delete(sha256),
+    verify: async (sha256: string) => node.blobStore.has(sha256),
   });
-  const shared = { stateStore, shelf, clock: systemClock, logger: silentLogger };
+  const shared = { stateStore, blobStore, clock: systemClock, logger: silentLogger };
   const files = quorumSync(
     { maxBytes: 1024 ** 2 },
     {
@@ -33,7 +33,7 @@ function follow(node: Node, voters: readonly string[]) {
   const changed: (() => void)[] = [];
   const keeper = new ModelSync({
     ...shared,
-    keeper: files,
+    blobSync: files,
     host,
     onChange: () => {
       for (const resolve of changed.splice(0)) resolve();
@@ -53,13 +53,13 @@ test('every node loads the committed model version and follows a rollback', asyn
   const followers = fleet.nodes.map((node) => follow(node, voters));
   try {
     const weights = new Uint8Array(300_000).map((_, i) => i % 251);
-    const sha256 = fleet.at(0).shelf.add(weights);
+    const sha256 = fleet.at(0).blobStore.add(weights);
     const model = candidate({ sha256, size: weights.length });
     for (const { apply } of followers) apply({ type: 'model-put', model });
     await Promise.all(followers.map(({ untilVersion }) => untilVersion(1)));
     for (const [index, { host }] of followers.entries()) {
       assert.equal(host.loaded.length, 1);
-      const kept = fleet.at(index).shelf.blobs.get(sha256);
+      const kept = fleet.at(index).blobStore.blobs.get(sha256);
       assert.ok(kept && Buffer.compare(kept, weights) === 0);
     }
     for (const { apply } of followers) apply({ type: 'model-select', version: 0 });

@@ -12,7 +12,7 @@ function setUp() {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const host = new FakeModelHost();
-  const shelf = new MemoryBlobStore();
+  const blobStore = new MemoryBlobStore();
   const elsewhere = new MemoryBlobStore();
   const told: [string, object][] = [];
   const verified: string[] = [];
@@ -21,17 +21,17 @@ function setUp() {
     stateStore,
     host,
     clock,
-    shelf: Object.assign(shelf, {
+    blobStore: Object.assign(blobStore, {
       verify: async (sha256: string) => {
         verified.push(sha256);
         return true;
       },
     }),
-    keeper: {
+    blobSync: {
       ensure: async (sha256) => {
         const bytes = elsewhere.blobs.get(sha256);
-        if (bytes) shelf.blobs.set(sha256, bytes);
-        return shelf.has(sha256);
+        if (bytes) blobStore.blobs.set(sha256, bytes);
+        return blobStore.has(sha256);
       },
     },
     onChange: () => {
@@ -59,7 +59,7 @@ function setUp() {
     clock,
     host,
     elsewhere,
-    shelf,
+    blobStore,
     keeper,
     told,
     verified,

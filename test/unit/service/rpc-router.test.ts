@@ -47,7 +47,7 @@ function setUp(known: Partial<ConsensusStatus> = { term: 5, leader: MASTER }) {
         done.push('key kept');
         return { type: 'ok' };
       },
-      give: (to) => {
+      handleRequest: (to) => {
         done.push(`key given to ${to}`);
         return { type: 'ok' };
       },

@@ -60,7 +60,7 @@ function setUp(runs: number) {
     },
   );
   const hurry = new AbortController();
-  const said = shutdown.say(hurry.signal).then(() => did.push('is gone'));
+  const said = shutdown.drain(hurry.signal).then(() => did.push('is gone'));
   const end = (): void => {
     held.length = 0;
     idle.resolve();

@@ -62,14 +62,14 @@ function checkIndexes(stateStore: StateStore): void {
   assert.deepEqual([stateStore.placedCount, stateStore.queueLength], [placed.length, queued.length]);
   for (const node of NODES) {
     const there = placed.filter((run) => run.assignment?.node === node);
-    assert.equal(stateStore.lent.runsOn(node), there.length);
+    assert.equal(stateStore.allocated.runsOn(node), there.length);
     for (const domain of DOMAINS) {
       const here = there.filter((run) => run.assignment?.domain === domain);
       const own = here.filter((run) => run.spec.sensitive);
       const yielding = here.filter((run) => run.spec.yields === true);
       const waysOf = (runs: readonly Run[]): number =>
         runs.reduce((sum, run) => sum + (run.assignment?.ways ?? 0), 0);
-      const lent = stateStore.lent.on(node).get(domain);
+      const lent = stateStore.allocated.on(node).get(domain);
       assert.equal(lent === undefined, here.length === 0);
       if (lent === undefined) continue;
       assert.deepEqual(lent, {

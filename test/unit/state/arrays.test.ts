@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parametersOf, runIdOf, stateOf } from '../../../node/arrays/view.ts';
 import { expiresAtMs, planEviction, releasable } from '../../../node/master/arrays/limits.ts';
+import { parametersOf, runIdOf, stateOf } from '../../../node/state/array-view.ts';
 import { ArrayTable } from '../../../node/state/arrays.ts';
 import { encodeCommand } from '../../../node/state/commands.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';

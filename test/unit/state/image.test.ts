@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decodeRows, encodeRows } from '../../../node/state/image.ts';
+import { decodeRows, encodeRows } from '../../../node/state/snapshot.ts';
 import { StateStore } from '../../../node/state/state-store.ts';
 import { prng } from '../../simulation/prng.ts';
 import type { SimNode } from '../../simulation/sim-node.ts';

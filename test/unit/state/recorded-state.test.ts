@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { hashOf, packHashes } from '../../../node/state/hash-list.ts';
-import { decodeRows } from '../../../node/state/image.ts';
+import { decodeRows } from '../../../node/state/snapshot.ts';
 import { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';

@@ -35,9 +35,9 @@ class Shelf implements AsyncDisposable {
   }
 
   static async create(clock: Clock = systemClock): Promise<Shelf> {
-    const shelf = new Shelf(await mkdtemp(join(tmpdir(), 'fsched-blobs-')), clock);
-    await shelf.store.start();
-    return shelf;
+    const blobStore = new Shelf(await mkdtemp(join(tmpdir(), 'fsched-blobs-')), clock);
+    await blobStore.store.start();
+    return blobStore;
   }
 
   /** A new store on the same directory, as after a restart of the node. */
@@ -69,56 +69,56 @@ class Shelf implements AsyncDisposable {
 
 describe('BlobStore', () => {
   test('refuses large blobs when disk space is low, even in the middle of a write', async () => {
-    await using shelf = await Shelf.create();
+    await using blobStore = await Shelf.create();
     const refused = { ok: false, error: { code: 'DISK', message: 'the disk is full' } };
-    shelf.shortage = 'the disk is full';
-    assert.deepEqual(await shelf.store.ingest(chunks(), 100), refused);
+    blobStore.shortage = 'the disk is full';
+    assert.deepEqual(await blobStore.store.ingest(chunks(), 100), refused);
     const large = Buffer.alloc(4 * 1024 ** 2);
-    assert.deepEqual(await shelf.store.put(sha256(large), large.length, chunks(large)), refused);
-    shelf.shortage = null;
+    assert.deepEqual(await blobStore.store.put(sha256(large), large.length, chunks(large)), refused);
+    blobStore.shortage = null;
     const growing = async function* () {
       yield large;
-      shelf.shortage = 'the disk is full';
+      blobStore.shortage = 'the disk is full';
       yield large;
     };
-    assert.deepEqual(await shelf.store.ingest(growing(), 100_000_000), refused);
-    assert.deepEqual(await shelf.files(), []);
+    assert.deepEqual(await blobStore.store.ingest(growing(), 100_000_000), refused);
+    assert.deepEqual(await blobStore.files(), []);
     // Run outputs may use the reserved space.
     const output = Buffer.from('output');
-    assert.ok((await shelf.store.ingest(chunks(output), 100, { mayUseReserve: true })).ok);
-    assert.ok((await shelf.store.put(sha256(output), output.length, chunks(output))).ok);
+    assert.ok((await blobStore.store.ingest(chunks(output), 100, { mayUseReserve: true })).ok);
+    assert.ok((await blobStore.store.put(sha256(output), output.length, chunks(output))).ok);
   });
 
   for (const size of [0, 1, 64 * 1024, 64 * 1024 + 1, 3 * 1024 * 1024 + 17]) {
     test(`ingests ${size} bytes under their hash, read-only`, async () => {
-      await using shelf = await Shelf.create();
+      await using blobStore = await Shelf.create();
       const content = Buffer.alloc(size, 'fsched');
-      const outcome = await shelf.store.ingest(Readable.from(chunks(content)), size);
+      const outcome = await blobStore.store.ingest(Readable.from(chunks(content)), size);
       assert.deepEqual(outcome, { ok: true, value: { sha256: sha256(content), size } });
-      assert.deepEqual(await shelf.files(), [sha256(content)]);
-      const opened = await shelf.store.open(sha256(content));
+      assert.deepEqual(await blobStore.files(), [sha256(content)]);
+      const opened = await blobStore.store.open(sha256(content));
       assert.equal(opened?.size, size);
       assert.deepEqual(await buffer(opened?.content ?? Readable.from([])), content);
-      const { mode } = await stat(shelf.store.path(sha256(content)) ?? '');
+      const { mode } = await stat(blobStore.store.path(sha256(content)) ?? '');
       assert.equal(mode & 0o777, 0o400);
     });
   }
 
   test('stores content that arrives in many tiny chunks', async () => {
-    await using shelf = await Shelf.create();
+    await using blobStore = await Shelf.create();
     const content = Buffer.from(Array.from({ length: 100_000 }, (_, index) => index % 251));
     async function* drops() {
       for (const byte of content) yield Uint8Array.of(byte);
     }
-    assert.deepEqual(await shelf.store.ingest(drops(), 1_000_000), {
+    assert.deepEqual(await blobStore.store.ingest(drops(), 1_000_000), {
       ok: true,
       value: { sha256: sha256(content), size: content.length },
     });
-    assert.deepEqual(await readFile(join(shelf.directory, sha256(content))), content);
+    assert.deepEqual(await readFile(join(blobStore.directory, sha256(content))), content);
   });
 
   test('stops reading beyond the limit and leaves nothing behind', async () => {
-    await using shelf = await Shelf.create();
+    await using blobStore = await Shelf.create();
     let produced = 0;
     async function* endless() {
       for (;;) {
@@ -127,52 +127,52 @@ describe('BlobStore', () => {
       }
     }
     const source = Readable.from(endless(), { objectMode: false });
-    const outcome = await shelf.store.ingest(source, 100_000);
+    const outcome = await blobStore.store.ingest(source, 100_000);
     assert.equal(!outcome.ok && outcome.error.code, 'TOO_LARGE');
-    assert.deepEqual(await shelf.files(), []);
+    assert.deepEqual(await blobStore.files(), []);
     assert.ok(source.destroyed);
     assert.ok(produced < 1_000_000);
   });
 
   test('leaves nothing behind when the sender stops half-way', async () => {
-    await using shelf = await Shelf.create();
-    const outcome = await shelf.store.ingest(broken(Buffer.alloc(300_000)), 1_000_000);
+    await using blobStore = await Shelf.create();
+    const outcome = await blobStore.store.ingest(broken(Buffer.alloc(300_000)), 1_000_000);
     assert.equal(!outcome.ok && outcome.error.code, 'INTERRUPTED');
     assert.match(outcome.ok ? '' : outcome.error.message, /connection reset/);
-    const put = await shelf.store.put(sha256('x'), 300_001, broken(Buffer.alloc(300_000)));
+    const put = await blobStore.store.put(sha256('x'), 300_001, broken(Buffer.alloc(300_000)));
     assert.equal(!put.ok && put.error.code, 'MISMATCH');
-    assert.deepEqual(await shelf.files(), []);
+    assert.deepEqual(await blobStore.files(), []);
   });
 
   test('stores content only if it has the announced hash and size', async () => {
-    await using shelf = await Shelf.create();
+    await using blobStore = await Shelf.create();
     const name = sha256('hello');
-    assert.deepEqual(await shelf.store.put(name, 5, chunks('hel', 'lo')), { ok: true, value: undefined });
+    assert.deepEqual(await blobStore.store.put(name, 5, chunks('hel', 'lo')), { ok: true, value: undefined });
     for (const [size, text] of [
       [5, 'hallo'],
       [4, 'hello'],
       [6, 'hello'],
     ] as const) {
-      await shelf.store.remove(name);
-      const outcome = await shelf.store.put(name, size, chunks(text));
+      await blobStore.store.remove(name);
+      const outcome = await blobStore.store.put(name, size, chunks(text));
       assert.equal(!outcome.ok && outcome.error.code, 'MISMATCH', text);
-      assert.equal(await shelf.store.has(name), false);
-      assert.deepEqual(await shelf.files(), []);
+      assert.equal(await blobStore.store.has(name), false);
+      assert.deepEqual(await blobStore.files(), []);
     }
   });
 
   test('accepts concurrent writes of the same content', async () => {
-    await using shelf = await Shelf.create();
+    await using blobStore = await Shelf.create();
     const content = Buffer.alloc(200_000, 7);
     const name = sha256(content);
-    const puts = Array.from({ length: 8 }, () => shelf.store.put(name, content.length, chunks(content)));
+    const puts = Array.from({ length: 8 }, () => blobStore.store.put(name, content.length, chunks(content)));
     for (const outcome of await Promise.all(puts)) assert.ok(outcome.ok);
-    assert.deepEqual(await shelf.files(), [name]);
-    assert.equal(await shelf.store.verify(name), true);
+    assert.deepEqual(await blobStore.files(), [name]);
+    assert.equal(await blobStore.store.verify(name), true);
   });
 
   test('treats names that are not hashes as absent, including paths', async () => {
-    await using shelf = await Shelf.create();
+    await using blobStore = await Shelf.create();
     for (const name of [
       '',
       '..',
@@ -181,81 +181,81 @@ describe('BlobStore', () => {
       'a'.repeat(63),
       `${'a'.repeat(64)}\n`,
     ]) {
-      assert.equal(shelf.store.path(name), null);
-      assert.equal(await shelf.store.has(name), false);
-      assert.equal(await shelf.store.open(name), null);
-      assert.equal(await shelf.store.verify(name), false);
-      assert.equal(await shelf.store.remove(name), false);
-      assert.equal((await shelf.store.put(name, 1, chunks('x'))).ok, false);
+      assert.equal(blobStore.store.path(name), null);
+      assert.equal(await blobStore.store.has(name), false);
+      assert.equal(await blobStore.store.open(name), null);
+      assert.equal(await blobStore.store.verify(name), false);
+      assert.equal(await blobStore.store.remove(name), false);
+      assert.equal((await blobStore.store.put(name, 1, chunks('x'))).ok, false);
     }
-    assert.deepEqual(await shelf.files(), []);
+    assert.deepEqual(await blobStore.files(), []);
   });
 
   test('removes a corrupt blob on verification, and accepts an intact copy afterwards', async () => {
-    await using shelf = await Shelf.create();
+    await using blobStore = await Shelf.create();
     const content = Buffer.alloc(100_000, 1);
     const name = sha256(content);
-    assert.ok((await shelf.store.put(name, content.length, chunks(content))).ok);
-    assert.equal(await shelf.store.verify(name), true);
+    assert.ok((await blobStore.store.put(name, content.length, chunks(content))).ok);
+    assert.equal(await blobStore.store.verify(name), true);
     const damage = async () => {
-      await chmod(join(shelf.directory, name), 0o600);
-      await writeFile(join(shelf.directory, name), Buffer.alloc(100_000, 2));
+      await chmod(join(blobStore.directory, name), 0o600);
+      await writeFile(join(blobStore.directory, name), Buffer.alloc(100_000, 2));
     };
     await damage();
-    assert.equal(await shelf.store.verify(name), false);
-    assert.equal(await shelf.store.has(name), false);
-    assert.ok((await shelf.store.put(name, content.length, chunks(content))).ok);
+    assert.equal(await blobStore.store.verify(name), false);
+    assert.equal(await blobStore.store.has(name), false);
+    assert.ok((await blobStore.store.put(name, content.length, chunks(content))).ok);
     await damage();
-    assert.ok((await shelf.store.put(name, content.length, chunks(content))).ok, 'put mends it, too');
-    assert.equal(await shelf.store.verify(name), true);
+    assert.ok((await blobStore.store.put(name, content.length, chunks(content))).ok, 'put mends it, too');
+    assert.equal(await blobStore.store.verify(name), true);
   });
 
   for (const size of [1000, 300_000]) {
     test(`a corrupt blob of ${size} bytes is never served, before or after a restart`, async () => {
-      await using shelf = await Shelf.create();
+      await using blobStore = await Shelf.create();
       const content = Buffer.alloc(size, 1);
       const name = sha256(content);
-      const put = async () => assert.ok((await shelf.store.put(name, size, chunks(content))).ok);
+      const put = async () => assert.ok((await blobStore.store.put(name, size, chunks(content))).ok);
       const uses = [
         (store: BlobStore) => store.has(name),
         async (store: BlobStore) => (await store.open(name)) !== null,
       ];
       for (const isWhole of uses) {
         await put();
-        assert.equal(await shelf.store.looksWhole(name, size), true);
-        await shelf.overwrite(name, Buffer.alloc(size, 2));
-        assert.equal(await shelf.store.looksWhole(name, size), false);
-        assert.equal(await isWhole(shelf.store), false, 'damaged while the node runs');
-        assert.deepEqual(await shelf.files(), []);
+        assert.equal(await blobStore.store.looksWhole(name, size), true);
+        await blobStore.overwrite(name, Buffer.alloc(size, 2));
+        assert.equal(await blobStore.store.looksWhole(name, size), false);
+        assert.equal(await isWhole(blobStore.store), false, 'damaged while the node runs');
+        assert.deepEqual(await blobStore.files(), []);
         await put();
-        await shelf.overwrite(name, Buffer.alloc(size, 2));
-        await using store = shelf.restarted();
+        await blobStore.overwrite(name, Buffer.alloc(size, 2));
+        await using store = blobStore.restarted();
         assert.equal(await store.looksWhole(name, size), true, 'nobody has read it yet');
         assert.equal(await isWhole(store), false, 'damaged while it was stopped');
-        assert.deepEqual(await shelf.files(), []);
+        assert.deepEqual(await blobStore.files(), []);
       }
       await put();
-      await chmod(join(shelf.directory, name), 0o600);
-      await truncate(join(shelf.directory, name), size - 1);
-      await using store = shelf.restarted();
+      await chmod(join(blobStore.directory, name), 0o600);
+      await truncate(join(blobStore.directory, name), size - 1);
+      await using store = blobStore.restarted();
       assert.equal(await store.looksWhole(name, size), false, 'cut off');
       assert.equal(await store.has(name), false);
     });
   }
 
   test('hashes a file once, and again only when its metadata changes', async () => {
-    await using shelf = await Shelf.create();
+    await using blobStore = await Shelf.create();
     const content = Buffer.alloc(1000, 1);
     const name = sha256(content);
-    assert.ok((await shelf.store.put(name, 1000, chunks(content))).ok);
-    await using store = shelf.restarted();
+    assert.ok((await blobStore.store.put(name, 1000, chunks(content))).ok);
+    await using store = blobStore.restarted();
     assert.equal(await store.has(name), true);
-    const path = join(shelf.directory, name);
+    const path = join(blobStore.directory, name);
     const { atime, mtime } = await stat(path);
     // Whole milliseconds can be set exactly.
     await utimes(path, atime, mtime);
     assert.equal(await store.has(name), true);
-    await shelf.overwrite(name, Buffer.alloc(1000, 2));
+    await blobStore.overwrite(name, Buffer.alloc(1000, 2));
     await utimes(path, atime, mtime);
     assert.equal(await store.has(name), true, 'it was not read');
     assert.equal(await store.verify(name), false, 'unless somebody asks for just that');
@@ -263,52 +263,52 @@ describe('BlobStore', () => {
 
   test('reports corrupt blobs as a health warning for a day', async () => {
     const clock = new FakeClock();
-    await using shelf = await Shelf.create(clock);
+    await using blobStore = await Shelf.create(clock);
     const damage = async (text: string) => {
-      assert.ok((await shelf.store.put(sha256(text), text.length, chunks(text))).ok);
-      await shelf.overwrite(sha256(text), Buffer.from('damage'));
-      assert.equal(await shelf.store.has(sha256(text)), false);
+      assert.ok((await blobStore.store.put(sha256(text), text.length, chunks(text))).ok);
+      await blobStore.overwrite(sha256(text), Buffer.from('damage'));
+      assert.equal(await blobStore.store.has(sha256(text)), false);
     };
-    assert.equal(shelf.store.trouble, null);
+    assert.equal(blobStore.store.trouble, null);
     await damage('one');
     assert.match(
-      shelf.store.trouble ?? '',
+      blobStore.store.trouble ?? '',
       /^a stored file was damaged and dropped, last at 2023-.*Z: check what/,
     );
     await damage('two');
-    assert.match(shelf.store.trouble ?? '', /^2 stored files were .* writes to .*fsched-blobs-/);
+    assert.match(blobStore.store.trouble ?? '', /^2 stored files were .* writes to .*fsched-blobs-/);
     clock.advance(24 * 3_600_000 + 1);
-    assert.equal(shelf.store.trouble, null);
+    assert.equal(blobStore.store.trouble, null);
   });
 
   test('a recently requested blob counts as used, regardless of its age', async () => {
     const clock = new FakeClock(Date.now());
-    await using shelf = await Shelf.create(clock);
+    await using blobStore = await Shelf.create(clock);
     const names = [sha256('one'), sha256('two')] as const;
-    for (const text of ['one', 'two']) assert.ok((await shelf.store.ingest(chunks(text), 3)).ok);
+    for (const text of ['one', 'two']) assert.ok((await blobStore.store.ingest(chunks(text), 3)).ok);
     const before = clock.nowMs();
     clock.advance(1000);
-    assert.equal(await shelf.store.has(names[0]), true);
-    const used = new Map((await shelf.store.list()).map(({ sha256, usedAtMs }) => [sha256, usedAtMs]));
+    assert.equal(await blobStore.store.has(names[0]), true);
+    const used = new Map((await blobStore.store.list()).map(({ sha256, usedAtMs }) => [sha256, usedAtMs]));
     assert.equal(used.get(names[0]), clock.nowMs());
     assert.ok((used.get(names[1]) ?? 0) < before);
-    assert.equal(await shelf.store.remove(names[0], before), false);
-    assert.equal(await shelf.store.remove(names[1], before), true);
-    assert.deepEqual(await shelf.files(), [names[0]]);
+    assert.equal(await blobStore.store.remove(names[0], before), false);
+    assert.equal(await blobStore.store.remove(names[1], before), true);
+    assert.deepEqual(await blobStore.files(), [names[0]]);
   });
 
   test('removes only partial files at startup', async () => {
-    await using shelf = await Shelf.create();
-    assert.ok((await shelf.store.ingest(chunks('kept'), 10)).ok);
-    await writeFile(join(shelf.directory, 'incoming-0123'), 'half');
-    await shelf.store.start();
-    assert.deepEqual(await shelf.files(), [sha256('kept')]);
+    await using blobStore = await Shelf.create();
+    assert.ok((await blobStore.store.ingest(chunks('kept'), 10)).ok);
+    await writeFile(join(blobStore.directory, 'incoming-0123'), 'half');
+    await blobStore.store.start();
+    assert.deepEqual(await blobStore.files(), [sha256('kept')]);
   });
 
   test('reports a directory that cannot be written as a failure of the disk', async () => {
-    await using shelf = await Shelf.create();
-    await rm(shelf.directory, { recursive: true });
-    const outcome = await shelf.store.ingest(chunks('x'), 10);
+    await using blobStore = await Shelf.create();
+    await rm(blobStore.directory, { recursive: true });
+    const outcome = await blobStore.store.ingest(chunks('x'), 10);
     assert.equal(!outcome.ok && outcome.error.code, 'DISK');
   });
 });

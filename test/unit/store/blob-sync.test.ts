@@ -17,12 +17,12 @@ function setUp(options: { readonly voters?: readonly string[]; readonly holders?
   const asked: string[] = [];
   const atMost = new Set<number>();
   const state = { caughtUp: true, broken: false, askedFor: '' };
-  const keeper = quorumSync(
+  const blobSync = quorumSync(
     { maxBytes: 1000 },
     {
       self: 'self',
       stateStore,
-      shelf: {
+      blobStore: {
         open: async () => null,
         has: async (sha256) => {
           if (state.broken) throw new Error('EIO');
@@ -68,39 +68,42 @@ function setUp(options: { readonly voters?: readonly string[]; readonly holders?
       logger: silentLogger,
     },
   );
-  return { keeper, apply, clock, stored, damaged, asked, atMost, state };
+  return { blobSync, apply, clock, stored, damaged, asked, atMost, state };
 }
 
 test('tries voters first, then other connected members, and skips disconnected ones', async () => {
-  const { keeper, asked } = setUp();
-  assert.equal(await keeper.ensure(TASK.sha256), true);
+  const { blobSync, asked } = setUp();
+  assert.equal(await blobSync.ensure(TASK.sha256), true);
   assert.deepEqual(asked, ['a', 'b']);
 });
 
 test('a fetch is limited to the recorded size of the blob, or to the maximum size if none is recorded', async () => {
-  const { keeper, atMost } = setUp({ holders: ['a'] });
-  await keeper.ensure(TASK.sha256);
+  const { blobSync, atMost } = setUp({ holders: ['a'] });
+  await blobSync.ensure(TASK.sha256);
   assert.deepEqual([...atMost], [TASK.size]);
-  await keeper.ensure('c'.repeat(64));
+  await blobSync.ensure('c'.repeat(64));
   assert.deepEqual([...atMost], [TASK.size, 1000]);
 });
 
 test('concurrent requests for a blob share one fetch', async () => {
-  const { keeper, asked } = setUp({ holders: ['a'] });
-  assert.deepEqual(await Promise.all([keeper.ensure(TASK.sha256), keeper.ensure(TASK.sha256)]), [true, true]);
+  const { blobSync, asked } = setUp({ holders: ['a'] });
+  assert.deepEqual(await Promise.all([blobSync.ensure(TASK.sha256), blobSync.ensure(TASK.sha256)]), [
+    true,
+    true,
+  ]);
   assert.deepEqual(asked, ['a']);
 });
 
 test('a voter fetches referenced blobs in the background, and a learner does not', async () => {
   const voter = setUp({ holders: ['a'] });
-  await voter.keeper.sweep();
+  await voter.blobSync.sweep();
   assert.deepEqual(voter.asked, [], 'not before it is started');
-  voter.keeper.start();
+  voter.blobSync.start();
   voter.clock.advance(10_000);
   await settled();
   assert.ok(voter.stored.has(TASK.sha256));
   const learner = setUp({ voters: ['a'], holders: ['a'] });
-  learner.keeper.start();
+  learner.blobSync.start();
   learner.clock.advance(10_000);
   await settled();
   assert.equal(learner.stored.size, 0);
@@ -108,9 +111,9 @@ test('a voter fetches referenced blobs in the background, and a learner does not
 
 test('a corrupt blob is fetched again: by a voter in the background, and by any node on demand', async () => {
   for (const voters of [['self'], ['a']]) {
-    const { keeper, clock, stored, damaged, asked } = setUp({ voters, holders: ['b'] });
+    const { blobSync, clock, stored, damaged, asked } = setUp({ voters, holders: ['b'] });
     stored.set(TASK.sha256, 0);
-    keeper.start();
+    blobSync.start();
     clock.advance(10_000);
     await settled();
     assert.deepEqual(asked, []);
@@ -118,22 +121,22 @@ test('a corrupt blob is fetched again: by a voter in the background, and by any 
     clock.advance(10_000);
     await settled();
     assert.equal(damaged.size, voters.includes('self') ? 0 : 1);
-    assert.equal(await keeper.ensure(TASK.sha256), true);
+    assert.equal(await blobSync.ensure(TASK.sha256), true);
     assert.equal(asked.at(-1), 'b');
-    keeper.stop();
+    blobSync.stop();
   }
 });
 
 test('ensure() fails if the local blob is corrupt and no other member has it', async () => {
-  const { keeper, stored, damaged } = setUp({ holders: [] });
+  const { blobSync, stored, damaged } = setUp({ holders: [] });
   stored.set(TASK.sha256, 0);
   damaged.add(TASK.sha256);
-  assert.equal(await keeper.ensure(TASK.sha256), false);
+  assert.equal(await blobSync.ensure(TASK.sha256), false);
 });
 
 test('a non-voter collects the blob of a deleted task, unless it was requested recently', async () => {
-  const { keeper, apply, clock, stored, state } = setUp({ voters: ['a'] });
-  keeper.start();
+  const { blobSync, apply, clock, stored, state } = setUp({ voters: ['a'] });
+  blobSync.start();
   stored.set(TASK.sha256, clock.nowMs());
   clock.advance(4_200_000);
   await settled();
@@ -147,11 +150,11 @@ test('a non-voter collects the blob of a deleted task, unless it was requested r
   clock.advance(600_000);
   await settled();
   assert.equal(stored.size, 0);
-  keeper.stop();
+  blobSync.stop();
 });
 
 test('collects blobs that are unreferenced and an hour old, but only while the node is caught up', async () => {
-  const { keeper, apply, clock, stored, state } = setUp();
+  const { blobSync, apply, clock, stored, state } = setUp();
   const hour = 3_600_000;
   apply({ type: 'run-create', spec: spec('r'), assignment: assignment() });
   const done = finish('r');
@@ -162,16 +165,16 @@ test('collects blobs that are unreferenced and an hour old, but only while the n
   clock.advance(hour + 1);
   stored.set('fresh', clock.nowMs());
   state.caughtUp = false;
-  await keeper.collect();
+  await blobSync.collect();
   assert.equal(stored.size, 4);
   state.caughtUp = true;
-  await keeper.collect();
+  await blobSync.collect();
   assert.deepEqual([...stored.keys()], [TASK.sha256, OUTPUT_SHA, 'fresh']);
 });
 
 test('recovers after temporary disk errors', async () => {
-  const { keeper, clock, stored, state } = setUp({ holders: ['a'] });
-  keeper.start();
+  const { blobSync, clock, stored, state } = setUp({ holders: ['a'] });
+  blobSync.start();
   state.broken = true;
   // An unhandled rejection would fail this test.
   clock.advance(600_000);
@@ -181,5 +184,5 @@ test('recovers after temporary disk errors', async () => {
   clock.advance(10_000);
   await settled();
   assert.ok(stored.has(TASK.sha256));
-  keeper.stop();
+  blobSync.stop();
 });

@@ -12,7 +12,7 @@ function setUp() {
   const named = new Set<string>();
   const intake = new PushIntake(
     { maxBytes: MAX_BYTES },
-    { keeper: { named: () => named }, isMaster: async (id) => id === 'master', clock },
+    { blobSync: { named: () => named }, isMaster: async (id) => id === 'master', clock },
   );
   const push = async (index: number, size: number, from = 'master'): Promise<boolean> =>
     (await intake.refuse(from, sha(index), size)) === null;

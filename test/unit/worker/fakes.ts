@@ -74,7 +74,7 @@ export class FakeProgram implements LaunchedProcess {
   }
 }
 
-export class FakeLauncher implements Executor {
+export class FakeExecutor implements Executor {
   readonly programs: FakeProgram[] = [];
   readonly calls: string[] = [];
   failure: LaunchFailure | null = null;

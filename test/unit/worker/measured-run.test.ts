@@ -10,7 +10,7 @@ import type { Measure } from '../../../protocols/schema/task.ts';
 import { dispatchOf } from '../../builders/nouns.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { FakeLauncher } from './fakes.ts';
+import { FakeExecutor } from './fakes.ts';
 
 const MEASURE: Measure = { profiler: 'cachegrind', ways: 7, wayBytes: 1024 };
 const READ: Measurement = {
@@ -24,8 +24,8 @@ async function measuredRun(
   reading: Outcome<Measurement, string>,
   exitStatus = 0,
   instrumentOf?: (measure: Measure) => Outcome<Instrument, string>,
-): Promise<{ readonly report: AttemptReport; readonly launcher: FakeLauncher }> {
-  const launcher = new FakeLauncher();
+): Promise<{ readonly report: AttemptReport; readonly launcher: FakeExecutor }> {
+  const launcher = new FakeExecutor();
   const reported = Promise.withResolvers<AttemptReport>();
   const instrument: Instrument = {
     wrap: async (command) => command,

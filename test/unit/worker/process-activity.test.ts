@@ -5,7 +5,7 @@ import { succeed } from '../../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../../builders/nouns.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { FakeResident } from '../../support/fake-resident.ts';
-import { FakeLauncher } from './fakes.ts';
+import { FakeExecutor } from './fakes.ts';
 
 test('a process is busy from a call to its response, not while the node prepares or concludes its run', async () => {
   const clock = new FakeClock(0);
@@ -16,7 +16,7 @@ test('a process is busy from a call to its response, not while the node prepares
     {
       clock,
       onReady: () => undefined,
-      lendUser: (...name) => new FakeLauncher().lendUser(...name),
+      lendUser: (...name) => new FakeExecutor().lendUser(...name),
       launcher: {
         launchResident: async (...request) => {
           launched.resolve(new FakeResident(...request));

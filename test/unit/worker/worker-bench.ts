@@ -8,7 +8,7 @@ import { fail } from '../../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../../builders/nouns.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { FakeLauncher } from './fakes.ts';
+import { FakeExecutor } from './fakes.ts';
 
 const TOPOLOGY: Topology = {
   domains: [
@@ -21,7 +21,7 @@ const TOPOLOGY: Topology = {
 
 export class WorkerBench implements AsyncDisposable {
   readonly clock = new FakeClock(0);
-  readonly launcher = new FakeLauncher();
+  readonly launcher = new FakeExecutor();
   readonly reports: AttemptReport[] = [];
   readonly started: StartedNotice[] = [];
   changes = 0;

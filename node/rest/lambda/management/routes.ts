@@ -45,7 +45,7 @@ export function managementRoutes(app: App, context: Context, bodies: RawBodies):
         // Authentication has consumed the body, so these routes forward it themselves.
         local: true,
         scope: 'operate',
-        ofTenants: true,
+        isTenantScoped: true,
         signedBody,
         ...(method !== 'GET' && { subject: (request: FastifyRequest) => subjectOf(operation, request) }),
       },

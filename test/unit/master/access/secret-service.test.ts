@@ -48,7 +48,7 @@ async function setUp() {
       if (down.has(to) || !keySync) return fail({ code: 'UNREACHABLE', message: `${to} is down` });
       requests.push(`${request.type} ${from}>${to}`);
       if (request.type === 'cluster-key-keep') return succeed(await track(keySync.keep(request.key)));
-      if (request.type === 'cluster-key-ask') return succeed(keySync.give(from, request.id));
+      if (request.type === 'cluster-key-ask') return succeed(keySync.handleRequest(from, request.id));
       return assert.fail(request.type);
     };
   const status = { ...emptyStatus(ids.a), leader: ids.a };
@@ -124,9 +124,9 @@ describe('the first secret', () => {
       !cluster.requests.some((call) => call.includes(cluster.ids.w)),
       'the worker takes part in no key exchange',
     );
-    assert.equal(keySync('d').give(cluster.ids.w, cluster.current()).type, 'refused');
-    assert.equal(keySync('d').give(peerId('stranger'), cluster.current()).type, 'refused');
-    assert.equal(keySync('d').give(cluster.ids.b, cluster.current()).type, 'cluster-key');
+    assert.equal(keySync('d').handleRequest(cluster.ids.w, cluster.current()).type, 'refused');
+    assert.equal(keySync('d').handleRequest(peerId('stranger'), cluster.current()).type, 'refused');
+    assert.equal(keySync('d').handleRequest(cluster.ids.b, cluster.current()).type, 'cluster-key');
     assert.equal((await keySync('w').keep(new Uint8Array(32))).type, 'refused');
   });
 
@@ -204,7 +204,7 @@ describe('when a member is removed', () => {
     await until('all others have it', () => holders() === 'abc');
     assert.deepEqual(opened(), succeed([SECRET]));
     assert.equal(ring('d').key(current()), null);
-    assert.equal(keySync('a').give(ids.d, current()).type, 'refused');
+    assert.equal(keySync('a').handleRequest(ids.d, current()).type, 'refused');
     assert.notEqual(ring('b').key(before), null, 'an unfinished run still needs the old key');
     assert.deepEqual(vault.open('run r', stateStore.run('r')?.spec.secrets ?? []), succeed([SECRET]));
     apply({ type: 'run-cancel', runId: 'r', atMs: 1 });

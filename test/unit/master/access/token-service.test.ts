@@ -113,7 +113,7 @@ test('an access key is refused below its feature level', async () => {
 
 test('only a new key with the operate scope manages functions, and rotation does not promote an old one', async () => {
   const { service, stateStore } = setUp();
-  const raise = (level: number) => stateStore.carryOut({ type: 'feature-level', level, members: [] }, 0);
+  const raise = (level: number) => stateStore.applyDecoded({ type: 'feature-level', level, members: [] }, 0);
   const issue = async (scope: 'submit' | 'operate' | 'admin') =>
     unwrap(await service.create({ ...API, scope, aws: true }, 'root')).token.id;
   const rotate = async (id: string) => unwrap(await service.rotate(id, 'root')).token.id;

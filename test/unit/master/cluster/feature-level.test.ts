@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { LevelRaiser, requireFeature } from '../../../../node/master/cluster/feature-level.ts';
 import { LevelGuard } from '../../../../node/membership/level-guard.ts';
 import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
-import { decodeRows } from '../../../../node/state/image.ts';
+import { decodeRows } from '../../../../node/state/snapshot.ts';
 import { StateStore } from '../../../../node/state/state-store.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
@@ -26,15 +26,17 @@ function setUp(...names: string[]) {
   };
   const raiser = new LevelRaiser({ self: peerId('a'), stateStore, statusCache, propose, clock, logger });
   let sequence = 0;
-  const hear = (name: string, featureLevel?: number) =>
-    statusCache.hear(noticeOf(peerId(name), { sequence: ++sequence, ...(featureLevel && { featureLevel }) }));
+  const receive = (name: string, featureLevel?: number) =>
+    statusCache.receive(
+      noticeOf(peerId(name), { sequence: ++sequence, ...(featureLevel && { featureLevel }) }),
+    );
   const pass = async (ms: number): Promise<void> => {
     clock.advance(ms);
     await setImmediate();
   };
   const raise = (level: number, checked = names) =>
     apply({ type: 'feature-level', level, members: checked.map(peerId) });
-  return { stateStore, statusCache, raiser, proposed, hear, pass, raise };
+  return { stateStore, statusCache, raiser, proposed, receive, pass, raise };
 }
 
 function copy(from: StateStore, to: StateStore): void {
@@ -50,18 +52,18 @@ test('a founder proposes its own level without waiting for gossip', () => {
 });
 
 test('the level rises only when every member has recently advertised it', async () => {
-  const { raiser, stateStore, proposed, hear, pass } = setUp('a', 'b', 'c');
+  const { raiser, stateStore, proposed, receive, pass } = setUp('a', 'b', 'c');
   raiser.start();
-  hear('b', 2);
+  receive('b', 2);
   await pass(1_000);
   assert.equal(proposed.length, 0, 'c is unknown');
-  hear('c');
+  receive('c');
   await pass(60_000);
   assert.equal(proposed.length, 0, 'c is at level 1');
-  hear('c', 3);
+  receive('c', 3);
   await pass(1_000);
   assert.equal(proposed.length, 0, 'b is unresponsive');
-  hear('b', 2);
+  receive('b', 2);
   await pass(1_000);
   await pass(1_000);
   assert.deepEqual([stateStore.featureLevel, proposed.length], [2, 1]);
@@ -90,8 +92,8 @@ test('a snapshot holds the level only above level 1', () => {
 
 test('a rejection names the members to upgrade, and a committed level needs no gossip', () => {
   const cluster = setUp('a', 'b', 'c');
-  cluster.hear('a', 2);
-  cluster.hear('b');
+  cluster.receive('a', 2);
+  cluster.receive('b');
   const answer = requireFeature('functions', cluster);
   assert.ok(!answer.ok && answer.error.code === 'CONFLICT');
   assert.match(answer.error.message, /need feature level 2.*: b \(level 1\), c \(unreachable\)$/);
@@ -100,17 +102,17 @@ test('a rejection names the members to upgrade, and a committed level needs no g
 });
 
 test('the guard records the level, isolates outdated peers and stops an outdated node', () => {
-  const { stateStore, statusCache, hear, raise } = setUp('a', 'b');
+  const { stateStore, statusCache, receive, raise } = setUp('a', 'b');
   const recorded: number[] = [];
   const errors: Error[] = [];
   const store = { requireFeatureLevel: async (level: number) => void recorded.push(level) };
   const guard = new LevelGuard({ stateStore, statusCache, store, onFatal: (error) => errors.push(error) });
   const treatment = () => [guard.isOutdated(peerId('b')), guard.screen(noticeOf(peerId('b'))).takesRuns];
-  hear('b');
+  receive('b');
   assert.deepEqual(treatment(), [false, true]);
   raise(2);
   assert.deepEqual(treatment(), [true, false]);
-  hear('b', 2);
+  receive('b', 2);
   assert.deepEqual([guard.isOutdated(peerId('b')), recorded, errors.length], [false, [2], 0]);
   const newer = setUp();
   newer.raise(SUPPORTED_LEVEL + 1);
@@ -121,7 +123,7 @@ test('the guard records the level, isolates outdated peers and stops an outdated
 
 test('only a cluster that is founded at level 4 records its founding level, also in snapshots', () => {
   const raised = (stateStore: StateStore, ...levels: number[]): StateStore => {
-    for (const level of levels) stateStore.carryOut({ type: 'feature-level', level, members: [] }, 0);
+    for (const level of levels) stateStore.applyDecoded({ type: 'feature-level', level, members: [] }, 0);
     return stateStore;
   };
   const [fresh, restored] = [raised(new StateStore(), 4), new StateStore()];

@@ -49,7 +49,7 @@ function setUp(token: Partial<Parameters<typeof joinTokenOf>[1]> = {}) {
   for (const id of [FRIEND, LIAR]) apply({ type: 'member-put', member: memberOf(id) });
   /** Returns `ok`, or the code of the refusal. */
   const send = async (from: string, request: Extract<ControlRequest, { type: 'admit' | 'admit-joiner' }>) => {
-    const answer = await joinHandler.answer(from, request);
+    const answer = await joinHandler.handle(from, request);
     return answer.type === 'refused' ? answer.code : answer.type;
   };
   return { stateStore, apply, joinHandler, send, clock, propose };
@@ -188,7 +188,7 @@ test('concurrent admissions never exceed the member limit', async () => {
   };
   const joinHandler = new JoinHandler({ mesh: { id: MASTER }, stateStore, propose, clock });
   const late = ['one', 'two', 'three'].map((name) =>
-    joinHandler.answer(FRIEND, joinRequest(FRIEND, row(peerId(name)))),
+    joinHandler.handle(FRIEND, joinRequest(FRIEND, row(peerId(name)))),
   );
   assert.equal(begun.length, 3, 'all passed the check before the commit');
   for (const go of begun) go();
@@ -209,7 +209,7 @@ for (const [code, token] of [
 ] as const) {
   test(`a token that is ${code} when its entry is applied admits no node`, async () => {
     const { joinHandler } = setUp(token);
-    const answer = await joinHandler.answer(FRIEND, joinRequest(FRIEND, row(STRANGER)));
+    const answer = await joinHandler.handle(FRIEND, joinRequest(FRIEND, row(STRANGER)));
     assert.ok(answer.type === 'refused' && answer.code === code, JSON.stringify(answer));
     assert.match(answer.message, /fsched token create --join/);
   });
@@ -342,7 +342,7 @@ test('a node below the feature level is refused, even if the raise overtakes its
     apply({ type: 'feature-level', level: 2, members: [FRIEND, LIAR] });
     return succeed(apply(command));
   };
-  const overtaken = await new JoinHandler({ mesh: { id: MASTER }, stateStore, propose, clock }).answer(
+  const overtaken = await new JoinHandler({ mesh: { id: MASTER }, stateStore, propose, clock }).handle(
     FRIEND,
     request,
   );

@@ -77,7 +77,7 @@ test('leadership goes to the requested voter, or else to the most up-to-date one
     return answer.ok ? answer.value.id : answer.error.code;
   };
   assert.equal(await begin(null), C);
-  statusCache.hear({ ...noticeOf(C), takesRuns: false });
+  statusCache.receive({ ...noticeOf(C), takesRuns: false });
   assert.equal(await begin(null), B);
   assert.equal(await begin(C), C);
   assert.deepEqual(asked, [C, B, C]);

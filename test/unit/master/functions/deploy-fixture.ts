@@ -48,7 +48,7 @@ export function setUp(t: TestContext) {
           notice: noticeOf(node, { platforms: { python: platforms[node] ?? '' } }),
         }) as never,
     },
-    shelf: { open: async () => null, path: () => null, ingest: () => assert.fail() },
+    blobStore: { open: async () => null, path: () => null, ingest: () => assert.fail() },
   };
   /** The outcome of loading, by the function's variable LOAD. */
   const loads: Record<string, LoadResult> = {

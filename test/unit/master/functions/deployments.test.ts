@@ -81,13 +81,13 @@ test('a new platform gets its own environment from the same lock, and runs wait 
   const fitness = new NodeFitness({ stateStore });
   platforms.b = 'arm64';
   for (const [node, python] of Object.entries(platforms)) fitness.update({ node, platforms: { python } });
-  assert.deepEqual([[...fitness.unfitFor(run)], functions.holds(run)], [['b'], null]);
+  assert.deepEqual([[...fitness.unfitFor(run)], functions.awaitsBuild(run)], [['b'], null]);
 
   delete platforms.a;
-  assert.match(functions.holds(run) ?? '', /arm64/);
+  assert.match(functions.awaitsBuild(run) ?? '', /arm64/);
   await clock.pass(5_000);
   await build(null);
-  assert.equal(functions.holds(run), null);
+  assert.equal(functions.awaitsBuild(run), null);
 
   await clock.pass(605_000);
   const step = await build('for arm64');

@@ -26,7 +26,7 @@ test('a task that cannot be pre-warmed is refused before anything is committed',
   const proposed: Command[] = [];
   const service = new TaskService({ maxUploadBytes: 10 }, {
     stateStore: new StateStore(),
-    shelf: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 1 }) },
+    blobStore: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 1 }) },
     replicate: async () => succeed(undefined),
     propose: async (command: Command) => {
       proposed.push(command);
@@ -70,7 +70,7 @@ test("a tenant's storage quota includes its sub-tenants", async () => {
   let made = 0;
   const service = new TaskService({ maxUploadBytes: 1000 }, {
     stateStore,
-    shelf: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 60 }) },
+    blobStore: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 60 }) },
     replicate: async () => succeed(undefined),
     propose: async (command: Command) => succeed(apply(command)),
     vault: { seal: async () => succeed([]) },
@@ -94,7 +94,7 @@ test('an identical upload returns the same task, and a new version of the same p
   let ids = 1;
   const service = new TaskService({ maxUploadBytes: 10 }, {
     stateStore,
-    shelf: {
+    blobStore: {
       ingest: async (content: AsyncIterable<Uint8Array>) => {
         const text = String((await Array.fromAsync(content))[0]);
         return succeed({ sha256: text.repeat(64), size: 1 });
@@ -148,7 +148,7 @@ test('the entry file of an archive selects the command, and an invalid entry is 
     await writeFile(path, storedZip({ 'a/main.py': 'x', 'a/run': '#!/usr/bin/env ruby -w\n' }));
     const service = new TaskService({ maxUploadBytes: 10 }, {
       stateStore: new StateStore(),
-      shelf: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 1 }), path: () => path },
+      blobStore: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 1 }), path: () => path },
       replicate: async () => succeed(undefined),
       propose: async () => succeed({ ok: true }),
       vault: { seal: async () => succeed([]) },
@@ -176,7 +176,7 @@ test("a function's concurrency limit is set with one version and inherited by la
   let ids = 1;
   const service = new TaskService({ maxUploadBytes: 10 }, {
     stateStore,
-    shelf: {
+    blobStore: {
       ingest: async (content: AsyncIterable<Uint8Array>) => {
         const text = String((await Array.fromAsync(content))[0]);
         return succeed({ sha256: text.repeat(64), size: 1 });

@@ -29,14 +29,14 @@ function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
   const lines: string[] = [];
   let sequence = 0;
   /** Node A has a simulator, and node B does not. */
-  const hear = (changes: Parameters<typeof noticeOf>[1] = {}, node = A): void => {
+  const receive = (changes: Parameters<typeof noticeOf>[1] = {}, node = A): void => {
     sequence += 1;
     const profilers = node === A ? ['cachegrind', 'wallclock'] : ['wallclock'];
-    statusCache.hear(noticeOf(node, { sequence, profilers, ...changes }));
+    statusCache.receive(noticeOf(node, { sequence, profilers, ...changes }));
   };
   for (const id of [A, B]) {
     apply({ type: 'member-put', member: memberOf(id) });
-    hear({}, id);
+    receive({}, id);
   }
   apply({ type: 'profile-put', profile: PROFILE });
   let count = 0;
@@ -49,8 +49,8 @@ function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
         stateStore,
         statusCache,
         clock,
-        domains: () => offersOf(statusCache.fresh(60_000), [stateStore.lent]),
-        shelf: { open: async () => null },
+        domains: () => offersOf(statusCache.fresh(60_000), [stateStore.allocated]),
+        blobStore: { open: async () => null },
         runs: {
           measure: async ({ command, inputSize }, { pinnedTo, ...plan }) => {
             count += 1;
@@ -85,7 +85,7 @@ function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
     [...stateStore.runs()].filter(({ spec: { purpose } }) => purpose === 'benchmark');
   const pass = async (): Promise<void> => {
     clock.advance(15_000);
-    for (const id of [A, B]) hear({}, id);
+    for (const id of [A, B]) receive({}, id);
     await settled();
   };
   /** Finishes benchmark runs one by one, until no new one starts. */
@@ -105,7 +105,7 @@ function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
     stateStore,
     apply,
     statusCache,
-    hear,
+    receive,
     run,
     pass,
     work,
@@ -203,7 +203,7 @@ describe('an idle master', () => {
   });
 
   test('background profiling waits while runs are queued or no simulating node has capacity', async () => {
-    const { run, pass, hear, apply, sizes } = setUp();
+    const { run, pass, receive, apply, sizes } = setUp();
     run('r1', { inputSize: 1000 });
     run('r2', {}, null);
     await pass();
@@ -214,7 +214,7 @@ describe('an idle master', () => {
     await pass();
     assert.deepEqual(sizes(), []);
     apply(finish('r3'));
-    hear({ takesRuns: false });
+    receive({ takesRuns: false });
     await pass();
     assert.deepEqual(sizes(), []);
     await pass();
@@ -242,13 +242,13 @@ describe('stopping a background profile', () => {
   });
 
   test('a background profile is cancelled when its node drains or stops', async () => {
-    const { run, pass, hear, states } = setUp();
+    const { run, pass, receive, states } = setUp();
     run('r1', { inputSize: 1000 });
     await pass();
-    hear({ takesRuns: false }, B);
+    receive({ takesRuns: false }, B);
     await settled();
     assert.deepEqual(states(), ['assigned'], 'draining another node has no effect');
-    hear({ takesRuns: false });
+    receive({ takesRuns: false });
     await settled();
     assert.deepEqual(states(), ['cancelled']);
   });

@@ -95,7 +95,7 @@ export class Bench {
         takesRuns: true,
         troubles: [],
       } as const;
-      this.#statusCache.hear({ node, cpuModel: `CPU of ${node}`, ...base, ...load, profilers: names });
+      this.#statusCache.receive({ node, cpuModel: `CPU of ${node}`, ...base, ...load, profilers: names });
     }
     this.#service = new BenchmarkService(
       { timeLimitMs: 60_000 },
@@ -103,7 +103,7 @@ export class Bench {
         stateStore: this.state.stateStore,
         statusCache: this.#statusCache,
         domains: () => this.domains,
-        shelf: { open: async () => null },
+        blobStore: { open: async () => null },
         runs: { measure: async (request, plan) => this.#admit(request, plan) },
         finished: (id, signal) => this.#finished(id, signal),
         cancel: async (id) => {
@@ -130,7 +130,11 @@ export class Bench {
 
   lacks(node: string, interpreter: string): void {
     const { notice } = this.#statusCache.get(node) ?? assert.fail();
-    this.#statusCache.hear({ ...notice, sequence: notice.sequence + 1, missingInterpreters: [interpreter] });
+    this.#statusCache.receive({
+      ...notice,
+      sequence: notice.sequence + 1,
+      missingInterpreters: [interpreter],
+    });
   }
 
   get measured(): (number | null)[] {

@@ -37,7 +37,7 @@ function handlerWith(replicate: ReportHandlerDependencies['replicate'], mayMove 
       proposed.push(command.type);
       return succeed(apply(command));
     },
-    shelf: {
+    blobStore: {
       ingest: async (content) => {
         const hash = createHash('sha256');
         for await (const chunk of content) hash.update(chunk);
@@ -219,7 +219,7 @@ test('only the assigned node can report on an attempt', async () => {
     outputs: { take: async () => succeed(null) },
     stateStore,
     propose,
-    shelf: { ingest: async () => fail({ code: 'DISK', message: 'none' }), open: async () => null },
+    blobStore: { ingest: async () => fail({ code: 'DISK', message: 'none' }), open: async () => null },
     replicate: async () => succeed(undefined),
     mayMove: () => false,
     clock: new FakeClock(),

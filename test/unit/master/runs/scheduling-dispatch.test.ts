@@ -59,9 +59,9 @@ describe('a node that could not start a run', () => {
     const bench = setUp({ nodes: [A, B] });
     await bench.scheduler.admit(spec('r1'));
     await fails(bench, 'r1');
-    assert.equal(bench.scheduler.trouble, null);
+    assert.equal(bench.scheduler.healthWarning, null);
     bench.apply(finish('r1', 2));
-    assert.match(bench.scheduler.trouble ?? '', /^12D3\S+ can't start python3, and others can: /);
+    assert.match(bench.scheduler.healthWarning ?? '', /^12D3\S+ can't start python3, and others can: /);
   });
 
   test('a run does not move if there is no other node, or if three nodes could not start it', async () => {

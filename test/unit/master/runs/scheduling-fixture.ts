@@ -39,7 +39,7 @@ export function setUp(
   const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
   const nodes = options.nodes ?? [notice(NODE_A)];
   for (const node of nodes) {
-    statusCache.hear(node);
+    statusCache.receive(node);
     const member = memberOf(node.node);
     apply({ type: 'member-put', member });
   }
@@ -62,7 +62,7 @@ export function setUp(
     call,
     vault: { ...emptySecretService, ...(options.open && { open: options.open }) },
     slowdowns: (_run, ways, cache) => [ways, cache.ways],
-    waiting: () => 0,
+    memoryStallShare: () => 0,
     term: () => 1,
     clock,
     logger: silentLogger,
@@ -94,7 +94,7 @@ export function setUp(
     );
   const hearAll = (): void => {
     for (const [i, node] of nodes.entries())
-      statusCache.hear({ ...node, sequence: Math.round(clock.monotonicMs()) + 2 + i });
+      statusCache.receive({ ...node, sequence: Math.round(clock.monotonicMs()) + 2 + i });
   };
   scheduler.start();
   return {

@@ -208,25 +208,25 @@ describe('a node that reports a missing interpreter', () => {
       { missingInterpreters: ['ruby'] },
     );
     assert.equal(await place(ruby), 'a had capacity for it; b could not start its program');
-    assert.equal(scheduler.trouble, null);
+    assert.equal(scheduler.healthWarning, null);
     apply(finish('r1'));
-    assert.match(scheduler.trouble ?? '', /^b can't start ruby, and others can: /);
+    assert.match(scheduler.healthWarning ?? '', /^b can't start ruby, and others can: /);
     await place(ruby);
     assert.match(await place(ruby), /LLC domain 0 of a, has 0 ways/);
     assert.match(await place({ ways: 16 }), /^b had capacity/);
     apply(finish('r4'));
-    statusCache.hear({ ...(nodes[1] ?? assert.fail()), sequence: 9, missingInterpreters: [] });
+    statusCache.receive({ ...(nodes[1] ?? assert.fail()), sequence: 9, missingInterpreters: [] });
     scheduler.pump();
-    assert.deepEqual([stateStore.run('r3')?.assignment?.node, scheduler.trouble], [peerId('b'), null]);
+    assert.deepEqual([stateStore.run('r3')?.assignment?.node, scheduler.healthWarning], [peerId('b'), null]);
   });
 
   test('the warning about a missing interpreter ends when the node is removed', async () => {
     const { place, scheduler, apply } = named({}, { missingInterpreters: ['ruby'] });
     await place(ruby);
     apply(finish('r1'));
-    assert.notEqual(scheduler.trouble, null);
+    assert.notEqual(scheduler.healthWarning, null);
     assert.ok(apply({ type: 'member-remove', id: peerId('b'), atMs: 1 }).ok);
-    assert.equal(scheduler.trouble, null);
+    assert.equal(scheduler.healthWarning, null);
   });
 
   test('a run with no other node goes to one that lacks its interpreter, to fail rather than wait forever', async () => {

@@ -128,7 +128,7 @@ test('the incrementally counted free ways always equal a full recount', async ()
       clock.advance(1);
       hearAll();
       const known = nodes.map((node) => ({ ...node, takesRuns: !stateStore.isDrained(node.node) }));
-      assert.deepEqual(new Set(scheduler.domains()), new Set(offersOf(known, [stateStore.lent])));
+      assert.deepEqual(new Set(scheduler.domains()), new Set(offersOf(known, [stateStore.allocated])));
       clock.advance(1);
       await settled();
       const waiting = stateStore.activeRuns().filter(({ state }) => state === 'queued');

@@ -28,13 +28,13 @@ async function setUp(
   const clock = new FakeClock();
   const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
   let sequence = 1;
-  const hear = (changes = {}): void => {
+  const receive = (changes = {}): void => {
     sequence += 1;
     const domains = [domainOf({ ways: 4, freeWays: 4 })];
-    for (const node of nodes) statusCache.hear(noticeOf(node, { sequence, domains, ...changes }));
+    for (const node of nodes) statusCache.receive(noticeOf(node, { sequence, domains, ...changes }));
   };
   for (const node of nodes) apply({ type: 'member-put', member: memberOf(node) });
-  hear();
+  receive();
   for (const id of ['past1', 'past2', 'past3']) {
     apply({ type: 'run-create', spec: spec(id), assignment: assignment({ node: A }) });
     apply(finish(id, 1, 1, { llc: LLC, executionTimeNs: SECONDS * 1e9 }));
@@ -50,7 +50,7 @@ async function setUp(
     ...{ stateStore, statusCache, propose, call, clock, logger: silentLogger, vault: emptySecretService },
     ...{ self: A, term: () => 1, random: { next: () => 0.5, id: () => ids.shift() ?? 'none' } },
   };
-  const dispatcher = new Dispatcher({ ...common, slowdowns: () => null, waiting: () => 0 });
+  const dispatcher = new Dispatcher({ ...common, slowdowns: () => null, memoryStallShare: () => 0 });
   const consensus = { status: () => emptyStatus(A) };
   const scheduler = new SchedulingLoop(
     { queueLimit: 10 },
@@ -67,13 +67,13 @@ async function setUp(
   const pass = async (seconds: number) => {
     for (let at = 0; at < seconds; at += 1) {
       clock.advance(1_000);
-      hear();
+      receive();
       await settled();
     }
   };
   const cancelled = () =>
     calls.flatMap(({ to, request }) => (request.type === 'cancel' ? [`${request.runId}@${to}`] : []));
-  return { stateStore, apply, scheduler, pass, hear, clock, calls, cancelled };
+  return { stateStore, apply, scheduler, pass, receive, clock, calls, cancelled };
 }
 
 describe('a speculative attempt', () => {
@@ -100,12 +100,12 @@ describe('a speculative attempt', () => {
   });
 
   test('a speculative attempt is stopped and frees its capacity when the original finishes', async () => {
-    const { stateStore, apply, scheduler, pass, hear, clock, cancelled } = await setUp();
+    const { stateStore, apply, scheduler, pass, receive, clock, cancelled } = await setUp();
     await pass(3 * SECONDS);
     apply(finish('r'));
     assert.deepEqual(cancelled(), [`s1@${B}`]);
     clock.advance(1_000);
-    hear();
+    receive();
     for (const id of ['next1', 'next2']) await scheduler.admit(spec(id));
     assert.deepEqual(
       ['next1', 'next2'].map((id) => stateStore.run(id)?.state),

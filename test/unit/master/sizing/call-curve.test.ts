@@ -40,7 +40,12 @@ function blockWith(changes: Partial<RunSpec>) {
   });
   const dispatcher = new Dispatcher({
     ...{ stateStore, statusCache, clock, logger, vault: emptySecretService, term: () => 1 },
-    ...{ propose: () => assert.fail(), call: () => assert.fail(), slowdowns: () => null, waiting: () => 0 },
+    ...{
+      propose: () => assert.fail(),
+      call: () => assert.fail(),
+      slowdowns: () => null,
+      memoryStallShare: () => 0,
+    },
     callCurve: (...block) => planner.callCurve(...block),
   });
   apply({ type: 'task-create', task: handlerTask('f') });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { receiptOf } from '../../../../node/master/sizing/slowdown-estimate.ts';
+import { estimateSlowdown } from '../../../../node/master/sizing/slowdown-estimate.ts';
 import { createRun } from '../../../../node/state/run-lifecycle.ts';
 import type { Run, RunResult } from '../../../../protocols/schema/run.ts';
 import { resultOf, specOf } from '../../../builders/nouns.ts';
@@ -22,7 +22,7 @@ const ran = (changes: Partial<RunResult>): Run => ({
 });
 
 function alone(changes: Partial<RunResult>, isKnown = true) {
-  const estimate = receiptOf(ran(changes), () => (isKnown ? CURVE : undefined));
+  const estimate = estimateSlowdown(ran(changes), () => (isKnown ? CURVE : undefined));
   return (
     estimate &&
     [estimate.leastSeconds, estimate.aloneSeconds, estimate.mostSeconds].map((each) =>
@@ -50,14 +50,17 @@ describe('the slowdown estimate of a run', () => {
   test('a simulated curve scales only the CPU time of a run', () => {
     const usage = { userNs: 3e9, systemNs: 1e9, minorFaults: 1, peakMemoryBytes: 1 };
     const simulated = { ...CURVE, calibration: { price: 1, aim: 0.5, runs: 0 } };
-    assert.equal(receiptOf(ran({ enforcement: 'enforced', usage }), () => simulated)?.aloneSeconds, 10);
+    assert.equal(
+      estimateSlowdown(ran({ enforcement: 'enforced', usage }), () => simulated)?.aloneSeconds,
+      10,
+    );
   });
 
   test('there is no estimate without a curve, without the neighbour count, or for an unsuccessful run', () => {
     assert.equal(alone({ enforcement: 'enforced' }, false), null);
     assert.equal(alone({ enforcement: 'unenforced' }), null, 'its node did not report the neighbours');
     assert.equal(
-      receiptOf({ ...ran({ enforcement: 'enforced' }), state: 'timed_out' }, () => CURVE),
+      estimateSlowdown({ ...ran({ enforcement: 'enforced' }), state: 'timed_out' }, () => CURVE),
       null,
     );
   });

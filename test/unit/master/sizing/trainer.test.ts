@@ -45,7 +45,7 @@ function setUp() {
       host,
       clock,
       random: { next: () => 0.25 },
-      shelf: {
+      blobStore: {
         ingest: async (content) => {
           let text = '';
           for await (const chunk of content) text += Buffer.from(chunk).toString();

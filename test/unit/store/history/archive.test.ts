@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ArchiveUnavailableError } from '../../../../node/history/lookup.ts';
 import { storedBytes } from '../../../../node/master/files/storage-quota.ts';
 import { resolveKey } from '../../../../node/master/runs/idempotency-keys.ts';
 import type { RunFilter } from '../../../../node/rest/backend.ts';
@@ -9,6 +8,7 @@ import { resultBlobs } from '../../../../node/state/blobs.ts';
 import { hashOf } from '../../../../node/state/hash-list.ts';
 import { UNREFERENCED_MS } from '../../../../node/store/blobs/backend.ts';
 import { PushIntake } from '../../../../node/store/blobs/push-intake.ts';
+import { ArchiveUnavailableError } from '../../../../node/store/history/lookup.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { resultOf } from '../../../builders/nouns.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
@@ -89,7 +89,7 @@ test('without a quorum for the segment, runs stay in memory and admission pushes
   assert.match(archiver.backpressure ?? '', /cannot be archived: disk full/);
   hooks.replicate = async () => succeed(undefined);
   await tick();
-  assert.deepEqual([stateStore.archive.runCount, archiver.trouble], [11, null]);
+  assert.deepEqual([stateStore.archive.runCount, archiver.healthWarning], [11, null]);
 });
 
 test('a late result that arrives while its run is being archived is kept', async () => {
@@ -116,7 +116,7 @@ test('archived files count for the quota until they are deleted', async () => {
 });
 
 test('garbage collection keeps the blobs of archived runs until they expire', async () => {
-  const { end, tick, stateStore, blobs, shelf, clock, options } = setUp();
+  const { end, tick, stateStore, blobs, blobStore, clock, options } = setUp();
   const stdout = blobOutput('1', 20_000);
   const garbage = '2'.repeat(64);
   for (const sha256 of [stdout.sha256, FILE.sha256, garbage]) blobs.set(sha256, new Uint8Array());
@@ -125,22 +125,22 @@ test('garbage collection keeps the blobs of archived runs until they expire', as
   let isReadable = false;
   const has = async (sha256: string) => isReadable && blobs.has(sha256);
   const list = async () => Array.from(blobs.keys(), (sha256) => ({ sha256, size: 0, usedAtMs: 0 }));
-  const keeper = quorumSync(
+  const blobSync = quorumSync(
     { maxBytes: 1 },
     {
       ...{ self: 'self', stateStore, clock, logger: silentLogger, caughtUp: () => true },
-      shelf: { ...shelf, has, looksWhole: has, list, remove: async (sha256) => blobs.delete(sha256) },
+      blobStore: { ...blobStore, has, looksWhole: has, list, remove: async (sha256) => blobs.delete(sha256) },
       mesh: { peers: () => [], fetchBlob: () => assert.fail('there are no peers') },
       configuration: () => ({ voters: ['self'], learners: [] }),
     },
   );
-  await assert.rejects(keeper.collect(), ArchiveUnavailableError);
+  await assert.rejects(blobSync.collect(), ArchiveUnavailableError);
   isReadable = true;
-  await keeper.collect();
+  await blobSync.collect();
   assert.deepEqual([blobs.size, blobs.has(garbage)], [3, false]);
   options.keepRunsFor = 60_000;
   await tick();
-  await keeper.collect();
+  await blobSync.collect();
   assert.equal(blobs.size, 0);
 });
 
@@ -148,7 +148,7 @@ test('outputs of archived runs do not use up the allowance for uncommitted pushe
   const { end, stateStore, clock } = setUp();
   const gate = new PushIntake(
     { maxBytes: 100 },
-    { keeper: { named: () => new Set() }, isMaster: async () => true, clock },
+    { blobSync: { named: () => new Set() }, isMaster: async () => true, clock },
   );
   stateStore.onApplied((command) => gate.committed(resultBlobs(command)));
   for (const digit of '123456') {

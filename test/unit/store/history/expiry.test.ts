@@ -70,8 +70,8 @@ test('a webhook keeps more pending events than one snapshot row holds', async ()
   const { stateStore, apply, tick } = setUp({ keepRuns: 1 });
   apply({ type: 'webhook-put', webhook: webhookOf('hook') });
   for (let index = 0; index <= MAX_PENDING_EVENTS; index += 1) {
-    stateStore.carryOut({ type: 'run-create', spec: spec(`r${index}`), assignment: null }, 0);
-    stateStore.carryOut({ type: 'run-cancel', runId: `r${index}`, atMs: 0 }, 0);
+    stateStore.applyDecoded({ type: 'run-create', spec: spec(`r${index}`), assignment: null }, 0);
+    stateStore.applyDecoded({ type: 'run-cancel', runId: `r${index}`, atMs: 0 }, 0);
   }
   await tick();
   assert.equal(stateStore.archive.runCount, MAX_PENDING_EVENTS + 1);

@@ -6,7 +6,7 @@ import {
   type ArraySpec,
   withArrayIndex,
 } from '../../protocols/schema/array.ts';
-import type { ItemStates } from '../state/array-items.ts';
+import type { ItemStates } from './array-items.ts';
 
 /** The view is live: it changes as commands are applied. */
 export interface ArrayView {

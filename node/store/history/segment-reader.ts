@@ -1,15 +1,15 @@
 /** Loads segments from the local blob store or from other nodes, and caches the most recently used ones. */
 import { buffer } from 'node:stream/consumers';
-import type { BlobShelf } from '../../protocols/blob/index.ts';
-import type { Segment } from '../../protocols/schema/archive.ts';
-import type { Run } from '../../protocols/schema/run.ts';
-import { decodeSegment } from '../store/history/segment.ts';
+import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
+import type { Segment } from '../../../protocols/schema/archive.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
 import { ArchiveUnavailableError } from './lookup.ts';
+import { decodeSegment } from './segment.ts';
 
 const CACHED_SEGMENTS = 8;
 
 export interface SegmentSource {
-  readonly shelf: Pick<BlobShelf, 'open'>;
+  readonly blobStore: Pick<BlobTransferStore, 'open'>;
   /** Fetches a blob unless it is here. False if no reachable node has it. */
   readonly ensureBlob: (sha256: string) => Promise<boolean>;
 }
@@ -19,7 +19,7 @@ export async function loadSegment(
   { sha256 }: Segment,
   source: SegmentSource,
 ): Promise<readonly Run[] | null> {
-  const blob = (await source.ensureBlob(sha256)) ? await source.shelf.open(sha256) : null;
+  const blob = (await source.ensureBlob(sha256)) ? await source.blobStore.open(sha256) : null;
   return blob && decodeSegment(await buffer(blob.content));
 }
 

@@ -41,7 +41,7 @@ import { ApiToken, AuditEntry, JoinToken, TokenId } from '../../protocols/schema
 import { Trigger } from '../../protocols/schema/trigger.ts';
 import { WebhookId, WebhookState } from '../../protocols/schema/webhook.ts';
 import { decode, encode } from '../../protocols/wire/codec.ts';
-import { bytesOf, specBytes } from '../arrays/view.ts';
+import { bytesOf, specBytes } from './array-view.ts';
 import { recordBytes } from './record-size.ts';
 
 const FORMAT = 1;
@@ -50,7 +50,7 @@ const CHUNK_ROWS = 64;
 const CHUNK_BYTES = 256 * 1024;
 const LISTED_ENTRY_BYTES = 64;
 /** The maximum number of run ids in one row. */
-export const IDS_A_ROW = 1_000;
+export const IDS_PER_ROW = 1_000;
 
 const row = <const T extends string, const P extends Type.TProperties>(type: T, properties: P) =>
   Type.Object({ type: Type.Literal(type), ...properties });
@@ -67,7 +67,7 @@ export const Row = Type.Union([
   row('profile', { profile: Profile }),
   row('run', { run: KeptRun }),
   /** The ids of finished runs in the order in which they finished, which is also their eviction order. */
-  row('finished', { ids: listOf(RunId, IDS_A_ROW) }),
+  row('finished', { ids: listOf(RunId, IDS_PER_ROW) }),
   /** The series with the most recent run comes last. */
   row('run-times', {
     taskId: TaskId,

@@ -2,10 +2,10 @@
  * Reads runs from the state store and the archive. Each method checks both in the same turn of the event loop, so it
  * cannot miss a run that is being archived.
  */
-import type { Segment } from '../../protocols/schema/archive.ts';
-import type { Run } from '../../protocols/schema/run.ts';
-import { hasHash, hashOf } from '../state/hash-list.ts';
-import type { StateStore } from '../state/state-store.ts';
+import type { Segment } from '../../../protocols/schema/archive.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
+import { hasHash, hashOf } from '../../state/hash-list.ts';
+import type { StateStore } from '../../state/state-store.ts';
 import type { RunLookup, RunLookupResult } from './lookup.ts';
 import { SegmentReader, type SegmentSource } from './segment-reader.ts';
 

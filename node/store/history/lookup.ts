@@ -1,6 +1,6 @@
 /** Finds runs by id, whether they are in memory or archived. The caller checks the tenant. */
-import { type Answer, type ApiFailure, fail } from '../../protocols/schema/outcome.ts';
-import type { Run } from '../../protocols/schema/run.ts';
+import { type Answer, type ApiFailure, fail } from '../../../protocols/schema/outcome.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
 
 export type RunLookupResult =
   | { readonly status: 'found'; readonly run: Run }
