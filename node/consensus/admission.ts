@@ -17,9 +17,9 @@
  * log, a term, a vote or an election timer. For malicious voters, see docs/consensus.md.
  *
  * LIVENESS. A lagging node may not know a newer voter that is the leader or the only electable node. So a node without
- * a leader asks the voters that it knows (`askForVoters`), and accepts a later configuration from any node that it
+ * a leader asks the voters that it knows (`requestVoters`), and accepts a later configuration from any node that it
  * trusts. Trust is transitive: it covers the node's own voters, the voters that they vouch for, and so on. A claim is
- * dropped once the log supersedes it (`reviewVouched`). Each configuration is committed by a majority that overlaps
+ * dropped once the log supersedes it (`reviewReportedVoters`). Each configuration is committed by a majority that overlaps
  * the previous one (thesis, section 4.1), so the chain from any old configuration reaches the current one, provided
  * that the nodes on it are reachable. If all the voters that a node knew are gone, it must be removed and rejoin.
  *
@@ -172,7 +172,7 @@ export function onVotersRequest(s: CoreState, from: NodeId, message: MessageOf<'
 
 /**
  * Claims are stored in memory only, by sender. A false claim lasts only while its sender is trusted, and cannot
- * replace another node's claim. `reviewVouched` drops the claims of untrusted senders within the same step.
+ * replace another node's claim. `reviewReportedVoters` drops the claims of untrusted senders within the same step.
  */
 export function onVotersResponse(s: CoreState, from: NodeId, message: MessageOf<'voters-response'>): void {
   const { configurationIndex: index, configurationTerm, voters, term } = message;

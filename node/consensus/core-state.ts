@@ -79,7 +79,7 @@ export class CoreState {
 
   /** Election timeouts since the last message from a leader. */
   timeouts = 0;
-  /** Configurations later than this node's that trusted nodes have reported, by sender (`reviewVouched`). */
+  /** Configurations later than this node's that trusted nodes have reported, by sender (`reviewReportedVoters`). */
   readonly reportedBy = new Map<NodeId, ReportedVoters>();
   /** All voters named in `vouched`. Replaced on each change, never mutated. */
   reportedVoters: readonly NodeId[] = [];

@@ -251,7 +251,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     );
   }
 
-  /** Serves a snapshot chunk to a member that needs entries which this log has compacted; see `FetchPart`. */
+  /** Serves a snapshot chunk to a member that needs entries which this log has compacted; see `FetchChunk`. */
   async snapshotChunk(index: number | null, number: number): Promise<SnapshotChunk | null> {
     return this.#phase === 'running' ? this.#snapshotter.part(index, number) : null;
   }

@@ -2,7 +2,7 @@
  * Leadership transfer (Ongaro's thesis, section 3.10). The leader refuses new proposals, brings the target up to date
  * and tells it to campaign immediately. No election timeout elapses, and earlier proposals commit first.
  *
- * Voters ignore candidates during a leader's lease (`upholdsLeader`), so this campaign uses `transfer-vote-request`.
+ * Voters ignore candidates during a leader's lease (`hasRecentLeader`), so this campaign uses `transfer-vote-request`.
  * Older builds drop that message and `timeout-now` as malformed. The transfer then fails, and the leader resumes after
  * an election timeout. It resumes immediately if the connection to the target breaks.
  */

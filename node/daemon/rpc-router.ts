@@ -163,7 +163,7 @@ function answerTo(outcome: Outcome<void, DispatchRefusal>): ControlResponse {
   return outcome.ok ? OK : { type: 'refused', ...outcome.error };
 }
 
-/** See `FetchPart`. */
+/** See `FetchChunk`. */
 export async function fetchChunk(
   mesh: Pick<Mesh, 'call'>,
   from: NodeId,

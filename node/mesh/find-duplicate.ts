@@ -58,7 +58,7 @@ export async function notifyDuplicate(
 
 /**
  * Returns the first of `addresses` at which a duplicate of this node runs, or null.
- * @param isTwin decides from the start record of the process that has the key, which is null for older releases
+ * @param isDuplicate decides from the start record of the process that has the key, which is null for older releases
  */
 export async function findDuplicate(
   self: NodeId,

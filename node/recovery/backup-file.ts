@@ -4,7 +4,7 @@
  *
  *     fsched backup 1     a text line with the format version
  *     Head                identifies the cluster and the time of the backup
- *     Part, its bytes     repeated: the snapshot chunks (`state/image.ts`), then the blobs
+ *     Part, its bytes     repeated: the snapshot chunks (`state/snapshot.ts`), then the blobs
  *     Part                the end marker, with a checksum of everything before it
  *
  * The head and the parts are CBOR with a two-byte length prefix. A truncated backup has no end marker and is rejected.

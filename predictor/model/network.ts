@@ -47,7 +47,7 @@ export interface TrainingData {
 /**
  * Trains a network with Adam on the cross entropy of all thresholds. The gradients are written by hand: they are
  * simple for dense layers, TensorFlow's core has none built in, and the package that adds them is many times larger.
- * @param lessonAt returns the data from which a step's batch is drawn
+ * @param dataAt returns the data from which a step's batch is drawn
  * @throws the signal's reason after an abort
  */
 export async function fitNetwork(

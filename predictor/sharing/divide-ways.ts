@@ -26,7 +26,7 @@ export interface DivideOptions {
   readonly ways: number;
   /** The number of available classes of service, at least 1. @default unlimited */
   readonly classes?: number;
-  /** The cost of exceeding a slowdown limit. @default DEFAULT_PROMISE */
+  /** The cost of exceeding a slowdown limit. @default DEFAULT_VIOLATION_COST */
   readonly promise?: number;
 }
 

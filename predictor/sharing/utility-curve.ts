@@ -26,7 +26,7 @@ const STEEPER = 2;
 
 /**
  * @param waiting the fraction of its time that the function stalls on memory even with the whole cache
- * @param promise the cost of exceeding `maxSlowdown`; see `DEFAULT_PROMISE`
+ * @param promise the cost of exceeding `maxSlowdown`; see `DEFAULT_VIOLATION_COST`
  */
 export function utilityCurveOf(
   believed: PredictedCurve,

@@ -64,7 +64,7 @@ function rowsOf({ properties = {}, required = [] }: Schema, marksRequired: boole
   });
 }
 
-/** @param marksNeeded whether to mark required fields, which matters for values that the reader writes */
+/** @param marksRequired whether to mark required fields, which matters for values that the reader writes */
 export function fieldsOf(schema: Schema, marksRequired: boolean): string {
   if (!schema.properties) return `${wordsOf(schema)}.`;
   return tableOf(['field', 'value', 'description'], rowsOf(schema, marksRequired));

@@ -246,7 +246,7 @@ class Simulation {
     });
   }
 
-  /** As in `Joining`, a node without a log keeps contacting a member until it has one. */
+  /** As in `JoinLoop`, a node without a log keeps contacting a member until it has one. */
   #joinEmptyNodes(): void {
     const random = prng(this.#seed);
     const join = (): void => {

@@ -1,6 +1,6 @@
 /**
  * Enforces way allocations with resctrl, and reports accurately when it cannot. The allocator decides and `Mount`
- * executes, with each operation serialized by `MountKeeper.alone`. This file manages the leases, and retries when the
+ * executes, with each operation serialized by `MountMonitor.alone`. This file manages the leases, and retries when the
  * kernel is temporarily out of ids.
  */
 

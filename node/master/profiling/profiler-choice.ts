@@ -68,7 +68,7 @@ export function whyNotSimulated(task: Pick<Task, 'deployment'>): string | null {
     : null;
 }
 
-/** `chooseInstrument` for a function that cannot be simulated, for this reason. */
+/** `chooseProfiler` for a function that cannot be simulated, for this reason. */
 export function chooseHardwareProfiler(
   reason: string,
   wanted: ProfilerName | 'auto',

@@ -111,7 +111,7 @@ function open({ ways, minBits, io, foreign, reserve, closids, domains }: Shape):
   );
 }
 
-/** Executes the actions and checks each state. `onLend` observes every allocation request. */
+/** Executes the actions and checks each state. `onAllocate` observes every allocation request. */
 function play(
   shape: Shape,
   actions: readonly Action[],

@@ -26,7 +26,7 @@ import { silentLogger } from '../../support/silent-logger.ts';
 
 export const TOKEN = 'the join token of a fleet';
 
-/** The `MeshDoor` of a node that has one token and accepts only that token. */
+/** The `MeshAuthenticator` of a node that has one token and accepts only that token. */
 export function authenticatorOf(token: string): MeshAuthenticator {
   const credential = joinCredential(token);
   const known = { key: joinKey(token), refusal: null };
