@@ -37,7 +37,10 @@ test('a backup of a busy cluster is restored elsewhere, and new nodes join the r
   // Take the backup through a follower.
   const file = join(first.dataDir, 'cluster.backup');
   const { stdout } = await run(process.execPath, [BUNDLE, 'backup', file], { env: second.environment });
-  assert.match(stdout, /cluster\.backup .*: 2 tasks and 2 runs\nencrypted secrets of teller; /);
+  assert.match(
+    stdout,
+    /cluster\.backup .*: 2 tasks and 2 runs\nincludes {2}3 stored files .*\nencrypted secrets of teller; /,
+  );
   await first.upload('later.sh', 'echo later\n');
 
   const dataDir = cluster.nextDataDir;
