@@ -164,3 +164,35 @@ test('a node reports the calls that entered there, and ends its processes when i
   await within(100, node.stop());
   assert.equal(alive(), 0);
 });
+
+test('a gateway may use a resolution until the lease ends', () => {
+  const { node, clock, world } = entryNode(LEASE_MS - 100);
+  assert.partialDeepStrictEqual(node.resolution('f', 'default'), { main: { id: 'f' }, validMs: 100 });
+  assert.equal(node.resolution('f', 'red'), null);
+  world.staleMs = null;
+  clock.advance(100);
+  assert.equal(node.resolution('f', 'default'), null);
+});
+
+test("a gateway's calls count in the statistics, the usage and the load of its node", async () => {
+  const { nodes, pass, stateStore, master } = cluster([f], { ids: [NODE_A] });
+  const node = nodes[0] ?? assert.fail();
+  const loads: number[] = [];
+  const answer = master.answer.bind(master);
+  master.answer = (from, request) => {
+    if (request.type === 'instance-load') loads.push(...request.loads.map(({ concurrency }) => concurrency));
+    return answer(from, request);
+  };
+  const call = {
+    task: f,
+    answer: { ok: true, value: { type: 'value', durationMs: 1 } },
+    latencyMs: 400,
+  } as const;
+  node.recordLent(f, [call, { ...call, count: 4 }], 7);
+  await pass(5100);
+  assert.partialDeepStrictEqual(await node.report({ type: 'function-stats', taskId: 'f' }), {
+    intervals: [{ calls: 5 }],
+  });
+  assert.partialDeepStrictEqual(stateStore.tenants.account('default'), { calls: 5, callMs: 7 });
+  assert.deepEqual(loads, [4]);
+});

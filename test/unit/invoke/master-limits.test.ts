@@ -89,13 +89,13 @@ test("within a tenant only a function's first block comes before the runs, and n
 test('a block is released after its time slice only for work that waits for what it holds', async () => {
   for (const [f, g, change, expected] of [
     [reserving('f'), reserving('g'), { free: 0 }, 'releasing'],
-    [reserving('f'), limited('g'), { limit: 'l', sharesLimit: true, holdsUpRuns: true }, 'active'],
+    [reserving('f'), limited('g'), { limit: 'l', sharesLimit: true, blocksRuns: true }, 'active'],
     [reserving('f'), reserving('g'), { free: 0, isOverQuota: true }, 'active'],
     [limited('f'), reserving('g'), { free: 0, hasQueuedRuns: true }, 'active'],
     [limited('f'), limited('g'), { limit: 'l' }, 'active'],
     [limited('f'), limited('g'), { limit: 'l', sharesLimit: true }, 'releasing'],
     [limited('f'), limited('g', { tenant: 'red' }), { limit: 'l', sharesLimit: true }, 'active'],
-    [limited('f'), handlerTask('g'), { holdsUpRuns: true }, 'releasing'],
+    [limited('f'), handlerTask('g'), { blocksRuns: true }, 'releasing'],
     [limited('f'), handlerTask('g'), { isOverQuota: true }, 'releasing'],
     [limited('f'), handlerTask('g'), { isOverLimit: true }, 'releasing'],
     [handlerTask('f'), limited('g'), { isOverLimit: true, limit: 'l', sharesLimit: true }, 'active'],

@@ -1,5 +1,6 @@
 /** The master's instance service over a real state. The test plays the nodes, and `world` scripts the scheduler. */
 import { InstanceService } from '../../../node/master/instances/instance-service.ts';
+import type { Demands } from '../../../node/master/runs/demands.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { fenceOf, type Instance, type LoadReport } from '../../../protocols/schema/instance.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -23,7 +24,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     order: -1,
     ...{
       hasQueuedRuns: false,
-      holdsUpRuns: false,
+      blocksRuns: false,
       sharesLimit: false,
       isOverQuota: false,
       isOverLimit: false,
@@ -56,7 +57,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     isOverQuota: () => world.isOverQuota,
     isOverLimit: () => world.isOverLimit,
     limitReached: () => world.limit,
-    holdsUpRuns: () => world.holdsUpRuns,
+    blocksRuns: () => world.blocksRuns,
     sharesReachedLimit: () => world.sharesLimit,
     whyNot: () => 'no room',
     suitable: (_spec: RunSpec, domains: unknown) => domains,
@@ -68,7 +69,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     reserve: ({ id }: RunSpec, _where: unknown, state: string) => world.held.set(id, state),
     reserveProcesses: ({ id }: RunSpec) => world.held.set(id, 'processes'),
     unreserve: (id: string) => world.held.delete(id),
-  };
+  } satisfies Partial<Record<keyof Demands, unknown>>;
   let ids = 0;
   const create = () =>
     new InstanceService({

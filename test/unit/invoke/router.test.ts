@@ -188,3 +188,14 @@ test('a reply waits while other calls keep the node busy, and a drain only for e
   await answer();
   assert.equal(isBusy(), false);
 });
+
+test('work in gateways counts as load for two periods, and as usage of the local ways', async () => {
+  const { router, tick, reports } = setUp();
+  for (const demandMs of [500, 501]) router.countLent(f, { calls: 2, callMs: 10, demandMs });
+  await tick();
+  assert.partialDeepStrictEqual(reports, [
+    { loads: [{ concurrency: 3 }], usage: [{ calls: 4, callMs: 20, wayMs: 80 }] },
+  ]);
+  await tick();
+  assert.deepEqual(reports[1]?.loads, []);
+});
