@@ -1,5 +1,5 @@
 /**
- * Pipelined dispatch. When a short handler run finds no free CPU, it is assigned to a lane: the reservation of an
+ * Pipelined dispatch. When a short run finds no free CPU, it is assigned to a lane: the reservation of an
  * equivalent run, which the worker passes from one run to the next without waiting for a commit. A lane holds its CPU,
  * memory and ways once, from the proposal of its first run until its last run has left it in the log.
  *
@@ -30,6 +30,8 @@ const MAX_WAITING_PER_NODE = 48;
 const STALLED_MS = 250;
 /** The expected duration rises to a slow run at once, and falls by at most this factor per run. */
 const DECAY = 0.8;
+/** A plain program's duration often depends on its input. From this estimate, it qualifies after 14 short runs. */
+const UNKNOWN_PROGRAM_MS = 1000;
 
 interface Lane {
   readonly demand: Demand;
@@ -74,13 +76,12 @@ export class Pipeline {
       lane.progressAtMs = this.#deps.clock.monotonicMs();
       this.#deps.demands.charged(lane.demand);
     }
-    if (
-      result === null ||
-      spec.purpose !== 'run' ||
-      !this.#deps.stateStore.task(spec.taskId)?.deployment?.handler
-    )
-      return;
-    const decayedMs = DECAY * (this.#expectedMs.get(spec.taskId) ?? 0);
+    const task = this.#deps.stateStore.task(spec.taskId);
+    if (result === null || spec.purpose !== 'run' || task === undefined) return;
+    const isHandler = task.deployment?.handler != null;
+    // Each run unpacks its archive, which is not part of the execution time.
+    if (!isHandler && task.deployment === undefined && task.entry !== undefined) return;
+    const decayedMs = DECAY * (this.#expectedMs.get(spec.taskId) ?? (isHandler ? 0 : UNKNOWN_PROGRAM_MS));
     this.#expectedMs.set(spec.taskId, Math.max(decayedMs, result.executionTimeNs / 1e6));
   }
 

@@ -59,6 +59,19 @@ test('short runs take free CPUs first, then share their reservations', async () 
   assert.deepEqual([free(), scheduler.has('default').running], [[2, 16], 0]);
 });
 
+test('a plain program joins lanes only after a series of short runs', async () => {
+  const { submit, end, placed } = await warmedUp({ runMs: 1 });
+  const plain = { taskId: TASK.id };
+  for (let run = 1; run <= 13; run++) {
+    await submit([`p${run}`], plain);
+    await end([`p${run}`]);
+  }
+  await submit('abc', plain);
+  assert.equal(placed(), 'a');
+  await end('a');
+  assert.equal(placed(), 'bc');
+});
+
 test('a lane stays reserved while its only run is still being committed', async () => {
   const { submit, end, placed, log, scheduler } = await warmedUp();
   await submit('a');
