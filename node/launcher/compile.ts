@@ -15,6 +15,7 @@ export const SOURCES = [
   'runs.c',
   'init.c',
   'run-directory.c',
+  'spare-directory.c',
   'mounts.c',
   'mount-template.c',
   'network.c',

@@ -20,7 +20,7 @@ export interface ProgramOrder {
   /** The argument vector. The first element is the absolute path of the program. */
   readonly words: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
-  /** The run directory. */
+  /** The run directory. With `file`, the launcher creates it if it is missing. */
   readonly directory: string;
   /** The working directory. @default the run directory */
   readonly cwd?: string;
@@ -33,6 +33,8 @@ export interface ProgramOrder {
   readonly entries?: readonly DirectoryEntry[];
   /** Whether to delete the run directory once all processes of the program are dead. */
   readonly isRemoved: boolean;
+  /** Where to take empty directories from, and to move the emptied run directory instead of deleting it. */
+  readonly spare?: string;
   /** The content of its standard input, or null for none. */
   readonly input: string | null;
   /** How many bytes of each output stream are captured. */
@@ -108,7 +110,7 @@ export type Answer =
   | { readonly kind: 'ended'; readonly id: number; readonly ending: Ending };
 
 /** The protocol version. It must equal VERSION in `launcher.c`. */
-export const VERSION = 9;
+export const VERSION = 10;
 
 const STEPS = {
   f: 'fork',
@@ -136,11 +138,14 @@ function frame(id: number, kind: string, body: Uint8Array = new Uint8Array()): B
 
 /** Encodes a letter, the length, the bytes, and a NUL, which lets the launcher use them as a C string in place. */
 function item(letter: string, value: string | Uint8Array): Buffer {
-  const bytes = typeof value === 'string' ? Buffer.from(value) : value;
-  const head = Buffer.alloc(5);
-  head.write(letter, 0, 'latin1');
-  head.writeUInt32LE(bytes.length, 1);
-  return Buffer.concat([head, bytes, Buffer.alloc(1)]);
+  const length = Buffer.byteLength(value);
+  const bytes = Buffer.allocUnsafe(length + 6);
+  bytes[0] = letter.charCodeAt(0);
+  bytes.writeUInt32LE(length, 1);
+  if (typeof value === 'string') bytes.write(value, 5);
+  else bytes.set(value, 5);
+  bytes[length + 5] = 0;
+  return bytes;
 }
 
 /** Caches the encoding of the shared options, which have hundreds of words. */
@@ -170,6 +175,7 @@ export function startFrames(id: number, order: ProgramOrder): Buffer {
     ]),
     ...(order.countsFile === null ? [] : [item('m', order.countsFile)]),
     ...(order.isRemoved ? [item('r', '')] : []),
+    ...(order.spare === undefined ? [] : [item('S', order.spare)]),
     item('o', String(order.outputLimitBytes)),
     ...(user === null ? [] : [item('u', `${user.uid}:${user.gid}`)]),
     ...(order.cpus.length === 0 ? [] : [item('c', order.cpus.join())]),

@@ -185,6 +185,16 @@ static int kill_descendants(void) {
   }
 }
 
+/*
+ * Ends the reports, and waits until the launcher has sent the result. An exit would end them only after tearing down
+ * the namespaces and freeing the run's directories.
+ */
+static void await_launcher(void) {
+  if (shutdown(CHANNEL_FD, SHUT_WR) < 0) return;
+  for (char ignored; recv(CHANNEL_FD, &ignored, 1, 0) > 0;) {
+  }
+}
+
 _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid) {
   prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
   has_namespace = (namespaces & CLONE_NEWPID) != 0;
@@ -206,6 +216,7 @@ _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid)
   /* Open the run directory before the mounts change. The descriptor is used to empty it at the end. */
   step = DIRECTORY;
   int directory = open(spec->directory, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+  if (directory < 0 && errno == ENOENT && spec->file != NULL) directory = create_directory(spec);
   if (spec->file != NULL) fill_directory(spec, directory);
   isolate(spec, namespaces);
   /* Init may have the same uid as the program, which must not be able to read its memory. */
@@ -238,9 +249,14 @@ _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid)
   report.minor_faults = usage.ru_minflt - before.ru_minflt;
   report.peak_bytes = usage.ru_maxrss * 1024LL;
   report.is_contained = (char)kill_descendants();
-  if (report.is_contained && spec->is_removed != NULL) detach_scratch(spec, namespaces);
-  report.is_emptied = (char)(report.is_contained && spec->is_removed != NULL && empty_directory(directory));
+  int may_remove = report.is_contained && spec->is_removed != NULL;
+  report.is_spare = (char)(may_remove && make_spare(spec, directory));
+  if (may_remove && !report.is_spare) {
+    detach_scratch(spec, namespaces);
+    report.is_emptied = (char)empty_directory(directory);
+  }
   report.is_unused = (char)(report.is_contained && is_network_unused());
   send_report(report);
+  if (may_remove && spec->is_resident == NULL) await_launcher();
   _exit(0);
 }

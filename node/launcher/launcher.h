@@ -2,6 +2,7 @@
 #ifndef FSCHED_LAUNCHER_H
 #define FSCHED_LAUNCHER_H
 #define _GNU_SOURCE
+#include <dirent.h>
 #include <errno.h>
 #include <linux/filter.h>
 #include <signal.h>
@@ -30,6 +31,7 @@ struct report {
   char step;         /* x: the step that failed */
   char is_contained; /* z: all its processes are dead */
   char is_emptied;   /* z: the run directory is empty */
+  char is_spare;     /* z: the run directory has only empty directories, which another run may have */
   char is_unused;    /* z: nothing was sent in its network namespace */
   int32_t code;      /* x: errno; z: the status from wait(2) */
   int64_t started_ns, ended_ns; /* CLOCK_MONOTONIC, just before the exec and when the main process exited */
@@ -70,6 +72,7 @@ struct spec {
   char **entries;    /* created before `file`: pairs of a name and its content; a name that ends in / is a directory */
   char *counts;      /* a file to create, which the program can write to only through REQUEST_FD */
   char *is_removed;  /* delete the run directory at the end */
+  char *spare;       /* where the empty directories of an earlier run may be, and where this run's go */
   char *group;       /* the path of the cgroup.procs file to join */
   char *user;        /* UID:GID */
   char *cpus;        /* 0,1,... */
@@ -106,8 +109,17 @@ void raise_loopback(void);
 int is_network_unused(void);
 
 /* run-directory.c: fills and empties the run directory. */
+/* A directory with this many entries or more is left to the daemon, which removes it as its owner. */
+#define MAX_ENTRIES 64
+int is_directory_entry(const char *name);
 void fill_directory(const struct spec *spec, int directory);
+int remove_entry(int directory, const struct dirent *entry, uid_t owner, int *left);
 int empty_directory(int directory);
+
+/* spare-directory.c: `create_directory` takes the spare or makes a new run directory, and opens it. */
+int create_directory(const struct spec *spec);
+/* Returns whether the run directory is ready for another run. Call it just before exiting. */
+int make_spare(const struct spec *spec, int directory);
 
 void send_report(struct report report);
 

@@ -54,6 +54,10 @@ static int clone_tree(const char *path, uint64_t attributes) {
 
 static void make_parents(const char *path) {
   char part[PATH_MAX];
+  /* They usually exist, and one lookup costs less than a failing mkdir for each. */
+  const char *last = strrchr(path, '/');
+  snprintf(part, sizeof part, "%.*s", last == NULL ? 0 : (int)(last - path), path);
+  if (*part == 0 || access(part, F_OK) == 0) return;
   for (const char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
     snprintf(part, sizeof part, "%.*s", (int)(slash - path), path);
     mkdir(part, 0755);

@@ -1,7 +1,6 @@
 /* Fills and empties the run directory. All access is relative to a descriptor, so the program cannot redirect it. */
 #include "launcher.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <linux/fs.h>
 #include <stdlib.h>
@@ -11,9 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* A directory with this many entries or more is left to the daemon, which removes it as its owner. */
-#define MAX_ENTRIES 64
-
 int set_owner(int fd, const char *user) {
   if (user == NULL) return 0;
   char *rest;
@@ -21,9 +17,12 @@ int set_owner(int fd, const char *user) {
   return fchown(fd, uid, (gid_t)strtoul(rest + 1, NULL, 10));
 }
 
+int is_directory_entry(const char *name) { return *name != 0 && name[strlen(name) - 1] == '/'; }
+
 static void create_entry(int directory, const char *name, const char *content, const char *user) {
-  int is_directory = *name != 0 && name[strlen(name) - 1] == '/';
-  if (is_directory) MUST(mkdirat(directory, name, 0700));
+  int is_directory = is_directory_entry(name);
+  /* A spare run directory has its subdirectories already. */
+  if (is_directory && mkdirat(directory, name, 0700) < 0) MUST(errno == EEXIST ? utimensat(directory, name, NULL, 0) : -1);
   int fd =
       openat(directory, name, O_CLOEXEC | (is_directory ? O_RDONLY | O_DIRECTORY : O_WRONLY | O_CREAT | O_EXCL), 0400);
   MUST(fd);
@@ -60,27 +59,36 @@ void fill_directory(const struct spec *spec, int directory) {
   close(to);
 }
 
-/* Removes fewer than `*left` entries. Follows no link, enters only directories of `owner`, closes `directory`. */
+static int remove_entries(int directory, uid_t owner, int *left);
+
+/*
+ * Removes a file or a tree, and returns whether it is gone.
+ *
+ * Every directory stays open. The file system then frees its block when this process exits, after the result has been
+ * sent. That is most of the cost of a removal, and it waits for the disk if freed blocks are discarded.
+ */
+int remove_entry(int directory, const struct dirent *entry, uid_t owner, int *left) {
+  const char *name = entry->d_name;
+  if (entry->d_type != DT_DIR && unlinkat(directory, name, 0) == 0) return 1;
+  int child = openat(directory, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+  if (unlinkat(directory, name, AT_REMOVEDIR) == 0) return 1;
+  if (errno == EBUSY || child < 0) return 0;
+  return remove_entries(child, owner, left) && unlinkat(directory, name, AT_REMOVEDIR) == 0;
+}
+
+/* Removes fewer than `*left` entries. Follows no link, and enters only directories of `owner`. */
 static int remove_entries(int directory, uid_t owner, int *left) {
   struct stat found;
   DIR *entries = fstat(directory, &found) == 0 && found.st_uid == owner ? fdopendir(directory) : NULL;
-  if (entries == NULL) {
-    close(directory);
-    return 0;
+  if (entries == NULL) return 0;
+  for (struct dirent *entry; (entry = readdir(entries)) != NULL;) {
+    if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0) continue;
+    if (--*left <= 0 || !remove_entry(directory, entry, owner, left)) return 0;
   }
-  for (struct dirent *entry; *left > 0 && (entry = readdir(entries)) != NULL;) {
-    const char *name = entry->d_name;
-    if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0) continue;
-    --*left;
-    if (unlinkat(directory, name, entry->d_type == DT_DIR ? AT_REMOVEDIR : 0) == 0) continue;
-    int child = errno == EBUSY ? -1 : openat(directory, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (child < 0 || !remove_entries(child, owner, left) || unlinkat(directory, name, AT_REMOVEDIR) < 0) *left = 0;
-  }
-  closedir(entries);
-  return *left > 0;
+  return 1;
 }
 
-/* Empties a directory that has few entries, and returns whether it is now empty. Closes the descriptor. */
+/* Empties a directory that has few entries, and returns whether it is now empty. Call it just before exiting. */
 int empty_directory(int directory) {
   struct stat found;
   int left = MAX_ENTRIES;

@@ -1,6 +1,8 @@
 /* Follows each started run to its end: forwards its reports and output, signals it, and frees it. */
 #include "runs.h"
 
+#include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -34,7 +36,7 @@ void resume_run(struct run *run) {
   if (run->reports.fd >= 0) kill(run->init, RESUME_SIGNAL);
 }
 
-/* Sends the run's result, once init has closed its socket and both output streams have ended. */
+/* Sends the run's result, once init's reports and both output streams have ended. */
 static void finish_run(struct run *run) {
   if (run->reports.fd >= 0 || run->is_finished) return;
   for (int i = 0; i < 2; i++) {
@@ -47,7 +49,9 @@ static void finish_run(struct run *run) {
     waitpid(run->drainers[i], NULL, 0);
   }
   run->is_finished = 1;
-  if (run->exit_info.is_removed) run->exit_info.is_removed = run->directory != NULL && rmdir(run->directory) == 0;
+  if (run->directory == NULL) run->exit_info.is_removed = 0;
+  else if (run->is_spare) run->exit_info.is_removed = run->spare != NULL && rename(run->directory, run->spare) == 0;
+  else if (run->exit_info.is_removed) run->exit_info.is_removed = rmdir(run->directory) == 0;
   if (run->start_failure.kind != 0)
     send_start_failure(run->id, (enum step)run->start_failure.step, run->start_failure.code);
   else send_frame(run->id, 'z', &run->exit_info, sizeof run->exit_info);
@@ -83,11 +87,15 @@ void read_report(struct run *run) {
   /* ECONNRESET means that init exited with unread input. The reports that it sent can still be read. */
   if (length < 0 && (errno == EINTR || errno == ECONNRESET)) return;
   if (length <= 0) {
+    /* Init exits when its socket closes, which should not delay the result. */
+    int held = fcntl(run->reports.fd, F_DUPFD_CLOEXEC, 0);
     close_source(&run->reports);
-    return finish_run(run);
+    finish_run(run);
+    return close_all(&held, 1);
   }
   if (report.kind == 'x') run->start_failure = report;
   if (report.kind == 'z') record_exit(&run->exit_info, &report);
+  if (report.kind == 'z') run->is_spare = report.is_spare;
   if (report.kind == 's' || report.kind == 'w') send_frame(run->id, report.kind, NULL, 0);
   if (report.kind == 'z' && run->network >= 0) {
     if (report.is_unused) release_network(run->network);
@@ -152,6 +160,7 @@ int free_finished_runs(void) {
       *link = run->next;
       close_all((int[]){run->input, run->request, run->network}, 3);
       free(run->directory);
+      free(run->spare);
       free(run);
     } else link = &run->next;
   }

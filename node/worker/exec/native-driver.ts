@@ -16,6 +16,7 @@ import {
   notStarted,
   type ProcessEnd,
 } from './executor.ts';
+import type { SpareDirectories } from './spare-directories.ts';
 import { type CareDependencies, ProcessSupervisor } from './supervisor.ts';
 
 /** A shell's exit statuses for a command that is missing and for one that is not executable (POSIX, 2.8.2). */
@@ -29,16 +30,21 @@ export interface NativeProcess extends LaunchedProcess {
   readonly standby?: { isIdle: boolean };
 }
 
-export function nativeDriver(launcher: NativeLauncher, dependencies: Omit<CareDependencies, 'kill'>): Driver {
+export function nativeDriver(
+  launcher: NativeLauncher,
+  spares: SpareDirectories,
+  dependencies: Omit<CareDependencies, 'kill'>,
+): Driver {
   return {
     capabilities: new Set(['copy-file', 'counts-file', 'direct-exec', 'terminate', 'warm']),
-    start: (spec, kill) => startNatively(launcher, spec, { ...dependencies, kill }),
+    start: (spec, kill) => startNatively(launcher, spares, spec, { ...dependencies, kill }),
   };
 }
 
 /** A failure leaves nothing running. Throws if the cgroup cannot be created. */
 async function startNatively(
   launcher: NativeLauncher,
+  spares: SpareDirectories,
   prepared: ProcessSpec,
   dependencies: CareDependencies,
 ): Promise<Outcome<NativeProcess, LaunchFailure>> {
@@ -50,8 +56,12 @@ async function startNatively(
     isResident: order.resident !== undefined,
   });
   const group = isolator.createGroup(basename(directory), order);
+  const mayReuse = isolator.sandboxed && prepared.mayRemove && !prepared.isWarm;
+  const layout = mayReuse ? isolated.entries?.map(([name]) => name).join() : undefined;
+  const spare = layout === undefined ? null : spares.lend(layout);
   const started = await launcher.start({
     ...isolated,
+    ...(spare !== null && { spare: spare.path }),
     environment,
     input: prepared.input,
     outputLimitBytes: order.outputLimitBytes,
@@ -65,6 +75,7 @@ async function startNatively(
   });
   const ready = started.ok ? await readyOf(started.value, order, kill) : notStarted(started.error);
   if (!started.ok || !ready.ok) {
+    spare?.release();
     await group?.remove();
     return ready.ok ? notStarted('the launcher of the node is gone') : ready;
   }
@@ -83,7 +94,7 @@ async function startNatively(
   const standby = { isIdle: prepared.isWarm };
   const isIdle = (): boolean => standby.isIdle;
   const care = new ProcessSupervisor({ ...prepared, pid, group, isIdle }, dependencies);
-  const ended = attend(program, care, directory, state);
+  const ended = attend(program, care, directory, state).finally(spare?.release);
   const output: LaunchedProcess['output'] = (stream, offset) => program[stream].from(offset);
   const { cpus } = isolated;
   return succeed({

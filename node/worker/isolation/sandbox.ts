@@ -144,7 +144,9 @@ export class Sandbox {
   /** The mounts that belong to one program. */
   #own(directory: string, access: RunAccess, shown: readonly string[]): Omit<SandboxView, 'shared'> {
     const { secrets, cwd = directory, bundles = {} } = access;
-    const scratch = this.#scratch(directory, access.scratch ?? {}, shown);
+    const cover = this.#coverOf(Object.keys(access.scratch ?? {}), shown);
+    const below = [...parentsOf(directory), directory].filter((path) => isInside(dirname(path), cover));
+    const scratch = this.#scratch(cover, access.scratch ?? {}, shown);
     return {
       own: [
         ...(secrets === undefined ? [] : ['--ro-bind', secrets, SHOWN_SECRETS]),
@@ -156,7 +158,7 @@ export class Sandbox {
         ...Object.entries(access.replaced ?? {}).flatMap(([path, source]) => ['--ro-bind', source, path]),
         ...scratch.options,
         // Cover the parent with a tmpfs, to hide the names of other runs' directories.
-        ...['--tmpfs', this.#root, '--dir', directory, '--remount-ro', this.#root],
+        ...['--tmpfs', cover, ...below.flatMap((path) => ['--dir', path]), '--remount-ro', cover],
         ...['--bind', directory, directory],
         ...Object.entries(access.codeMounts ?? {}).flatMap(([path, source]) => ['--ro-bind', source, path]),
         ...['--chdir', cwd],
@@ -165,9 +167,20 @@ export class Sandbox {
     };
   }
 
+  /**
+   * Where the tmpfs that holds the run directory is mounted. Below /tmp, each directory on the way to that mount point
+   * is created and removed on disk for every run, so it is as high up as it can be without hiding anything.
+   */
+  #coverOf(places: readonly string[], shown: readonly string[]): string {
+    const top = parentsOf(this.#root).find((path) => places.includes(dirname(path)));
+    const hides = (path: string): boolean =>
+      shown.some((each) => isInside(each, path) || isInside(path, each));
+    return top === undefined || hides(top) ? this.#root : top;
+  }
+
   /** Mounts /tmp and the like, which may cover other paths that the program must see. */
   #scratch(
-    directory: string,
+    cover: string,
     directories: Readonly<Record<string, string>>,
     shown: readonly string[],
   ): { readonly options: string[]; readonly mountParents: string[] } {
@@ -176,9 +189,9 @@ export class Sandbox {
     for (const [place, scratch] of Object.entries(directories)) {
       const covered = shown.filter((path) => isInside(path, place));
       options.push('--bind', scratch, place, ...covered.flatMap(showReadOnly));
-      const parents = [directory, ...covered]
-        .flatMap(parentsOf)
-        .filter((path) => isInside(dirname(path), place));
+      const parents = [...parentsOf(cover), cover, ...covered.flatMap(parentsOf)].filter((path) =>
+        isInside(dirname(path), place),
+      );
       mountParents.push(...parents.map((path) => join(scratch, relative(place, path))));
     }
     return { options, mountParents: [...new Set(mountParents)] };

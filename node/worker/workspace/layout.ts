@@ -11,7 +11,7 @@ import type { DirectoryEntry } from '../../launcher/frames.ts';
 import { type LaunchOrder, usesBundle } from '../exec/executor.ts';
 import { accountsFor } from '../isolation/accounts.ts';
 import { makeDirectory, makeFile } from './directories.ts';
-import { PREPARED, type RunContext, type StepFactory } from './step.ts';
+import { PREPARED, type RunContext, type StepFactory, type WorkspaceServices } from './step.ts';
 
 /** Keeps a launcher frame within its bound on a node with very many users. */
 const MAX_PENDING_LENGTH = 64 * 1024;
@@ -21,9 +21,11 @@ export const temporaryDirectoryOf = ({ directory }: RunContext): string => join(
 export const homeOf = (run: RunContext): string =>
   usesBundle(run.order) ? temporaryDirectoryOf(run) : run.cwd;
 
-export const layoutStep: StepFactory = (run, { isolator: { sandboxed }, accounts, capabilities }) => ({
+export const layoutStep: StepFactory = (run, services) => ({
   async prepare(plan) {
     const { directory, cwd, order } = run;
+    const { accounts, isolator } = services;
+    const { sandboxed } = isolator;
     const scratch = {
       '/tmp': temporaryDirectoryOf(run),
       ...(sandboxed && { '/var/tmp': join(directory, 'var-tmp'), '/dev/shm': join(directory, 'shm') }),
@@ -33,9 +35,7 @@ export const layoutStep: StepFactory = (run, { isolator: { sandboxed }, accounts
       : [];
     const directories = [cwd, ...Object.values(scratch)].map((path) => [basename(path), null] as const);
     const entries = [...directories, ...files];
-    const isSmall = files.every(([, text]) => text.length <= MAX_PENDING_LENGTH);
-    // The launcher does this much faster than the thread pool, but too late for steps that put files there.
-    if (capabilities.has('copy-file') && isSingleFile(order) && isSmall) plan.access.pending = entries;
+    if (isFilledByDriver(order, services)) plan.access.pending = entries;
     else await create(entries, run);
     plan.access.scratch = scratch;
     plan.access.replaced = Object.fromEntries(files.map(([name]) => [`/etc/${name}`, join(directory, name)]));
@@ -43,8 +43,15 @@ export const layoutStep: StepFactory = (run, { isolator: { sandboxed }, accounts
   },
 });
 
-const isSingleFile = ({ filePath, entry, inputs = [], outputs = [] }: LaunchOrder): boolean =>
-  filePath !== null && entry === undefined && inputs.length + outputs.length === 0;
+/** The launcher fills the run directory much faster than the thread pool, but too late for steps that put files there. */
+export function isFilledByDriver(
+  { filePath, entry, inputs = [], outputs = [] }: LaunchOrder,
+  { capabilities, accounts }: WorkspaceServices,
+): boolean {
+  if (!capabilities.has('copy-file') || filePath === null || entry !== undefined) return false;
+  const isSmall = Object.values(accounts).every((text) => text.length <= MAX_PENDING_LENGTH);
+  return isSmall && inputs.length + outputs.length === 0;
+}
 
 async function create(entries: readonly DirectoryEntry[], { directory, owner }: RunContext): Promise<void> {
   const created = entries.map(([name, text]) =>

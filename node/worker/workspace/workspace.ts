@@ -3,6 +3,7 @@
  * The model is Nomad's task hooks.
  */
 
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { variableOf } from '../../../protocols/schema/secret.ts';
@@ -13,7 +14,7 @@ import { bundlesStep } from './bundles.ts';
 import { handlerStep } from './handler.ts';
 import { imageStep, replaceEnvProgram } from './image.ts';
 import { inputsStep } from './inputs.ts';
-import { layoutStep } from './layout.ts';
+import { isFilledByDriver, layoutStep } from './layout.ts';
 import { networkStep } from './network.ts';
 import { outputsStep } from './outputs.ts';
 import { programStep } from './program.ts';
@@ -30,7 +31,7 @@ import {
 } from './step.ts';
 import { taskFileStep } from './task-file.ts';
 import { variablesStep } from './variables.ts';
-import { giveTo, makeWorkDirectory } from './work-directory.ts';
+import { giveTo, makeWorkDirectory, workDirectoryOf } from './work-directory.ts';
 
 const instrumentStep: StepFactory = ({ order: { instrument }, directory, owner }, { capabilities }) => {
   if (instrument == null) return null;
@@ -89,11 +90,14 @@ export class Workspace {
     this.#services = services;
   }
 
-  /** Creates the empty run directory. The caller must call `cleanup`. */
+  /** Creates the empty run directory, unless only the driver needs it. The caller must call `cleanup`. */
   static async create(request: RunRequest, services: WorkspaceServices): Promise<Workspace> {
     const { order } = request;
     const { isolator } = services;
-    const directory = await makeWorkDirectory(isolator.root, order.runId, order.attempt);
+    const directory = workDirectoryOf(isolator.root, order.runId, order.attempt);
+    const isUntouched = !request.isWarm && order.instrument == null && order.secrets.length === 0;
+    if (!isUntouched || !isFilledByDriver(order, services) || existsSync(directory))
+      await makeWorkDirectory(isolator.root, order.runId, order.attempt);
     const cwd = join(directory, 'work');
     return new Workspace({ ...request, directory, cwd, owner: isolator.ownerOf(order.user) }, services);
   }
