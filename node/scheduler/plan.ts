@@ -2,6 +2,7 @@
 
 import type { Placement } from '../state/lent-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
+import type { DomainOffer } from './capacity/offers.ts';
 import { type Demand, demandOf, type Queued } from './demand.ts';
 import { reservationKey } from './filters/basic.ts';
 import { overcommit } from './overcommit.ts';
@@ -45,6 +46,7 @@ const DOMAINS_PER_RESERVATION = 16;
  * not, until it starves. Then the domain where it would fit soonest is added to `kept`, and nothing that would delay it starts
  * there. The queue is not read while the cluster is full.
  * @param starvingBeforeMs demands created at or before this time are starving
+ * @param isHopeless whether the demand would not fit there even after all runs have ended
  */
 export function* planQueue<T extends Queued>(
   queue: Queue<T>,
@@ -52,6 +54,7 @@ export function* planQueue<T extends Queued>(
   stack: Stack,
   kept: Set<string>,
   starvingBeforeMs: number,
+  isHopeless: (demand: Demand, domain: DomainOffer) => boolean = () => false,
 ): Generator<Step<T>, void> {
   const maxReserved = 1 + Math.floor(offers.size / DOMAINS_PER_RESERVATION);
   const entries = queue[Symbol.iterator]();
@@ -79,7 +82,8 @@ export function* planQueue<T extends Queued>(
       verdict = !filters.some(isSelective) || (softKey(demand, strict) ?? false);
       if (demand.createdAtMs > starvingBeforeMs) continue;
       if (demand.pinnedTo === null && kept.size >= maxReserved) continue;
-      const nearest = offers.nearest(demand, passing(filters, 'static', 'soft', 'gate'));
+      const isOpen = passing(filters, 'static', 'soft', 'gate');
+      const nearest = offers.nearest(demand, (domain) => isOpen(domain) && !isHopeless(demand, domain));
       if (nearest === null) continue;
       kept.add(reservationKey(demand, nearest));
       // Equivalent demands may be starving too.

@@ -5,7 +5,7 @@ import type { NodeId } from '../consensus/types.ts';
 import { isAlone, type Placement } from '../state/lent-ways.ts';
 import { type DomainOffer, hasFreeClosid, rangeOn, waysOn } from './capacity/offers.ts';
 import { ResourceReservations } from './capacity/resources.ts';
-import type { Demand, Queued } from './demand.ts';
+import { type Demand, isBestEffort, type Queued } from './demand.ts';
 import { explain } from './explain.ts';
 import { describeWait } from './explanation-text.ts';
 import { canTake } from './overcommit.ts';
@@ -15,6 +15,8 @@ import { passing, relax, Stack } from './stack.ts';
 import type { ClusterView, Filter, Kept, Reserver } from './types.ts';
 
 const STARVATION_MS = 10_000;
+export const HELD_BY_CALLS =
+  'cache guarantees for direct calls hold the ways that it needs there, for as long as their functions are called; add a node, or remove --max-slowdown from one of them';
 
 export interface SchedulerOptions {
   /** A demand that has waited this long is no longer overtaken everywhere. @default 10000 */
@@ -50,7 +52,14 @@ export class Scheduler implements Reserver {
   /** Yields the entries that fit; see `planQueue`. Reserve each step before taking the next. */
   plan<T extends Queued>(queue: Queue<T>, kept = new Set<string>()): Generator<Step<T>, void> {
     const { offers, clock } = this.#cluster;
-    return planQueue(queue, offers(), this.#stack, kept, clock.nowMs() - this.#starvationMs);
+    return planQueue(
+      queue,
+      offers(),
+      this.#stack,
+      kept,
+      clock.nowMs() - this.#starvationMs,
+      (demand, domain) => this.#isHeldByCalls(demand, domain),
+    );
   }
 
   /** The choice of ways for the cache that a step got; null if the one made at submission will do. */
@@ -72,8 +81,10 @@ export class Scheduler implements Reserver {
     const more = filters.flatMap(({ plugin, test }) =>
       plugin.waitText && nearest && !test(nearest) ? plugin.waitText : [],
     );
+    const isHeld = nearest !== null && this.#isHeldByCalls(demand, nearest);
+    if (isHeld) more.push(HELD_BY_CALLS);
     const why = [describeWait(demand, nearest, this.#nameOf, this.#resources), ...more].join('; ');
-    return { why, mayFitLater: nearest !== null };
+    return { why, mayFitLater: nearest !== null && !isHeld };
   }
 
   /** The emptiest domain that could hold the demand if nothing else ran there. Soft filters are never relaxed here. */
@@ -123,5 +134,12 @@ export class Scheduler implements Reserver {
         .offers()
         .place(this.#stack.sized(demand), (domain) => !except.has(domain.node) && accepts(domain)) !== null
     );
+  }
+
+  /** Whether guarantees for direct calls keep the demand out. Unlike runs, they need never end. */
+  #isHeldByCalls(demand: Demand, domain: DomainOffer): boolean {
+    const held = isBestEffort(demand) ? 0 : (this.#cluster.callWays?.(domain) ?? 0);
+    if (held === 0) return false;
+    return isAlone(demand) || waysOn(domain, rangeOn(domain, demand).least) > domain.ways - held;
   }
 }

@@ -38,6 +38,8 @@ export interface ClusterView {
   readonly tenantWays?: (demand: Demand) => { readonly limit: number; readonly free: number } | null;
   /** How many more dispatches a node may be sent before it acknowledges earlier ones. */
   readonly credit?: (id: NodeId) => number;
+  /** The ways that guarantees for direct calls hold on a domain. */
+  readonly callWays?: (domain: DomainOffer) => number;
   readonly measurements?: Measurements;
   readonly health?: Pick<NodeHealth, 'platforms' | 'runtimes' | 'slow' | 'contention'>;
   readonly poison?: Pick<PoisonRunDetector, 'excludedNodes'>;

@@ -1,3 +1,4 @@
+import { isGuarantee } from '../../../protocols/schema/instance.ts';
 import { isPlaced, isTerminal, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Consensus, NodeId } from '../../consensus/types.ts';
@@ -110,6 +111,13 @@ export class SchedulingState {
       node: (id) => statusCache.get(id)?.notice,
       profiles: (taskId) => stateStore.profiles(taskId),
       tenantWays: (demand) => this.shares.wayHeadroom(tenantOf(demand)),
+      callWays: ({ node, domain }) =>
+        stateStore.instances
+          .onNode(node)
+          .filter(
+            (each) => isGuarantee(each) && each.state !== 'draining' && each.assignment.domain === domain,
+          )
+          .reduce((sum, { assignment }) => sum + assignment.ways, 0),
       credit: (node) => this.#creditOf(node),
     });
     this.demands = new Demands({

@@ -5,6 +5,7 @@ import { BATCH_MS } from '../../../../node/master/instances/guarantee-evidence.t
 import { ComputeLoad } from '../../../../node/master/instances/guarantee-load.ts';
 import { PEAK_MS } from '../../../../node/master/instances/guarantee-plan.ts';
 import { IDLE_MS, SHRINK_AFTER_MS, WITHDRAWN_MS } from '../../../../node/master/instances/guarantees.ts';
+import { HELD_BY_CALLS } from '../../../../node/scheduler/scheduler.ts';
 import { StateStore } from '../../../../node/state/state-store.ts';
 import { evidenceOf } from '../../../../predictor/evidence.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
@@ -179,6 +180,28 @@ test('only an idle guarantee gives way to a run that waits for its ways', async 
   await pass(250);
   assert.deepEqual([ways(task), stateStore.run('large')?.state], [[], 'assigned']);
 });
+
+for (const [what, changes] of [
+  ['a guaranteed run', { ways: 10 }],
+  ['a benchmark', { ways: 3, purpose: 'benchmark', measure: { profiler: 'resctrl', ways: 3, wayBytes: 1 } }],
+] as const)
+  test(`${what} that a busy guarantee keeps out says so, and holds up no other run`, async () => {
+    const { deploy, ways, report, pass, scheduler, stateStore, removeDrained } = guaranteed();
+    const task = await deploy('f', { size: 10 });
+    const blocked = await scheduler.admit(spec('blocked', changes));
+    assert.ok(blocked.ok);
+    for (let round = 0; round < 6; round++) {
+      report(task, 0.01);
+      await pass(IDLE_MS / 2);
+    }
+    await scheduler.admit(spec('small', { ways: 2 }));
+    const states = () => ['blocked', 'small'].map((id) => stateStore.run(id)?.state);
+    assert.deepEqual([ways(task), states()], [[10], ['queued', 'assigned']]);
+    assert.ok(scheduler.waitOf(blocked.value)?.why.includes(HELD_BY_CALLS));
+    await pass(IDLE_MS);
+    await removeDrained();
+    assert.ok(!scheduler.waitOf(blocked.value)?.why.includes(HELD_BY_CALLS));
+  });
 
 /** Feeds windows of calls whose CPU time depends on the ways, and returns the ways after each. */
 async function corrected(windows: readonly ((ways: number) => number)[], cache = {}) {
