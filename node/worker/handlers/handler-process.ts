@@ -1,4 +1,4 @@
-/** The life of one resident process: it starts, is frozen while unused, retires, and is killed after its last call. */
+/** Manages one resident process: starts it, freezes it while unused, and kills it once it is retired and idle. */
 import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
@@ -10,7 +10,9 @@ import type { PipeReference, ResidentProcess } from './process-port.ts';
 import { LOADING, type ProcessEvent, type ProcessState, transition } from './process-state.ts';
 import { Session } from './session.ts';
 
-/** Work in quick succession does not pay for freezing and thawing. A process for direct calls waits longer. */
+/**
+ * How long a process must be unused before it is frozen. The delay spares closely spaced calls a freeze and a thaw.
+ */
 const FREEZE_AFTER_MS = { runs: 50, calls: 1000 };
 
 export interface Placement {
@@ -37,23 +39,23 @@ export interface LoanEnd {
 
 /** A gateway that calls a process through its pipes, in place of the daemon's session. */
 export interface Borrower {
-  /** It must start no further call, and return the process. */
+  /** Asks the borrower to start no further call and to return the process. */
   onRecall(): void;
-  /** The process has ended. It must still be returned. */
+  /** The process has ended. The borrower must still return it. */
   onEnd(end: LoanEnd): void;
 }
 
-/** What keeps a process from being frozen or evicted. */
+/** A kind of work in progress. A process with any is neither frozen nor evicted. */
 export type Use = 'call' | 'run' | 'exclusive-run';
 
 /**
- * Totals since the handler was loaded. A call counts from when it is sent until its response. The rest of a use, such
- * as the move into a partition, is the node's time, and would make a handler that computes look as if it waited.
+ * Totals since the handler was loaded. A call counts from when it is sent until its response. The node's overhead,
+ * such as the move into a partition, is excluded, because it would make a CPU-bound handler appear to wait for I/O.
  */
 export interface Activity {
-  /** Time with at least one call. */
+  /** Time during which at least one call was executing. */
   readonly busyMs: number;
-  /** The sum over all calls. */
+  /** The sum of the durations of all calls. */
   readonly callMs: number;
   readonly calls: number;
 }
@@ -71,7 +73,7 @@ export class HandlerProcess {
   readonly session: Session;
   readonly user: Promise<Outcome<LentUser, string>>;
   readonly started: Promise<Outcome<ResidentProcess, LaunchFailure>>;
-  /** Resolves when nothing of it is left. */
+  /** Resolves when the process has ended and its user id has been released. */
   readonly gone: Promise<void>;
   readonly #clock: Clock;
   readonly #kill = new AbortController();
@@ -163,22 +165,22 @@ export class HandlerProcess {
     return this.#usedAtMs;
   }
 
-  /** When it began to run, after its code was fetched. Null until then. */
+  /** The monotonic time at which the process was launched, after its code was fetched. Null until then. */
   get launchedAtMs(): number | null {
     return this.#launchedAtMs;
   }
 
-  /** The number of uses that began while a durable run was using it. */
+  /** The number of calls and runs that began while a durable run was using the process. */
   get overlaps(): number {
     return this.#overlaps;
   }
 
-  /** Whether it was signalled in order to stop a durable run. */
+  /** Whether the process was signalled in order to stop a durable run. */
   get isInterrupted(): boolean {
     return this.#isInterrupted;
   }
 
-  /** Null until it is launched. */
+  /** Null until the process is launched. */
   get resident(): ResidentProcess | null {
     return this.#resident;
   }
@@ -188,7 +190,7 @@ export class HandlerProcess {
     return { busyMs: this.#time.busyMs, callMs: this.#time.callMs, calls: this.session.served };
   }
 
-  /** Precondition: it has no owner and no run. */
+  /** Precondition: the process has no owner and is executing no durable run. */
   assign(owner: Owner): void {
     this.#owner = owner;
   }
@@ -215,7 +217,10 @@ export class HandlerProcess {
     this.#settle();
   }
 
-  /** Counts as one call until `takeBack`. Null if it cannot be lent now. Precondition: it is unused and serving. */
+  /**
+   * Lends the process's pipes to a gateway, or returns null if that is not possible now. The loan counts as one call
+   * until `takeBack`. Precondition: the process is unused and serving.
+   */
   lend(borrower: Borrower): readonly PipeReference[] | null {
     const pipes = this.session.isInsideFrame ? null : (this.#resident?.lendPipes() ?? null);
     if (pipes === null) return null;
@@ -224,7 +229,7 @@ export class HandlerProcess {
     return pipes;
   }
 
-  /** Only the borrower knows when a lent process has calls. */
+  /** Adds the activity that a borrower reports. The daemon does not see the calls of a lent process. */
   addActivity({ busyMs, callMs, calls }: Activity): void {
     this.#time.busyMs += busyMs;
     this.#time.callMs += callMs;
@@ -237,13 +242,13 @@ export class HandlerProcess {
     this.release('call');
   }
 
-  /** Moves all its threads and children. Returns why that failed, or null. */
+  /** Moves the process and its descendants into a partition. Returns the reason for a failure, or null. */
   async place({ enter }: Pick<Placement, 'enter'>): Promise<string | null> {
     const started = await this.started;
     if (!started.ok) return started.error.message;
     if (enter === null) return null;
     try {
-      // Children that a member starts after its move are in the partition already. The second round finds the others.
+      // A child inherits its parent's partition. The second pass moves children forked before their parent was moved.
       const first = await started.value.members();
       for (const pid of first) await enter(pid);
       for (const pid of await started.value.members()) if (!first.includes(pid)) await enter(pid);
@@ -253,7 +258,7 @@ export class HandlerProcess {
     }
   }
 
-  /** Retires it because it is about to be signalled. */
+  /** Retires the process because it is about to be signalled. */
   interrupt(): void {
     this.#isInterrupted = true;
     this.retire();
@@ -275,7 +280,7 @@ export class HandlerProcess {
     this.#borrower?.onRecall();
   }
 
-  /** Brings `activity` up to now. */
+  /** Adds the time since the last update to the activity totals. */
   #account(): void {
     const nowMs = this.#clock.monotonicMs();
     const elapsedMs = nowMs - this.#time.atMs;
@@ -288,7 +293,7 @@ export class HandlerProcess {
     if (!this.isUnused) return;
     if (this.state === 'retired') this.kill();
     if (this.state !== 'serving' || this.#resident === null || this.#cancelFreeze !== null) return;
-    // A new use leaves the timer running, so that a busy process does not set one for every call.
+    // A new use leaves the timer running, so that a busy process does not start a timer for every call.
     const leftMs =
       this.#usedAtMs + FREEZE_AFTER_MS[this.#owner ? 'calls' : 'runs'] - this.#clock.monotonicMs();
     if (leftMs <= 0) this.#resident.freeze();
@@ -319,7 +324,7 @@ export class HandlerProcess {
       this.#launchedAtMs = this.#clock.monotonicMs();
       this.session.connect(started.value);
       this.#settle();
-      // Cleanup takes a while, during which the process must get no call.
+      // Retire the process as soon as it exits, so that it gets no call during the cleanup.
       await (started.value.exited ?? started.value.ended);
       this.#apply({ type: 'retire' });
       this.#apply({ type: 'end', end: await started.value.ended, launchFailure: null });
