@@ -5,8 +5,8 @@ const SLOPE_WAYS = 3;
 
 /**
  * Estimates the slowdown with all allocatable ways, relative to the physical cache. No partition can be measured
- * beyond the allocatable ways, so the curve is continued at its final slope. A cliff just before the end is not a slope:
- * the estimate never exceeds what twice the last step implies.
+ * beyond the allocatable ways, so the curve is continued at its final slope. A cliff just before the end is not a
+ * slope: the estimate never exceeds what twice the last step implies.
  * @param slowdown for 1, 2, … allocatable ways, relative to the last
  */
 export function reserveSlowdown(slowdown: readonly number[], reservedWays = 0): number {

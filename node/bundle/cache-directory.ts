@@ -1,6 +1,7 @@
 /**
- * The bundle cache on disk. Each bundle is a directory with a random name, which other users can neither list nor guess.
- * A record beside it is written last and removed first, so a directory without a record is the debris of a crash.
+ * The bundle cache on disk. Each bundle is a directory with a random name, which other users can neither list nor
+ * guess. A record beside it is written last and removed first, so a directory without a record is the debris of a
+ * crash.
  *
  * Nothing is synced, because syncing 50,000 files would stall the Raft log on the same disk. Instead a record is valid
  * only during the boot that wrote it: after a power loss, bundles are unpacked again from their verified blobs.

@@ -1,4 +1,6 @@
-/** The gateway processes of a node: it starts them under load, gives them connections, and replaces those that fail. */
+/**
+ * The gateway processes of a node: it starts them under load, gives them connections, and replaces those that fail.
+ */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';

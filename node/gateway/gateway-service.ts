@@ -47,7 +47,9 @@ export interface OpenLoan {
   close(state: 'usable' | 'unusable'): void;
 }
 
-/** The daemon waits for a token that it does not know yet, and counts that attempt, when it gets the connection back. */
+/**
+ * The daemon waits for a token that it does not know yet, and counts that attempt, when it gets the connection back.
+ */
 const neverWait = (): Promise<void> => Promise.reject(new ApiError('UNAUTHORIZED', 'unknown token'));
 
 export class GatewayService {

@@ -1,6 +1,6 @@
 /**
- * Takes back TLS connections from gateways. A TLS session cannot leave its process, so the gateway relays the decrypted
- * bytes through a Unix socket, and sends the connection's id first.
+ * Takes back TLS connections from gateways. A TLS session cannot leave its process, so the gateway relays the
+ * decrypted bytes through a Unix socket, and sends the connection's id first.
  */
 import { once } from 'node:events';
 import { chmodSync, closeSync, openSync, rmSync } from 'node:fs';

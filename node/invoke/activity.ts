@@ -62,7 +62,9 @@ const fromReport = ({ name, ...report }: ProcessReport, member: Member): Unnumbe
   ways: report.cache.class === 'guaranteed' ? report.cache.ways : 0,
 });
 
-/** An older node reports no processes, but has one for each record. Once all are upgraded, a record is only a budget. */
+/**
+ * An older node reports no processes, but has one for each record. Once all are upgraded, a record is only a budget.
+ */
 function fromRecords(member: Member, stateStore: StateStore): readonly Unnumbered[] {
   if (supports(stateStore.featureLevel, 'budgets')) return [];
   return stateStore.instances.onNode(member.id).map(({ spec, assignment, state, isAllocated }) => ({

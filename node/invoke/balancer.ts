@@ -17,8 +17,8 @@ export interface Target {
   /** Simultaneous calls that its budget allows. */
   slots: number;
   /**
-   * Simultaneous calls that it last said it can usefully take. This is only a preference: a handler that starts to wait
-   * sends no new figure, and the calls that it waits for must still reach it.
+   * Simultaneous calls that it last said it can usefully take. This is only a preference: a handler that starts to
+   * wait sends no new figure, and the calls that it waits for must still reach it.
    */
   capacity: number;
   /** Whether it has a process without a reservation, which serves while no node has slots. */
@@ -78,7 +78,9 @@ export class Balancer {
     return this.#targets.find(({ node }) => node === this.#self)?.chargedWays ?? 0;
   }
 
-  /** Reserves a slot: on this node if it has capacity, otherwise on the least busy node. Null: the call has to wait. */
+  /**
+   * Reserves a slot: on this node if it has capacity, otherwise on the least busy node. Null: the call has to wait.
+   */
   acquire(nowMs: number): Target | null {
     const depth = Math.max(1, Math.min(MAX_PIPELINE, Math.floor(PIPELINE_MS / this.#meanDurationMs)));
     let best: Target | null = null;

@@ -1,4 +1,6 @@
-/** Everything that one node does for direct invocations: it routes calls, hosts instances and records their activity. */
+/**
+ * Everything that one node does for direct invocations: it routes calls, hosts instances and records their activity.
+ */
 import { supports } from '../../protocols/schema/features.ts';
 import type { Call, CallResult, ExecutedCall } from '../../protocols/schema/invocation.ts';
 import type { ControlResponse } from '../../protocols/schema/messages.ts';
@@ -153,7 +155,10 @@ export class Invocations implements DirectInvocations {
     return this.#resolver.resolve(reference, tenant);
   }
 
-  /** For gateways: all versions of a reference, and for how long this node may serve it. Null if `resolve` would fail or wait. */
+  /**
+   * For gateways: all versions of a reference, and for how long this node may serve it. Null if `resolve` would fail
+   * or wait.
+   */
   resolution(reference: string, tenant: string): (Resolution & { readonly validMs: number }) | null {
     const found = this.#hasLease() ? this.#resolver.find(reference, tenant) : null;
     return found?.ok

@@ -45,8 +45,8 @@ export const sumGaps = (node: string, gaps: readonly LogGap[]): FunctionLog['gap
   }));
 
 /**
- * Sequences follow the clock, so they order the entries of all nodes. A page ends where the first node stopped reading:
- * beyond that point, entries of the others would hide a hole.
+ * Sequences follow the clock, so they order the entries of all nodes. A page ends where the first node stopped
+ * reading: beyond that point, entries of the others would hide a hole.
  */
 export function combineLogs(
   parts: readonly { readonly member: Pick<Member, 'id' | 'name'>; readonly log: NodeLog }[],

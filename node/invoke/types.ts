@@ -29,14 +29,14 @@ export type ResolvedTask = Task & { readonly selection?: Selection };
 
 export interface Invoker {
   /**
-   * Finds a deployed handler by `NAME`, `NAME@VERSION`, `NAME@ALIAS` or task id in one tenant. An alias's weight is drawn
-   * anew each time. Fails with NOT_FOUND, with CONFLICT if it has no handler, and with UNAVAILABLE once this node has
-   * been cut off from the cluster for too long.
+   * Finds a deployed handler by `NAME`, `NAME@VERSION`, `NAME@ALIAS` or task id in one tenant. An alias's weight is
+   * drawn anew each time. Fails with NOT_FOUND, with CONFLICT if it has no handler, and with UNAVAILABLE once this
+   * node has been cut off from the cluster for too long.
    */
   resolve(reference: string, tenant: string): Promise<Answer<ResolvedTask>>;
   /**
-   * Executes the call at most once. After QUEUE_FULL or UNAVAILABLE it has not started. If its node is lost, the result
-   * is an error with the failure `crash`.
+   * Executes the call at most once. After QUEUE_FULL or UNAVAILABLE it has not started. If its node is lost, the
+   * result is an error with the failure `crash`.
    * @param isAbandoned whether the client has gone; checked before a queued call is sent
    */
   invoke(task: ResolvedTask, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>>;

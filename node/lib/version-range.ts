@@ -3,7 +3,9 @@
 /** Bounds the work on an absurd specifier. */
 const MAX_PARTS = 32;
 
-/** Returns true if a clause rules out the version. It judges plain release numbers only, not pre-releases or epochs. */
+/**
+ * Returns true if a clause rules out the version. It judges plain release numbers only, not pre-releases or epochs.
+ */
 export function excludesVersion(specifier: string, version: string): boolean {
   if (!/^[\d.]+$/.test(version)) return false;
   const actual = version.split('.').map(Number);
@@ -27,6 +29,8 @@ export function excludesVersion(specifier: string, version: string): boolean {
   });
 }
 
-/** Whether the text is a specifier of plain release numbers, without spaces, and short enough for three to be stored. */
+/**
+ * Whether the text is a specifier of plain release numbers, without spaces, and short enough for three to be stored.
+ */
 export const isSpecifier = (text: string): boolean =>
   text.length <= 80 && /^(?:(?:[=!~<>]=|[<>])\d+(?:\.\d+)*(?:\.\*)?(?:,(?!$)|$))+$/.test(text);

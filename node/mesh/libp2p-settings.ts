@@ -189,7 +189,8 @@ export function createHost(
   return createLibp2p({
     ...common(options),
     services: {
-      // duplicate-peer-detector.ts sends identify requests itself and may repeat them. The default limits reset a second request.
+      // duplicate-peer-detector.ts sends identify requests itself and may repeat them. The default limits reset a
+      // second request.
       identify: identify({ runOnConnectionOpen: false, maxInboundStreams: 8, maxOutboundStreams: 8 }),
       gossip: (components: GossipSubComponents) => gossipsub(gossipOptions)(gossipComponents(components)),
     },

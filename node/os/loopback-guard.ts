@@ -1,7 +1,7 @@
 /**
- * The API trusts loopback connections of the daemon's own user. On a node that is not root, a sandboxed run with network
- * access has that user too. While such a run may exist, a connection only counts as that user's if a process in the
- * daemon's PID namespace has the socket open. Every sandbox has its own PID namespace and cannot leave it.
+ * The API trusts loopback connections of the daemon's own user. On a node that is not root, a sandboxed run with
+ * network access has that user too. While such a run may exist, a connection only counts as that user's if a process
+ * in the daemon's PID namespace has the socket open. Every sandbox has its own PID namespace and cannot leave it.
  */
 import { readdir, readlink } from 'node:fs/promises';
 import { Mutex } from '../lib/mutex.ts';

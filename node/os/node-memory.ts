@@ -23,7 +23,9 @@ const VERSIONS = [
 
 const read = (path: string): string => orNull(() => readFileSync(path, 'latin1')) ?? '';
 
-/** `process.availableMemory` is unsuitable: it counts the page cache as used, and ignores the limits of parent cgroups. */
+/**
+ * `process.availableMemory` is unsuitable: it counts the page cache as used, and ignores the limits of parent cgroups.
+ */
 export function readNodeMemory(membership = '/proc/self/cgroup', root = '/sys/fs/cgroup'): NodeMemory {
   const machineBytes = totalmem();
   const memory = { totalBytes: machineBytes, availableBytes: freemem() };

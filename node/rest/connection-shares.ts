@@ -3,8 +3,8 @@
  * transfers. Together they get three quarters, so that probes, operators and short requests always find a connection.
  *
  * There are no fixed quotas. A request is admitted while more connections are free than a fraction of those that its
- * tenant and its function already hold (dynamic thresholds: Choudhury and Hahne, 1998). One function alone can take two
- * thirds of the pool, and functions that compete converge on equal shares as their requests end.
+ * tenant and its function already hold (dynamic thresholds: Choudhury and Hahne, 1998). One function alone can take
+ * two thirds of the pool, and functions that compete converge on equal shares as their requests end.
  */
 import type { Socket } from 'node:net';
 import type { FastifyReply } from 'fastify';

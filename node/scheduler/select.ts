@@ -9,7 +9,9 @@ import type { Accepts } from './types.ts';
 /** Nodes per cache size on which sampled scores are compared. */
 const SAMPLE = 16;
 
-/** The best fit among the domains with the lowest exact costs, or one of the emptiest if its sampled costs are lower. */
+/**
+ * The best fit among the domains with the lowest exact costs, or one of the emptiest if its sampled costs are lower.
+ */
 export function select(
   demand: Demand,
   offers: Offers,

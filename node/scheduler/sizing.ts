@@ -25,7 +25,9 @@ function neededWays(known: Known, choice: RunChoice, reserve: number): number {
   return needed;
 }
 
-/** Adds the measured need. Many such runs share a CPU, so one without a curve takes one way instead of a CPU's share. */
+/**
+ * Adds the measured need. Many such runs share a CPU, so one without a curve takes one way instead of a CPU's share.
+ */
 export function withMeasuredNeed(
   demand: Demand,
   { measurements }: Pick<ClusterView, 'measurements'>,

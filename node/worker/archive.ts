@@ -1,6 +1,6 @@
 /**
- * Archives uploaded as plain tasks. They are validated on upload and unpacked into the writable working directory of each
- * run. `bundle/entries.ts` decides what an archive may contain.
+ * Archives uploaded as plain tasks. They are validated on upload and unpacked into the writable working directory of
+ * each run. `bundle/entries.ts` decides what an archive may contain.
  */
 import { chmod, lchown, link, mkdir, open, symlink } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -2,8 +2,8 @@
  * A valgrind tool that gives the misses of a last-level cache for every way count from a single execution.
  *
  * A way mask leaves the sets unchanged, so a cache of k + 1 ways contains everything that one of k ways does (Mattson
- * et al., 1970). Each set is an LRU stack of lines, and an access at depth d misses with d or fewer ways. The L1 caches
- * in front of it are the same as cachegrind's, so that both tools give the same counts.
+ * et al., 1970). Each set is an LRU stack of lines, and an access at depth d misses with d or fewer ways. The L1
+ * caches in front of it are the same as cachegrind's, so that both tools give the same counts.
  *
  *     --counts-fd=N                     the output: one JSON line per process, and per program that it execs
  *     --stacks=SETSxDEPTH[,SETSxDEPTH]  also records stack depths for these geometries, which is slower

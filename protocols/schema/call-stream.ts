@@ -47,7 +47,9 @@ export interface StreamProducer {
 export interface CallStream {
   /** For a web server, which gets this in place of the event. */
   readonly request: RequestHead | null;
-  /** When the client got the head of the response, in monotonic time. Known only on the node where the call entered. */
+  /**
+   * When the client got the head of the response, in monotonic time. Known only on the node where the call entered.
+   */
   readonly beganAtMs?: number | undefined;
   /** Replaces the previous producer. If the consumer has already gone, `onCancel` is called at once. */
   attach(producer: StreamProducer): void;

@@ -1,6 +1,7 @@
 /**
- * The table of all function settings, as users write them in `fsched.json`, a deploy request or an upload form, and its
- * mapping to and from a task. The entries here have their own place in a task; new ones belong in VERSION_SETTINGS.
+ * The table of all function settings, as users write them in `fsched.json`, a deploy request or an upload form, and
+ * its mapping to and from a task. The entries here have their own place in a task; new ones belong in
+ * VERSION_SETTINGS.
  */
 import Type from 'typebox';
 import type { Feature } from './features.ts';

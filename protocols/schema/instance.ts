@@ -1,8 +1,9 @@
 /**
  * Where functions live: their records in the log, and the messages about them.
  *
- * A record lets a node run a block of `processes` handler processes on one LLC domain. The node starts and stops them by
- * itself. A record without processes is a guarantee: it holds exclusive ways for the function's processes on that domain.
+ * A record lets a node run a block of `processes` handler processes on one LLC domain. The node starts and stops them
+ * by itself. A record without processes is a guarantee: it holds exclusive ways for the function's processes on that
+ * domain.
  */
 import Type from 'typebox';
 import {
@@ -40,7 +41,10 @@ export const Instance = Type.Object({
   state: InstanceState,
   /** Whether the CPU and ways of the assignment count as allocated. */
   isAllocated: Type.Boolean(),
-  /** The size of the block, which never changes. Absent: one process that is loaded in advance. Needs the feature `budgets`. */
+  /**
+   * The size of the block, which never changes. Absent: one process that is loaded in advance. Needs the feature
+   * `budgets`.
+   */
   processes: Type.Optional(whole({ maximum: MAX_INSTANCES })),
 });
 export type Instance = Value<typeof Instance>;
@@ -111,7 +115,9 @@ export type FunctionUse = Value<typeof FunctionUse>;
 export const LoadReport = Type.Object({
   loads: listOf(FunctionLoad, MAX_REPORTED),
   usage: listOf(CallUsage, MAX_REPORTED),
-  /** The functions that were busy on the sender since it last sent this field, which it does at most twice a second. */
+  /**
+   * The functions that were busy on the sender since it last sent this field, which it does at most twice a second.
+   */
   uses: Type.Optional(listOf(FunctionUse, MAX_REPORTED)),
 });
 export type LoadReport = Value<typeof LoadReport>;

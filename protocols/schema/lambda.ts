@@ -86,7 +86,9 @@ export const LAMBDA_COMMANDS = [
     taskId: TaskId,
     description: Type.Optional(Description),
   }),
-  /** `NOT_FOUND` without the function or alias. An alias gets `revision`, and a `url` field that matches the resource. */
+  /**
+   * `NOT_FOUND` without the function or alias. An alias gets `revision`, and a `url` field that matches the resource.
+   */
   Type.Object({
     type: Type.Literal('lambda-resource-put'),
     resource: LambdaResource,

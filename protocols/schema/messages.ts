@@ -129,7 +129,9 @@ export const ControlRequest = Type.Union([
   message('instance-released', InstanceFence.properties),
   /** The node cannot start the instance's process. */
   message('instance-unfit', { ...InstanceFence.properties, reason: sentence() }),
-  /** From the master. The node responds once it has a result, or after a second. Needs the feature `verifiedDeploys`. */
+  /**
+   * From the master. The node responds once it has a result, or after a second. Needs the feature `verifiedDeploys`.
+   */
   message('version-load', PreloadRequest.properties),
   /** To any member: what it has retained about the task's function. */
   message('function-logs', { taskId: TaskId, ...LogSelection.properties }),

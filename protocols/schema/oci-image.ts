@@ -81,7 +81,10 @@ export const ownerOfImage = (tenant: string, { tenantCreatedAtMs = 0 }: Image): 
 /** Where an image's sandbox shows the directory with the inputs and outputs of a run. */
 export const IMAGE_WORK_DIRECTORY = '/.fsched/work';
 
-/** The task's command when it starts the image's own. It differs between images, because placement remembers failures by it. */
+/**
+ * The task's command when it starts the image's own. It differs between images, because placement remembers failures
+ * by it.
+ */
 export const commandOfImage = ({ sha256 }: Image): string => `image:${sha256.slice(0, 12)}`;
 
 /** Whether the `image` setting names the uploaded archive, and not an image in a registry. */

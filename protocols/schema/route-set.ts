@@ -1,4 +1,6 @@
-/** A route set maps the requests for one host name to functions, as an API Gateway does. Needs the feature `routes`. */
+/**
+ * A route set maps the requests for one host name to functions, as an API Gateway does. Needs the feature `routes`.
+ */
 import Type from 'typebox';
 import { Cors } from './cors.ts';
 import { FunctionName, listOf, moment, name, oneOf, type Value } from './fields.ts';

@@ -20,7 +20,10 @@ export const SecretName = Type.String({
 
 export const MAX_SECRET_VARIABLES = 256;
 const VARIABLE_PREFIX = 'env:';
-/** The secret `env:NAME` of a task becomes the variable NAME instead of a file. That needs the feature `secretVariables`. */
+/**
+ * The secret `env:NAME` of a task becomes the variable NAME instead of a file. That needs the feature
+ * `secretVariables`.
+ */
 const StoredName = Type.String({ pattern: `${FILE_NAME}|^env:[A-Za-z_][A-Za-z0-9_]{0,127}$` });
 
 export const secretNameOf = (variable: string): string => `${VARIABLE_PREFIX}${variable}`;

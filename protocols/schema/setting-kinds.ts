@@ -4,7 +4,9 @@ import type { Feature } from './features.ts';
 import { nullable, type Value } from './fields.ts';
 import type { Outcome } from './outcome.ts';
 
-/** How the command line reads a flag. `texts`, `paths` and `variables` are repeatable; `switch` also has `--no-NAME`. */
+/**
+ * How the command line reads a flag. `texts`, `paths` and `variables` are repeatable; `switch` also has `--no-NAME`.
+ */
 export type FlagKind =
   | 'text'
   | 'texts'

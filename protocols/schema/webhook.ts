@@ -34,8 +34,8 @@ export const Webhook = Type.Object({
   createdAtMs: moment(),
   createdBy: name(255, { description: 'Creator of the schedule.' }),
   /**
-   * The tenant whose runs it receives (feature `tenantNames`). Absent: it is cluster-wide, and `functionName` matches in
-   * every tenant.
+   * The tenant whose runs it receives (feature `tenantNames`). Absent: it is cluster-wide, and `functionName` matches
+   * in every tenant.
    */
   tenant: Type.Optional(TenantName),
 });

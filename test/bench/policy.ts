@@ -1,4 +1,7 @@
-/** `npm run bench:policy` divides one cache among fixed mixes. With `--arrivals` or `--calls` it simulates whole servers. */
+/**
+ * `npm run bench:policy` divides one cache among fixed mixes. With `--arrivals` or `--calls` it simulates whole
+ * servers.
+ */
 import { benchmarkArrivals } from './policy/arrivals.ts';
 import { benchmarkCalls } from './policy/calls.ts';
 

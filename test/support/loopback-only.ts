@@ -1,4 +1,6 @@
-/** Runs the tests of a file in a network namespace that has nothing but loopback, so that no client can reach outside. */
+/**
+ * Runs the tests of a file in a network namespace that has nothing but loopback, so that no client can reach outside.
+ */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -3,8 +3,8 @@
  * and monitoring, so that the guest kernel can mount its real resctrl. QEMU ignores the MSR writes and reads 0: no
  * cache is partitioned, and all counters are 0.
  *
- * QEMU calls cpu_x86_cpuid() directly, so symbol interposition would not reach it. The constructor rewrites those calls.
- * The CPUID leaves are described in the Intel SDM, volume 3B, "Intel Resource Director Technology".
+ * QEMU calls cpu_x86_cpuid() directly, so symbol interposition would not reach it. The constructor rewrites those
+ * calls. The CPUID leaves are described in the Intel SDM, volume 3B, "Intel Resource Director Technology".
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>

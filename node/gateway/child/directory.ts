@@ -1,4 +1,6 @@
-/** A gateway's copy of the routing state. It holds only the functions that are called often enough to borrow a process. */
+/**
+ * A gateway's copy of the routing state. It holds only the functions that are called often enough to borrow a process.
+ */
 import { LRUCache } from 'lru-cache';
 import { selectsCanary } from '../../../protocols/schema/alias.ts';
 import type { Clock, Random } from '../../lib/ports.ts';

@@ -1,4 +1,7 @@
-/** A gateway's copy of the token state: which credentials may call, and how many calls the rate limit has left for them. */
+/**
+ * A gateway's copy of the token state: which credentials may call, and how many calls the rate limit has left for
+ * them.
+ */
 import { LRUCache } from 'lru-cache';
 import type { Clock } from '../../lib/ports.ts';
 import type { Ask, Credentials } from '../messages.ts';

@@ -1,4 +1,7 @@
-/** Sums what a borrowed process does between two reports, so that the daemon's cost does not grow with the call rate. Pure. */
+/**
+ * Sums what a borrowed process does between two reports, so that the daemon's cost does not grow with the call rate.
+ * Pure.
+ */
 import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { LogChunk } from '../../worker/functions/types.ts';
 import type { LoanReport } from '../messages.ts';

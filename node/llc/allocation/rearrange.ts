@@ -16,8 +16,8 @@ export function resize(state: WayState, domain: number, id: string, ways: number
 }
 
 /**
- * Packs the exclusive partitions at the end that is far from the reserve, so that all other ways adjoin the reserve and
- * fit into one mask. Null if no order of safe moves leads there.
+ * Packs the exclusive partitions at the end that is far from the reserve, so that all other ways adjoin the reserve
+ * and fit into one mask. Null if no order of safe moves leads there.
  */
 export function compact(state: WayState, domain: DomainState): Plan | null {
   const distance = ({ start }: Span): number => Math.abs(start - domain.reserve.start);

@@ -25,8 +25,8 @@ export class Guarantees {
   }
 
   /**
-   * Acquires, repairs or resizes its partition. Returns null if it wants none or cannot have one now. A partition that is
-   * no longer wanted stays until `release`, so that its processes can leave first.
+   * Acquires, repairs or resizes its partition. Returns null if it wants none or cannot have one now. A partition that
+   * is no longer wanted stays until `release`, so that its processes can leave first.
    */
   async hold(mount: Mount, holder: GuaranteeHolder): Promise<HeldLease | null> {
     const request = requestOf(holder);

@@ -1,6 +1,6 @@
 /**
- * Maps partitions to resctrl control groups. A group has one mask per LLC domain, so one CLOSID can serve one partition
- * in each domain. A group keeps the name of the lease that created it.
+ * Maps partitions to resctrl control groups. A group has one mask per LLC domain, so one CLOSID can serve one
+ * partition in each domain. A group keeps the name of the lease that created it.
  */
 import type { Span } from '../allocation/spans.ts';
 

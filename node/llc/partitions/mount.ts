@@ -167,7 +167,9 @@ export class Mount {
     return isFreed;
   }
 
-  /** Changes the size of an exclusive partition by mask writes alone. It keeps its size if the ways are not available. */
+  /**
+   * Changes the size of an exclusive partition by mask writes alone. It keeps its size if the ways are not available.
+   */
   async resize(lease: HeldLease, wanted: number): Promise<void> {
     const ways = Math.max(wanted, this.topology.minWays);
     const plan = ways === lease.ways ? null : resize(this.#state, lease.domain, lease.id, ways);
@@ -520,7 +522,10 @@ export class Mount {
     this.#parts.functions.onMasks(steps);
   }
 
-  /** Moves the root group and the cache classes to the ways that are neither owned now nor `comingIn` a domain of `next`. */
+  /**
+   * Moves the root group and the cache classes to the ways that are neither owned now nor `comingIn` a domain of
+   * `next`.
+   */
   async #fit(
     incomingWays: (domain: DomainState) => number = () => 0,
     next: WayState = this.#state,

@@ -1,4 +1,6 @@
-/** Raises the cluster's feature level once every member supports it, and rejects features above the committed level. */
+/**
+ * Raises the cluster's feature level once every member supports it, and rejects features above the committed level.
+ */
 import {
   advertisedLevel,
   BASE_LEVEL,

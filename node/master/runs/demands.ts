@@ -188,7 +188,9 @@ export class Demands {
     changed(placement.node);
   }
 
-  /** Counts processes against the limits of tenant and function, replacing an earlier reservation. They hold no CPU. */
+  /**
+   * Counts processes against the limits of tenant and function, replacing an earlier reservation. They hold no CPU.
+   */
   reserveProcesses(demand: Demand, { node }: Placement, processes: number): void {
     this.unreserve(demand.id);
     this.#deps.shares.hold(demand, 0, 0, processes);

@@ -1,7 +1,7 @@
 /**
  * Speculative execution. A run that takes much longer than usual, as on a faulty or overloaded node, gets a second
- * attempt on another node; `state/speculation.ts` decides between the two. Runs must opt in, because a program may have side
- * effects. Queued runs come first: a speculative attempt uses only spare capacity.
+ * attempt on another node; `state/speculation.ts` decides between the two. Runs must opt in, because a program may
+ * have side effects. Queued runs come first: a speculative attempt uses only spare capacity.
  */
 
 import { isPlaced, isTerminal, type Run } from '../../../protocols/schema/run.ts';

@@ -1,8 +1,9 @@
 /**
  * Selects the route for a request, with API Gateway's precedence. Pure.
  *
- * A route with payload format 1.0 reads the path as a REST API does: parameters keep their percent-encoding, and a final
- * slash is ignored. With 2.0 it reads it as an HTTP API does: the path is decoded first, and a final slash counts.
+ * A route with payload format 1.0 reads the path as a REST API does: parameters keep their percent-encoding, and a
+ * final slash is ignored. With 2.0 it reads it as an HTTP API does: the path is decoded first, and a final slash
+ * counts.
  */
 import { unescape as decodeLeniently } from 'node:querystring';
 import { DEFAULT_ROUTE, type Route, type Segment, segmentsOf } from '../../../protocols/schema/route-set.ts';

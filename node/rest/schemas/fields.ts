@@ -34,7 +34,9 @@ export const toMs = (seconds: number | undefined): number | null =>
 /** A function has the same resource fields as a run. */
 export const { request: needsFields, response: NeedsShown, present: presentNeeds } = RUN_OPTIONS.needs;
 
-/** The schema has no `default`: a generated client would send it, and so turn a best-effort run into a guaranteed one. */
+/**
+ * The schema has no `default`: a generated client would send it, and so turn a best-effort run into a guaranteed one.
+ */
 export const MaxSlowdownField = {
   ...MaxSlowdown,
   description:

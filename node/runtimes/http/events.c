@@ -1,4 +1,6 @@
-/* Posts the event of each call to the server, and turns the response into a frame. Each call in progress has a thread. */
+/*
+ * Posts the event of each call to the server, and turns the response into a frame. Each call in progress has a thread.
+ */
 #include "server.h"
 
 #include <pthread.h>

@@ -1,4 +1,6 @@
-/* server-bridge CALLS RESPONSES MAX_VALUE_BYTES private|shared PORT EVENT_PATH DIRECTORY PROGRAM... The server's life. */
+/*
+ * server-bridge CALLS RESPONSES MAX_VALUE_BYTES private|shared PORT EVENT_PATH DIRECTORY PROGRAM... The server's life.
+ */
 #include "server.h"
 
 #include <errno.h>

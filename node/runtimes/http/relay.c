@@ -36,7 +36,10 @@ void open_relay(const char *directory) {
   close(parent);
 }
 
-/* Copies until a socket would block. A server may answer and close before it has read the request: the rest is dropped. */
+/*
+ * Copies until a socket would block. A server may answer and close before it has read the request: the rest is
+ * dropped.
+ */
 static void pump(struct end *from) {
   struct end *to = from->other;
   while (!from->has_ended) {

@@ -1,4 +1,7 @@
-/* The part of HTTP/1.1 (RFC 9112) that runtime clients and servers use: keep-alive, chunked bodies, trailers and 100-continue. */
+/*
+ * The part of HTTP/1.1 (RFC 9112) that runtime clients and servers use: keep-alive, chunked bodies, trailers and
+ * 100-continue.
+ */
 #include "bridge.h"
 
 #include <strings.h>

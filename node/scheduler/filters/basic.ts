@@ -53,8 +53,9 @@ export const freeWays: Filter = {
 const waysKey = (domain: DomainOffer): string => `${keyOf(domain)} ways`;
 
 /**
- * What a starving demand reserves. While other guarantees are in its way, it reserves only the domain's ways: best-effort
- * work gives its ways back, so it may keep the CPUs busy. If the demand still does not fit then, it reserves the domain.
+ * What a starving demand reserves. While other guarantees are in its way, it reserves only the domain's ways:
+ * best-effort work gives its ways back, so it may keep the CPUs busy. If the demand still does not fit then, it
+ * reserves the domain.
  */
 export function reservationKey(demand: Demand, domain: DomainOffer): string {
   const needsOnlyWays = !isBestEffort(demand) && !isAlone(demand) && demand.needs === undefined;

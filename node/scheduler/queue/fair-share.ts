@@ -25,7 +25,9 @@ export interface Account {
   atMs: number;
   ways: number;
   runs: number;
-  /** Handler processes without a reservation. Each counts as one run and one way against a limit, but uses no share. */
+  /**
+   * Handler processes without a reservation. Each counts as one run and one way against a limit, but uses no share.
+   */
   processes: number;
   /** The sum over its runs of ways multiplied by allocation time, from which their way-time so far is derived. */
   begun: number;

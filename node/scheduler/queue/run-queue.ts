@@ -23,7 +23,10 @@ export class RunQueue {
   readonly #known = new Map<string, TrackedRun>();
   /** The queues of tenants that have waiting runs. */
   readonly #tenantQueues = new Map<string, TenantQueue>();
-  /** The entry that `queue` has just yielded. It usually leaves next, and a lookup in a long queue misses the CPU cache. */
+  /**
+   * The entry that `queue` has just yielded. It usually leaves next, and a lookup in a long queue misses the CPU
+   * cache.
+   */
   #offered: Waiting | null = null;
   #made = 0;
   #size = 0;

@@ -1,4 +1,6 @@
-/** Prefers a domain with an idle core to one with only SMT siblings free. Within a domain, the kernel does the same. */
+/**
+ * Prefers a domain with an idle core to one with only SMT siblings free. Within a domain, the kernel does the same.
+ */
 import { reservedCpus } from '../../state/cpus.ts';
 import type { Score } from '../types.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Keeps cache-sensitive work and streaming work on different LLC domains. Each demand has a sensitivity and a pressure.
- * A domain costs what the demand would suffer from its residents, plus what they would suffer from it.
+ * Keeps cache-sensitive work and streaming work on different LLC domains. Each demand has a sensitivity and a
+ * pressure. A domain costs what the demand would suffer from its residents, plus what they would suffer from it.
  */
 import type { CacheGeometry } from '../../../predictor/types.ts';
 import { type DomainOffer, keyOf } from '../capacity/offers.ts';

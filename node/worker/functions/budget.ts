@@ -36,8 +36,8 @@ export function budgetOf(records: readonly Instance[], rules: BudgetRules, hasCa
 }
 
 /**
- * Of the records that the master wants back, those that nothing uses any more. The others cover what the site still has
- * beyond its budget, so the master never counts less than the node runs.
+ * Of the records that the master wants back, those that nothing uses any more. The others cover what the site still
+ * has beyond its budget, so the master never counts less than the node runs.
  */
 export function returnable(wantedBack: readonly Instance[], budget: Budget, excess: Excess): Instance[] {
   let { processes, busy } = excess;

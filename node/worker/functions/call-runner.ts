@@ -89,7 +89,9 @@ export class CallRunner {
     return this.#samples.splice(0);
   }
 
-  /** Only a warm call that has its process to itself says anything, and only if there is a curve to compare it with. */
+  /**
+   * Only a warm call that has its process to itself says anything, and only if there is a curve to compare it with.
+   */
   #isSampled(
     { session }: HandlerProcess,
     { slowdowns }: Dispatch,

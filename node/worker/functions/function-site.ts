@@ -1,6 +1,7 @@
 /**
- * One function version on one LLC domain: it queues calls from all routers, and gives them to its processes. The file is
- * long because every event (a call, a result, a new budget or order, a process that starts or ends) moves the same queue.
+ * One function version on one LLC domain: it queues calls from all routers, and gives them to its processes. The file
+ * is long because every event (a call, a result, a new budget or order, a process that starts or ends) moves the same
+ * queue.
  */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { CallSample } from '../../../protocols/schema/instance.ts';

@@ -1,4 +1,6 @@
-/** Decides how many processes a function starts on one LLC domain, from what its processes were measured to use. Pure. */
+/**
+ * Decides how many processes a function starts on one LLC domain, from what its processes were measured to use. Pure.
+ */
 import type { Estimate } from '../handlers/use-meter.ts';
 
 /** Processes that load at a time, per CPU. More would only delay each other. */

@@ -1,4 +1,6 @@
-/** Keeps one site in step with its records: it fetches the order, sets the budget, and confirms what it has returned. */
+/**
+ * Keeps one site in step with its records: it fetches the order, sets the budget, and confirms what it has returned.
+ */
 import { fenceOf, type Instance, isGuarantee } from '../../../protocols/schema/instance.ts';
 import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';

@@ -1,8 +1,8 @@
 /**
  * Lends the processes of one site to gateways, which then call them without the daemon.
  *
- * A loan occupies all slots of its process, so budgets and quotas hold as if the daemon made the calls. Calls that queue
- * at the site come first: they have a loan recalled, and fewer processes are lent for a while.
+ * A loan occupies all slots of its process, so budgets and quotas hold as if the daemon made the calls. Calls that
+ * queue at the site come first: they have a loan recalled, and fewer processes are lent for a while.
  */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { isServer } from '../../../protocols/schema/function.ts';
@@ -37,7 +37,9 @@ interface Request {
   readonly resolve: (loan: Loan | null) => void;
 }
 
-/** The daemon measures the calls of a function with a curve or a guarantee, and a web server takes no calls by pipe. */
+/**
+ * The daemon measures the calls of a function with a curve or a guarantee, and a web server takes no calls by pipe.
+ */
 export const mayLend = (order: Dispatch, budget: Budget): boolean =>
   budget.busy > 0 && budget.guarantee === null && order.slowdowns === undefined && !isServer(order);
 

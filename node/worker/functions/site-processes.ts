@@ -20,7 +20,9 @@ import { initFaultOf } from './direct-call.ts';
 import { RestartPolicy } from './restart-policy.ts';
 import type { LogChunk } from './types.ts';
 
-/** Loading the handler may take the function's time limit, within these bounds. Fetching its code may take the longest. */
+/**
+ * Loading the handler may take the function's time limit, within these bounds. Fetching its code may take the longest.
+ */
 const INIT_LIMIT = { shortestMs: 30_000, longestMs: 600_000 };
 const NO_OUTPUT = new Uint8Array();
 

@@ -5,7 +5,9 @@ import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 import type { Collected, LaunchedProcess } from '../exec/executor.ts';
 
-/** The bytes are valid only during the callback. Callbacks may come before the launch resolves, and none after `ended`. */
+/**
+ * The bytes are valid only during the callback. Callbacks may come before the launch resolves, and none after `ended`.
+ */
 export interface ProcessListener {
   onResponse(bytes: Buffer): void;
   onOutput(stream: OutputStream, bytes: Buffer): void;

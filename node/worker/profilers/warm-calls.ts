@@ -15,7 +15,9 @@ const DURATIONS_FILE = '.fsched-calls';
 export const repeatVariable = (directory: string): string =>
   `FSCHED_PROFILE_FILE=${join(directory, DURATIONS_FILE)}`;
 
-/** Valgrind runs one thread at a time, so V8's background compiler would still be working during the measured calls. */
+/**
+ * Valgrind runs one thread at a time, so V8's background compiler would still be working during the measured calls.
+ */
 export const withoutBackgroundJit = (command: readonly string[]): readonly string[] =>
   command.some((word) => basename(word) === 'handler-program.cjs')
     ? command.toSpliced(1, 0, '--single-threaded')

@@ -1,4 +1,6 @@
-/** Gives a function the layout that its author has: the code in the working directory, and `node_modules` in the code. */
+/**
+ * Gives a function the layout that its author has: the code in the working directory, and `node_modules` in the code.
+ */
 import type { Dirent } from 'node:fs';
 import { lstat, readdir, stat, symlink } from 'node:fs/promises';
 import { join } from 'node:path';

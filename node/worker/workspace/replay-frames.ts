@@ -2,7 +2,9 @@
 import { type HandlerResponse, invalid } from '../../runtimes/protocol.ts';
 import { protocolError, Session } from '../handlers/session.ts';
 
-/** A runtime with one call sends `retire` at most once, and no output frames. This bounds the work of a forged file. */
+/**
+ * A runtime with one call sends `retire` at most once, and no output frames. This bounds the work of a forged file.
+ */
 const MAX_OTHER_FRAMES = 16;
 const ignore = (): void => undefined;
 

@@ -46,7 +46,9 @@ export function parseHardware(text: string): HardwareCurve[] {
   });
 }
 
-/** The counters do not identify streams, so the share of misses that the whole cache cannot remove stands in for them. */
+/**
+ * The counters do not identify streams, so the share of misses that the whole cache cannot remove stands in for them.
+ */
 export function modelledCycles(
   { accesses, misses }: Omit<HardwareCurve, 'cycles'>,
   costs: CostModel,

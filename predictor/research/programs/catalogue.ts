@@ -10,7 +10,9 @@ export interface OrdinaryProgram {
   readonly sizes: readonly number[];
   /** A shell command that runs once, in a copy of examples/NAME. */
   readonly install?: string;
-  /** A shell command that writes the file `input`. The file `rows` has SIZE lines of `ID EARLIER_ID WORD WORD WORD`. */
+  /**
+   * A shell command that writes the file `input`. The file `rows` has SIZE lines of `ID EARLIER_ID WORD WORD WORD`.
+   */
   readonly input?: string;
   /** `{size}` is replaced. */
   readonly argv: readonly string[];

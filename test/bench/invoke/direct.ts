@@ -96,7 +96,9 @@ export async function warm(baseline?: string): Promise<void> {
   });
 }
 
-/** One instance on a follower, called through its own node and through the other follower. Then the master is killed. */
+/**
+ * One instance on a follower, called through its own node and through the other follower. Then the master is killed.
+ */
 export async function hop(): Promise<void> {
   await using cluster = await TestCluster.of(3, AS_SHIPPED);
   await cluster.untilVoters(3);

@@ -21,7 +21,9 @@ const MISS_CYCLES = 11;
 /** Every program inserts some lines. */
 const LEAST_RATE = 1e-6;
 
-/** `cycles` and `misses` are per instruction, with 0, 1, 2, … times `stepBytes`. Both stay flat beyond the last point. */
+/**
+ * `cycles` and `misses` are per instruction, with 0, 1, 2, … times `stepBytes`. Both stay flat beyond the last point.
+ */
 export function programOf(
   name: string,
   stepBytes: number,

@@ -1,4 +1,6 @@
-/** The scheduling policy and autogroup that the kernel reports for real programs. They sleep, so no floor raises them. */
+/**
+ * The scheduling policy and autogroup that the kernel reports for real programs. They sleep, so no floor raises them.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';

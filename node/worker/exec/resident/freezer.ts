@@ -1,4 +1,7 @@
-/** Suspends a resident process and its descendants: with the cgroup freezer if there is one, and otherwise with SIGSTOP. */
+/**
+ * Suspends a resident process and its descendants: with the cgroup freezer if there is one, and otherwise with
+ * SIGSTOP.
+ */
 import { orNull } from '../../../lib/or-null.ts';
 import { pause } from '../../../lib/pause.ts';
 import type { Clock } from '../../../lib/ports.ts';

@@ -115,7 +115,9 @@ function hooksOf(
   };
 }
 
-/** The launcher's init process adopts orphans, so a walk from there is complete. Otherwise all processes are scanned. */
+/**
+ * The launcher's init process adopts orphans, so a walk from there is complete. Otherwise all processes are scanned.
+ */
 async function listMembers(
   pid: number,
   { user }: LaunchOrder,

@@ -1,4 +1,6 @@
-/** Reads the CPU time, run queue time and memory of a process tree. See proc_pid_stat(5) and the kernel's sched-stats. */
+/**
+ * Reads the CPU time, run queue time and memory of a process tree. See proc_pid_stat(5) and the kernel's sched-stats.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { orNull } from '../../../lib/or-null.ts';
 import type { ProcessSample } from '../../handlers/process-port.ts';

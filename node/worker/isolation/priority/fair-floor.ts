@@ -2,8 +2,8 @@
  * Decides when best-effort runs stop yielding to calls on one set of CPUs. Pure.
  *
  * The calls of a tenant have one account, and its best-effort runs another. An account's lag grows while it gets less
- * than its floor and shrinks while it gets more. Runs that lag are raised. If they still lag, because the kernel shares
- * by threads and not by tenants, or because they cannot be raised, calls that exceed their share are held back.
+ * than its floor and shrinks while it gets more. Runs that lag are raised. If they still lag, because the kernel
+ * shares by threads and not by tenants, or because they cannot be raised, calls that exceed their share are held back.
  */
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { type Claim, divideCpus } from './cpu-shares.ts';
