@@ -3311,7 +3311,7 @@ export type Webhook = {
   url: string;
   function_name: string | null;
   created_at: string;
-  /** Creator of the schedule. */
+  /** Creator of the webhook. */
   created_by: string;
   tenant: string | null;
   /** Finished runs that await delivery. */

@@ -32,7 +32,7 @@ export const Webhook = Type.Object({
   /** The single secret with which its events are signed. */
   secrets: SealedSecrets,
   createdAtMs: moment(),
-  createdBy: name(255, { description: 'Creator of the schedule.' }),
+  createdBy: name(255, { description: 'Creator of the webhook.' }),
   /**
    * The tenant whose runs it receives (feature `tenantNames`). Absent: it is cluster-wide, and `functionName` matches
    * in every tenant.
