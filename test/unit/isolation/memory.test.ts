@@ -1,6 +1,8 @@
 /** Memory limits count the memory that a run actually uses, with or without cgroups. */
+
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { HANG_MS } from '../../support/eventually.ts';
 import { LaunchBench } from '../worker/launch-bench.ts';
 
 const PRELUDE = 'import mmap, os, threading, time\nMIB = 1 << 20\n';
@@ -22,7 +24,7 @@ async function run(source: string) {
   return await bench.run(PRELUDE + source, {
     command: '/usr/bin/python3',
     memoryBytes: 64 * 1024 ** 2,
-    timeLimitMs: 60_000,
+    timeLimitMs: HANG_MS,
   });
 }
 

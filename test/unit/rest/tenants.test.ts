@@ -46,10 +46,11 @@ test('a caller acting as a tenant sees only that tenant and creates objects in i
   }
   const headers = { 'fsched-tenant': 'acme.web' };
   const body = { function_name: 'f', priority: 7, start_by: 60, time_limit_seconds: 2 };
+  const sentAtMs = Date.now();
   await rest.call('POST', '/submit', body, headers);
   const { tenant, priority, startByMs = 0, timeLimitMs } = rest.backend.submissions.at(-1) ?? {};
   assert.deepEqual([tenant, priority, timeLimitMs], ['acme.web', 7, 2000]);
-  assert.ok(Math.abs(startByMs - Date.now() - 60_000) < 30_000);
+  assert.ok(startByMs >= sentAtMs + 60_000 && startByMs <= Date.now() + 60_000);
   assert.equal((await rest.call('GET', '/tasks', undefined, { 'fsched-tenant': 'A' })).status, 400);
   const late = { function_name: 'f', start_by: '2001-01-01T00:00:00Z' };
   const refused = await rest.call('POST', '/submit', late, headers);

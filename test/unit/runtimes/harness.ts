@@ -1,4 +1,5 @@
 /** Starts the built runtimes as the worker does, but without a sandbox. */
+
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,6 +19,7 @@ import {
 import { LANGUAGES } from '../../../node/runtimes/registry.ts';
 import { Session } from '../../../node/worker/handlers/session.ts';
 import { replayFrames } from '../../../node/worker/workspace/replay-frames.ts';
+import { HANG_MS } from '../../support/eventually.ts';
 import { findRuntimes } from '../../support/runtimes.ts';
 
 export type Files = Readonly<Record<string, string>>;
@@ -120,7 +122,7 @@ export async function run(
       cwd,
       env: { PATH: USUAL_PATH, LANG: 'C.UTF-8', ...variables, ...environment },
       stdio: isResident ? ['ignore', 'pipe', 'pipe', 'ignore', 'ignore', 'pipe', 'pipe'] : 'pipe',
-      timeout: 60_000,
+      timeout: HANG_MS,
     });
     const calls = events.map((event, index) => ({
       id: `call-${index}`,

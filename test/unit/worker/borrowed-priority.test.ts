@@ -3,14 +3,15 @@ import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { canLeaveIdlePolicy } from '../../../node/worker/isolation/priority/idle-policy.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import { HANG_MS } from '../../support/eventually.ts';
 import { residentBench } from './resident-bench.ts';
 
 const SCHED_OTHER = 0;
 const SCHED_IDLE = 5;
 
-/** A change of priority is asynchronous, so the handler waits up to 20 s for the expected policy. */
+/** A change of priority is asynchronous, so the handler waits for the expected policy. */
 const awaiting = (policy: number): string =>
-  `[any(os.sched_getscheduler(0) == ${policy} or time.sleep(0.01) for _ in range(2000)), me]`;
+  `[any(os.sched_getscheduler(0) == ${policy} or time.sleep(0.01) for _ in range(${HANG_MS / 20})), me]`;
 
 test('a resident process is low during a best-effort run, and normal for calls and other runs', async () => {
   await using node = await residentBench({});

@@ -76,10 +76,13 @@ describe('durable runs on resident processes', () => {
     assert.equal(await instance.value('n'), 2);
     assert.equal((await run(order, 'n')).value, 3);
     assert.equal(await instance.value('n'), 4);
-    const busy = instance.failure('time.sleep(300)');
+    const busy = instance.call('[print("busy", flush=True), time.sleep(300)]', 'busy');
+    await eventually('the handler has read the call', () => instance.log('busy') === 'busy\n');
     assert.equal((await run(order, 'n')).value, 1);
     await instance.site.close();
-    assert.equal(await busy, 'crash Sandbox.Stopped');
+    const stopped = await busy;
+    assert.ok(stopped.type === 'error');
+    assert.deepEqual([stopped.failure, stopped.error.type], ['crash', 'Sandbox.Stopped']);
   });
 
   test('the time limit ends the process', async () => {

@@ -1,9 +1,11 @@
 /** When descriptors or processes run out, operations fail cleanly and the node keeps running. */
+
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { startProcess } from '../../../node/os/start-process.ts';
+import { HANG_MS } from '../../support/eventually.ts';
 
 const host = fileURLToPath(new URL('./exhausted-host.ts', import.meta.url));
 
@@ -18,7 +20,7 @@ describe('when descriptors have run out', () => {
   for (const [name, operation, expected] of cases) {
     test(`${name}, and the process keeps running`, () => {
       const words = ['-c', 'ulimit -n 100 && exec "$@"', 'sh', process.execPath, host, operation];
-      const { status, stdout, stderr } = spawnSync('sh', words, { encoding: 'utf8', timeout: 60_000 });
+      const { status, stdout, stderr } = spawnSync('sh', words, { encoding: 'utf8', timeout: HANG_MS });
       assert.equal(status, 0, stderr);
       assert.match(String(JSON.parse(stdout).without), expected);
     });

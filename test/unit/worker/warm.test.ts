@@ -6,7 +6,7 @@ import { describe, test } from 'node:test';
 import { type IsolationOptions, UNLIMITED } from '../../../node/worker/isolation/types.ts';
 import { warmWords } from '../../../node/worker/warm/shims.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import { eventually } from '../../support/eventually.ts';
+import { eventually, HANG_MS } from '../../support/eventually.ts';
 import { LaunchBench, livingOf } from './launch-bench.ts';
 
 const PYTHON = `import json, logging, os, sys
@@ -97,10 +97,12 @@ describe('a run in a pre-warmed process', () => {
     const isolation = { limits: UNLIMITED, sandbox: 'on' as const, runAs: { first, last: first + 2 } };
     await using bench = await LaunchBench.create({ isolation });
     await coldAndWarm(bench, 'pass', { fileName: 'a.py', command: 'python3' });
-    const others = { taskId: 'other', fileName: 'b.py', command: 'python3', timeLimitMs: 1000 };
+    const others = { taskId: 'other', fileName: 'b.py', command: 'python3', timeLimitMs: HANG_MS };
     const runs: string[] = [];
     for (let run = 0; run < 3; run++) runs.push(await bench.start('import time; time.sleep(1000)', others));
-    for (const run of runs) assert.equal((await bench.reported(run)).state, 'timed_out');
+    await Promise.all(runs.map((run) => bench.started(run)));
+    for (const run of runs) bench.worker.cancel(run, 1);
+    for (const run of runs) assert.equal((await bench.reported(run)).state, 'cancelled');
   });
 
   test('is killed with its children at its time limit, and unused processes stop with the node', async () => {
