@@ -1,5 +1,8 @@
 /** The master's instance service over a real state. The test plays the nodes, and `world` scripts the scheduler. */
-import { InstanceService } from '../../../node/master/instances/instance-service.ts';
+import {
+  InstanceService,
+  type InstanceServiceDependencies,
+} from '../../../node/master/instances/instance-service.ts';
 import type { Demands } from '../../../node/master/runs/demands.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { fenceOf, type Instance, type LoadReport } from '../../../protocols/schema/instance.ts';
@@ -89,10 +92,10 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
         }),
       onUses: (from: string) => world.events.push(`uses of ${from}`),
       dispatcher: {
-        orderFor: (wanted: RunSpec) =>
+        buildDispatch: (wanted: RunSpec) =>
           world.orderFault === null ? succeed(wanted) : fail({ code: 'NO_KEY', message: world.orderFault }),
-      },
-    } as never);
+      } satisfies Record<keyof InstanceServiceDependencies['dispatcher'], unknown>,
+    } satisfies Partial<Record<keyof InstanceServiceDependencies, unknown>> as never);
   let master = create();
   master.start();
   let loads: LoadReport['loads'] = [];
