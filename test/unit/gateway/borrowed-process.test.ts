@@ -1,0 +1,231 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { BorrowedProcess, MAX_LOG_CHARS, REPORT_MS } from '../../../node/gateway/child/borrowed-process.ts';
+import { BORROW_BACKOFF_MS, LocalRoute, WAIT_MS } from '../../../node/gateway/child/local-route.ts';
+import { orderPipes } from '../../../node/gateway/child/ordered-pipes.ts';
+import type { Notice } from '../../../node/gateway/messages.ts';
+import type { ProcessEnd } from '../../../node/worker/exec/executor.ts';
+import type { ProcessListener } from '../../../node/worker/handlers/process-port.ts';
+import { FakeClock, settled } from '../../support/fake-clock.ts';
+
+const cache = { class: 'shared', ways: 16, mask: null, enforcement: 'unenforced' } as const;
+const EXITED = { exitStatus: 3, signal: null, outOfMemoryAtBytes: null, overDisk: null } as ProcessEnd;
+const callOf = (requestId: string) => ({ requestId, event: Buffer.from('1') });
+
+function borrow({ clock = new FakeClock(), slots = 1, onChange = () => {} } = {}) {
+  const notices: Notice[] = [];
+  const pipes = { listener: null as ProcessListener | null, sent: [] as string[], unread: 0, backlog: 0 };
+  const process = BorrowedProcess.open(
+    7,
+    { pipes: [], slots, timeLimitMs: 1000, cache },
+    {
+      ...{ clock, onChange, onReturned() {}, unsentBatches: () => pipes.backlog },
+      send: (notice) => notices.push(notice),
+      openPipes(_references, listener) {
+        pipes.listener = listener;
+        const send = (frame: Buffer) => void pipes.sent.push(frame.toString().split(' ')[0] ?? '');
+        return { send, drainOutput() {}, close: () => pipes.unread };
+      },
+    },
+  ) as BorrowedProcess;
+  const write = (text: string) => pipes.listener?.onResponse(Buffer.from(text));
+  const reports = () => notices.flatMap((notice) => (notice.type === 'loan-report' ? notice.report : []));
+  return {
+    ...{ clock, process, pipes, notices, write, reports },
+    call: (id: string) => process.execute(callOf(id), clock.monotonicMs()),
+    respond: (id: string) => write(`${id} value 1\n2`),
+    returned: () => notices.flatMap((notice) => (notice.type === 'loan-returned' ? notice.state : [])),
+    logs: () => reports().flatMap(({ use }) => use.logs.map(({ requestId, stream }) => [requestId, stream])),
+  };
+}
+
+test('calls, their time and their logs are reported, and an unused process goes back', async () => {
+  const { clock, call, respond, pipes, reports, logs, returned } = borrow();
+  for (const id of ['a', 'b']) {
+    const result = call(id);
+    clock.advance(4);
+    pipes.listener?.onOutput('stdout', Buffer.from('line'));
+    respond(id);
+    assert.deepEqual(await result, { type: 'value', value: Buffer.from('2'), durationMs: 4, cache });
+  }
+  pipes.listener?.onOutput('stderr', Buffer.from('later'));
+  clock.advance(2 * REPORT_MS);
+  const [{ groups, use } = assert.fail()] = reports();
+  assert.deepEqual(groups, [{ isError: false, count: 2, latencyMs: 4, durationMs: 4 }]);
+  assert.deepEqual([use.calls, use.busyMs, use.callMs], [2, 8, 8]);
+  assert.deepEqual(logs(), [
+    ['a', 'stdout'],
+    ['b', 'stdout'],
+    [null, 'stderr'],
+  ]);
+  assert.deepEqual(returned(), ['usable']);
+});
+
+test('a recalled process takes no new call, and goes back after the one in progress', async () => {
+  const { process, call, respond, returned } = borrow({ slots: 2 });
+  const result = call('a');
+  process.recall(null);
+  await settled();
+  assert.deepEqual([process.freeSlots > 0, returned()], [false, []]);
+  respond('a');
+  assert.equal((await result)?.type, 'value');
+  assert.deepEqual(returned(), ['usable']);
+});
+
+test('a call that exceeds its time limit fails, is logged, and makes the process unusable', async () => {
+  const { clock, call, logs, returned } = borrow();
+  const pending = call('a');
+  clock.advance(1000);
+  const result = await pending;
+  assert.equal(result?.type === 'error' && result.failure, 'timeout');
+  assert.deepEqual([logs(), returned()], [[['a', 'error']], ['unusable']]);
+});
+
+test('when the process ends, a call that it had read fails, and one that it had not may be forwarded', async () => {
+  const { process, pipes, call, returned } = borrow({ slots: 2 });
+  const results = Promise.all([call('a'), call('b')]);
+  pipes.unread = 1;
+  process.recall({ fault: null, end: EXITED });
+  const [read, unread] = await results;
+  assert.deepEqual(
+    [read?.type === 'error' && read.failure, unread, returned()],
+    ['crash', null, ['unusable']],
+  );
+});
+
+test('a protocol error is sent to the daemon, which kills the process', async () => {
+  const { process, call, write, notices } = borrow();
+  const pending = call('a');
+  write('garbage\n');
+  const [notice] = notices;
+  assert.ok(notice?.type === 'loan-fault');
+  process.recall({ fault: notice.fault, end: EXITED });
+  const result = await pending;
+  assert.equal(result?.type === 'error' && result.failure, 'protocol');
+});
+
+test('a process that is in the middle of a frame is not used again', async () => {
+  const { process, write, returned } = borrow();
+  write('- std');
+  process.recall(null);
+  await settled();
+  assert.deepEqual(returned(), ['unusable']);
+});
+
+test('a process goes back if it logs much, or if the daemon does not read the reports', async () => {
+  const chatty = borrow();
+  for (let chars = 0; chars <= MAX_LOG_CHARS; chars += 200_000) {
+    const result = chatty.call(`c${chars}`);
+    chatty.pipes.listener?.onOutput('stdout', Buffer.alloc(200_000, 'x'));
+    chatty.respond(`c${chars}`);
+    await result;
+  }
+  assert.deepEqual(chatty.returned(), ['usable']);
+  const unread = borrow();
+  void unread.call('a');
+  unread.pipes.backlog = 100;
+  unread.clock.advance(REPORT_MS);
+  assert.equal(unread.process.slots, 0);
+});
+
+test('a response is delivered after the output of the next poll, and on close', () => {
+  const [events, turns]: [string[], (() => void)[]] = [[], []];
+  const turn = () => turns.splice(0).map((task) => task());
+  let own: ProcessListener | undefined;
+  const open = (listener: ProcessListener) => {
+    own = listener;
+    return { send() {}, drainThrottledOutput() {}, close: () => 0 };
+  };
+  const record = {
+    onResponse: (bytes: Buffer) => events.push(`${bytes}`),
+    onOutput: () => events.push('log'),
+  };
+  const pipes = orderPipes(open, record, { soon: (task) => turns.push(task) });
+  const shared = Buffer.from('one');
+  own?.onResponse(shared);
+  shared.write('two');
+  turn();
+  own?.onOutput('stdout', shared);
+  own?.onResponse(shared);
+  turn();
+  assert.deepEqual(events, ['log', 'one']);
+  pipes.close();
+  assert.deepEqual(events, ['log', 'one', 'two']);
+});
+
+function route() {
+  const clock = new FakeClock();
+  const requests: ((isGranted: boolean) => ReturnType<typeof borrow> | null)[] = [];
+  const [state, outcomes] = [{ isUnused: false }, new Map<string, string>()];
+  const local = new LocalRoute({
+    clock,
+    onUnused: () => Object.assign(state, { isUnused: true }),
+    borrow: (onChange) =>
+      new Promise((resolve) => {
+        requests.push((isGranted) => {
+          const lent = isGranted ? borrow({ clock, onChange }) : null;
+          resolve(lent?.process ?? null);
+          return lent;
+        });
+      }),
+  });
+  const call = async (...ids: string[]) => {
+    for (const id of ids)
+      void local.invoke(callOf(id)).then((result) => outcomes.set(id, result?.type ?? 'forward'));
+    await settled();
+  };
+  const grant = async () => {
+    const lent = requests.shift()?.(true) ?? assert.fail();
+    await settled();
+    return lent;
+  };
+  return { clock, requests, state, call, grant, outcomes: () => Object.fromEntries(outcomes) };
+}
+
+test('calls wait for the first loan, and then take turns on it', async () => {
+  const { call, grant, outcomes } = route();
+  await call('a', 'b');
+  const lent = await grant();
+  assert.deepEqual(lent.pipes.sent, ['a']);
+  lent.respond('a');
+  await settled();
+  assert.deepEqual([lent.pipes.sent, outcomes()], [['a', 'b'], { a: 'value' }]);
+});
+
+test('after a refusal, calls are forwarded at once until the backoff ends', async () => {
+  const { clock, call, requests, outcomes, state } = route();
+  await call('a');
+  requests.shift()?.(false);
+  await settled();
+  await call('b');
+  assert.deepEqual([outcomes(), requests.length], [{ a: 'forward', b: 'forward' }, 0]);
+  clock.advance(BORROW_BACKOFF_MS + WAIT_MS.longest);
+  assert.equal(state.isUnused, true);
+});
+
+test('a call behind a stuck one is forwarded, so that the daemon can start a process for it', async () => {
+  const { clock, call, grant, outcomes, state } = route();
+  await call('stuck', 'nested');
+  await grant();
+  await clock.pass(2 * WAIT_MS.longest);
+  assert.deepEqual([outcomes(), state.isUnused], [{ nested: 'forward' }, false]);
+});
+
+test('calls of a slow function do not queue in the gateway', async () => {
+  const { clock, call, grant, outcomes } = route();
+  await call('a');
+  const lent = await grant();
+  clock.advance(200);
+  lent.respond('a');
+  await settled();
+  await call('b', 'c');
+  assert.deepEqual([lent.pipes.sent, outcomes().c], [['a', 'b'], 'forward']);
+});
+
+test('queued calls are forwarded when the last process is recalled', async () => {
+  const { call, grant, outcomes } = route();
+  await call('a', 'b');
+  (await grant()).process.recall(null);
+  await settled();
+  assert.deepEqual(outcomes(), { b: 'forward' });
+});

@@ -1,0 +1,118 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CEILING_MS, LOAN_WAIT_MS } from '../../../node/worker/functions/site-loans.ts';
+import type { LoanEnd } from '../../../node/worker/functions/types.ts';
+import { succeed } from '../../../protocols/schema/outcome.ts';
+import { handlerTask } from '../../builders/handler-task.ts';
+import { NODE_A } from '../master/runs/scheduling-fixture.ts';
+import { cluster } from './fixture.ts';
+
+async function warm(scaling = {}) {
+  const task = handlerTask('compute', scaling);
+  const world = cluster([task], { ids: [NODE_A] });
+  const node = world.nodes[0] ?? assert.fail();
+  assert.equal(await world.within(300, world.call(task)), 'value');
+  const lend = async (waitMs = 5) => {
+    const seen = { recalls: 0, end: null as LoanEnd | null };
+    const borrower = {
+      onRecall: () => void seen.recalls++,
+      onEnd: (end: LoanEnd) => Object.assign(seen, { end }),
+    };
+    const lent = await world.within(waitMs, node.lend(task.id, borrower));
+    assert.ok(lent !== 'pending');
+    return lent && { ...lent.loan, seen };
+  };
+  return { ...world, task, node, lend, process: world.launched[0]?.process ?? assert.fail() };
+}
+
+test('a lent process counts against the instance limit, and a queued call has it recalled', async () => {
+  const { task, lend, call, within, alive, process } = await warm({ maxInstances: 1 });
+  const loan = (await lend()) ?? assert.fail();
+  assert.deepEqual([process.isLent, await lend()], [true, null]);
+  const queued = call(task);
+  assert.deepEqual([await within(100, queued), loan.seen.recalls, alive()], ['pending', 1, 1]);
+  loan.close('usable');
+  assert.deepEqual([await within(20, queued), process.isLent], ['value', false]);
+});
+
+test('after a recall, the process stays with the daemon for a while', async () => {
+  const { task, lend, call, within, pass } = await warm({ maxInstances: 1 });
+  const loan = await lend();
+  const queued = call(task);
+  await pass(5);
+  loan?.close('usable');
+  await within(20, queued);
+  assert.equal(await lend(), null);
+  await pass(CEILING_MS);
+  assert.notEqual(await lend(), null);
+});
+
+test('a request for a loan waits behind earlier calls, but not for long', async () => {
+  const { task, node, lend, call, state } = await warm({ maxInstances: 1 });
+  for (const requestId of ['a', 'b']) void node.serve(task.id, { requestId, event: Buffer.from('20') });
+  await new Promise(setImmediate);
+  const loan = await lend(60);
+  assert.deepEqual([state.started, state.running, loan?.seen.recalls], [3, 0, 0]);
+  loan?.close('usable');
+  void call(task, 1000);
+  await new Promise(setImmediate);
+  assert.equal(await lend(LOAN_WAIT_MS + 20), null);
+});
+
+test('a request for a loan starts a process where that is useful', async () => {
+  const { lend, alive } = await warm();
+  await lend();
+  assert.notEqual(await lend(LOAN_WAIT_MS), null);
+  assert.deepEqual([await lend(LOAN_WAIT_MS + 20), alive()], [null, 2]);
+});
+
+test('the borrower learns that its process has ended, and an unusable process is stopped', async () => {
+  const crashed = await warm();
+  const loan = await crashed.lend();
+  crashed.process.exit({ exitStatus: 3 });
+  await crashed.pass(5);
+  assert.deepEqual([loan?.seen.recalls, loan?.seen.end?.end?.exitStatus], [1, 3]);
+  const broken = await warm();
+  (await broken.lend())?.close('unusable');
+  assert.equal(broken.process.state, 'ended');
+});
+
+test('a loan is recalled when its instance is stopped, its node drains, or the node loses its lease', async () => {
+  for (const cause of ['stop', 'drain', 'lease']) {
+    const { node, lend, pass, state } = await warm();
+    const loan = await lend();
+    const drained = new AbortController();
+    if (cause === 'stop') node.hosted.stopProcess(node.hosted.processes()[0]?.id ?? '');
+    else if (cause === 'drain') void node.drain(drained.signal);
+    else state.hasMaster = false;
+    await pass(cause === 'lease' ? 31_000 : 5);
+    assert.equal(loan?.seen.recalls, 1, cause);
+    if (cause !== 'stop') assert.equal(await lend(), null, cause);
+    drained.abort();
+  }
+});
+
+test('nothing is lent for a tenant with a quota of queued calls', async () => {
+  const { lend, tenant } = await warm();
+  tenant('default', { queued: 4 });
+  assert.equal(await lend(), null);
+});
+
+test("a gateway's calls count in statistics and usage, and keep the function placed", async () => {
+  const { task, node, lend, pass, states, stateStore } = await warm({ idleTimeoutMs: 0 });
+  const loan = await lend();
+  let counted = 0;
+  node.onCall(({ count = 1 }) => {
+    counted += count;
+  });
+  const calls = [
+    { task, answer: succeed({ type: 'value', durationMs: 1 } as const), latencyMs: 2, count: 100 },
+  ];
+  for (let report = 0; report < 150; report++) {
+    node.recordLent(task, calls, 100);
+    await pass(100);
+  }
+  assert.deepEqual([counted, loan?.seen.recalls, states().length > 0], [15_000, 0, true]);
+  await pass(60_000);
+  assert.equal(stateStore.tenants.account('default')?.calls, 15_001);
+});
