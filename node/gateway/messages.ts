@@ -1,4 +1,4 @@
-/** The messages between the daemon and one gateway process. docs/architecture.md describes the division of work. */
+/** The messages between the daemon and one gateway process. Design decision 14 explains the division of work. */
 import type { Call } from '../../protocols/schema/invocation.ts';
 import type { CallResponse } from '../rest/call-response.ts';
 import type { RestOptions } from '../rest/options.ts';

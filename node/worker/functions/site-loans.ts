@@ -82,7 +82,7 @@ export class SiteLoans {
       const isRefused =
         !mayLend(order, budget) || this.count >= ceiling || nowMs - first.sinceMs >= LOAN_WAIT_MS;
       const hasSlots = runner.executing + budget.concurrency <= budget.busy * budget.concurrency;
-      const process = isRefused || !hasSlots || first.sinceMs > beforeMs ? null : processes.choose(1);
+      const process = isRefused || !hasSlots || first.sinceMs >= beforeMs ? null : processes.choose(1);
       if (process === null && !isRefused) return;
       this.#requests.shift();
       first.resolve(process && this.#lend(process, first.borrower, order, budget.concurrency));

@@ -1,7 +1,7 @@
 /**
  * Direct and durable invocations beside their peers. Needs wrk, and installs functions-framework and workerd into the user's cache.
  *
- *     npm run bench:invoke -- [warm] [hop] [cold] [server] [durable] [soak] [--calls 1000000] [--baseline CHECKOUT]
+ *     npm run bench:invoke -- [warm] [hop] [cold] [large] [server] [durable] [soak] [--calls 1000000] [--baseline CHECKOUT]
  */
 
 import assert from 'node:assert/strict';
@@ -10,6 +10,7 @@ import { parseArgs } from 'node:util';
 import { findProgram } from '../peers/tools.ts';
 import { cold, hop, soak, warm } from './direct.ts';
 import { benchDurable } from './durable.ts';
+import { large } from './large.ts';
 import { server } from './server.ts';
 
 const { values, positionals } = parseArgs({
@@ -20,6 +21,7 @@ const parts: Record<string, () => Promise<unknown>> = {
   warm: () => warm(values.baseline),
   hop,
   cold,
+  large,
   server,
   durable: () => benchDurable({ baseline: values.baseline }),
   soak: () => soak(Number(values.calls)),
