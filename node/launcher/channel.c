@@ -39,8 +39,11 @@ void send_frame(uint32_t id, char kind, const void *body, size_t length) {
   }
 }
 
-void send_start_failure(uint32_t id, enum step failed, int32_t code) {
-  char body[5] = {(char)failed};
+/* `path` may be null. */
+void send_start_failure(uint32_t id, enum step failed, int32_t code, const char *path) {
+  char body[5 + PATH_MAX] = {(char)failed};
+  size_t length = path == NULL ? 0 : strnlen(path, PATH_MAX);
   memcpy(body + 1, &code, sizeof code);
-  send_frame(id, 'x', body, sizeof body);
+  if (length > 0) memcpy(body + 5, path, length);
+  send_frame(id, 'x', body, 5 + length);
 }

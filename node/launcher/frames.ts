@@ -71,6 +71,8 @@ export interface Refusal {
   readonly step: Step;
   /** As in errno(3). */
   readonly errno: number;
+  /** The path that the failed call was about, if any. */
+  readonly path?: string;
 }
 
 /** How a program ended. Its time is measured by CLOCK_MONOTONIC, from just before the exec until the exit. */
@@ -252,7 +254,8 @@ function decode(bytes: Buffer): Answer {
       return { kind: kind === 'o' ? 'stdout' : 'stderr', id, bytes: Uint8Array.from(body) };
     case 'x': {
       const step = STEPS[body.toString('latin1', 0, 1) as keyof typeof STEPS] ?? 'fork';
-      return { kind: 'refused', id, refusal: { step, errno: body.readInt32LE(1) } };
+      const path = body.toString('utf8', 5);
+      return { kind: 'refused', id, refusal: { step, errno: body.readInt32LE(1), ...(path && { path }) } };
     }
     case 'z':
       return { kind: 'ended', id, ending: decodeEnding(body) };

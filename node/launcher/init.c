@@ -27,11 +27,15 @@ static int has_namespace;
 
 void send_report(struct report report) { (void)!send(CHANNEL_FD, &report, sizeof report, MSG_NOSIGNAL); }
 
-_Noreturn void fail_start(void) {
+_Noreturn void fail_start_at(const char *path) {
   has_failed = 1;
-  send_report((struct report){.kind = 'x', .step = (char)step, .code = errno});
+  struct report report = {.kind = 'x', .step = (char)step, .code = errno};
+  struct iovec parts[2] = {{&report, sizeof report}, {(void *)path, strlen(path)}};
+  (void)!sendmsg(CHANNEL_FD, &(struct msghdr){.msg_iov = parts, .msg_iovlen = 2}, MSG_NOSIGNAL);
   _exit(1);
 }
+
+_Noreturn void fail_start(void) { fail_start_at(""); }
 
 int64_t now_ns(void) {
   struct timespec t;
@@ -106,7 +110,7 @@ static int start_program(void *argument) {
   for (size_t i = 0; i < sizeof IGNORED_SIGNALS / sizeof *IGNORED_SIGNALS; i++) signal(IGNORED_SIGNALS[i], SIG_DFL);
   setsid();
   step = GROUP;
-  if (group_fd >= 0) MUST(write(group_fd, "0", 1));
+  if (group_fd >= 0) MUST_AT(spec->group, write(group_fd, "0", 1));
   /*
    * Unshare only after joining: with the nsdelegate mount option, a process cannot join a cgroup outside its cgroup
    * namespace.
@@ -121,7 +125,8 @@ static int start_program(void *argument) {
                   spec->user != NULL || has_word(spec->view, "--cap-drop") || has_word(spec->view, "--unshare-user"));
   MUST(prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0));
   MUST(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0));
-  MUST(chdir(spec->cwd != NULL ? spec->cwd : spec->directory));
+  const char *cwd = spec->cwd != NULL ? spec->cwd : spec->directory;
+  MUST_AT(cwd, chdir(cwd));
   if (spec->filter.len > 0) MUST(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &spec->filter, 0, 0));
   send_report((struct report){.kind = 'h'});
   step = KILLED;
@@ -210,7 +215,7 @@ _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid)
   sigaddset(&control_signals, TERMINATE_SIGNAL);
   sigprocmask(SIG_UNBLOCK, &control_signals, NULL);
   step = GROUP;
-  if (spec->group != NULL) MUST(group_fd = open(spec->group, O_WRONLY | O_CLOEXEC));
+  if (spec->group != NULL) MUST_AT(spec->group, group_fd = open(spec->group, O_WRONLY | O_CLOEXEC));
   step = NAMESPACES;
   if (namespaces & CLONE_NEWUSER) map_user(uid, gid);
   /* Open the run directory before the mounts change. The descriptor is used to empty it at the end. */

@@ -4,6 +4,7 @@
 #define _GNU_SOURCE
 #include <dirent.h>
 #include <errno.h>
+#include <limits.h>
 #include <linux/filter.h>
 #include <signal.h>
 #include <stdint.h>
@@ -91,6 +92,7 @@ void map_user(uid_t uid, gid_t gid);
 void isolate(const struct spec *spec, int namespaces);
 void detach_scratch(const struct spec *spec, int namespaces);
 void build_root(char *const *view);
+uint64_t hash_sources(char *const *view, int words);
 extern int is_template;
 int has_word(char *const *words, const char *word);
 
@@ -131,6 +133,8 @@ int read_text(const char *path, char *text, size_t size);
 
 /* Reports the current `step` and errno to the launcher as a failed start, and exits. */
 _Noreturn void fail_start(void);
+/* The same, naming the path that the failed call was about. The path follows the report in the same message. */
+_Noreturn void fail_start_at(const char *path);
 
 /* Makes `user` (UID:GID) the owner of a file. Does nothing if `user` is null. */
 int set_owner(int fd, const char *user);
@@ -142,9 +146,10 @@ extern enum step step;
  */
 static const int IGNORED_SIGNALS[] = {SIGTERM, SIGINT, SIGHUP};
 
-#define MUST(call) \
+#define MUST_AT(path, call) \
   do { \
-    if ((call) < 0) fail_start(); \
+    if ((call) < 0) fail_start_at(path); \
   } while (0)
+#define MUST(call) MUST_AT("", call)
 
 #endif

@@ -1,7 +1,8 @@
 /*
  * Most mounts are the same in every sandbox, and setting them up often takes longer than the program runs. They are
- * therefore set up once, in a template mount namespace that each program copies (mount_namespaces(7)). Later changes
- * to the host's mounts become visible when the template expires and is rebuilt.
+ * therefore set up once, in a template mount namespace that each program copies (mount_namespaces(7)). A template
+ * is rebuilt as soon as the host replaces a file or directory that it mounts. Other changes to the host's mounts
+ * become visible when it expires.
  */
 #include "launcher.h"
 
@@ -24,6 +25,7 @@ static struct template {
   int fd;      /* -1 if the build failed */
   char *words; /* the cache key; null if the slot is free */
   size_t length;
+  uint64_t sources; /* from hash_sources, just before the build */
   int64_t built_ms;
 } templates[MAX_TEMPLATES];
 
@@ -104,15 +106,20 @@ int template_for(const struct spec *spec) {
   char *words = malloc(length);
   if (words == NULL) return -1;
   join(spec, words);
+  uint64_t sources = hash_sources(spec->view, spec->shared);
   struct template *oldest = templates;
   for (struct template *template = templates; template < templates + MAX_TEMPLATES; template++) {
     if (template->words != NULL && template->length == length && memcmp(template->words, words, length) == 0) {
-      free(words);
-      return template->fd;
+      if (template->sources == sources) {
+        free(words);
+        return template->fd;
+      }
+      drop(template);
     }
     if (template->built_ms < oldest->built_ms) oldest = template;
   }
   drop(oldest);
-  *oldest = (struct template){.fd = build_template(spec), .words = words, .length = length, .built_ms = now_ms()};
+  *oldest = (struct template){
+      .fd = build_template(spec), .words = words, .length = length, .sources = sources, .built_ms = now_ms()};
   return oldest->fd;
 }

@@ -5,7 +5,6 @@
 #include "launcher.h"
 
 #include <fcntl.h>
-#include <limits.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,8 +15,10 @@
 #include <unistd.h>
 
 #define MAX_TREES 1024
+/* How often a source is opened again because the host has replaced it. */
+#define MAX_REOPENS 16
 
-/* These system calls date from Linux 5.2 and 5.12, so the C library may not define them. */
+/* These system calls date from Linux 5.2 to 5.12, so the C library may not define them. */
 #ifndef SYS_open_tree
 #define SYS_open_tree 428
 #define SYS_move_mount 429
@@ -25,6 +26,13 @@
 #ifndef SYS_mount_setattr
 #define SYS_mount_setattr 442
 #endif
+#ifndef SYS_openat2
+#define SYS_openat2 437
+#endif
+struct open_options {
+  uint64_t flags, mode, resolve;
+};
+#define RESOLVE_AS_ROOT 0x10
 #define CLONE_TREE 1
 #define MOVE_DESCRIPTOR 4
 #define ALL_BELOW 0x8000
@@ -43,13 +51,35 @@ static int write_file(const char *path, const char *text) {
   return written < 0 ? -1 : 0;
 }
 
-/* Returns a detached copy of the mount tree at `path`, to be attached once the new root exists, or -1. */
-static int clone_tree(const char *path, uint64_t attributes) {
-  int fd = (int)syscall(SYS_open_tree, AT_FDCWD, path, CLONE_TREE | O_CLOEXEC | ALL_BELOW);
+/*
+ * Returns a detached copy of the mount tree at `path`, to be attached once the new root exists, or -1. If `opened` is
+ * not AT_FDCWD, it is a descriptor of that path.
+ */
+static int clone_tree(int opened, const char *path, uint64_t attributes) {
+  int flags = CLONE_TREE | O_CLOEXEC | ALL_BELOW | (opened == AT_FDCWD ? 0 : AT_EMPTY_PATH);
+  int fd = (int)syscall(SYS_open_tree, opened, opened == AT_FDCWD ? path : "", flags);
   if (fd < 0) return -1;
   struct mount_attributes set = {.set = attributes, .propagation = MS_PRIVATE};
-  MUST(syscall(SYS_mount_setattr, fd, "", AT_EMPTY_PATH | ALL_BELOW, &set, sizeof set));
+  MUST_AT(path, syscall(SYS_mount_setattr, fd, "", AT_EMPTY_PATH | ALL_BELOW, &set, sizeof set));
   return fd;
+}
+
+/* The host's root directory while a new root is built, and otherwise -1. */
+static int host_root = -1;
+
+static void close_host_root(void) {
+  if (host_root >= 0) close(host_root);
+  host_root = -1;
+}
+
+/* Clones a path of the host after pivot_root. Symbolic links resolve as they do on the host. */
+static int clone_host_tree(const char *path, uint64_t attributes) {
+  struct open_options options = {.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_AS_ROOT};
+  int opened = (int)syscall(SYS_openat2, host_root, path, &options, sizeof options);
+  if (opened < 0) return -1;
+  int tree = clone_tree(opened, path, attributes);
+  close(opened);
+  return tree;
 }
 
 static void make_parents(const char *path) {
@@ -64,19 +94,24 @@ static void make_parents(const char *path) {
   }
 }
 
-static void attach_tree(int tree, const char *path) {
+/* Mounts `tree` on `path`, and closes it. Returns -1 with errno set, and leaves no new mount point, if that fails. */
+static int attach_tree(int tree, const char *path) {
   struct stat found;
-  MUST(fstat(tree, &found));
+  MUST_AT(path, fstat(tree, &found));
   make_parents(path);
+  int is_new = access(path, F_OK) < 0;
   if (S_ISDIR(found.st_mode)) mkdir(path, 0755);
   else close(open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0444));
-  MUST(syscall(SYS_move_mount, tree, "", AT_FDCWD, path, MOVE_DESCRIPTOR));
+  int result = (int)syscall(SYS_move_mount, tree, "", AT_FDCWD, path, MOVE_DESCRIPTOR), failure = errno;
+  if (result < 0 && is_new) remove(path);
   close(tree);
+  errno = failure;
+  return result;
 }
 
 static void make_read_only(const char *path) {
   struct mount_attributes set = {.set = READ_ONLY};
-  MUST(syscall(SYS_mount_setattr, AT_FDCWD, path, 0, &set, sizeof set));
+  MUST_AT(path, syscall(SYS_mount_setattr, AT_FDCWD, path, 0, &set, sizeof set));
 }
 
 static const char *const DEVICES[] = {"null", "zero", "full", "random", "urandom", "tty"};
@@ -92,17 +127,18 @@ static int is_image;
 int is_template;
 
 static void mount_terminals(const char *path) {
-  if (!is_template) MUST(mount("devpts", path, "devpts", MS_NOSUID | MS_NOEXEC, "newinstance,ptmxmode=0666,mode=620"));
+  if (is_template) return;
+  MUST_AT(path, mount("devpts", path, "devpts", MS_NOSUID | MS_NOEXEC, "newinstance,ptmxmode=0666,mode=620"));
 }
 
 static void mount_devices(const char *path, const int *devices) {
   char name[PATH_MAX], target[64];
   make_parents(path);
   mkdir(path, 0755);
-  MUST(mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NOEXEC, "mode=0755"));
+  MUST_AT(path, mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NOEXEC, "mode=0755"));
   for (int i = 0; i < DEVICE_COUNT; i++) {
     snprintf(name, sizeof name, "%s/%s", path, DEVICES[i]);
-    if (devices[i] >= 0) attach_tree(devices[i], name);
+    if (devices[i] >= 0) MUST_AT(name, attach_tree(devices[i], name));
   }
   const char *const streams[] = {"stdin", "stdout", "stderr"};
   for (int i = 0; i < 3; i++) {
@@ -126,11 +162,11 @@ static void mount_proc(const char *path) {
   make_parents(path);
   mkdir(path, 0755);
   if (is_template) return;
-  MUST(mount("proc", path, "proc", MS_NOSUID | MS_NOEXEC | MS_NODEV, NULL));
+  MUST_AT(path, mount("proc", path, "proc", MS_NOSUID | MS_NOEXEC | MS_NODEV, NULL));
   for (size_t i = 0; i < sizeof PROC_CONTROLS / sizeof *PROC_CONTROLS; i++) {
     snprintf(name, sizeof name, "%s/%s", path, PROC_CONTROLS[i]);
-    int tree = clone_tree(name, READ_ONLY | NO_SUID | NO_DEVICES);
-    if (tree >= 0) attach_tree(tree, name);
+    int tree = clone_tree(AT_FDCWD, name, READ_ONLY | NO_SUID | NO_DEVICES);
+    if (tree >= 0) MUST_AT(name, attach_tree(tree, name));
   }
 }
 
@@ -148,18 +184,58 @@ int has_word(char *const *words, const char *name) {
   return 0;
 }
 
+static int is_bind(char *const *word) {
+  return is_option(word, "--bind", 2) || is_option(word, "--ro-bind", 2) || is_option(word, "--ro-bind-try", 2);
+}
+
+static uint64_t attributes_of(char *const *bind) {
+  return NO_SUID | NO_DEVICES | (is_option(bind, "--bind", 2) ? 0 : READ_ONLY);
+}
+
+/* Whether errno says that the source of this bind mount is missing, and the mount is optional. */
+static int may_skip(char *const *bind) {
+  return is_option(bind, "--ro-bind-try", 2) && (errno == ENOENT || errno == ENOTDIR || errno == EACCES);
+}
+
+/* Hashes the inodes that the bind mounts among the first `words` words would mount now. */
+uint64_t hash_sources(char *const *view, int words) {
+  uint64_t hash = 0;
+  for (char *const *word = view; word < view + words && *word != NULL; word++) {
+    if (!is_bind(word)) continue;
+    struct stat found;
+    if (stat(word[1], &found) < 0) found = (struct stat){0};
+    const uint64_t prime = 0x100000001b3;
+    hash = ((hash ^ found.st_dev) * prime ^ found.st_ino) * prime;
+    word += 2;
+  }
+  return hash;
+}
+
 /* Clones the source of each bind mount into `trees`. An optional source that is missing gives -1. */
 static void clone_trees(char *const *view, int *trees) {
   int count = 0;
   for (char *const *word = view; *word != NULL; word++) {
-    int may_be_missing = is_option(word, "--ro-bind-try", 2);
-    int is_read_only = may_be_missing || is_option(word, "--ro-bind", 2);
-    if (!is_read_only && !is_option(word, "--bind", 2)) continue;
-    int tree = count == MAX_TREES ? (errno = E2BIG, -1)
-                                  : clone_tree(word[1], NO_SUID | NO_DEVICES | (is_read_only ? READ_ONLY : 0));
-    if (tree < 0 && !(may_be_missing && (errno == ENOENT || errno == ENOTDIR || errno == EACCES))) fail_start();
+    if (!is_bind(word)) continue;
+    int tree = count == MAX_TREES ? (errno = E2BIG, -1) : clone_tree(AT_FDCWD, word[1], attributes_of(word));
+    if (tree < 0 && !may_skip(word)) fail_start_at(word[1]);
     trees[count++] = tree;
     word += 2;
+  }
+}
+
+/*
+ * Attaches the cloned source of a bind mount. The kernel answers ENOENT if the source has been unlinked since it was
+ * cloned, as happens when a package manager renames a new version over it. The new version is then mounted instead.
+ */
+static void attach_source(char *const *bind, int tree) {
+  for (int reopens = 0; tree < 0 || attach_tree(tree, bind[2]) < 0; reopens++) {
+    /* EAGAIN means that a rename disturbed openat2. */
+    if ((errno != ENOENT && errno != EAGAIN) || reopens == MAX_REOPENS) fail_start_at(bind[2]);
+    /* The host's paths are out of reach inside a mount template, so the source counts as missing. */
+    tree = host_root < 0 ? -1 : clone_host_tree(bind[1], attributes_of(bind));
+    if (tree >= 0 || errno == EAGAIN) continue;
+    if (may_skip(bind)) return;
+    fail_start_at(bind[host_root < 0 ? 2 : 1]);
   }
 }
 
@@ -171,24 +247,26 @@ static void build(char *const *view, const int *trees, const int *devices) {
       permissions = (mode_t)strtoul(*++word, NULL, 8);
       continue;
     }
-    if (is_option(word, "--bind", 2) || is_option(word, "--ro-bind", 2) || is_option(word, "--ro-bind-try", 2)) {
+    if (is_bind(word)) {
       int tree = *trees++;
-      if (tree >= 0 && strcmp(word[2], "/") != 0) attach_tree(tree, word[2]);
+      if (tree >= 0 && strcmp(word[2], "/") != 0) attach_source(word, tree);
       word += 2;
     } else if (is_option(word, "--symlink", 2)) {
       make_parents(word[2]);
-      if (symlink(word[1], word[2]) < 0 && errno != EEXIST) fail_start();
+      if (symlink(word[1], word[2]) < 0 && errno != EEXIST) fail_start_at(word[2]);
       word += 2;
     } else if (is_option(word, "--dir", 1)) {
       make_parents(*++word);
-      if (mkdir(*word, permissions) < 0 && errno != EEXIST) fail_start();
-    } else if (is_option(word, "--tmpfs", 1))
-      MUST(mount("tmpfs", *++word, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755"));
-    else if (is_option(word, "--proc", 1)) mount_proc(*++word);
+      if (mkdir(*word, permissions) < 0 && errno != EEXIST) fail_start_at(*word);
+    } else if (is_option(word, "--tmpfs", 1)) {
+      word++;
+      MUST_AT(*word, mount("tmpfs", *word, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755"));
+    } else if (is_option(word, "--proc", 1)) mount_proc(*++word);
     else if (is_option(word, "--dev", 1)) mount_devices(*++word, devices);
     else if (is_option(word, "--remount-ro", 1)) {
       /* Detach the old root only now: in a user namespace, mounting proc requires a visible proc mount. */
       if (strcmp(*++word, "/") == 0) {
+        close_host_root();
         MUST(umount2(is_image ? IMAGE_OUTSIDE : "/.outside", MNT_DETACH));
         if (!is_image) MUST(rmdir("/.outside"));
       }
@@ -201,8 +279,7 @@ static void build(char *const *view, const int *trees, const int *devices) {
 /* Whether the first tree is mounted on /, as an image is. */
 static int starts_with_root(char *const *word) {
   for (; *word != NULL; word++)
-    if (is_option(word, "--ro-bind", 2) || is_option(word, "--ro-bind-try", 2) || is_option(word, "--bind", 2))
-      return strcmp(word[2], "/") == 0;
+    if (is_bind(word)) return strcmp(word[2], "/") == 0;
   return 0;
 }
 
@@ -216,18 +293,20 @@ void build_root(char *const *view) {
   for (int i = 0; i < DEVICE_COUNT; i++) {
     char name[32];
     snprintf(name, sizeof name, "/dev/%s", DEVICES[i]);
-    devices[i] = clone_tree(name, NO_SUID);
+    devices[i] = clone_tree(AT_FDCWD, name, NO_SUID);
   }
   clone_trees(view, trees);
+  MUST_AT("/", host_root = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC));
   is_image = starts_with_root(view);
   /* The new root hides the host's /tmp only until pivot_root. */
-  if (is_image) attach_tree(trees[0], "/tmp");
-  else MUST(mount("tmpfs", "/tmp", "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755"));
+  if (is_image) MUST_AT("/tmp", attach_tree(trees[0], "/tmp"));
+  else MUST_AT("/tmp", mount("tmpfs", "/tmp", "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755"));
   MUST(chdir("/tmp"));
   if (!is_image) MUST(mkdir(".outside", 0700));
   MUST(syscall(SYS_pivot_root, ".", is_image ? "." IMAGE_OUTSIDE : ".outside"));
   MUST(chdir("/"));
   build(view, trees, devices);
+  close_host_root();
 }
 
 /* Enters a copy of the mount template and adds the mounts of this program. */

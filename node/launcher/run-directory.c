@@ -22,10 +22,11 @@ int is_directory_entry(const char *name) { return *name != 0 && name[strlen(name
 static void create_entry(int directory, const char *name, const char *content, const char *user) {
   int is_directory = is_directory_entry(name);
   /* A spare run directory has its subdirectories already. */
-  if (is_directory && mkdirat(directory, name, 0700) < 0) MUST(errno == EEXIST ? utimensat(directory, name, NULL, 0) : -1);
+  if (is_directory && mkdirat(directory, name, 0700) < 0)
+    MUST_AT(name, errno == EEXIST ? utimensat(directory, name, NULL, 0) : -1);
   int fd =
       openat(directory, name, O_CLOEXEC | (is_directory ? O_RDONLY | O_DIRECTORY : O_WRONLY | O_CREAT | O_EXCL), 0400);
-  MUST(fd);
+  MUST_AT(name, fd);
   for (ssize_t written; *content != 0; content += written) MUST(written = write(fd, content, strlen(content)));
   MUST(set_owner(fd, user));
   close(fd);
@@ -35,15 +36,15 @@ static void create_entry(int directory, const char *name, const char *content, c
  * Creates the entries, copies the program's file, and transfers the directory from the daemon to the program's user.
  */
 void fill_directory(const struct spec *spec, int directory) {
-  MUST(directory);
+  MUST_AT(spec->directory, directory);
   for (char **entry = spec->entries; entry[0] != NULL && entry[1] != NULL; entry += 2)
     create_entry(directory, entry[0], entry[1], spec->user);
   struct stat found;
   int from = open(spec->file, O_RDONLY | O_CLOEXEC);
-  MUST(from);
+  MUST_AT(spec->file, from);
   MUST(fstat(from, &found));
   int to = openat(directory, spec->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0700);
-  MUST(to);
+  MUST_AT(spec->name, to);
   /* Share the blocks (reflink) if the file system supports it, and copy them otherwise. */
   if (ioctl(to, FICLONE, from) < 0)
     for (off_t left = found.st_size; left > 0;) {

@@ -53,7 +53,7 @@ static void finish_run(struct run *run) {
   else if (run->is_spare) run->exit_info.is_removed = run->spare != NULL && rename(run->directory, run->spare) == 0;
   else if (run->exit_info.is_removed) run->exit_info.is_removed = rmdir(run->directory) == 0;
   if (run->start_failure.kind != 0)
-    send_start_failure(run->id, (enum step)run->start_failure.step, run->start_failure.code);
+    send_start_failure(run->id, (enum step)run->start_failure.step, run->start_failure.code, run->failed_path);
   else send_frame(run->id, 'z', &run->exit_info, sizeof run->exit_info);
 }
 
@@ -80,9 +80,10 @@ void read_report(struct run *run) {
     char bytes[CMSG_SPACE(sizeof(struct ucred))];
     struct cmsghdr aligned;
   } control;
-  struct iovec part = {&report, sizeof report};
+  char path[PATH_MAX];
+  struct iovec parts[2] = {{&report, sizeof report}, {path, sizeof path}};
   struct msghdr message = {
-      .msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control};
+      .msg_iov = parts, .msg_iovlen = 2, .msg_control = &control, .msg_controllen = sizeof control};
   ssize_t length = recvmsg(run->reports.fd, &message, MSG_CMSG_CLOEXEC);
   /* ECONNRESET means that init exited with unread input. The reports that it sent can still be read. */
   if (length < 0 && (errno == EINTR || errno == ECONNRESET)) return;
@@ -93,7 +94,11 @@ void read_report(struct run *run) {
     finish_run(run);
     return close_all(&held, 1);
   }
-  if (report.kind == 'x') run->start_failure = report;
+  if (report.kind == 'x') {
+    run->start_failure = report;
+    free(run->failed_path);
+    run->failed_path = (size_t)length > sizeof report ? strndup(path, (size_t)length - sizeof report) : NULL;
+  }
   if (report.kind == 'z') record_exit(&run->exit_info, &report);
   if (report.kind == 'z') run->is_spare = report.is_spare;
   if (report.kind == 's' || report.kind == 'w') send_frame(run->id, report.kind, NULL, 0);
@@ -161,6 +166,7 @@ int free_finished_runs(void) {
       close_all((int[]){run->input, run->request, run->network}, 3);
       free(run->directory);
       free(run->spare);
+      free(run->failed_path);
       free(run);
     } else link = &run->next;
   }

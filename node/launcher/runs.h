@@ -30,6 +30,7 @@ struct run {
   int has_private_network;
   int network; /* the descriptor of that namespace; -1 until it is known */
   struct report start_failure;
+  char *failed_path; /* the path that `start_failure` is about, or null */
   struct exit_info exit_info;
 };
 
@@ -40,7 +41,7 @@ _Noreturn void shut_down(void);
 
 /* channel.c: the socket to the daemon. */
 int read_all(void *buffer, size_t length);
-void send_start_failure(uint32_t id, enum step failed, int32_t code);
+void send_start_failure(uint32_t id, enum step failed, int32_t code, const char *path);
 
 /* spec.c: `parse_spec` returns false if the frame is incomplete or has too many words. */
 int parse_spec(struct spec *spec, char *frame, char *end);

@@ -45,7 +45,7 @@ static int read_attributes(int directory, struct attributes *attributes, uid_t *
 
 int create_directory(const struct spec *spec) {
   int may_reuse = spec->spare != NULL && has_word(spec->view, "--unshare-net");
-  if (!may_reuse || rename(spec->spare, spec->directory) < 0) MUST(mkdir(spec->directory, 0700));
+  if (!may_reuse || rename(spec->spare, spec->directory) < 0) MUST_AT(spec->directory, mkdir(spec->directory, 0700));
   int directory = open(spec->directory, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   uid_t owner;
   is_lent = may_reuse && read_attributes(directory, &pristine, &owner);

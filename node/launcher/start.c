@@ -127,7 +127,7 @@ void start_run(uint32_t id, char *frame, char *end) {
   if (init < 0) {
     close_all((int[]){channel[0], pipes[0][0], pipes[1][0], spec.network, calls[1], responses[0]}, 6);
     free(run);
-    return send_start_failure(id, FORK, failure);
+    return send_start_failure(id, FORK, failure, NULL);
   }
   char *limit = item_of('o', frame, end);
   uint64_t limit_bytes = limit == NULL ? 0 : strtoull(limit, NULL, 10);

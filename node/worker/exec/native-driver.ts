@@ -177,9 +177,10 @@ function explain(refusal: Refusal): LaunchFailure {
 }
 
 /** Describes a failed start as a clause in which "it" is the program. */
-export function whyRefused({ step, errno }: Refusal): string {
+export function whyRefused({ step, errno, path }: Refusal): string {
   if (step === 'killed') return 'it was killed';
-  return `${WHAT[step]} (${errno === 0 ? 'a process of the node was killed' : getSystemErrorMessage(-errno)})`;
+  const reason = errno === 0 ? 'a process of the node was killed' : getSystemErrorMessage(-errno);
+  return `${WHAT[step]} (${path === undefined ? '' : `${path}: `}${reason})`;
 }
 
 /** Supervises the program from its start until it is cleaned up. */

@@ -136,6 +136,7 @@ export class Sandbox {
       shared: this.#shared(
         [...extra.flatMap(showReadOnly), ...options, ...targets.flatMap((target) => ['--dir', target])],
         network,
+        Object.keys(access.replaced ?? {}),
       ),
       ...this.#own(directory, access, shown),
     };
@@ -216,16 +217,16 @@ export class Sandbox {
    * The options common to many programs. They create the mount points for per-run mounts, since the root tmpfs is
    * read-only afterwards.
    */
-  #shared(options: readonly string[], network: boolean): readonly string[] {
+  #shared(options: readonly string[], network: boolean, replaced: readonly string[]): readonly string[] {
     const version = readSettingsVersion();
     if (version !== this.#settingsVersion) this.#sharedViews.clear();
     this.#settingsVersion = version;
-    const key = JSON.stringify([network, options]);
+    const key = JSON.stringify([network, replaced, options]);
     const known = this.#sharedViews.get(key);
     if (known !== undefined) return known;
     const shared = [
       ...namespaces({ ...this.#options, network }),
-      ...system(network),
+      ...system(network, replaced),
       ...this.#shown.flatMap(showReadOnly),
       ...options,
       ...[SHOWN_SECRETS, this.#root].flatMap((place) => [...makeParents(place), '--dir', place]),
@@ -290,12 +291,13 @@ function namespaces(options: SandboxOptions): string[] {
   ];
 }
 
-function system(network: boolean): string[] {
+/** @param replaced the settings of which each program gets its own version */
+function system(network: boolean, replaced: readonly string[]): string[] {
   return [
     ...['--ro-bind', '/usr', '/usr'],
     ...ROOT_DIRECTORIES.flatMap(showRootDirectory),
-    ...[...SETTINGS, ...findRuntimeSettings(), ...(network ? ['/etc/resolv.conf'] : [])].flatMap(
-      showReadOnly,
+    ...[...SETTINGS, ...findRuntimeSettings(), ...(network ? ['/etc/resolv.conf'] : [])].flatMap((path) =>
+      replaced.includes(path) ? makeMountPoint(path) : showReadOnly(path),
     ),
     ...['/nix/store', '/gnu/store'].filter(exists).flatMap(showReadOnly),
     ...['--proc', '/proc', '--dev', '/dev', '--dir', '/run', '--dir', '/var'],
@@ -326,6 +328,14 @@ function showRootDirectory(path: string): string[] {
 
 function showReadOnly(path: string): string[] {
   return [...makeParents(path), '--ro-bind-try', path, path];
+}
+
+/**
+ * Creates a mount point for a file. The host's own file cannot serve as one: once useradd(8) or the like renames a new
+ * version over it, the kernel removes the mounts on it and refuses new ones.
+ */
+function makeMountPoint(path: string): string[] {
+  return [...makeParents(path), '--ro-bind', '/dev/null', path];
 }
 
 function makeParents(path: string): string[] {

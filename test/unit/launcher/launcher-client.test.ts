@@ -138,7 +138,10 @@ describe('the launcher', () => {
     assert.equal(many.ending?.isRemoved, false);
     const taken = await start(launcher, { directory: root, file: { source, name: 'source' } });
     const begun = await taken.begun;
-    assert.deepEqual(begun, { ok: false, error: { step: 'directory', errno: constants.errno.EEXIST } });
+    assert.deepEqual(begun, {
+      ok: false,
+      error: { step: 'directory', errno: constants.errno.EEXIST, path: 'source' },
+    });
     await rm(root, { recursive: true });
   });
 
