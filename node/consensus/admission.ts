@@ -19,9 +19,10 @@
  * LIVENESS. A lagging node may not know a newer voter that is the leader or the only electable node. So a node without
  * a leader asks the voters that it knows (`requestVoters`), and accepts a later configuration from any node that it
  * trusts. Trust is transitive: it covers the node's own voters, the voters that they vouch for, and so on. A claim is
- * dropped once the log supersedes it (`reviewReportedVoters`). Each configuration is committed by a majority that overlaps
- * the previous one (thesis, section 4.1), so the chain from any old configuration reaches the current one, provided
- * that the nodes on it are reachable. If all the voters that a node knew are gone, it must be removed and rejoin.
+ * dropped once the log supersedes it (`reviewReportedVoters`). Each configuration is committed by a majority that
+ * overlaps the previous one (thesis, section 4.1), so the chain from any old configuration reaches the current one,
+ * provided that the nodes on it are reachable. If all the voters that a node knew are gone, it must be removed and
+ * rejoin.
  *
  * A node with an empty log knows no voters. It trusts only the nodes that admitted it (`introducers`) and, if it lost
  * its log, the voters that it knew before. It keeps trusting them until its log reaches a configuration that includes

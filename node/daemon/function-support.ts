@@ -1,4 +1,7 @@
-/** Wires up what a node needs for deployed functions: language runtimes, the bundle cache, images and the dependency builder. */
+/**
+ * Wires up what a node needs for deployed functions: language runtimes, the bundle cache, images and the dependency
+ * builder.
+ */
 
 import { lookup } from 'node:dns/promises';
 import { rmdir } from 'node:fs/promises';

@@ -2,8 +2,8 @@
  * The images of one node, as three kinds of entry in its bundle cache. A root keeps its unpacked layers, and a layer
  * keeps its download. Only downloads outlive a reboot: their digests are verified again, so they need no fsync.
  *
- * Every key starts with the owner. A manifest can name any digest, so a cache shared among tenants would hand a private
- * layer to whoever knows its digest.
+ * Every key starts with the owner. A manifest can name any digest, so a cache shared among tenants would hand a
+ * private layer to whoever knows its digest.
  */
 import { hash } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';

@@ -3,8 +3,8 @@
  *
  * Nodes learn of a new member at different times, but gossipsub opens its single stream to a peer only once, when the
  * peer connects. A stream that arrives too early is therefore held, not refused, until the peer becomes a member or
- * its connection closes. `reopenStream` reopens a stream that was lost while the connection stayed open. Without it, the
- * other end would stay mute (libp2p/js-libp2p#3531).
+ * its connection closes. `reopenStream` reopens a stream that was lost while the connection stayed open. Without it,
+ * the other end would stay mute (libp2p/js-libp2p#3531).
  */
 import type { GossipSubComponents } from '@chainsafe/libp2p-gossipsub';
 import type { Connection, PeerId, Stream, StreamHandler, Topology } from '@libp2p/interface';

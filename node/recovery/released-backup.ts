@@ -2,9 +2,9 @@
  * The outline of the state that lets the command lines of releases 6155459 and b2ef38a6 save a backup.
  *
  * They verify a download by decoding its snapshot, and report any row or value of feature level 4 as corruption. They
- * treat file parts as opaque. So their backup carries the real snapshot in file parts (see `backup-file.ts`), and in its
- * place this outline, which has just enough for the summary that they print: task names, gaps and the number of runs.
- * Only fields of release 6155459 may appear here.
+ * treat file parts as opaque. So their backup carries the real snapshot in file parts (see `backup-file.ts`), and in
+ * its place this outline, which has just enough for the summary that they print: task names, gaps and the number of
+ * runs. Only fields of release 6155459 may appear here.
  */
 import { runCount } from '../../protocols/schema/archive.ts';
 import type { Run } from '../../protocols/schema/run.ts';

@@ -42,9 +42,9 @@ export interface Step<T extends Queued = Queued> {
 const DOMAINS_PER_RESERVATION = 16;
 
 /**
- * Yields each entry that starts, in queue order, and subtracts it from `offers`. Entries that fit overtake one that does
- * not, until it starves. Then the domain where it would fit soonest is added to `kept`, and nothing that would delay it starts
- * there. The queue is not read while the cluster is full.
+ * Yields each entry that starts, in queue order, and subtracts it from `offers`. Entries that fit overtake one that
+ * does not, until it starves. Then the domain where it would fit soonest is added to `kept`, and nothing that would
+ * delay it starts there. The queue is not read while the cluster is full.
  * @param starvingBeforeMs demands created at or before this time are starving
  * @param isHopeless whether the demand would not fit there even after all runs have ended
  */

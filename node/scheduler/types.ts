@@ -91,7 +91,9 @@ export interface Filter extends Plugin<Accepts> {
    * When a demand fits nowhere, the queue skips those with equal keys. A soft filter without a key prevents that.
    */
   readonly key?: (demand: Demand) => unknown;
-  /** It applies to few demands, which only `prepare` identifies, so the queue uses its key as that of a soft filter. */
+  /**
+   * It applies to few demands, which only `prepare` identifies, so the queue uses its key as that of a soft filter.
+   */
   readonly isSelective?: true;
   /** Added to a waiting demand's explanation if this filter rejects the domain where it would fit soonest. */
   readonly waitText?: string;

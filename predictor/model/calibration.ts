@@ -78,7 +78,9 @@ export function predictOnMachine(
   return { ...prediction, quantiles: widened(prediction, spread, BIAS), calibration };
 }
 
-/** Profiles of earlier releases price misses differently. Mixing both kinds would look like a change with input size. */
+/**
+ * Profiles of earlier releases price misses differently. Mixing both kinds would look like a change with input size.
+ */
 function ofOneCostModel(known: readonly MeasuredCurve[], inputSize: number): readonly MeasuredCurve[] {
   const distance = (curve: MeasuredCurve): number =>
     Math.abs(Math.log1p(curve.inputSize) - Math.log1p(inputSize));

@@ -43,7 +43,9 @@ const OLDER_COUNTS: Readonly<Record<number, number>> = {
   4: FEATURE_COUNT_4,
 };
 
-/** Gives the later columns zero weight, so that weights of versions 2 to 4 predict what they did and can be trained. */
+/**
+ * Gives the later columns zero weight, so that weights of versions 2 to 4 predict what they did and can be trained.
+ */
 export function upgraded(weights: ModelWeights): ModelWeights {
   const { featureVersion, mean, deviation, ensemble } = weights;
   if (mean.length !== OLDER_COUNTS[featureVersion]) return weights;

@@ -105,7 +105,9 @@ export const Command = Type.Union([
   command('task-secrets', { taskId: TaskId, secrets: SealedSecrets }),
   /** Sets the concurrency limit for all versions of the task's function. Null removes it. */
   command('task-limit', { taskId: TaskId, maxRunning: nullable(MaxRunning) }),
-  /** The dependencies of a task, installed for one more platform. This and the next four need the feature `functions`. */
+  /**
+   * The dependencies of a task, installed for one more platform. This and the next four need the feature `functions`.
+   */
   command('task-environment', { taskId: TaskId, environment: BuiltEnvironment }),
   command('file-put', { file: StoredFile }),
   command('file-delete', { tenant: TenantName, sha256: Sha256 }),

@@ -4,7 +4,9 @@
  */
 import { whole } from './fields.ts';
 
-/** The level of release 6155459, which advertises none. Earlier releases use another wire format and cannot connect. */
+/**
+ * The level of release 6155459, which advertises none. Earlier releases use another wire format and cannot connect.
+ */
 export const BASE_LEVEL = 1;
 /** The highest level that this build supports. */
 export const SUPPORTED_LEVEL = 4;

@@ -58,8 +58,8 @@ export function unownedSpan({ reserve, foreignMask }: DomainState, allowed: numb
 }
 
 /**
- * Divides the unowned ways. The streaming class gets the end that is far from the reserve, and the sensitive class gets
- * the rest while a streaming function is active.
+ * Divides the unowned ways. The streaming class gets the end that is far from the reserve, and the sensitive class
+ * gets the rest while a streaming function is active.
  * @param curves of the best-effort functions that are being called
  */
 export function divideClasses(

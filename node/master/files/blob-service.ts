@@ -1,4 +1,6 @@
-/** The master's side of blob storage: makes blobs durable in the current backend, migrates them and collects garbage. */
+/**
+ * The master's side of blob storage: makes blobs durable in the current backend, migrates them and collects garbage.
+ */
 import {
   addressOf,
   type BlobLocation,

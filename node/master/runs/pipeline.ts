@@ -3,8 +3,8 @@
  * equivalent run, which the worker passes from one run to the next without waiting for a commit. A lane holds its CPU,
  * memory and ways once, from the proposal of its first run until its last run has left it in the log.
  *
- * Lanes are filled in queue order. A run that cannot join closes every lane whose capacity it could use, so those drain
- * and the normal planner decides again. That preserves fair share and priorities.
+ * Lanes are filled in queue order. A run that cannot join closes every lane whose capacity it could use, so those
+ * drain and the normal planner decides again. That preserves fair share and priorities.
  */
 import { supports } from '../../../protocols/schema/features.ts';
 import type { Run } from '../../../protocols/schema/run.ts';

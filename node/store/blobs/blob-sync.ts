@@ -1,9 +1,9 @@
 /**
  * Copies blobs to this node from wherever the cluster stores them, and removes unreferenced ones from its disk.
  *
- * Any node fetches a blob on demand. With the embedded store, voters also fetch all referenced blobs in the background,
- * so that a blob acknowledged by a majority soon reaches every voter and a new voter catches up. Garbage collection
- * removes failed uploads, and the outputs and model weights that are no longer retained.
+ * Any node fetches a blob on demand. With the embedded store, voters also fetch all referenced blobs in the
+ * background, so that a blob acknowledged by a majority soon reaches every voter and a new voter catches up. Garbage
+ * collection removes failed uploads, and the outputs and model weights that are no longer retained.
  */
 
 import type { Segment } from '../../../protocols/schema/archive.ts';
@@ -83,7 +83,9 @@ export class BlobSync {
     return (await this.fetch(sha256, size)) === 'fetched';
   }
 
-  /** Like `ensure`, but waits for a bucket that is down, so that a short outage delays runs instead of failing them. */
+  /**
+   * Like `ensure`, but waits for a bucket that is down, so that a short outage delays runs instead of failing them.
+   */
   async ensureDespiteOutage(sha256: string): Promise<boolean> {
     const { buckets, clock } = this.#deps;
     const untilMs = clock.monotonicMs() + OUTAGE_WAIT_MS;
@@ -115,8 +117,8 @@ export class BlobSync {
   }
 
   /**
-   * The size of every blob that was referenced at the beginning or at the end of this call, including those of archived
-   * runs, by SHA-256.
+   * The size of every blob that was referenced at the beginning or at the end of this call, including those of
+   * archived runs, by SHA-256.
    * @param maySkip whether to continue without the runs of an unreadable segment
    * @throws ArchiveUnavailableError
    */

@@ -5,7 +5,8 @@
  * - A master deletes only objects of its own and earlier terms, and only in its cluster's namespace.
  * - `persist` relies only on an object that this master wrote and has not selected for deletion. Otherwise it writes a
  *   new one. So neither a deposed master nor a delayed request can delete an object that a later commit needs.
- * - An object is deleted only if it was garbage in every collection for a whole grace period, and a blob is not garbage
+ * - An object is deleted only if it was garbage in every collection for a whole grace period, and a blob is not
+ * garbage
  *   during an upload or for a grace period after it. This covers uploads that are not yet committed.
  */
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';

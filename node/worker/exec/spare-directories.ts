@@ -56,7 +56,9 @@ export class SpareDirectories {
     await Promise.all(this.#removals);
   }
 
-  /** A spare belongs to the daemon's user and has only empty directories, so it needs none of the care of `removeTree`. */
+  /**
+   * A spare belongs to the daemon's user and has only empty directories, so it needs none of the care of `removeTree`.
+   */
   #remove(path: string): void {
     const removal = rm(path, { recursive: true, force: true })
       .catch(() => undefined)

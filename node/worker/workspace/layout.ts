@@ -43,7 +43,9 @@ export const layoutStep: StepFactory = (run, services) => ({
   },
 });
 
-/** The launcher fills the run directory much faster than the thread pool, but too late for steps that put files there. */
+/**
+ * The launcher fills the run directory much faster than the thread pool, but too late for steps that put files there.
+ */
 export function isFilledByDriver(
   { filePath, entry, inputs = [], outputs = [] }: LaunchOrder,
   { capabilities, accounts }: WorkspaceServices,

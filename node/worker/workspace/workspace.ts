@@ -1,6 +1,6 @@
 /**
- * The files, mounts and variables of one run. Steps prepare and collect in the order of STEPS, and clean up in reverse.
- * The model is Nomad's task hooks.
+ * The files, mounts and variables of one run. Steps prepare and collect in the order of STEPS, and clean up in
+ * reverse. The model is Nomad's task hooks.
  */
 
 import { existsSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** `npm run predictor:hardware -- FILE.csv`: judges the cost model on hardware curves, leaving out each program in turn. */
+/**
+ * `npm run predictor:hardware -- FILE.csv`: judges the cost model on hardware curves, leaving out each program in
+ * turn.
+ */
 
 import { readFile } from 'node:fs/promises';
 import process from 'node:process';

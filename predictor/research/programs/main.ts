@@ -1,4 +1,6 @@
-/** `npm run dataset:programs [NAME...]`: measures the programs of catalogue.ts and replaces their rows in the data set. */
+/**
+ * `npm run dataset:programs [NAME...]`: measures the programs of catalogue.ts and replaces their rows in the data set.
+ */
 
 import { execFileSync } from 'node:child_process';
 import { cp, mkdir, mkdtempDisposable, readFile, writeFile } from 'node:fs/promises';
