@@ -130,6 +130,7 @@ test('files in an S3 store', { skip: NO_CONDA }, async (t) => {
         assert.equal(
           JSON.parse(stdout).findings.find(({ what }: { what: string }) => what === 'blob-store').state,
           state,
+          stdout,
         );
     }
     assert.deepEqual(await keysIn(`${URL}/`), []);

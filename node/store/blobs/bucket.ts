@@ -18,6 +18,8 @@ import type { BucketCounters, BucketOperation } from './statistics.ts';
 
 const MARKER = 'fsched-namespace';
 const CHECK_LIMIT_MS = 5000;
+/** A probe makes several requests, and a store may be slow to take its first write. */
+const PROBE_LIMIT_MS = 30_000;
 /** During an outage, operations fail at once, and cause at most one check in this period. */
 const RECHECK_MS = 1000;
 /** For a download that breaks off. The client retries only requests that got no response. */
@@ -61,7 +63,7 @@ export class Bucket {
   /** Writes, lists, reads and deletes an object, and leaves nothing behind. Returns the obstacle, or null. */
   probe(): Promise<string | null> {
     const key = `${this.prefix}probe`;
-    return this.#withinLimit(async (store, signal) => {
+    return this.#withinLimit(PROBE_LIMIT_MS, async (store, signal) => {
       await store.put(key, Buffer.from(key), signal);
       const listed = await Array.fromAsync(store.list(key, signal));
       const content = await store.get(key, 0, signal);
@@ -76,13 +78,13 @@ export class Bucket {
   async create(): Promise<string | null> {
     const content = Buffer.from('One fsched cluster stores its files in this folder. Do not change it.\n');
     const writeMarker = () =>
-      this.#withinLimit((store, signal) => store.put(this.prefix + MARKER, content, signal));
+      this.#withinLimit(PROBE_LIMIT_MS, (store, signal) => store.put(this.prefix + MARKER, content, signal));
     return (await this.probe()) ?? writeMarker();
   }
 
   /** Reads the marker, and records the result in `health`. */
   check(): Promise<void> {
-    this.#checking ??= this.#withinLimit(async (store, signal) => {
+    this.#checking ??= this.#withinLimit(CHECK_LIMIT_MS, async (store, signal) => {
       const marker = await store.get(this.prefix + MARKER, 0, signal);
       if (marker === null)
         throw new Error(
@@ -198,13 +200,14 @@ export class Bucket {
   }
 
   async #withinLimit(
+    limitMs: number,
     work: (store: ObjectStore, signal: AbortSignal) => Promise<void>,
   ): Promise<string | null> {
     using timer = new DisposableStack();
     try {
       const store = await this.#connect();
       const limit = new AbortController();
-      timer.defer(this.#deps.clock.after(CHECK_LIMIT_MS, () => limit.abort()));
+      timer.defer(this.#deps.clock.after(limitMs, () => limit.abort()));
       await work(store, limit.signal);
       return null;
     } catch (error) {
