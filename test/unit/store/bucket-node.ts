@@ -1,6 +1,6 @@
 /** One node's blob storage on a real directory, a bucket in memory and a fake clock. */
 import assert from 'node:assert/strict';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, utimes } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -31,8 +31,6 @@ export async function bucketNode(t: TestContext, { level = 4, remote = new Memor
   apply({ type: 'task-delete', taskId: TASK.id });
   apply({ type: 'feature-level', level, members: [] });
   const clock = new FakeClock();
-  // Files carry real modification times.
-  clock.advance(Date.now() + 60_000 - clock.nowMs());
   const ports = { clock, random: systemRandom, logger: silentLogger };
   const directory = await mkdtemp(join(tmpdir(), 'fsched-blobs-'));
   const blobStore = new BlobStore({ directory }, ports);
@@ -112,6 +110,8 @@ export async function bucketNode(t: TestContext, { level = 4, remote = new Memor
     async store(content: string): Promise<string> {
       const stored = await blobStore.ingest(Readable.from([Buffer.from(content)]), 1000);
       assert.ok(stored.ok);
+      const now = new Date(clock.nowMs());
+      await utimes(join(directory, stored.value.sha256), now, now);
       return stored.value.sha256;
     },
     /** Commits a reference to a blob. */
