@@ -284,7 +284,7 @@ export function withStateStore(backup: VerifiedBackup): Backup {
     for (const chunk of backup.chunks) restoration.take(chunk);
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    const message = `the backup was made by fsched ${version}, and this one can't read it (${reason}): restore it with that one`;
+    const message = `the backup was made by fsched ${version}, and this version can't read it (${reason}): restore it with that version`;
     throw new BackupError(message, { cause });
   }
   restoration.finish();
