@@ -118,7 +118,7 @@ static void handle_frame(void) {
 int main(void) {
   struct stat channel;
   if (fstat(CHANNEL_FD, &channel) < 0 || !S_ISSOCK(channel.st_mode)) {
-    fputs("This starts programs for fsched, which starts it: see fsched start --help.\n", stderr);
+    fputs("This is an internal helper of fsched; see fsched start --help.\n", stderr);
     return 2;
   }
   fcntl(CHANNEL_FD, F_SETFD, FD_CLOEXEC);
