@@ -1,8 +1,8 @@
 import { hostname } from 'node:os';
 import { isAbsolute, join } from 'node:path';
 import type { LogLevel } from '../../protocols/schema/fields.ts';
-import type { ReserveSize } from '../disk/reserve.ts';
 import { DEFAULT_MESH_PORT } from '../net/addresses.ts';
+import type { ReserveSize } from '../os/disk-reserve.ts';
 import { homeDirectory } from '../os/home.ts';
 import type { UidRange } from '../worker/isolation/uid-range.ts';
 import { machineMemoryBytes } from '../worker/machine.ts';

@@ -31,7 +31,7 @@ export function createApi(
     InvocationParts,
 ) {
   const { config, ports, log, health, changed } = context;
-  const { reserve, launcher, apiToken, blobStore, loopback } = parts;
+  const { reserve, executor, apiToken, blobStore, loopback } = parts;
   const { common, mesh, watch, events, digests, traces } = parts;
   const { host, history, blobSync } = parts;
   const { master } = parts;
@@ -66,11 +66,12 @@ export function createApi(
     shutdown: () => shutdown.trouble,
     troubles: () => health.warnings(),
     room: () => reserve.room,
-    starts: () => launcher.starts,
-    limits: () => launcher.limitStatus,
+    starts: () => executor.starts,
+    limits: () => executor.limitStatus,
     logger: log('blobs'),
   });
-  const trusted = (): ReadonlySet<number> => trustedUsers(process.geteuid?.() ?? -1, launcher.speaksAsDaemon);
+  const trusted = (): ReadonlySet<number> =>
+    trustedUsers(process.geteuid?.() ?? -1, executor.connectsAsDaemon);
   const callers = new LocalCallers({ trusted }, { owners: loopback });
   const rest = createRestServer(
     {

@@ -3,9 +3,6 @@
 import { join } from 'node:path';
 import { apiTokenHash } from '../../protocols/proof/token-keys.ts';
 import type { NodeConfig } from '../config/config.ts';
-import { Ballast } from '../disk/ballast.ts';
-import { DiskReserve } from '../disk/reserve.ts';
-import { readSpace } from '../disk/space.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
 import { loadIdentity } from '../membership/cluster-identity.ts';
 import {
@@ -16,6 +13,9 @@ import {
 } from '../membership/missing-log.ts';
 import { loadToken } from '../membership/token.ts';
 import { systemClock, systemRandom } from '../os/adapters.ts';
+import { Ballast } from '../os/disk-ballast.ts';
+import { DiskReserve } from '../os/disk-reserve.ts';
+import { readSpace } from '../os/disk-space.ts';
 import { BlobStore } from '../store/blobs/blob-store.ts';
 import { openLevelLogStore } from '../store/level-log-store.ts';
 import { openPatientLogStore, type RetryingLogStore } from '../store/retrying-log-store.ts';

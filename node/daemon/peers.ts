@@ -33,7 +33,7 @@ export function createPeerServices(
     ApiParts,
 ) {
   const { config, options, clock, log, health, onFatal, changed } = context;
-  const { reserve, launcher, functions } = parts;
+  const { reserve, executor, functions } = parts;
   const { common, stateStore, statusCache, mesh, lastDigest, check } = parts;
   const { host, blobSync, modelSync, keySync, maxBytes } = parts;
   const { masterLifecycle, master } = parts;
@@ -53,7 +53,7 @@ export function createPeerServices(
       profilers,
       interpreters,
       functions,
-      launcher,
+      executor,
       host,
       modelSync,
       masterLifecycle,

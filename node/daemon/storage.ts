@@ -32,7 +32,7 @@ export async function openStorage(context: Context, { ensureBlob, onOutput, pred
     ? null
     : `programs take longer to start without the native launcher: ${native.error}`;
   if (slowness !== null) log('launcher').warn({}, slowness);
-  const launcher = new ProcessExecutor(executorOptions(config, options), {
+  const executor = new ProcessExecutor(executorOptions(config, options), {
     clock,
     logger: log('worker'),
     disk: disk.watch,
@@ -40,7 +40,7 @@ export async function openStorage(context: Context, { ensureBlob, onOutput, pred
     functions: () => functions.services,
     native: native.ok ? stack.use(native.value) : null,
   });
-  const makeRoom = async (): Promise<boolean> => (await ballast.release()) || launcher.sweep();
+  const makeRoom = async (): Promise<boolean> => (await ballast.release()) || executor.sweep();
   const { store, token, apiToken, blobStore } = await openDataDirectory(
     config,
     options.logger,
@@ -65,12 +65,12 @@ export async function openStorage(context: Context, { ensureBlob, onOutput, pred
   health.add(() => reserve.shortage);
   health.add(() => blobStore.trouble);
   health.add(() => slowness);
-  health.add(() => launcher.trouble);
+  health.add(() => executor.healthWarning);
   health.add(() =>
-    buildNetworkWarning(config, { predatesProxy: predatesProxy(), sandboxed: launcher.sandboxed }),
+    buildNetworkWarning(config, { predatesProxy: predatesProxy(), sandboxed: executor.sandboxed }),
   );
   health.add(() => disk.watch?.healthWarning);
-  return { reserve, launcher, store, token, apiToken, blobStore, loopback, functions, keys };
+  return { reserve, executor, store, token, apiToken, blobStore, loopback, functions, keys };
 }
 
 function executorOptions(

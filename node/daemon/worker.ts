@@ -6,7 +6,7 @@ import type { Logger } from '../lib/ports.ts';
 import { DEFAULT_POOL_LIMITS } from '../llc/allocation/types.ts';
 import { type ChosenPartitions, choosePartitions, partitionFiles } from '../llc/choose-partitions.ts';
 import { discoverTopology } from '../llc/topology.ts';
-import { USUAL_INTERPRETERS } from '../master/runs/submission.ts';
+import { COMMON_INTERPRETERS } from '../master/runs/submission.ts';
 import { systemClock } from '../os/adapters.ts';
 import { Interpreters } from '../worker/interpreters.ts';
 import { CachegrindProfiler } from '../worker/profilers/cachegrind.ts';
@@ -29,7 +29,7 @@ export async function openWorker(
   announce: () => void,
 ) {
   const { config, options, stack, clock, ports, log, health, onChange } = context;
-  const { reserve, launcher, blobStore } = parts;
+  const { reserve, executor, blobStore } = parts;
   const { common, stateStore, mesh, traces } = parts;
   const { blobSync } = parts;
 
@@ -54,7 +54,7 @@ export async function openWorker(
         ...traces,
         logger: log('worker'),
         topology,
-        launcher,
+        executor,
         shortage: () => reserve.shortage,
         instrument: (measure) => profilers.instrument(measure),
         partitions,
@@ -69,13 +69,13 @@ export async function openWorker(
 
   stateStore.onApplied((command, { ok }) => {
     if (!ok || command.type !== 'task-delete') return;
-    launcher.forgetTask(command.taskId);
+    executor.forgetTask(command.taskId);
     worker.forgetTask(command.taskId);
   });
 
   const enforcement = (): NodeEnforcement => enforcementOf(llc);
   const interpreters = new Interpreters(
-    { names: USUAL_INTERPRETERS, searchPath: options.searchPath },
+    { names: COMMON_INTERPRETERS, searchPath: options.searchPath },
     { clock },
   );
   const shutdown = new GracefulShutdown(config, {
@@ -91,16 +91,16 @@ export async function openWorker(
 
 export async function startWorker(context: Context, parts: StorageParts & WorkerParts): Promise<void> {
   const { config, stack, log } = context;
-  const { reserve, launcher, functions } = parts;
+  const { reserve, executor, functions } = parts;
   const { worker, profilers, interpreters } = parts;
 
   await worker.start();
-  await stack.use(functions).start(launcher.openRoot, launcher.root ?? undefined);
+  await stack.use(functions).start(executor.openRoot, executor.root ?? undefined);
   // The work directory may be on a different file system than the data directory.
-  if (launcher.root !== null) reserve.include(launcher.root);
+  if (executor.root !== null) reserve.include(executor.root);
   await reserve.start();
   stack.defer(() => reserve.stop());
-  if (launcher.speaksAsDaemon) {
+  if (executor.connectsAsDaemon) {
     const message =
       "programs run as the daemon's user and can reach its API, so that user also needs a token on loopback";
     log('rest').warn({ tokenFile: apiTokenFile(config) }, message);

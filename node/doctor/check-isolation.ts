@@ -3,7 +3,7 @@ import { chmod, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { NodeConfig } from '../config/config.ts';
-import type { NativeLauncher } from '../launcher/native-launcher.ts';
+import type { LauncherClient } from '../launcher/launcher-client.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
 import { resolveProgram } from '../worker/command.ts';
 import { openIsolation, UNFILTERED } from '../worker/isolation/open-isolation.ts';
@@ -27,7 +27,7 @@ export async function checkIsolation(
   config: NodeConfig,
   searchPath: string,
   clock: Clock,
-  native: NativeLauncher | null,
+  native: LauncherClient | null,
 ): Promise<Finding[]> {
   const runAs = chooseRunAs(config);
   // If the user does not exist, test the sandbox as the current user, so that it is not blamed for that.
@@ -57,7 +57,7 @@ async function checkSandbox(
   config: NodeConfig,
   runAs: IsolationOptions['runAs'],
   searchPath: string,
-  own: { readonly clock: Clock; readonly native: NativeLauncher | null },
+  own: { readonly clock: Clock; readonly native: LauncherClient | null },
 ): Promise<Finding> {
   const found = await resolveProgram('bwrap', searchPath, '/');
   const scratch = await mkdtemp(join(tmpdir(), 'fsched-doctor-'));

@@ -4,8 +4,6 @@ import { access, open, realpath, rm, stat } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import type { NodeConfig } from '../config/config.ts';
-import { assessDisk } from '../disk/reserve.ts';
-import { mebibytes, readSpace } from '../disk/space.ts';
 import { explainUnreachable, localHosts, locationsOf } from '../membership/reachability.ts';
 import {
   DEFAULT_MESH_PORT,
@@ -15,7 +13,9 @@ import {
   isLoopback,
   portOf,
 } from '../net/addresses.ts';
-import { liesNoExec } from '../os/no-exec.ts';
+import { assessDisk } from '../os/disk-reserve.ts';
+import { mebibytes, readSpace } from '../os/disk-space.ts';
+import { isOnNoExecMount } from '../os/no-exec.ts';
 import { type Finding, finding, succeeds } from './finding.ts';
 import { holderOf, listenersOf, nodeIn } from './listeners.ts';
 
@@ -62,7 +62,7 @@ export async function checkDiskSpace({ dataDir, diskReserve }: NodeConfig): Prom
 export async function checkExecutable({ dataDir }: NodeConfig): Promise<Finding> {
   const what = 'programs';
   const place = await realpath(await findExisting(join(dataDir, 'work')));
-  if (!(await liesNoExec(place))) return finding(what, 'ok', `can be started in ${dataDir}`);
+  if (!(await isOnNoExecMount(place))) return finding(what, 'ok', `can be started in ${dataDir}`);
   const message = `${place} is mounted noexec, so only interpreted programs can run and the launcher cannot start: mount it with exec, or choose another directory with --data-dir`;
   return finding(what, 'missing', message);
 }

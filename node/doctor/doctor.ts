@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { whyNoOnePass } from '../../predictor/onepass/tool.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
 import type { NodeConfig } from '../config/config.ts';
-import type { NativeLauncher } from '../launcher/native-launcher.ts';
+import type { LauncherClient } from '../launcher/launcher-client.ts';
 import { openLauncher } from '../launcher/open-launcher.ts';
 import type { Clock } from '../lib/ports.ts';
 import { describeUnusedWays } from '../llc/partitions/leftovers.ts';
@@ -55,7 +55,7 @@ export async function examine(
   }
 }
 
-function checkLauncher(opened: Outcome<NativeLauncher, string>): Finding {
+function checkLauncher(opened: Outcome<LauncherClient, string>): Finding {
   if (!opened.ok)
     return finding('launcher', 'missing', `unavailable, so programs start more slowly: ${opened.error}`);
   const { path, slowness } = opened.value;
@@ -66,7 +66,7 @@ async function examineWith(
   config: NodeConfig,
   searchPath: string,
   clock: Clock,
-  launcher: NativeLauncher | null,
+  launcher: LauncherClient | null,
 ): Promise<readonly Finding[]> {
   const own = await inspectOwnNode(config, clock);
   const found = await Promise.all([

@@ -11,14 +11,14 @@ import type { Invocations } from '../invoke/invocations.ts';
 import { invokeByName } from '../invoke/invoke-by-name.ts';
 import type { ResolvedTask } from '../invoke/types.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
-import { bearerOf } from '../rest/auth.ts';
+import { authenticateBearer } from '../rest/auth.ts';
 import type { RestBackend } from '../rest/backend.ts';
 import { type CallResponse, INVOKE_ROUTE, presentCall, presentRefusal } from '../rest/call-response.ts';
 import { holderOf, overShare } from '../rest/connection-shares.ts';
 import { ApiError, failureToError, INTERNAL_ERROR } from '../rest/errors.ts';
 import type { CallListener } from '../rest/handoff.ts';
 import { includes } from '../rest/principal.ts';
-import { reachOf, TENANT_HEADER } from '../rest/tenancy.ts';
+import { TENANT_HEADER, tenantAccessOf } from '../rest/tenancy.ts';
 import type { Borrower, LoanTerms } from '../worker/functions/types.ts';
 import type { Fault } from '../worker/handlers/faults.ts';
 import type { CallGroup, Grant, LoanReport, Queries, Target, Version, Versions } from './messages.ts';
@@ -65,8 +65,8 @@ export class GatewayService {
   async authorize(query: Queries['authorize']['query']): Promise<Grant | null> {
     const { backend, listener, expiryOf, clock } = this.#deps;
     try {
-      const principal = await bearerOf(query.authorization, backend, neverWait);
-      const { own } = reachOf({ headers: { [TENANT_HEADER]: query.tenantHeader }, principal });
+      const principal = await authenticateBearer(query.authorization, backend, neverWait);
+      const { own } = tenantAccessOf({ headers: { [TENANT_HEADER]: query.tenantHeader }, principal });
       if (!includes(principal.scope, 'submit') || principal.tokenId === null) return null;
       const { count, leftMs } = listener.rates.reserveCalls(principal.tokenId, query.credits);
       if (count === 0 && query.credits > 0) return null;

@@ -16,7 +16,7 @@ export interface View {
 export type DirectoryEntry = readonly [name: string, content: string | null];
 
 /** Describes a program to start. It inherits no environment variables or descriptors. */
-export interface ProgramOrder {
+export interface ProgramSpec {
   /** The argument vector. The first element is the absolute path of the program. */
   readonly words: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
@@ -67,7 +67,7 @@ export interface ProgramOrder {
 /** The step at which a start failed. */
 export type Step = (typeof STEPS)[keyof typeof STEPS];
 
-export interface Refusal {
+export interface StartFailure {
   readonly step: Step;
   /** As in errno(3). */
   readonly errno: number;
@@ -76,7 +76,7 @@ export interface Refusal {
 }
 
 /** How a program ended. Its time is measured by CLOCK_MONOTONIC, from just before the exec until the exit. */
-export interface Ending {
+export interface ProgramExit {
   /** Whether all processes that it started are dead. */
   readonly isContained: boolean;
   /** Whether the run directory was deleted. The launcher leaves a directory that has more than a few files. */
@@ -91,7 +91,7 @@ export interface Ending {
   readonly usage: ProgramUsage;
 }
 
-export type Answer =
+export type LauncherMessage =
   | { readonly kind: 'version'; readonly version: number }
   /** The mount template (`mount-template.c`) could not be built, so each sandbox is built from scratch. */
   | { readonly kind: 'unstaged'; readonly errno: number }
@@ -107,9 +107,9 @@ export type Answer =
   | { readonly kind: 'begun'; readonly id: number }
   /** A warm program has finished its warm-up and stopped itself. */
   | { readonly kind: 'warm'; readonly id: number }
-  | { readonly kind: 'refused'; readonly id: number; readonly refusal: Refusal }
+  | { readonly kind: 'refused'; readonly id: number; readonly failure: StartFailure }
   | { readonly kind: 'stdout' | 'stderr'; readonly id: number; readonly bytes: Uint8Array }
-  | { readonly kind: 'ended'; readonly id: number; readonly ending: Ending };
+  | { readonly kind: 'ended'; readonly id: number; readonly ending: ProgramExit };
 
 /** The protocol version. It must equal VERSION in `launcher.c`. */
 export const VERSION = 10;
@@ -161,41 +161,41 @@ function viewItems({ shared, own }: View): Buffer[] {
 }
 
 /** Standard input is sent first, in its own frame, so that the launcher does not have it in memory when it forks. */
-export function startFrames(id: number, order: ProgramOrder): Buffer {
-  const { user, groupFile, filter, file } = order;
-  const limits = [...order.limits].map(([name, value]) => `${name}=${value}`);
+export function startFrames(id: number, spec: ProgramSpec): Buffer {
+  const { user, groupFile, filter, file } = spec;
+  const limits = [...spec.limits].map(([name, value]) => `${name}=${value}`);
   const items = [
-    ...order.words.map((word) => item('a', word)),
-    ...Object.entries(order.environment).map(([name, value]) => item('e', `${name}=${value}`)),
-    ...(order.view === null ? [] : viewItems(order.view)),
-    item('d', order.directory),
-    ...(order.cwd === undefined ? [] : [item('D', order.cwd)]),
+    ...spec.words.map((word) => item('a', word)),
+    ...Object.entries(spec.environment).map(([name, value]) => item('e', `${name}=${value}`)),
+    ...(spec.view === null ? [] : viewItems(spec.view)),
+    item('d', spec.directory),
+    ...(spec.cwd === undefined ? [] : [item('D', spec.cwd)]),
     ...(file === null ? [] : [item('t', file.source), item('n', file.name)]),
-    ...(order.entries ?? []).flatMap(([name, text]) => [
+    ...(spec.entries ?? []).flatMap(([name, text]) => [
       item('E', text === null ? `${name}/` : name),
       item('E', text ?? ''),
     ]),
-    ...(order.countsFile === null ? [] : [item('m', order.countsFile)]),
-    ...(order.isRemoved ? [item('r', '')] : []),
-    ...(order.spare === undefined ? [] : [item('S', order.spare)]),
-    item('o', String(order.outputLimitBytes)),
+    ...(spec.countsFile === null ? [] : [item('m', spec.countsFile)]),
+    ...(spec.isRemoved ? [item('r', '')] : []),
+    ...(spec.spare === undefined ? [] : [item('S', spec.spare)]),
+    item('o', String(spec.outputLimitBytes)),
     ...(user === null ? [] : [item('u', `${user.uid}:${user.gid}`)]),
-    ...(order.cpus.length === 0 ? [] : [item('c', order.cpus.join())]),
+    ...(spec.cpus.length === 0 ? [] : [item('c', spec.cpus.join())]),
     ...(limits.length === 0 ? [] : [item('l', limits.join())]),
     ...(groupFile === null ? [] : [item('g', groupFile)]),
     ...(filter === null ? [] : [item('f', filter)]),
-    ...(order.isHeld ? [item('h', '')] : []),
-    ...(order.onPipes === undefined ? [] : [item('R', '')]),
-    ...(order.isWarm ? [item('w', '')] : []),
+    ...(spec.isHeld ? [item('h', '')] : []),
+    ...(spec.onPipes === undefined ? [] : [item('R', '')]),
+    ...(spec.isWarm ? [item('w', '')] : []),
   ];
-  const input = order.input === null ? [] : [frame(id, 'i', Buffer.from(order.input))];
+  const input = spec.input === null ? [] : [frame(id, 'i', Buffer.from(spec.input))];
   return Buffer.concat([...input, frame(id, 's', Buffer.concat(items))]);
 }
 
 export const goFrame = (id: number): Buffer => frame(id, 'g');
 
 /** Sends a warm program its request and standard input, and resumes it. */
-export const askFrames = (id: number, request: string, input: string | null): Buffer =>
+export const resumeFrames = (id: number, request: string, input: string | null): Buffer =>
   Buffer.concat([
     frame(id, 'r', Buffer.from(request)),
     frame(id, 'p', Buffer.from(input ?? '')),
@@ -209,25 +209,25 @@ export const policyFrame = (tids: readonly number[], policy: number, uid: number
 export const killFrame = (id: number): Buffer => frame(id, 'k');
 
 /** Parses the launcher's byte stream into messages. A chunk may end anywhere in a frame. */
-export class AnswerReader {
+export class MessageReader {
   #rest: Buffer = Buffer.alloc(0);
 
-  read(chunk: Buffer): Answer[] {
-    const answers: Answer[] = [];
+  read(chunk: Buffer): LauncherMessage[] {
+    const messages: LauncherMessage[] = [];
     let bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     while (bytes.length >= HEAD_BYTES) {
       const end = 4 + bytes.readUInt32LE(0);
       if (bytes.length < end) break;
-      answers.push(decode(bytes.subarray(4, end)));
+      messages.push(decode(bytes.subarray(4, end)));
       bytes = bytes.subarray(end);
     }
     // Copy the remainder, so that it does not keep a large chunk in memory.
     this.#rest = Buffer.from(bytes);
-    return answers;
+    return messages;
   }
 }
 
-function decode(bytes: Buffer): Answer {
+function decode(bytes: Buffer): LauncherMessage {
   const id = bytes.readUInt32LE(0);
   const kind = bytes.toString('latin1', 4, 5);
   const body = bytes.subarray(5);
@@ -255,16 +255,16 @@ function decode(bytes: Buffer): Answer {
     case 'x': {
       const step = STEPS[body.toString('latin1', 0, 1) as keyof typeof STEPS] ?? 'fork';
       const path = body.toString('utf8', 5);
-      return { kind: 'refused', id, refusal: { step, errno: body.readInt32LE(1), ...(path && { path }) } };
+      return { kind: 'refused', id, failure: { step, errno: body.readInt32LE(1), ...(path && { path }) } };
     }
     case 'z':
-      return { kind: 'ended', id, ending: decodeEnding(body) };
+      return { kind: 'ended', id, ending: decodeExit(body) };
     default:
       throw new Error(`the launcher sent the unknown frame type "${kind}"`);
   }
 }
 
-function decodeEnding(body: Buffer): Ending {
+function decodeExit(body: Buffer): ProgramExit {
   const [isContained, isRemoved, truncated, exitStatus, signal] = [0, 1, 2, 3, 4].map((at) =>
     body.readUInt8(at),
   );

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { Logger } from '../lib/ports.ts';
 import { compileLauncher, HEADERS, SOURCES } from './compile.ts';
-import { NativeLauncher } from './native-launcher.ts';
+import { LauncherClient } from './launcher-client.ts';
 
 const isSource = import.meta.url.endsWith('.ts');
 const SHIPPED = fileURLToPath(new URL(isSource ? '../../dist/' : './', import.meta.url));
@@ -25,7 +25,7 @@ export interface LauncherPaths {
 export async function openLauncher(
   { folder, shipped = SHIPPED, compiler = 'cc' }: LauncherPaths,
   logger: Logger,
-): Promise<Outcome<NativeLauncher, string>> {
+): Promise<Outcome<LauncherClient, string>> {
   const packaged = join(shipped, `launcher-${process.arch}`);
   const first = (await isExecutable(packaged))
     ? await open(packaged, logger)
@@ -36,8 +36,8 @@ export async function openLauncher(
   return second.ok ? second : fail(`${first.error}, and none can be compiled here: ${second.error}`);
 }
 
-async function open(path: string, logger: Logger): Promise<Outcome<NativeLauncher, string>> {
-  const launcher = new NativeLauncher(path, logger);
+async function open(path: string, logger: Logger): Promise<Outcome<LauncherClient, string>> {
+  const launcher = new LauncherClient(path, logger);
   const opened = await launcher.open();
   return opened.ok ? succeed(launcher) : opened;
 }

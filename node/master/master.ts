@@ -164,13 +164,20 @@ export class Master {
     // The term is fixed at construction. If this node leads again, leftover work must not use the new term.
     const ownTerm = consensus.status().term;
     const term = (): number => ownTerm;
-    const vault = new SecretService({ ...dependencies, self: mesh.id, configuration, term, call, propose });
-    this.#secrets = vault;
+    const secretService = new SecretService({
+      ...dependencies,
+      self: mesh.id,
+      configuration,
+      term,
+      call,
+      propose,
+    });
+    this.#secrets = secretService;
     const slowdowns: DispatcherDependencies['slowdowns'] = (...run) => this.planner.slowdowns(...run);
     const expected: SchedulingLoopDependencies['expected'] = (...run) => this.planner.expected(...run);
     const dispatcher = new Dispatcher({
       ...dependencies,
-      ...{ propose, call, vault, term, slowdowns },
+      ...{ propose, call, secretService, term, slowdowns },
       memoryStallShare: (...run) => expected(...run)?.waiting ?? 0,
       callCurve: (...block) => this.planner.callCurve(...block),
     });
@@ -180,7 +187,7 @@ export class Master {
       backpressure: () => this.archiver.backpressure,
       awaitsBuild: (spec) => this.functions.awaitsBuild(spec),
     });
-    this.tasks = new TaskService(options, { ...dependencies, blobStore, replicate, propose, vault });
+    this.tasks = new TaskService(options, { ...dependencies, blobStore, replicate, propose, secretService });
     this.routes = new RouteService({ ...dependencies, propose });
     const load = (taskId: string, how: LoadOptions) => this.#instances.load(taskId, how, call);
     this.aliases = new AliasService({ ...dependencies, propose, load });
@@ -195,9 +202,9 @@ export class Master {
       scheduler: this.scheduler,
       planner: this.planner,
       writer,
-      vault,
+      secretService,
     });
-    const forArrays = { ...dependencies, runs: this.runs, scheduler: this.scheduler, vault, propose };
+    const forArrays = { ...dependencies, runs: this.runs, scheduler: this.scheduler, secretService, propose };
     this.arrays = new ArrayService(forArrays);
     this.#arrayController = new ArrayController(forArrays);
     const forBenchmarks = {
@@ -212,12 +219,12 @@ export class Master {
     this.benchmarks = new BenchmarkService(options, forBenchmarks);
     this.#backgroundProfiler = new BackgroundProfiler(options, forBenchmarks);
     this.files = new FileService(options, { ...dependencies, writer, replicate, propose });
-    this.logins = new RegistryLoginService({ ...dependencies, vault, propose });
+    this.logins = new RegistryLoginService({ ...dependencies, secretService, propose });
     this.functions = createFunctions(options, {
       ...forBenchmarks,
       files: this.files,
       tasks: this.tasks,
-      vault,
+      secretService,
       load,
       admit: (spec) => this.scheduler.admit(spec),
       discard: (taskId) => this.deleteTask(taskId, true),
@@ -246,7 +253,7 @@ export class Master {
       awaitsBuild: (spec) => this.functions.awaitsBuild(spec),
     });
     this.#reconciler = new Reconciler({ ...dependencies, dispatcher, call, term });
-    this.#speculation = new Speculation({ ...dependencies, scheduler: this.scheduler, vault });
+    this.#speculation = new Speculation({ ...dependencies, scheduler: this.scheduler, secretService });
     const { tracing } = dependencies;
     this.#traces = tracing === undefined ? null : new RunTraces({ ...dependencies, tracing });
     this.#autopilot = new Autopilot(options, dependencies);
@@ -259,14 +266,14 @@ export class Master {
     this.tenants = new TenantService({ ...dependencies, scheduler: this.scheduler, propose });
     this.cronRunner = new CronRunner({ ...dependencies, runs: this.runs, propose });
     this.schedules = new ScheduleService({ ...dependencies, cronRunner: this.cronRunner, propose });
-    this.webhookSender = new WebhookSender({ ...dependencies, vault, propose });
+    this.webhookSender = new WebhookSender({ ...dependencies, secretService, propose });
     this.webhooks = new WebhookService({
       ...dependencies,
       webhookSender: this.webhookSender,
-      vault,
+      secretService,
       propose,
     });
-    this.triggers = new TriggerService({ ...dependencies, runs: this.runs, vault, propose });
+    this.triggers = new TriggerService({ ...dependencies, runs: this.runs, secretService, propose });
     this.trainer = new Trainer({}, { ...dependencies, self: mesh.id, replicate, propose });
   }
 
@@ -348,7 +355,7 @@ export class Master {
       case 'instance-order':
       case 'instance-released':
       case 'instance-unfit':
-        return this.#instances.answer(from, request);
+        return this.#instances.handle(from, request);
       case 'given-back':
         return this.#reportHandler.givenBack(from, request);
       default:

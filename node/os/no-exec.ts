@@ -1,7 +1,7 @@
 /** Detects whether a path is on a file system that is mounted noexec. */
 import { readFile } from 'node:fs/promises';
 
-export const liesNoExec = async (path: string): Promise<boolean> =>
+export const isOnNoExecMount = async (path: string): Promise<boolean> =>
   isNoExec(path, await readFile('/proc/self/mountinfo', 'utf8').catch(() => ''));
 
 /** @param mounts as in /proc/self/mountinfo (proc_pid_mountinfo(5)) */

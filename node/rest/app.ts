@@ -51,7 +51,7 @@ import { tokenRoutes } from './routes/tokens.ts';
 import { triggerRoutes } from './routes/triggers.ts';
 import { webhookRoutes } from './routes/webhooks.ts';
 import { mayServeStale } from './staleness.ts';
-import { checkTenant, reachOf } from './tenancy.ts';
+import { checkTenant, tenantAccessOf } from './tenancy.ts';
 import { warnOfUnknownKeys } from './unknown-keys.ts';
 import { exceededLimit, tooLarge } from './upload.ts';
 import { serializerCompiler, validatorCompiler } from './validation.ts';
@@ -221,7 +221,7 @@ function holdConnection(
 ): void {
   const subject = request.routeOptions.config.waitsFor?.(request) ?? null;
   if (subject === null || senderOf(request) !== null) return;
-  const refusal = shares.hold(reply, { tenant: reachOf(request).own, subject });
+  const refusal = shares.hold(reply, { tenant: tenantAccessOf(request).own, subject });
   if (refusal !== null) throw refusal;
 }
 

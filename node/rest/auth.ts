@@ -41,7 +41,7 @@ export async function identify(
   mayWait: () => Promise<void>,
 ): Promise<Principal | null> {
   const { headers, raw } = request;
-  if (headers.authorization !== undefined) return bearerOf(headers.authorization, backend, mayWait);
+  if (headers.authorization !== undefined) return authenticateBearer(headers.authorization, backend, mayWait);
   const sender = senderOf(request);
   // The mesh has authenticated the member, which vouches for the requests that it forwards without a token.
   if (sender !== null) return backend.nodePrincipal(sender);
@@ -66,7 +66,7 @@ export async function isStillAuthenticated(
   }
 }
 
-export async function bearerOf(
+export async function authenticateBearer(
   authorization: string,
   backend: Pick<RestBackend, 'bearer'>,
   mayWait: () => Promise<void>,

@@ -20,7 +20,10 @@ export interface TenantAccess {
 }
 
 /** @throws ApiError if the header has an invalid name, or a tenant that the token cannot access */
-export function reachOf({ headers, principal }: Pick<FastifyRequest, 'headers' | 'principal'>): TenantAccess {
+export function tenantAccessOf({
+  headers,
+  principal,
+}: Pick<FastifyRequest, 'headers' | 'principal'>): TenantAccess {
   const asked = headers[TENANT_HEADER];
   const bound = principal?.tenant ?? null;
   if (asked === undefined) return { own: bound ?? DEFAULT_TENANT, within: bound };
@@ -36,7 +39,7 @@ export function reachOf({ headers, principal }: Pick<FastifyRequest, 'headers' |
 
 /** A name in a request belongs to the tenant that the request acts for, even if the caller can see others. */
 export const qualify = (request: FastifyRequest, name: string): QualifiedName => ({
-  tenant: reachOf(request).own,
+  tenant: tenantAccessOf(request).own,
   name,
 });
 

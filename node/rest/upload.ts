@@ -20,7 +20,7 @@ import type { RestOptions } from './options.ts';
 import { needsFields, toNeeds } from './schemas/fields.ts';
 import { MAX_SECRETS_JSON_BYTES, parseSecrets } from './schemas/secrets.ts';
 import { parseVariables } from './schemas/variables.ts';
-import { reachOf } from './tenancy.ts';
+import { tenantAccessOf } from './tenancy.ts';
 
 /** The allowance for boundaries, part headers and fields, in addition to the file. */
 const FORM_OVERHEAD_BYTES = 64 * 1024 + MAX_SECRETS_JSON_BYTES;
@@ -51,7 +51,7 @@ export async function receiveUpload(
   onWarning: (message: string) => void,
 ): Promise<Task> {
   if (!request.isMultipart()) throw new ApiError('BAD_REQUEST', NO_FILE);
-  const { own: tenant } = reachOf(request);
+  const { own: tenant } = tenantAccessOf(request);
   const fields = new FormFields();
   let file: PassThrough | null = null;
   let creating: Promise<Answer<Task>> | null = null;

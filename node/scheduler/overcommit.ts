@@ -3,7 +3,7 @@
  * Guaranteed work reclaims ways from best-effort work, which keeps only its minimal masks. Where nothing is enforced,
  * waiting for ways would gain nothing, so a guaranteed run takes any free CPU too.
  */
-import { isAlone, type Placement } from '../state/lent-ways.ts';
+import { isAlone, type Placement } from '../state/allocated-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
 import {
   bestEffortHolders,

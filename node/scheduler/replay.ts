@@ -7,9 +7,9 @@ import { MAX_WAYS } from '../../protocols/schema/fields.ts';
 import type { Run, RunSpec } from '../../protocols/schema/run.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import { Heap, type HeapItem } from '../lib/heap.ts';
-import type { Placement } from '../state/lent-ways.ts';
+import type { Placement } from '../state/allocated-ways.ts';
 import { Offers } from './capacity/offer-index.ts';
-import { type DomainOffer, leastWays } from './capacity/offers.ts';
+import { type DomainOffer, minimumWays } from './capacity/offers.ts';
 import { ConcurrencyLimits, type ConcurrencyLimitsDependencies } from './queue/concurrency-limits.ts';
 import { FairShare, type FairShareDependencies } from './queue/fair-share.ts';
 import { RunQueue } from './queue/run-queue.ts';
@@ -23,7 +23,7 @@ import type { ClusterView } from './types.ts';
 export const POLICIES = {
   fsched: (spec) => spec,
   'first-come': ({ tenant: _tenant, priority: _priority, ...spec }) => spec,
-  'least-ways': (spec) => ({ ...spec, ways: leastWays(spec) }),
+  'least-ways': (spec) => ({ ...spec, ways: minimumWays(spec) }),
   'whole-cache': ({ yields: _yields, ...spec }) => ({ ...spec, ways: MAX_WAYS, choice: null }),
 } as const satisfies Record<string, (spec: RunSpec) => RunSpec>;
 export type Policy = keyof typeof POLICIES;

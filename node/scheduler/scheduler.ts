@@ -2,7 +2,7 @@
 import type { Explanation } from '../../protocols/schema/explanation.ts';
 import type { RunChoice } from '../../protocols/schema/run.ts';
 import type { NodeId } from '../consensus/types.ts';
-import { isAlone, type Placement } from '../state/lent-ways.ts';
+import { isAlone, type Placement } from '../state/allocated-ways.ts';
 import { type DomainOffer, hasFreeClosid, rangeOn, waysOn } from './capacity/offers.ts';
 import { ResourceReservations } from './capacity/resources.ts';
 import { type Demand, isBestEffort, type Queued } from './demand.ts';
@@ -12,7 +12,7 @@ import { canTake } from './overcommit.ts';
 import { planQueue, type Queue, type Step } from './plan.ts';
 import { placedChoice } from './sizing.ts';
 import { passing, relax, Stack } from './stack.ts';
-import type { ClusterView, Filter, Kept, Reserver } from './types.ts';
+import type { ClusterView, Filter, Reserved, Reserver } from './types.ts';
 
 const STARVATION_MS = 10_000;
 export const HELD_BY_CALLS =
@@ -103,7 +103,11 @@ export class Scheduler implements Reserver {
   }
 
   /** Tests existing placements against the filters of the given kinds. Soft filters are never relaxed here. */
-  accepts(demand: Demand, kinds: readonly Filter['kind'][], kept?: Kept): (placement: Placement) => boolean {
+  accepts(
+    demand: Demand,
+    kinds: readonly Filter['kind'][],
+    kept?: Reserved,
+  ): (placement: Placement) => boolean {
     const passes = passing(this.#stack.filters(demand, kept), ...kinds);
     return ({ node, domain }) =>
       this.#cluster

@@ -1,23 +1,23 @@
 /** Chooses a demand's ways for each candidate cache. The choice made at submission fits only the most common one. */
 import { chooseWays, DEFAULT_CONFIDENCE, quantileCurve } from '../../predictor/choose-ways.ts';
-import type { Known } from '../../predictor/sharing/sharing-cost.ts';
+import type { CacheBehaviour } from '../../predictor/sharing/sharing-cost.ts';
 import { allocatableTarget, reserveSlowdown } from '../../predictor/system-reserve.ts';
 import type { CacheGeometry } from '../../predictor/types.ts';
 import type { RunChoice } from '../../protocols/schema/run.ts';
-import { geometryKey, leastWays } from './capacity/offers.ts';
+import { geometryKey, minimumWays } from './capacity/offers.ts';
 import { type Demand, isBestEffort, type WayRange } from './demand.ts';
 import type { ClusterView } from './types.ts';
 
 type Inputs = Pick<ClusterView, 'expected' | 'tenantWays'>;
 
 /** The planner returns the same object for a curve until its evidence changes. */
-const neededByCurve = new WeakMap<Known, Map<number, number>>();
+const neededByCurve = new WeakMap<CacheBehaviour, Map<number, number>>();
 
 /** A guarantee is relative to the physical cache, so it also pays for the system reserve. */
-const reserveFor = (demand: Demand, known: Known, cache: CacheGeometry): number =>
+const reserveFor = (demand: Demand, known: CacheBehaviour, cache: CacheGeometry): number =>
   isBestEffort(demand) ? 1 : reserveSlowdown(known.believed.slowdown, cache.reservedWays);
 
-function neededWays(known: Known, choice: RunChoice, reserve: number): number {
+function neededWays(known: CacheBehaviour, choice: RunChoice, reserve: number): number {
   const maxSlowdown = allocatableTarget(choice.maxSlowdown, reserve);
   const byTarget = neededByCurve.get(known) ?? new Map<number, number>();
   const needed = byTarget.get(maxSlowdown) ?? chooseWays(known.believed, { maxSlowdown }).needed;
@@ -44,7 +44,7 @@ export function sized(demand: Demand, { expected, tenantWays }: Inputs): Demand 
     const known = expected(demand, cache);
     const needed =
       known === null ? choice.needed : neededWays(known, choice, reserveFor(demand, known, cache));
-    if (needed === choice.needed) return { wanted: demand.ways, least: leastWays(demand) };
+    if (needed === choice.needed) return { wanted: demand.ways, least: minimumWays(demand) };
     const allowed = tenantWays?.(demand)?.[isBestEffort(demand) ? 'free' : 'limit'] ?? needed;
     const ways = Math.min(needed, allowed);
     return { wanted: ways, least: ways };

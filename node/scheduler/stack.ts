@@ -3,7 +3,16 @@ import type { Offers } from './capacity/offer-index.ts';
 import type { Demand } from './demand.ts';
 import { PLUGINS } from './plugins.ts';
 import { sized, withMeasuredNeed } from './sizing.ts';
-import type { Accepts, Cost, Filter, Kept, PluginContext, PluginInstance, Reserver, Score } from './types.ts';
+import type {
+  Accepts,
+  Cost,
+  Filter,
+  PluginContext,
+  PluginInstance,
+  Reserved,
+  Reserver,
+  Score,
+} from './types.ts';
 
 export interface Check {
   readonly plugin: Filter;
@@ -17,7 +26,7 @@ export interface Ranking {
 
 type Created<P, Test> = PluginInstance<Test> & { readonly plugin: P };
 
-const NO_RESERVATIONS: Kept = new Set();
+const NO_RESERVATIONS: Reserved = new Set();
 const isScore = (plugin: Filter | Score): plugin is Score =>
   plugin.kind === 'exact' || plugin.kind === 'sampled';
 const FILTERS = PLUGINS.filter((plugin): plugin is Filter => !isScore(plugin));
@@ -68,7 +77,7 @@ const created = <P, Test>(plugin: P, instance: PluginInstance<Test> | null): Cre
 function prepared<P, Test>(
   all: readonly Created<P, Test>[],
   demand: Demand,
-  kept: Kept,
+  kept: Reserved,
 ): { plugin: P; test: Test }[] {
   const found: { plugin: P; test: Test }[] = [];
   for (const { plugin, prepare } of all) {

@@ -1,11 +1,11 @@
 /** The plugin interfaces, after kube-scheduler's Filter, Score and Reserve, and what plugins may read. */
-import type { Known } from '../../predictor/sharing/sharing-cost.ts';
+import type { CacheBehaviour } from '../../predictor/sharing/sharing-cost.ts';
 import type { CacheGeometry } from '../../predictor/types.ts';
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import type { Profile } from '../../protocols/schema/task.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { Clock } from '../lib/ports.ts';
-import type { Placement } from '../state/lent-ways.ts';
+import type { Placement } from '../state/allocated-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
 import type { DomainOffer } from './capacity/offers.ts';
 import type { ResourceReservations } from './capacity/resources.ts';
@@ -33,7 +33,7 @@ export interface ClusterView {
   readonly nameOf?: (id: NodeId) => string;
   readonly profiles?: (taskId: string) => readonly Profile[];
   /** The predicted curve of a demand on a cache; null if there is none. */
-  readonly expected?: (demand: Demand, cache: CacheGeometry) => Known | null;
+  readonly expected?: (demand: Demand, cache: CacheGeometry) => CacheBehaviour | null;
   /** The way limit of a demand's tenant, and how much of it is unused; null without a limit. */
   readonly tenantWays?: (demand: Demand) => { readonly limit: number; readonly free: number } | null;
   /** How many more dispatches a node may be sent before it acknowledges earlier ones. */
@@ -53,7 +53,7 @@ export type Accepts = (domain: DomainOffer) => boolean;
 /** Lower is better, and 0 is ideal. */
 export type Cost = (domain: DomainOffer) => number;
 /** Domains that are being emptied for starving demands, by `keptKey`. */
-export type Kept = ReadonlySet<string>;
+export type Reserved = ReadonlySet<string>;
 
 export interface Reserver {
   /** Replaces any earlier reservation with the same id. */
@@ -64,7 +64,7 @@ export interface Reserver {
 
 export interface PluginInstance<Test> {
   /** Called once per decision. Returns null if all domains are alike to this demand. */
-  readonly prepare: (demand: Demand, kept: Kept) => Test | null;
+  readonly prepare: (demand: Demand, kept: Reserved) => Test | null;
   readonly reserver?: Reserver;
 }
 

@@ -37,7 +37,7 @@ export interface TestbedOptions {
 }
 
 interface Context {
-  readonly launcher: ProcessExecutor;
+  readonly executor: ProcessExecutor;
   readonly partitions: Partitions;
   readonly machine: Machine;
   readonly filePath: string;
@@ -62,14 +62,14 @@ export async function openTestbed(options: TestbedOptions, stack: AsyncDisposabl
   const partitions = stack.use(chosen.partitions);
   await partitions.start();
   const native = await openLauncher({ folder: join(folder, 'launcher') }, SILENT);
-  const launcher = new ProcessExecutor(
+  const executor = new ProcessExecutor(
     { directory: join(folder, 'work'), searchPath: `${dirname(process.execPath)}:${options.searchPath}` },
     { clock: systemClock, logger: SILENT, native: native.ok ? stack.use(native.value) : null },
   );
-  await launcher.start();
-  stack.defer(() => launcher.stop());
+  await executor.start();
+  stack.defer(() => executor.stop());
   const machine = await describe(chosen);
-  const context = { launcher, partitions, machine, filePath, signal: options.signal };
+  const context = { executor, partitions, machine, filePath, signal: options.signal };
   return { machine, measure: (trial) => measure(trial, context) };
 }
 
@@ -148,7 +148,7 @@ async function launch(
   context: Context,
   stack: AsyncDisposableStack,
 ) {
-  const { launcher, machine, filePath, signal } = context;
+  const { executor, machine, filePath, signal } = context;
   const attempt = { runId: crypto.randomUUID(), attempt: 1 };
   const allocation = new Allocation(
     { ...attempt, domain: machine.domain.id, ways: 1, sensitive: false, ...cache },
@@ -159,7 +159,7 @@ async function launch(
   const { user, enter, lease } = allocation;
   if (user === null) throw new SelftestError(`a test program got no resources: ${refusal?.message}`);
   const kill = new AbortController();
-  const launched = await launcher.launch(
+  const launched = await executor.launch(
     {
       ...attempt,
       taskId: NODE_ID,

@@ -2,8 +2,8 @@
 import type { DomainCapacity } from '../../protocols/schema/capacity.ts';
 import type { Assignment, RunSpec } from '../../protocols/schema/run.ts';
 import type { MemberView } from '../../protocols/schema/views.ts';
+import { isAlone } from '../state/allocated-ways.ts';
 import { reservedCpus, roundCpus } from '../state/cpus.ts';
-import { isAlone } from '../state/lent-ways.ts';
 import type { StateStore } from '../state/state-store.ts';
 
 interface Holder {

@@ -3,7 +3,7 @@
  * incrementally, so that the cost of a run does not grow with the number of runs.
  */
 import { isPlaced, type Run } from '../../protocols/schema/run.ts';
-import { AllocatedWays, holderOf } from './lent-ways.ts';
+import { AllocatedWays, holderOf } from './allocated-ways.ts';
 
 export class ActiveRuns {
   /** Oldest first. */

@@ -1,7 +1,7 @@
 /** The table of resident instances, and the CPUs and ways that they hold. */
 import type { InstanceRecord } from '../../protocols/schema/instance.ts';
 import type { NodeId } from '../consensus/types.ts';
-import { AllocatedWays, holderOf } from './lent-ways.ts';
+import { AllocatedWays, holderOf } from './allocated-ways.ts';
 import type { Row, RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 

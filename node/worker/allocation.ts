@@ -3,7 +3,7 @@ import type { CacheUse } from '../../protocols/schema/run.ts';
 import type { Logger } from '../lib/ports.ts';
 import type { Lease, Partitions } from '../llc/partitions/types.ts';
 import type { Executor } from './exec/executor.ts';
-import type { LentUser } from './isolation/types.ts';
+import type { UidLease } from './isolation/types.ts';
 
 type AllocationRequest = Parameters<Partitions['acquire']>[0];
 
@@ -14,7 +14,7 @@ interface AllocationRefusal {
 
 interface AllocationDependencies {
   readonly partitions: Pick<Partitions, 'acquire' | 'enter' | 'observe' | 'release'>;
-  readonly launcher: Pick<Executor, 'lendUser'>;
+  readonly executor: Pick<Executor, 'allocateUser'>;
   /** Called when the number of free ways has changed. */
   readonly onChange: () => void;
   readonly logger: Logger;
@@ -24,7 +24,7 @@ export class Allocation {
   readonly #request: AllocationRequest;
   readonly #deps: AllocationDependencies;
   #lease: Lease | null = null;
-  #user: LentUser | null = null;
+  #user: UidLease | null = null;
 
   constructor(request: AllocationRequest, dependencies: AllocationDependencies) {
     this.#request = request;
@@ -35,7 +35,7 @@ export class Allocation {
     return this.#lease;
   }
 
-  get user(): LentUser | null {
+  get user(): UidLease | null {
     return this.#user;
   }
 
@@ -62,7 +62,7 @@ export class Allocation {
 
   /** Null on success. */
   async acquireUser(): Promise<AllocationRefusal | null> {
-    const allocated = await this.#deps.launcher.lendUser(this.#request.runId, this.#request.attempt);
+    const allocated = await this.#deps.executor.allocateUser(this.#request.runId, this.#request.attempt);
     if (!allocated.ok) return { code: 'FULL', message: allocated.error };
     this.#user = allocated.value;
     return null;

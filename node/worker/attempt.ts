@@ -14,7 +14,7 @@ import type { Allocation } from './allocation.ts';
 import { type AttemptEnding, attemptReport, type StopCause, withReading } from './attempt-report.ts';
 import { AttemptTrace, type AttemptTraceDependencies } from './attempt-trace.ts';
 import type { CoRunnerTracker } from './co-runners.ts';
-import type { Executor, LaunchedProcess, LaunchOrder, ProcessEnd } from './exec/executor.ts';
+import type { Executor, LaunchedProcess, LaunchSpec, ProcessEnd } from './exec/executor.ts';
 import { BorrowedRun, mayBorrow } from './handlers/borrowed-run.ts';
 import type { ProcessPool } from './handlers/process-pool.ts';
 import type { Turn } from './lanes.ts';
@@ -34,7 +34,7 @@ export interface DispatchRefusal {
 }
 
 export interface AttemptDependencies extends AttemptTraceDependencies {
-  readonly launcher: Executor;
+  readonly executor: Executor;
   readonly pool: ProcessPool;
   /** Finds a profiler. A failure says why it is unavailable on this node. */
   readonly instrument: (measure: Measure) => Outcome<Instrument, string>;
@@ -120,8 +120,8 @@ export class Attempt {
 
   /** Reserves a resident process, or else a user for a new process. Acquire the ways first. Null on success. */
   reserveProcess(): Promise<DispatchRefusal | null> {
-    const { launcher, pool, clock } = this.#deps;
-    if (launcher.launchResident === undefined || !mayBorrow(this.dispatch))
+    const { executor, pool, clock } = this.#deps;
+    if (executor.launchResident === undefined || !mayBorrow(this.dispatch))
       return this.allocation.acquireUser();
     const placement = { cpus: this.domain.cpus, enter: this.allocation.enter };
     this.#borrowed = new BorrowedRun(this.dispatch, placement, pool, clock);
@@ -183,11 +183,11 @@ export class Attempt {
     return withReading(report, instrument.value.reading(this.#end.executionTimeNs));
   }
 
-  #launch(order: Omit<LaunchOrder, 'user'>): ReturnType<Executor['launch']> {
+  #launch(order: Omit<LaunchSpec, 'user'>): ReturnType<Executor['launch']> {
     if (this.#borrowed !== null) return this.#borrowed.launch(order, this.#kill.signal);
     const { user } = this.allocation;
     if (user === null) throw new Error('the attempt has no user');
-    return this.#deps.launcher.launch({ ...order, user }, this.#kill.signal);
+    return this.#deps.executor.launch({ ...order, user }, this.#kill.signal);
   }
 
   #report(ending: AttemptEnding, cacheUse: CacheUse | null = null): AttemptReport {

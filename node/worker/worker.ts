@@ -38,7 +38,7 @@ export interface WorkerDependencies {
   readonly random: Random;
   readonly logger: Logger;
   readonly topology: Topology;
-  readonly launcher: Executor;
+  readonly executor: Executor;
   /** Allocates cache ways. The worker starts and stops it. */
   readonly partitions: Partitions;
   /** Finds the profiler for a profiling run. A failure says why it is unavailable on this node. */
@@ -97,7 +97,7 @@ export class Worker implements AsyncDisposable {
 
   /** Cleans up after the previous daemon process, and only then accepts dispatches. */
   async start(): Promise<void> {
-    await this.#deps.launcher.start();
+    await this.#deps.executor.start();
     await this.#deps.partitions.start();
     if (this.#state !== 'new') return;
     this.#state = 'running';
@@ -170,7 +170,7 @@ export class Worker implements AsyncDisposable {
     if (shortage !== null) return refuse('DISK_FULL', shortage);
     const attempt = new Attempt(dispatch, domain, {
       ...this.#deps,
-      allocation: new Allocation(dispatch, { ...this.#deps, launcher: this.#pool }),
+      allocation: new Allocation(dispatch, { ...this.#deps, executor: this.#pool }),
       coRunners: this.#coRunners,
       pool: this.#pool,
       onStarted: (atMs) => this.#deps.deliverStarted({ runId, attempt: number, term, atMs }),
@@ -321,7 +321,7 @@ export class Worker implements AsyncDisposable {
     await this.#sites.stop();
     await this.#pool.stop();
     await this.#deps.partitions.stop();
-    await this.#deps.launcher.stop();
+    await this.#deps.executor.stop();
   }
 }
 

@@ -5,14 +5,14 @@
  * new run slows them down, but lets it make progress. The criterion is the predicted total throughput from now on,
  * because the remaining time of the other runs is unknown.
  */
-import { type Known, progressTogether } from './sharing-cost.ts';
+import { type CacheBehaviour, progressTogether } from './sharing-cost.ts';
 
 /** A best-effort run, and the ways that it has now or would have if there were enough. */
-export interface BestEffortRun extends Known {
+export interface BestEffortRun extends CacheBehaviour {
   readonly ways: number;
 }
 
-export interface Newcomer extends Known {
+export interface Newcomer extends CacheBehaviour {
   /** The dedicated ways that it needs. Null for a best-effort run. */
   readonly promised: number | null;
 }
@@ -38,5 +38,5 @@ function progressOf(running: readonly BestEffortRun[], ways: number): number {
   return Math.max(together, apart);
 }
 
-const slowdownWith = ({ slowdown }: Known['believed'], ways: number): number =>
+const slowdownWith = ({ slowdown }: CacheBehaviour['believed'], ways: number): number =>
   slowdown[Math.min(ways, slowdown.length) - 1] ?? 1;

@@ -25,7 +25,7 @@ export function costsTogether(members: readonly UtilityCurve[], ways: number): A
 }
 
 /** A function's predicted curve, and how much it streams (see `waitingShare`). */
-export interface Known {
+export interface CacheBehaviour {
   readonly believed: PredictedCurve;
   /** @default 0 */
   readonly waiting?: number;
@@ -35,7 +35,7 @@ export interface Known {
  * The total throughput of the members when they share `ways` ways, in units of one function with the whole cache. It
  * is a lower bound, because the ways are partitioned only if that does at least as well.
  */
-export function progressTogether(members: readonly Known[], ways: number): number {
+export function progressTogether(members: readonly CacheBehaviour[], ways: number): number {
   if (members.length === 0 || ways < 1) return 0;
   const utilities = members.map(utilityCurveFor);
   let progress = 0;
@@ -49,7 +49,7 @@ export function progressTogether(members: readonly Known[], ways: number): numbe
 const utilities = new WeakMap<PredictedCurve, Map<number, UtilityCurve>>();
 
 /** The utility curve from the slowdown alone. Predictions are immutable, so it is cached by identity. */
-function utilityCurveFor({ believed, waiting = 0 }: Known): UtilityCurve {
+function utilityCurveFor({ believed, waiting = 0 }: CacheBehaviour): UtilityCurve {
   const known = utilities.get(believed) ?? new Map<number, UtilityCurve>();
   utilities.set(believed, known);
   const found = known.get(waiting) ?? utilityCurveOf(believed, waiting, 1, 0);

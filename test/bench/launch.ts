@@ -8,7 +8,7 @@ import { spawn } from 'node:child_process';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { NativeLauncher } from '../../node/launcher/native-launcher.ts';
+import type { LauncherClient } from '../../node/launcher/launcher-client.ts';
 import { openLauncher } from '../../node/launcher/open-launcher.ts';
 import type { Lease, PartitionsView } from '../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../node/llc/partitions/unenforced.ts';
@@ -19,7 +19,7 @@ import { type IsolationOptions, PLAIN, UNLIMITED } from '../../node/worker/isola
 import { Worker } from '../../node/worker/worker.ts';
 import type { AttemptReport } from '../../protocols/schema/attempt.ts';
 import { fail } from '../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../builders/nouns.ts';
+import { dispatchOf } from '../builders/entities.ts';
 import { silentLogger } from '../support/silent-logger.ts';
 import { printHead, printRow, summarize } from './statistics.ts';
 
@@ -83,7 +83,7 @@ function bare(): Promise<void> {
 async function open(
   { pinned, latched, isolation }: Layer,
   number: number,
-  native: NativeLauncher | null,
+  native: LauncherClient | null,
 ): Promise<OpenLayer> {
   let report: PromiseWithResolvers<AttemptReport> = Promise.withResolvers();
   const domains = topology.domains.slice(0, 1).map((domain) => (pinned ? domain : { ...domain, cpus: [] }));
@@ -95,7 +95,7 @@ async function open(
       ...ports,
       topology: seen,
       partitions: new Partitions({ reason: 'measured' }, { topology: seen }),
-      launcher: new ProcessExecutor(
+      executor: new ProcessExecutor(
         {
           directory: join(directory, `work-${number}`),
           openDirectory: join(directory, `open-${number}`),
@@ -156,7 +156,7 @@ interface Opened {
   readonly own: number[];
 }
 
-async function openAll(first: number, native: NativeLauncher | null): Promise<readonly Opened[]> {
+async function openAll(first: number, native: LauncherClient | null): Promise<readonly Opened[]> {
   const all: Opened[] = [];
   for (const [number, layer] of LAYERS.entries()) {
     try {

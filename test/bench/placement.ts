@@ -19,7 +19,7 @@ import { Scheduler } from '../../node/scheduler/scheduler.ts';
 import { createRun } from '../../node/state/run-lifecycle.ts';
 import { nameOfFunction } from '../../node/state/task-versions.ts';
 import type { Run } from '../../protocols/schema/run.ts';
-import { specOf } from '../builders/nouns.ts';
+import { specOf } from '../builders/entities.ts';
 import { type Prng, prng } from '../simulation/prng.ts';
 
 const WAYS = 16;

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { inspectPeer } from '../../node/mesh/unauthenticated-requests.ts';
 import { joinCredential, tokenId } from '../../protocols/proof/token-keys.ts';
 import type { JoinToken } from '../../protocols/schema/token.ts';
-import { joinTokenOf } from '../builders/nouns.ts';
+import { joinTokenOf } from '../builders/entities.ts';
 import { DaemonProcess, TestCluster } from '../support/daemon-process.ts';
 import { asEntry, format1, peerIdIn, writeDataDirectory } from '../support/data-directory.ts';
 import { eventually } from '../support/eventually.ts';

@@ -18,7 +18,7 @@ import { tokenId } from '../../protocols/proof/token-keys.ts';
 import { ControlRequest } from '../../protocols/schema/messages.ts';
 import { StreamReader } from '../../protocols/wire/reader.ts';
 import { frame, writeFrame } from '../../protocols/wire/writer.ts';
-import { dispatchOf, domainOf, newMemberOf, noticeOf, peerId, shareOf } from '../builders/nouns.ts';
+import { dispatchOf, domainOf, newMemberOf, noticeOf, peerId, shareOf } from '../builders/entities.ts';
 import { arbitraryOf } from '../support/arbitrary.ts';
 import type { DaemonProcess, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';

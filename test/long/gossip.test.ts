@@ -11,7 +11,7 @@ import { createLibp2p } from 'libp2p';
 import { capacityTopic, MAX_MESSAGE_BYTES } from '../../protocols/gossip/index.ts';
 import { CapacityNotice, type ClusterDigest } from '../../protocols/schema/capacity.ts';
 import { encode } from '../../protocols/wire/codec.ts';
-import { domainOf } from '../builders/nouns.ts';
+import { domainOf } from '../builders/entities.ts';
 import { eventually } from '../support/eventually.ts';
 import { Fleet, type Node, notice } from '../unit/mesh/fleet.ts';
 

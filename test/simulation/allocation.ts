@@ -16,7 +16,7 @@ import type { ApplyResult } from '../../node/state/types.ts';
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import type { Command } from '../../protocols/schema/command.ts';
 import { type Assignment, isPlaced, type Run, type RunSpec } from '../../protocols/schema/run.ts';
-import { domainOf, specOf } from '../builders/nouns.ts';
+import { domainOf, specOf } from '../builders/entities.ts';
 import { Violation } from './checker.ts';
 import type { Prng } from './prng.ts';
 import type { SimMachine } from './sim-machine.ts';

@@ -26,7 +26,7 @@ import {
   scheduleOf,
   specOf,
   webhookOf,
-} from '../builders/nouns.ts';
+} from '../builders/entities.ts';
 import { aRoute, aRouteSet } from '../builders/routes.ts';
 import { AllocationMachine } from './allocation.ts';
 import { type Prng, prng } from './prng.ts';

@@ -1,5 +1,5 @@
 /** A deterministic resident process. Return one from `Executor.launchResident`. */
-import type { Collected, LaunchOrder, ProcessEnd } from '../../node/worker/exec/executor.ts';
+import type { Collected, LaunchSpec, ProcessEnd } from '../../node/worker/exec/executor.ts';
 import type {
   ProcessListener,
   ProcessSample,
@@ -29,7 +29,7 @@ export class FakeResident implements ResidentProcess {
   onCall = (id: string, event: string): void => this.write(id, 'value', event);
 
   /** It takes calls after `write('-', 'ready')`. */
-  constructor(order: LaunchOrder, listener: ProcessListener, kill: AbortSignal) {
+  constructor(order: LaunchSpec, listener: ProcessListener, kill: AbortSignal) {
     this.cpus = order.cpus;
     this.#listener = listener;
     const onKill = (): void => this.exit({ exitStatus: 137, signal: 'SIGKILL', killed: true });

@@ -1,7 +1,7 @@
 /** Isolation and resource limits of runs. */
 
 import { MAX_OUTPUT_BYTES, MAX_TIME_LIMIT_MS } from '../../../protocols/schema/fields.ts';
-import { BALLAST_BYTES } from '../../disk/ballast.ts';
+import { BALLAST_BYTES } from '../../os/disk-ballast.ts';
 import { DEFAULT_RUN_UIDS, formatUidRange } from '../../worker/isolation/uid-range.ts';
 import { FIXED_DEFAULTS } from '../config.ts';
 import {

@@ -16,12 +16,12 @@ import { isTenant, unknownTenant } from './tenant-service.ts';
 
 export interface LoginReader {
   readonly stateStore: Pick<StateStore, 'registryLogins'>;
-  readonly vault: Pick<SecretService, 'open'>;
+  readonly secretService: Pick<SecretService, 'open'>;
 }
 
 export interface RegistryLoginServiceDependencies extends ClusterState {
   readonly stateStore: ClusterState['stateStore'] & Pick<StateStore, 'registryLogins' | 'tenants'>;
-  readonly vault: Pick<SecretService, 'seal'>;
+  readonly secretService: Pick<SecretService, 'seal'>;
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly random: Pick<Random, 'id'>;
@@ -30,11 +30,11 @@ export interface RegistryLoginServiceDependencies extends ClusterState {
 /** Null if the tenant has no credentials for the registry. */
 export function openLogin(
   key: LoginKey,
-  { stateStore, vault }: LoginReader,
+  { stateStore, secretService }: LoginReader,
 ): Outcome<RegistryCredentials | null, { readonly code: string; readonly message: string }> {
   const login = stateStore.registryLogins.get(key);
   if (login === undefined) return succeed(null);
-  const opened = vault.open(ownerOfLogin(key), login.secrets);
+  const opened = secretService.open(ownerOfLogin(key), login.secrets);
   if (!opened.ok) return opened;
   return succeed({
     username: login.username,
@@ -50,7 +50,7 @@ export class RegistryLoginService {
   }
 
   async put(key: LoginKey, { username, password }: RegistryCredentials): Promise<Answer<RegistryLogin>> {
-    const { stateStore, vault, propose, clock, random } = this.#deps;
+    const { stateStore, secretService, propose, clock, random } = this.#deps;
     const supported = requireFeature('images', this.#deps);
     if (!supported.ok) return supported;
     if (!isTenant(stateStore, key.tenant)) return unknownTenant(key.tenant);
@@ -61,7 +61,9 @@ export class RegistryLoginService {
       const message = `${key.tenant} has credentials for ${MAX_LOGINS_PER_TENANT} registries; log out of one`;
       return fail({ code: 'CONFLICT', message });
     }
-    const sealed = await vault.seal(ownerOfLogin(key), [{ name: 'password', value: Buffer.from(password) }]);
+    const sealed = await secretService.seal(ownerOfLogin(key), [
+      { name: 'password', value: Buffer.from(password) },
+    ]);
     if (!sealed.ok) return sealed;
     const login = {
       ...key,

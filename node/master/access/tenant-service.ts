@@ -31,7 +31,7 @@ const MAX_TENANTS = 1_000;
 export interface TenantServiceDependencies {
   readonly stateStore: StateStore;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
-  readonly scheduler: Pick<SchedulingLoop, 'has'>;
+  readonly scheduler: Pick<SchedulingLoop, 'usageOf'>;
   readonly propose: Propose;
   readonly clock: Clock;
 }
@@ -121,7 +121,7 @@ export class TenantService {
     const { stateStore, scheduler, clock } = this.#deps;
     const { name } = tenant;
     const account = stateStore.tenants.account(name);
-    const current = scheduler.has(name);
+    const current = scheduler.usageOf(name);
     // Today's figure includes allocations that are not charged yet, and the total must not be the smaller one.
     const unchargedMs = Math.max(
       0,

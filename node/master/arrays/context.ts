@@ -16,7 +16,7 @@ export interface ArrayDependencies {
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly runs: Pick<RunService, 'submit' | 'validate'>;
   readonly scheduler: Pick<SchedulingLoop, 'queueRoom'>;
-  readonly vault: Pick<SecretService, 'seal' | 'open'>;
+  readonly secretService: Pick<SecretService, 'seal' | 'open'>;
   readonly propose: Propose;
   readonly clock: Clock;
   readonly random: Random;

@@ -94,7 +94,7 @@ export class ArrayController {
   }
 
   async #release(array: ArrayView): Promise<boolean> {
-    const { scheduler, vault, runs, clock, propose } = this.#deps;
+    const { scheduler, secretService, runs, clock, propose } = this.#deps;
     const { spec } = array.header;
     const reject = async (
       indexes: number[] | null,
@@ -110,7 +110,7 @@ export class ArrayController {
       releasable(array.items.counts, scheduler.queueRoom(spec.tenant)),
     );
     if (count === 0) return false;
-    const secrets = vault.open(`array ${spec.id}`, spec.secrets);
+    const secrets = secretService.open(`array ${spec.id}`, spec.secrets);
     if (!secrets.ok) return secrets.error.code === 'DAMAGED' && reject(null, 'failed', secrets.error.message);
     const refused: number[] = [];
     let reason = '';

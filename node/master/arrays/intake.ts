@@ -70,7 +70,7 @@ export class ArrayIntake {
   }
 
   async #create(request: ArrayRequest, digest: string): Promise<Answer<ArrayView>> {
-    const { stateStore, vault, random, clock } = this.#deps;
+    const { stateStore, secretService, random, clock } = this.#deps;
     const {
       tenant = DEFAULT_TENANT,
       functionName,
@@ -86,7 +86,7 @@ export class ArrayIntake {
     if (!task.ok) return task;
     const alias = stateStore.aliasNamed(functionName, tenant);
     const id = random.id();
-    const sealed = await vault.seal(`array ${id}`, secrets);
+    const sealed = await secretService.seal(`array ${id}`, secrets);
     if (!sealed.ok) return sealed;
     const array: ArraySpec = {
       ...{ id, tenant, size, range, template, idempotencyKey, digest },

@@ -28,7 +28,7 @@ export interface CommitDependencies {
   readonly stateStore: StateStore;
   readonly nodes: () => readonly CapacityNotice[];
   readonly tasks: Pick<TaskService, 'limit'>;
-  readonly vault: Pick<SecretService, 'seal' | 'open'>;
+  readonly secretService: Pick<SecretService, 'seal' | 'open'>;
   readonly propose: Propose;
 }
 
@@ -37,11 +37,11 @@ export function isUnchanged(
   newest: Task | undefined,
   task: Task,
   { request, secrets }: Pick<Pending, 'request' | 'secrets'>,
-  { vault }: Pick<CommitDependencies, 'vault'>,
+  { secretService }: Pick<CommitDependencies, 'secretService'>,
 ): newest is Task {
   if (newest === undefined || request.force || request.secrets?.length || !isSameVersion(newest, task))
     return false;
-  const opened = vault.open(`task ${newest.id}`, newest.secrets);
+  const opened = secretService.open(`task ${newest.id}`, newest.secrets);
   return opened.ok && isDeepStrictEqual(opened.value, secrets);
 }
 
@@ -79,7 +79,7 @@ export class VersionCommitter {
 
   /** The task as the log stores it. */
   async seal(task: Task, { request, secrets }: Pick<Pending, 'request' | 'secrets'>): Promise<Answer<Task>> {
-    const sealed = await this.#deps.vault.seal(`task ${task.id}`, secrets);
+    const sealed = await this.#deps.secretService.seal(`task ${task.id}`, secrets);
     if (!sealed.ok) return sealed;
     const limit = this.#limitOf(task, request);
     return succeed({ ...task, secrets: sealed.value, ...(limit !== null && { maxRunning: limit }) });

@@ -39,7 +39,7 @@ export interface DraftDependencies extends CodeDependencies, ImageDependencies {
   /** The nodes that accept runs. */
   readonly nodes: () => readonly CapacityNotice[];
   readonly tasks: Pick<TaskService, 'validate'>;
-  readonly vault: Pick<SecretService, 'open'>;
+  readonly secretService: Pick<SecretService, 'open'>;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -237,9 +237,9 @@ async function fromStored(
 
 export function openSecrets(
   { id, secrets }: Pick<Task, 'id' | 'secrets'>,
-  { vault }: Pick<DraftDependencies, 'vault'>,
+  { secretService }: Pick<DraftDependencies, 'secretService'>,
 ): Answer<readonly Secret[]> {
-  const opened = vault.open(`task ${id}`, secrets);
+  const opened = secretService.open(`task ${id}`, secrets);
   if (opened.ok) return opened;
   const { code, message } = opened.error;
   return fail(

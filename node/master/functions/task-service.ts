@@ -56,7 +56,7 @@ export interface TaskServiceDependencies {
   readonly blobStore: LocalBlobStore;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly propose: Propose;
-  readonly vault: Pick<SecretService, 'seal'>;
+  readonly secretService: Pick<SecretService, 'seal'>;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -191,7 +191,7 @@ export class TaskService {
     const full = overQuota(stateStore, tenantOf(draft), () => ({ task: draft }));
     if (full !== null) return fail({ code: 'TOO_LARGE', message: full });
     const id = this.#deps.random.id();
-    const sealed = await this.#deps.vault.seal(`task ${id}`, secrets);
+    const sealed = await this.#deps.secretService.seal(`task ${id}`, secrets);
     if (!sealed.ok) return sealed;
     const task: Task = {
       ...draft,

@@ -7,7 +7,7 @@ import type { NodeId } from '../../consensus/types.ts';
 import { type Policy, policyOf } from '../../invoke/policy.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import { waysOn } from '../../scheduler/capacity/offers.ts';
-import type { Placement } from '../../state/lent-ways.ts';
+import type { Placement } from '../../state/allocated-ways.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { sumProcesses } from '../../worker/functions/budget.ts';
 import type { Demands } from '../runs/demands.ts';

@@ -78,7 +78,7 @@ export class InstanceService {
     return loadVersion(taskId, options, { autoscaler: this.#autoscaler, call, clock: this.#deps.clock });
   }
 
-  async answer(
+  async handle(
     from: NodeId,
     request: Extract<ControlRequest, { type: `instance-${string}` }>,
   ): Promise<ControlResponse> {

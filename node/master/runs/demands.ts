@@ -11,8 +11,8 @@ import type { ConcurrencyLimits } from '../../scheduler/queue/concurrency-limits
 import type { FairShare } from '../../scheduler/queue/fair-share.ts';
 import type { RunQueue } from '../../scheduler/queue/run-queue.ts';
 import type { Scheduler } from '../../scheduler/scheduler.ts';
-import type { Kept } from '../../scheduler/types.ts';
-import type { Placement } from '../../state/lent-ways.ts';
+import type { Reserved } from '../../scheduler/types.ts';
+import type { Placement } from '../../state/allocated-ways.ts';
 
 export interface DemandsDependencies {
   readonly scheduler: Scheduler;
@@ -21,7 +21,7 @@ export interface DemandsDependencies {
   readonly limits: ConcurrencyLimits;
   readonly queue: RunQueue;
   /** The domains that are reserved for starving runs. */
-  readonly kept: Kept;
+  readonly kept: Reserved;
   /** Places waiting runs. */
   readonly pump: () => void;
   /** Recomputes a node's offers, and plans the queue again soon. */

@@ -16,7 +16,7 @@ import type { NodeId } from '../../consensus/types.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { Mesh } from '../../mesh/types.ts';
-import { leastWays } from '../../scheduler/capacity/offers.ts';
+import { minimumWays } from '../../scheduler/capacity/offers.ts';
 import { isBestEffort, isGuaranteedRun } from '../../scheduler/demand.ts';
 import { neededBandwidth } from '../../scheduler/scores/bandwidth.ts';
 import type { StateStore } from '../../state/state-store.ts';
@@ -49,7 +49,7 @@ export interface DispatcherDependencies {
   readonly stateStore: StateStore;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly propose: Propose;
-  readonly vault: Pick<SecretService, 'open'>;
+  readonly secretService: Pick<SecretService, 'open'>;
   /** The run's predicted slowdown with 1, 2, … ways of a cache; null if it should get no spare ways. */
   readonly slowdowns: (run: RunSpec, ways: number, cache: CacheGeometry) => readonly number[] | null;
   /** The fraction of its time that a run stalls on memory even with the whole cache. */
@@ -80,7 +80,7 @@ const MIN_UNPROFILED_SHARE = 1 / 4;
 
 /** The ways that a best-effort run gets if enough are free. Otherwise it shares with the other best-effort runs. */
 function wantedWays(spec: RunSpec, { choice }: Assignment, llc: DomainCapacity | undefined): number {
-  if (spec.choice !== null) return choice?.needed ?? leastWays(spec);
+  if (spec.choice !== null) return choice?.needed ?? minimumWays(spec);
   return llc !== undefined && 1 / llc.cpus.length < MIN_UNPROFILED_SHARE ? llc.ways : spec.ways;
 }
 
@@ -254,11 +254,11 @@ export class Dispatcher {
 
   /** Decrypts the secrets. A run's secret overrides the task's secret of the same name. */
   #secrets(spec: RunSpec, task: Task): ReturnType<SecretService['open']> {
-    const own = this.#deps.vault.open(`run ${spec.id}`, spec.secrets);
+    const own = this.#deps.secretService.open(`run ${spec.id}`, spec.secrets);
     if (!own.ok) return own;
     const names = new Set(own.value.map(({ name }) => name));
     const others = task.secrets.filter(({ name }) => !names.has(name));
-    const shared = this.#deps.vault.open(`task ${task.id}`, others);
+    const shared = this.#deps.secretService.open(`task ${task.id}`, others);
     return shared.ok ? succeed([...shared.value, ...own.value]) : shared;
   }
 

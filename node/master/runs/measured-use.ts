@@ -11,8 +11,8 @@ import type { Clock } from '../../lib/ports.ts';
 import { keyOf } from '../../scheduler/capacity/offers.ts';
 import { type Demand, isBestEffort, type MeasuredNeed } from '../../scheduler/demand.ts';
 import type { Measurements } from '../../scheduler/types.ts';
+import { type Allocated, NOTHING_ALLOCATED, type Placement } from '../../state/allocated-ways.ts';
 import { reservedCpus, roundCpus } from '../../state/cpus.ts';
-import { type Allocated, NOTHING_ALLOCATED, type Placement } from '../../state/lent-ways.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { usesResidentProcess } from './cpu-share.ts';
 

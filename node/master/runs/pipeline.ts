@@ -10,14 +10,14 @@ import { supports } from '../../../protocols/schema/features.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
-import { leastWays } from '../../scheduler/capacity/offers.ts';
+import { minimumWays } from '../../scheduler/capacity/offers.ts';
 import { Tally } from '../../scheduler/capacity/tally.ts';
 import { type Demand, demandOf, isBestEffort } from '../../scheduler/demand.ts';
 import type { Queue } from '../../scheduler/plan.ts';
 import type { Scheduler } from '../../scheduler/scheduler.ts';
 import { constraintKey } from '../../scheduler/stack.ts';
-import type { Kept, Measurements } from '../../scheduler/types.ts';
-import type { Placement } from '../../state/lent-ways.ts';
+import type { Measurements, Reserved } from '../../scheduler/types.ts';
+import type { Placement } from '../../state/allocated-ways.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { Demands } from './demands.ts';
 
@@ -50,7 +50,7 @@ interface PipelineDependencies {
   readonly scheduler: Pick<Scheduler, 'accepts'>;
   readonly demands: Pick<Demands, 'reserve' | 'unreserve' | 'charged' | 'lacksCapacity'>;
   readonly measured: Pick<Measurements, 'needOf'>;
-  readonly kept: Kept;
+  readonly kept: Reserved;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly random: Pick<Random, 'id'>;
 }
@@ -203,4 +203,4 @@ export class Pipeline {
 
 /** Equal for runs that can use each other's reservation. */
 const shapeOf = (spec: Demand): string =>
-  `${spec.taskId} ${leastWays(spec)} ${spec.sensitive} ${spec.yields} ${constraintKey(spec)}`;
+  `${spec.taskId} ${minimumWays(spec)} ${spec.sensitive} ${spec.yields} ${constraintKey(spec)}`;

@@ -45,7 +45,7 @@ export interface RunServiceDependencies {
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly scheduler: Pick<SchedulingLoop, 'admit'>;
   readonly planner: Pick<WayPlanner, 'plan'>;
-  readonly vault: Pick<SecretService, 'seal'>;
+  readonly secretService: Pick<SecretService, 'seal'>;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -284,7 +284,7 @@ export class RunService {
     request: Pick<SubmitRequest, 'secrets' | 'maxSlowdown'>,
     changed: Compare,
   ): Promise<Answer<Run>> {
-    const sealed = await this.#deps.vault.seal(`run ${spec.id}`, request.secrets);
+    const sealed = await this.#deps.secretService.seal(`run ${spec.id}`, request.secrets);
     if (!sealed.ok) return sealed;
     const admitted = await this.#deps.scheduler.admit(
       withCpuShare({ ...spec, secrets: sealed.value }, task, slowdownLimit(task, request)),

@@ -29,7 +29,7 @@ import type { Step } from '../../scheduler/plan.ts';
 import { DequeueRate } from '../../scheduler/queue/dequeue-rate.ts';
 import type { FairShare } from '../../scheduler/queue/fair-share.ts';
 import type { SchedulerOptions } from '../../scheduler/scheduler.ts';
-import type { Placement } from '../../state/lent-ways.ts';
+import type { Placement } from '../../state/allocated-ways.ts';
 import { createRun } from '../../state/run-lifecycle.ts';
 import { keyOfFunction } from '../../state/task-versions.ts';
 import type { ApplyResult } from '../../state/types.ts';
@@ -134,7 +134,7 @@ export class SchedulingLoop {
   }
 
   /** The current usage and queue length of a tenant, including its sub-tenants. */
-  has(tenant: string): Pick<TenantView, 'running' | 'ways' | 'queued' | 'wayMsToday'> {
+  usageOf(tenant: string): Pick<TenantView, 'running' | 'ways' | 'queued' | 'wayMsToday'> {
     return { ...this.#state.shares.of(tenant), queued: this.#state.queuedWithin(tenant) };
   }
 

@@ -14,7 +14,7 @@ import { FairShare } from '../../scheduler/queue/fair-share.ts';
 import { RunQueue } from '../../scheduler/queue/run-queue.ts';
 import { Scheduler, type SchedulerOptions } from '../../scheduler/scheduler.ts';
 import type { ClusterView } from '../../scheduler/types.ts';
-import type { Placement } from '../../state/lent-ways.ts';
+import type { Placement } from '../../state/allocated-ways.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';
 import type { Propose } from '../propose.ts';
@@ -23,7 +23,7 @@ import { Demands } from './demands.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import { MeasuredUse } from './measured-use.ts';
 import { Pipeline } from './pipeline.ts';
-import { USUAL_INTERPRETERS } from './submission.ts';
+import { COMMON_INTERPRETERS } from './submission.ts';
 
 export interface SchedulingStateDependencies {
   readonly self: NodeId;
@@ -76,7 +76,7 @@ export class SchedulingState {
     triggers: PlacementTriggers,
   ) {
     this.#deps = dependencies;
-    this.health = new NodeHealth(USUAL_INTERPRETERS, dependencies);
+    this.health = new NodeHealth(COMMON_INTERPRETERS, dependencies);
     this.shares = new FairShare({ tenants: dependencies.stateStore.tenants, clock: dependencies.clock });
     this.limits = new ConcurrencyLimits(dependencies);
     this.queue = new RunQueue(this.shares, this.limits);

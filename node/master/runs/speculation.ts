@@ -21,7 +21,7 @@ const MAX_STARTS_PER_PERIOD = 8;
 export interface SpeculationDependencies {
   readonly stateStore: Pick<StateStore, 'run' | 'onApplied' | 'activeRuns' | 'runTimes' | 'profiles'>;
   readonly scheduler: Pick<SchedulingLoop, 'startElsewhere' | 'retire' | 'abort'>;
-  readonly vault: Pick<SecretService, 'open' | 'seal'>;
+  readonly secretService: Pick<SecretService, 'open' | 'seal'>;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -111,12 +111,12 @@ export class Speculation {
   }
 
   async #speculate({ run, expectedMs }: Straggler): Promise<void> {
-    const { vault, scheduler, clock, random, logger } = this.#deps;
+    const { secretService, scheduler, clock, random, logger } = this.#deps;
     const { race: _race, retry: _retry, ...spec } = run.spec;
     const id = random.id();
     // Secrets are bound to a run id, so they must be sealed again for the new one.
-    const opened = vault.open(`run ${spec.id}`, spec.secrets);
-    const sealed = opened.ok ? await vault.seal(`run ${id}`, opened.value) : opened;
+    const opened = secretService.open(`run ${spec.id}`, spec.secrets);
+    const sealed = opened.ok ? await secretService.seal(`run ${id}`, opened.value) : opened;
     if (!sealed.ok || this.#stop === null || run.assignment === null) return;
     const second = {
       ...spec,

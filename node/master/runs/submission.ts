@@ -18,7 +18,7 @@ const INTERPRETERS: Readonly<Record<string, string>> = {
 };
 
 /** Each node reports which of these interpreters it lacks. */
-export const USUAL_INTERPRETERS: readonly string[] = [...new Set(Object.values(INTERPRETERS))];
+export const COMMON_INTERPRETERS: readonly string[] = [...new Set(Object.values(INTERPRETERS))];
 
 /** The function name that an upload gets when it gives none: the file name without its extension. */
 export function functionNameOf(fileName: string): string {

@@ -38,7 +38,7 @@ export type Post = (
 export interface WebhookSenderDependencies {
   readonly stateStore: Pick<StateStore, 'webhooks'>;
   readonly history: Pick<RunHistory, 'run'>;
-  readonly vault: Pick<SecretService, 'open'>;
+  readonly secretService: Pick<SecretService, 'open'>;
   readonly post: Post;
   /** The JSON body of the event for a finished run. */
   readonly eventOf: (run: Run) => string;
@@ -149,8 +149,8 @@ export class WebhookSender {
   }
 
   async #send(webhook: Webhook, run: Run): Promise<Outcome<void, PostFailure>> {
-    const { vault, clock, post, eventOf } = this.#deps;
-    const opened = vault.open(`webhook ${webhook.id}`, webhook.secrets);
+    const { secretService, clock, post, eventOf } = this.#deps;
+    const opened = secretService.open(`webhook ${webhook.id}`, webhook.secrets);
     if (!opened.ok) return fail(opened.error);
     const [secret] = opened.value;
     if (!secret) return fail({ message: 'it has no signing secret: create it again' });

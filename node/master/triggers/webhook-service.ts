@@ -26,7 +26,7 @@ export interface WebhookServiceDependencies {
   readonly stateStore: StateStore;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly webhookSender: Pick<WebhookSender, 'lastErrorOf'>;
-  readonly vault: Pick<SecretService, 'seal'>;
+  readonly secretService: Pick<SecretService, 'seal'>;
   readonly propose: Propose;
   readonly clock: Clock;
   readonly random: Random;
@@ -41,13 +41,13 @@ export class WebhookService {
 
   /** @param createdBy the display name of the caller */
   async create({ secret, ...wanted }: WebhookRequest, createdBy: string): Promise<Answer<WebhookView>> {
-    const { random, vault, clock, propose } = this.#deps;
+    const { random, secretService, clock, propose } = this.#deps;
     // A function name belongs to one tenant, so a webhook that names one is never cluster-wide.
     const request = wanted.functionName === null ? wanted : { ...wanted, tenant: tenantOf(wanted) };
     const refusal = this.#checkState(request);
     if (refusal !== null) return refusal;
     const id = random.id();
-    const secrets = await vault.seal(`webhook ${id}`, [{ name: 'SIGNING', value: secret }]);
+    const secrets = await secretService.seal(`webhook ${id}`, [{ name: 'SIGNING', value: secret }]);
     if (!secrets.ok) return secrets;
     const webhook = { ...request, id, secrets: secrets.value, createdAtMs: clock.nowMs(), createdBy };
     const outcome = await propose({ type: 'webhook-put', webhook });

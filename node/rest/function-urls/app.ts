@@ -7,7 +7,7 @@ import { isServer } from '../../../protocols/schema/function.ts';
 import { type ExecutedCall, MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
 import { isWithin } from '../../../protocols/schema/tenant.ts';
 import { type AppContext, answerBrokenRequest, NO_SCHEMAS } from '../app.ts';
-import { bearerOf, checkScope } from '../auth.ts';
+import { authenticateBearer, checkScope } from '../auth.ts';
 import { cacheHeader } from '../cache-header.ts';
 import { admitCall } from '../connection-shares.ts';
 import { ApiError, toApiError, unwrap } from '../errors.ts';
@@ -200,7 +200,7 @@ class FunctionUrls {
       );
     const principal = authorization.startsWith(ALGORITHM)
       ? await identifySigner(reply.request, this.#context, () => this.#bodies.read(reply), mayWait)
-      : await bearerOf(authorization, this.#context.backend, mayWait);
+      : await authenticateBearer(authorization, this.#context.backend, mayWait);
     checkScope(principal, 'submit');
     if (principal.tenant === null || isWithin(tenant, principal.tenant)) return principal;
     throw new ApiError('FORBIDDEN', `the token belongs to tenant ${principal.tenant}; use one of ${tenant}`);

@@ -20,7 +20,7 @@ import type { Forwarder } from '../forward.ts';
 import { includes, type Principal } from '../principal.ts';
 import { traceOf } from '../request-trace.ts';
 import { type App, idempotencyKey, type RouteContext } from '../routes/context.ts';
-import { reachOf } from '../tenancy.ts';
+import { tenantAccessOf } from '../tenancy.ts';
 import { identifySigner } from './authenticate.ts';
 import { callerIdentityRoute } from './caller-identity.ts';
 import { LambdaError, STS_PATH } from './errors.ts';
@@ -144,7 +144,7 @@ export class LambdaApi {
   ): Promise<FastifyReply> {
     const { backend, logger, newKey, shares } = this.#context;
     const { request } = reply;
-    const target = { name: reference, tenant: reachOf(request).own };
+    const target = { name: reference, tenant: tenantAccessOf(request).own };
     const resolved = unwrap(await backend.invoker.resolve(target.name, target.tenant));
     refuseUnpublished(resolved);
     if (type === 'DryRun') return reply.code(204).send();
@@ -187,7 +187,7 @@ export class LambdaApi {
     const requestId = newKey();
     // If the version is deleted while the call is queued, the call has not started and is resolved again.
     for (;;) {
-      const task = unwrap(await backend.invoker.resolve(reference, reachOf(request).own));
+      const task = unwrap(await backend.invoker.resolve(reference, tenantAccessOf(request).own));
       refuseUnpublished(task);
       if (type === 'DryRun') return reply.code(204).send();
       if (this.#streamRetries.knows(key))
@@ -223,11 +223,11 @@ export class LambdaApi {
       const isAnswered = (await forwarder.forward(request, reply, Readable.from([event]))) === undefined;
       if (isAnswered) return reply;
     }
-    const named = backend.functionNamed({ name: reference, tenant: reachOf(request).own });
+    const named = backend.functionNamed({ name: reference, tenant: tenantAccessOf(request).own });
     if (named.ok) refuseUnpublished(named.value.task, /@(\d+)$/.exec(reference)?.[1]);
     const run = unwrap(
       await backend.submit({
-        tenant: reachOf(request).own,
+        tenant: tenantAccessOf(request).own,
         functionName: reference,
         requiresHandler: true,
         parameters: event.toString(),

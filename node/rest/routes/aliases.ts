@@ -16,7 +16,7 @@ import {
   toAliasChange,
 } from '../schemas/aliases.ts';
 import { masterErrors } from '../schemas/fields.ts';
-import { qualify, reachOf, sees } from '../tenancy.ts';
+import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 import { auditSubject } from './webhooks.ts';
 
@@ -25,7 +25,7 @@ const url = '/functions/:name/aliases/:alias';
 
 function keyOf(request: FastifyRequest): AliasKey {
   const { name, alias } = request.params as Static<typeof AliasParams>;
-  return { tenant: reachOf(request).own, functionName: name, name: alias };
+  return { tenant: tenantAccessOf(request).own, functionName: name, name: alias };
 }
 
 const changing = {
@@ -57,7 +57,7 @@ export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext):
     handler: async (request) => {
       const { function_name: name } = request.query;
       const of = name === undefined ? undefined : unwrap(backend.functionNamed(qualify(request, name))).task;
-      const reach = reachOf(request);
+      const reach = tenantAccessOf(request);
       const aliases = backend.aliases(of && qualify(request, of.name));
       return { aliases: aliases.filter(({ alias }) => sees(reach, alias)).map(present) };
     },

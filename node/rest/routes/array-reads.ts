@@ -23,7 +23,7 @@ import {
 } from '../schemas/arrays.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { pageOf } from '../schemas/pages.ts';
-import { reachOf, sees } from '../tenancy.ts';
+import { sees, tenantAccessOf } from '../tenancy.ts';
 import { limitWait } from '../wait-limit.ts';
 import { type App, clientSignal, type RouteContext, waitsWith } from './context.ts';
 
@@ -42,7 +42,9 @@ export function visibleArray(
 ): ArrayView {
   const id = request.params.array_id;
   const array = backend.arrays.get(id);
-  return array !== undefined && sees(reachOf(request), array.header.spec) ? array : unwrap(unknownArray(id));
+  return array !== undefined && sees(tenantAccessOf(request), array.header.spec)
+    ? array
+    : unwrap(unknownArray(id));
 }
 
 /** @throws ApiError rather than present output that could not be fetched as empty */
@@ -71,7 +73,7 @@ export function arrayReadRoutes(app: App, { backend, clock, stopping }: RouteCon
       response: { 200: ArrayList, ...masterErrors() },
     },
     handler: async (request) => {
-      const reach = reachOf(request);
+      const reach = tenantAccessOf(request);
       const visible = backend.arrays.all().filter(({ header }) => sees(reach, header.spec));
       const { items, ...page } = pageOf(visible.reverse(), request.query, ({ header }) => header.spec);
       return { arrays: items.map(presentArray), ...page };

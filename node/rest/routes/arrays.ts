@@ -15,7 +15,7 @@ import {
   RetryBody,
 } from '../schemas/arrays.ts';
 import { masterErrors } from '../schemas/fields.ts';
-import { reachOf } from '../tenancy.ts';
+import { tenantAccessOf } from '../tenancy.ts';
 import { visibleArray } from './array-reads.ts';
 import { type App, idempotencyKey, type RouteContext } from './context.ts';
 import { toSubmission } from './execution.ts';
@@ -68,7 +68,12 @@ export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
     },
     handler: async (request, reply) => {
       const text = request.bodyText ?? '';
-      const { parameters, ...shared } = toSubmission(request.body, text, reachOf(request), clock.nowMs());
+      const { parameters, ...shared } = toSubmission(
+        request.body,
+        text,
+        tenantAccessOf(request),
+        clock.nowMs(),
+      );
       const asked = {
         ...shared,
         ...toContent(request.body, parameters, text),

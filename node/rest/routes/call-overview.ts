@@ -5,7 +5,7 @@ import { ProcessId } from '../../../protocols/schema/function-activity.ts';
 import { unwrap } from '../errors.ts';
 import { jsonOf, toJson } from '../json.ts';
 import { localErrors, masterErrors } from '../schemas/fields.ts';
-import { reachOf } from '../tenancy.ts';
+import { tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const at = '2025-01-31T12:00:00.000Z';
@@ -81,7 +81,8 @@ export function callOverviewRoutes(app: App, { backend }: RouteContext): void {
       summary: 'Get the call statistics and cache of all functions',
       response: { 200: OverviewAnswer, ...localErrors() },
     },
-    handler: async (request) => toJson(await backend.invoker.activity.overview(reachOf(request).within)),
+    handler: async (request) =>
+      toJson(await backend.invoker.activity.overview(tenantAccessOf(request).within)),
   });
 
   app.route({
@@ -95,7 +96,8 @@ export function callOverviewRoutes(app: App, { backend }: RouteContext): void {
       description: 'Includes the instances of deleted functions that still have calls.',
       response: { 200: ListAnswer, ...localErrors() },
     },
-    handler: async (request) => toJson(await backend.invoker.activity.instances(reachOf(request).within)),
+    handler: async (request) =>
+      toJson(await backend.invoker.activity.instances(tenantAccessOf(request).within)),
   });
 
   app.route({
@@ -118,7 +120,10 @@ export function callOverviewRoutes(app: App, { backend }: RouteContext): void {
     handler: async (request) =>
       toJson(
         unwrap(
-          await backend.invoker.activity.stopInstance(request.params.instance_id, reachOf(request).within),
+          await backend.invoker.activity.stopInstance(
+            request.params.instance_id,
+            tenantAccessOf(request).within,
+          ),
         ),
       ),
   });

@@ -4,7 +4,7 @@ import { RunId } from '../../../protocols/schema/fields.ts';
 import { unwrap } from '../errors.ts';
 import { masterErrors, Refusal } from '../schemas/fields.ts';
 import { Result } from '../schemas/run-result.ts';
-import { reachOf, sees, type TenantAccess } from '../tenancy.ts';
+import { sees, type TenantAccess, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 import { missingRun } from './runs.ts';
 
@@ -55,7 +55,7 @@ export function cancelRoutes(app: App, { backend }: RouteContext): void {
     },
     handler: async (request) => {
       const ids = request.body.run_ids;
-      const reach = reachOf(request);
+      const reach = tenantAccessOf(request);
       const runs: Static<typeof Outcome>[] = [];
       for (let at = 0; at < ids.length; at += RUNS_PER_STEP)
         runs.push(...(await Promise.all(ids.slice(at, at + RUNS_PER_STEP).map((id) => cancel(id, reach)))));

@@ -21,7 +21,7 @@ import {
   WorkerParams,
 } from '../schemas/cluster.ts';
 import { MessageBody, masterErrors, RawBody } from '../schemas/fields.ts';
-import { reachOf } from '../tenancy.ts';
+import { tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const ADDED = 'worker node successfully added';
@@ -43,7 +43,7 @@ export function clusterRoutes(app: App, context: RouteContext): void {
       summary: 'Show the cluster',
       response: { 200: Cluster, ...masterErrors() },
     },
-    handler: async (request) => presentCluster(backend.cluster(), reachOf(request).within),
+    handler: async (request) => presentCluster(backend.cluster(), tenantAccessOf(request).within),
   });
 
   app.route({
@@ -140,7 +140,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
       summary: 'Get the system information of each worker',
       response: { 200: WorkerMap, ...masterErrors() },
     },
-    handler: async (request) => presentWorkerMap(backend.cluster().members, reachOf(request).within),
+    handler: async (request) => presentWorkerMap(backend.cluster().members, tenantAccessOf(request).within),
   });
 
   app.route({

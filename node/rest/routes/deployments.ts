@@ -12,7 +12,7 @@ import {
 } from '../schemas/deploy-requests.ts';
 import { DeployAnswer, DeployProgress, PlanAnswer, presentDeployment } from '../schemas/deployments.ts';
 import { masterErrors } from '../schemas/fields.ts';
-import { qualify, reachOf } from '../tenancy.ts';
+import { qualify, tenantAccessOf } from '../tenancy.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
 import { type App, idempotencyKey, preferredWaitMs, type RouteContext } from './context.ts';
 
@@ -48,7 +48,8 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
       body: DeployBody,
       response,
     },
-    handler: (request, reply) => deploy(toDeployRequest(reachOf(request).own, request.body), request, reply),
+    handler: (request, reply) =>
+      deploy(toDeployRequest(tenantAccessOf(request).own, request.body), request, reply),
   });
 
   app.route({
@@ -65,7 +66,9 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
       response: { 200: PlanAnswer, ...masterErrors(404, 409, 422, 507) },
     },
     handler: async (request) => {
-      const plan = unwrap(await backend.planDeployment(toDeployRequest(reachOf(request).own, request.body)));
+      const plan = unwrap(
+        await backend.planDeployment(toDeployRequest(tenantAccessOf(request).own, request.body)),
+      );
       return { ...plan, dropped: [...plan.dropped], warnings: [...plan.warnings] };
     },
   });

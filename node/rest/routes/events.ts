@@ -6,7 +6,7 @@ import { ApiError } from '../errors.ts';
 import { EventStreams, streamEvents } from '../event-streams.ts';
 import { EventQuery, EventStream } from '../schemas/events.ts';
 import { localErrors } from '../schemas/fields.ts';
-import { reachOf } from '../tenancy.ts';
+import { tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const HEADERS = {
@@ -36,7 +36,7 @@ export function eventRoutes(app: App, context: RouteContext): void {
     },
     handler: async (request, reply) => {
       const { after = null, type = null, run = null, task = null, node = null } = request.query;
-      const { within } = reachOf(request);
+      const { within } = tenantAccessOf(request);
       const asked = { after: lastEventId(request) ?? after, filter: { type, run, task, node, within } };
       if (request.principal === null) throw needsToken();
       if (request.method === 'HEAD') {

@@ -34,7 +34,7 @@ import { toRunOptions } from '../schemas/run-options.ts';
 import { presentResult } from '../schemas/run-result.ts';
 import { toSecrets } from '../schemas/secrets.ts';
 import { presentBestTime } from '../schemas/tasks.ts';
-import { reachOf, type TenantAccess } from '../tenancy.ts';
+import { type TenantAccess, tenantAccessOf } from '../tenancy.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
 import {
   type App,
@@ -67,7 +67,7 @@ function toRequest(
     ...toFiles(body),
     timeLimitMs: toMs(limit),
     idempotencyKey: idempotencyKey(request),
-    within: reachOf(request).within,
+    within: tenantAccessOf(request).within,
     ...traceOf(request),
   };
 }
@@ -217,7 +217,12 @@ export function executionRoutes(app: App, context: RouteContext): void {
       response: { 200: RunDetail, 202: Accepted, ...masterErrors(404, 409, 422) },
     },
     handler: async (request, reply) => {
-      const asked = toSubmission(request.body, request.bodyText ?? '', reachOf(request), clock.nowMs());
+      const asked = toSubmission(
+        request.body,
+        request.bodyText ?? '',
+        tenantAccessOf(request),
+        clock.nowMs(),
+      );
       const run = unwrap(
         await backend.submit({ ...asked, ...traceOf(request), idempotencyKey: idempotencyKey(request) }),
       );
@@ -245,7 +250,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
       const { runs } = request.body;
       const texts = elementSources(memberSource(request.bodyText ?? '', 'runs') ?? '');
       const key = idempotencyKey(request);
-      const reach = reachOf(request);
+      const reach = tenantAccessOf(request);
       // All are converted before the first is submitted, so that a 400 never leaves runs behind.
       const submissions = runs.map((body, at) => {
         try {

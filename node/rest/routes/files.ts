@@ -15,7 +15,7 @@ import {
   presentUpload,
 } from '../schemas/files.ts';
 import { RunParams } from '../schemas/runs.ts';
-import { reachOf, sees } from '../tenancy.ts';
+import { sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 import { visibleRun } from './runs.ts';
 
@@ -46,7 +46,7 @@ export function uploadRoutes(app: App, { backend }: RouteContext): void {
           );
         // Destroying the request after an error would also destroy the response that reports it.
         const content = request.raw.iterator({ destroyOnReturn: false });
-        return presentUpload(unwrap(await backend.uploadFile(reachOf(request).own, content)));
+        return presentUpload(unwrap(await backend.uploadFile(tenantAccessOf(request).own, content)));
       },
     });
   });
@@ -62,7 +62,7 @@ export function uploadRoutes(app: App, { backend }: RouteContext): void {
       response: { 200: FileList, ...masterErrors() },
     },
     handler: async (request) => {
-      const reach = reachOf(request);
+      const reach = tenantAccessOf(request);
       return {
         files: backend
           .files()
@@ -85,7 +85,7 @@ export function uploadRoutes(app: App, { backend }: RouteContext): void {
       response: { 200: MessageBody('The file was deleted.', 'file deleted'), ...masterErrors(404) },
     },
     handler: async (request) => {
-      unwrap(await backend.deleteFile(reachOf(request).own, request.params.sha256));
+      unwrap(await backend.deleteFile(tenantAccessOf(request).own, request.params.sha256));
       return { message: 'file deleted' };
     },
   });

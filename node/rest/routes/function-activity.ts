@@ -6,7 +6,7 @@ import { ApiError, unwrap } from '../errors.ts';
 import { jsonOf, toJson } from '../json.ts';
 import { InvokeParams } from '../schemas/deployments.ts';
 import { masterErrors } from '../schemas/fields.ts';
-import { reachOf } from '../tenancy.ts';
+import { tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const total = { calls: 120, errors: 1, rejected: 0, cold_starts: 1, p50_ms: 0.5, p95_ms: 1, p99_ms: 32 };
@@ -115,7 +115,7 @@ export function functionActivityRoutes(app: App, { backend }: RouteContext): voi
       response: { 200: StatsAnswer, ...masterErrors(404, 409) },
     },
     handler: async (request) => {
-      const task = unwrap(await backend.invoker.resolve(request.params.name, reachOf(request).own));
+      const task = unwrap(await backend.invoker.resolve(request.params.name, tenantAccessOf(request).own));
       return toJson(await backend.invoker.activity.stats(task, rangeOf(request.query)));
     },
   });
@@ -133,7 +133,7 @@ export function functionActivityRoutes(app: App, { backend }: RouteContext): voi
       response: { 200: LogAnswer, ...masterErrors(404, 409) },
     },
     handler: async (request) => {
-      const task = unwrap(await backend.invoker.resolve(request.params.name, reachOf(request).own));
+      const task = unwrap(await backend.invoker.resolve(request.params.name, tenantAccessOf(request).own));
       const { cursor, request_id: requestId, search, from } = request.query;
       const query = { ...rangeOf(request.query), ...(search && { search }), isForward: from === 'oldest' };
       return toJson(await backend.invoker.activity.logs(task, { ...query, cursor, requestId }));

@@ -11,7 +11,7 @@ import { traceOf } from '../request-trace.ts';
 import { Event, InvokeAnswer, InvokeFailure, InvokeParams, InvokeQuery } from '../schemas/deployments.ts';
 import { Accepted } from '../schemas/execution.ts';
 import { masterErrors, toMs } from '../schemas/fields.ts';
-import { qualify, reachOf } from '../tenancy.ts';
+import { qualify, tenantAccessOf } from '../tenancy.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
 import { type App, clientSignal, idempotencyKey, preferredWaitMs, type RouteContext } from './context.ts';
 import { accept } from './execution.ts';
@@ -102,7 +102,7 @@ async function invokeDurably(
   { backend, clock }: RouteContext,
 ): Promise<unknown> {
   const submitted = await backend.submit({
-    tenant: reachOf(request).own,
+    tenant: tenantAccessOf(request).own,
     functionName: request.params.name,
     requiresHandler: true,
     parameters: request.bodyText?.trim() ?? null,

@@ -15,7 +15,7 @@ import {
   Selected,
   TrainingBegun,
 } from '../schemas/predictor.ts';
-import { reachOf } from '../tenancy.ts';
+import { tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['predictor'];
@@ -103,7 +103,7 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
     },
     handler: async (request, reply) => {
       const { query } = request;
-      const { own, within } = reachOf(request);
+      const { own, within } = tenantAccessOf(request);
       const explained = unwrap(
         await backend.explain({
           task: whichTask(query, own),

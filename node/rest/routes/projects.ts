@@ -17,7 +17,7 @@ import {
   presentProject,
   toProjectRequest,
 } from '../schemas/projects.ts';
-import { qualify, reachOf, sees } from '../tenancy.ts';
+import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
 import { type App, idempotencyKey, preferredWaitMs, type RouteContext } from './context.ts';
 
@@ -50,7 +50,7 @@ export function projectRoutes(app: App, context: RouteContext): void {
       response: { 200: ProjectList, ...masterErrors() },
     },
     handler: async (request) => {
-      const reach = reachOf(request);
+      const reach = tenantAccessOf(request);
       return {
         projects: backend
           .projects()

@@ -6,13 +6,13 @@ import type { LoginKey } from '../../../protocols/schema/registry-login.ts';
 import { unwrap } from '../errors.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { LoginAnswer, LoginBody, LoginList, presentLogin, RegistryParams } from '../schemas/registries.ts';
-import { reachOf, sees } from '../tenancy.ts';
+import { sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['registries'];
 
 const keyOf = (request: FastifyRequest): LoginKey => ({
-  tenant: reachOf(request).own,
+  tenant: tenantAccessOf(request).own,
   registry: canonicalRegistry((request.params as Static<typeof RegistryParams>).registry),
 });
 
@@ -34,7 +34,7 @@ export function registryRoutes(app: App, { backend }: RouteContext): void {
       response: { 200: LoginList, ...masterErrors() },
     },
     handler: async (request) => {
-      const reach = reachOf(request);
+      const reach = tenantAccessOf(request);
       return {
         registries: backend
           .registryLogins()

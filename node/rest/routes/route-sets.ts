@@ -11,7 +11,7 @@ import {
   RouteSetParams,
   toRouteSet,
 } from '../schemas/route-sets.ts';
-import { qualify, reachOf, sees } from '../tenancy.ts';
+import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['routes'];
@@ -30,7 +30,7 @@ export function routeSetRoutes(app: App, { backend, functionUrlOf }: RouteContex
       response: { 200: RouteSetList, ...masterErrors() },
     },
     handler: async (request) => {
-      const reach = reachOf(request);
+      const reach = tenantAccessOf(request);
       const visible = backend.routeSets().filter((set) => sees(reach, set));
       return { route_sets: visible.map(present) };
     },

@@ -13,7 +13,7 @@ import { masterErrors, RawBody } from '../schemas/fields.ts';
 import { readPage } from '../schemas/pages.ts';
 import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
 import { OutputQuery, presentRuns, RunList, RunParams, RunQuery } from '../schemas/runs.ts';
-import { qualify, reachOf, sees, type TenantAccess } from '../tenancy.ts';
+import { qualify, sees, type TenantAccess, tenantAccessOf } from '../tenancy.ts';
 import { limitWait } from '../wait-limit.ts';
 import { type App, clientSignal, type RouteContext, waitsWith } from './context.ts';
 
@@ -29,7 +29,8 @@ export function missingRun(backend: RestBackend, reach: TenantAccess, id: string
 
 export async function visibleRun(backend: RestBackend, request: FastifyRequest, id: string): Promise<Run> {
   const run = await backend.knownRun(id);
-  if (run === null || !sees(reachOf(request), run.spec)) throw missingRun(backend, reachOf(request), id);
+  if (run === null || !sees(tenantAccessOf(request), run.spec))
+    throw missingRun(backend, tenantAccessOf(request), id);
   return run;
 }
 
@@ -47,7 +48,7 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
     },
     handler: async (request) => {
       const { state = null, task_id: taskId = null, function_name: name, search, ...page } = request.query;
-      const { within } = reachOf(request);
+      const { within } = tenantAccessOf(request);
       return presentRuns(
         await backend.runs({
           state,
@@ -75,8 +76,8 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
     handler: async (request) => {
       const { params } = request;
       const view = await backend.runView(params.run_id);
-      if (view === null || !sees(reachOf(request), view.run.spec))
-        throw missingRun(backend, reachOf(request), params.run_id);
+      if (view === null || !sees(tenantAccessOf(request), view.run.spec))
+        throw missingRun(backend, tenantAccessOf(request), params.run_id);
       return presentRunDetail(view);
     },
   });

@@ -12,7 +12,7 @@ import {
   ScheduleParams,
   toScheduleRequest,
 } from '../schemas/schedules.ts';
-import { qualify, reachOf, sees } from '../tenancy.ts';
+import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['schedules'];
@@ -29,7 +29,7 @@ function checkShowable(parameters: unknown): void {
 export function scheduleRoutes(app: App, { backend }: RouteContext): void {
   /** The schedules that the caller may see. */
   const seenBy = (request: FastifyRequest): readonly ScheduleView[] => {
-    const reach = reachOf(request);
+    const reach = tenantAccessOf(request);
     return backend.schedules().filter(({ schedule }) => sees(reach, schedule));
   };
 
@@ -77,7 +77,7 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
     handler: async (request, reply) => {
       const { body, bodyText, principal } = request;
       checkShowable(body.parameters);
-      const wanted = toScheduleRequest(body, bodyText ?? '', reachOf(request).own);
+      const wanted = toScheduleRequest(body, bodyText ?? '', tenantAccessOf(request).own);
       const made = await backend.createSchedule(wanted, principal?.who ?? 'nobody');
       return reply.code(201).send(presentSchedule(unwrap(made)));
     },

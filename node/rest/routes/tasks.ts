@@ -19,7 +19,7 @@ import {
   TaskQuery,
   UploadForm,
 } from '../schemas/tasks.ts';
-import { qualify, reachOf, sees } from '../tenancy.ts';
+import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import { receiveUpload } from '../upload.ts';
 import type { App, RouteContext } from './context.ts';
 
@@ -70,7 +70,7 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
       response: { 200: TaskList, ...masterErrors() },
     },
     handler: async (request) => {
-      const reach = reachOf(request);
+      const reach = tenantAccessOf(request);
       const seen = backend.tasks().filter((task) => sees(reach, task));
       const newestFirst = seen.sort((a, b) => b.createdAtMs - a.createdAtMs);
       const query = { limit: Number.POSITIVE_INFINITY, ...request.query };
@@ -93,7 +93,7 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
     handler: async (request) => {
       const id = request.params.task_id;
       const found = backend.task(id);
-      if (found === null || !sees(reachOf(request), found.task)) throw unknownTask(id);
+      if (found === null || !sees(tenantAccessOf(request), found.task)) throw unknownTask(id);
       return presentTaskDetail(found, functionUrlOf);
     },
   });
@@ -135,7 +135,8 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
     },
     handler: async (request) => {
       const id = request.params.task_id;
-      const find = () => backend.tasks().find((task) => task.id === id && sees(reachOf(request), task));
+      const find = () =>
+        backend.tasks().find((task) => task.id === id && sees(tenantAccessOf(request), task));
       if (find() === undefined) throw unknownTask(id);
       unwrap(await backend.limitTask(id, request.body.max_running));
       const task = find();
@@ -165,7 +166,7 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
     handler: async (request) => {
       const { params, query } = request;
       const known = backend.tasks().find(({ id }) => id === params.task_id);
-      if (known && !sees(reachOf(request), known)) throw unknownTask(params.task_id);
+      if (known && !sees(tenantAccessOf(request), known)) throw unknownTask(params.task_id);
       const { task, cancelledRuns } = unwrap(await backend.deleteTask(params.task_id, query.force ?? false));
       return { task_id: task.id, name: task.name, cancelled_runs: [...cancelledRuns] };
     },

@@ -4,7 +4,7 @@ import type { TenantLimits } from '../../../protocols/schema/tenant.ts';
 import { unwrap } from '../errors.ts';
 import { MessageBody, masterErrors } from '../schemas/fields.ts';
 import { presentTenant, TenantAnswer, TenantBody, TenantList, TenantParams } from '../schemas/tenants.ts';
-import { reachOf, sees } from '../tenancy.ts';
+import { sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['tenants'];
@@ -31,7 +31,7 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
       response: { 200: TenantList, ...masterErrors() },
     },
     handler: async (request) => {
-      const reach = reachOf(request);
+      const reach = tenantAccessOf(request);
       const seen = backend.tenants().filter(({ tenant }) => sees(reach, { tenant: tenant.name }));
       return { tenants: seen.map(presentTenant) };
     },

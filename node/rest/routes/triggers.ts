@@ -11,7 +11,7 @@ import {
   TriggerParams,
   toTriggerRequest,
 } from '../schemas/triggers.ts';
-import { qualify, reachOf, sees } from '../tenancy.ts';
+import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 import { auditSubject } from './webhooks.ts';
 
@@ -29,7 +29,7 @@ export function triggerRoutes(app: App, { backend }: RouteContext): void {
       response: { 200: TriggerList, ...masterErrors() },
     },
     handler: async (request) => {
-      const reach = reachOf(request);
+      const reach = tenantAccessOf(request);
       const visible = backend.triggers().filter(({ trigger }) => sees(reach, trigger.settings));
       return { triggers: visible.map(presentTrigger) };
     },
@@ -72,7 +72,11 @@ export function triggerRoutes(app: App, { backend }: RouteContext): void {
       response: { 201: TriggerAnswer, ...masterErrors(404, 409, 422) },
     },
     handler: async (request, reply) => {
-      const wanted = toTriggerRequest(request.body, reachOf(request).own, request.principal?.who ?? 'nobody');
+      const wanted = toTriggerRequest(
+        request.body,
+        tenantAccessOf(request).own,
+        request.principal?.who ?? 'nobody',
+      );
       return reply.code(201).send(presentTrigger(unwrap(await backend.createTrigger(wanted))));
     },
   });

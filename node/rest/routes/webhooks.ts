@@ -12,7 +12,7 @@ import {
   WebhookList,
   WebhookParams,
 } from '../schemas/webhooks.ts';
-import { qualify, reachOf, sees } from '../tenancy.ts';
+import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['webhooks'];
@@ -20,7 +20,7 @@ const tags = ['webhooks'];
 const scope = 'operate';
 
 export function auditSubject(request: FastifyRequest, { name }: { readonly name: string }): string {
-  const { own } = reachOf(request);
+  const { own } = tenantAccessOf(request);
   return own === DEFAULT_TENANT ? name : `${own}/${name}`;
 }
 
@@ -36,7 +36,7 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
       response: { 200: WebhookList, ...masterErrors() },
     },
     handler: async (request) => {
-      const reach = reachOf(request);
+      const reach = tenantAccessOf(request);
       const visible = backend.webhooks().filter(({ webhook }) => sees(reach, webhook));
       return { webhooks: visible.map(presentWebhook) };
     },
@@ -62,7 +62,7 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
       const { body, principal } = request;
       checkUrl(body.url);
       const made = await backend.createWebhook(
-        toWebhookRequest(body, reachOf(request).within),
+        toWebhookRequest(body, tenantAccessOf(request).within),
         principal?.who ?? 'nobody',
       );
       return reply.code(201).send(presentWebhook(unwrap(made)));

@@ -7,7 +7,7 @@ import type { Run } from '../../../protocols/schema/run.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/ports.ts';
 import { silenceMs } from '../../membership/pace.ts';
-import { AllocatedWays, type Holder, holderOf } from '../../state/lent-ways.ts';
+import { AllocatedWays, type Holder, holderOf } from '../../state/allocated-ways.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { Offers } from './offer-index.ts';
 import { offersOf } from './offers.ts';

@@ -5,7 +5,7 @@
 
 import type { CacheGeometry } from '../../../predictor/types.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import { isSharing, type Placement } from '../../state/lent-ways.ts';
+import { isSharing, type Placement } from '../../state/allocated-ways.ts';
 import type { WayDemand, WayRange } from '../demand.ts';
 import { OfferCounts } from './offer-counts.ts';
 import { Level, type Slot } from './offer-level.ts';
@@ -16,7 +16,7 @@ import {
   fitsNow,
   geometryKey,
   geometryOf,
-  leastWays,
+  minimumWays,
   poolCost,
   rangeOn,
   waysOn,
@@ -135,7 +135,7 @@ export class Offers {
     const best = this.#find(demand, 'wanted', isOpen);
     if (best !== null)
       return { node: best.node, domain: best.domain, ways: waysOn(best, rangeOn(best, demand).wanted) };
-    const scarce = leastWays(demand) < demand.ways ? this.#find(demand, 'least', isOpen) : null;
+    const scarce = minimumWays(demand) < demand.ways ? this.#find(demand, 'least', isOpen) : null;
     return scarce && { node: scarce.node, domain: scarce.domain, ways: scarce.freeWays };
   }
 

@@ -14,14 +14,14 @@ import { poolCapacity, sharedWays } from '../../llc/allocation/pool.ts';
 import { DEFAULT_POOL_LIMITS } from '../../llc/allocation/types.ts';
 import { bestEffortPartitions } from '../../llc/allocation/yielding.ts';
 import { popCount } from '../../llc/masks.ts';
-import { baseCpus, roundCpus } from '../../state/cpus.ts';
 import {
   type Allocated,
   AllocatedWays,
   isAlone,
   isSharing,
   NOTHING_ALLOCATED,
-} from '../../state/lent-ways.ts';
+} from '../../state/allocated-ways.ts';
+import { baseCpus, roundCpus } from '../../state/cpus.ts';
 import { isBestEffort, type WayDemand, type WayRange } from '../demand.ts';
 
 /** The capacity that an LLC domain has left for the next run. */
@@ -215,11 +215,11 @@ export function waysOn(domain: Pick<DomainOffer, 'ways' | 'minWays'>, ways: numb
 }
 
 /** The ways that a run accepts when cache is scarce: enough to keep it within its slowdown limit. */
-export const leastWays = ({ ways, choice }: Pick<WayDemand, 'ways' | 'choice'>): number =>
+export const minimumWays = ({ ways, choice }: Pick<WayDemand, 'ways' | 'choice'>): number =>
   Math.min(ways, choice?.needed ?? ways);
 
 export const rangeOn = (cache: CacheGeometry, demand: WayDemand): WayRange =>
-  demand.waysFor?.(cache) ?? { wanted: demand.ways, least: leastWays(demand) };
+  demand.waysFor?.(cache) ?? { wanted: demand.ways, least: minimumWays(demand) };
 
 export const openWaysOf = ({ openWays, freeWays }: DomainOffer): number => openWays ?? freeWays;
 

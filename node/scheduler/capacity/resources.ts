@@ -1,8 +1,8 @@
 /** Memory and extra CPUs reserved for runs that request them, in addition to each run's ways and first CPU. */
 
 import type { NodeId } from '../../consensus/types.ts';
+import type { Placement } from '../../state/allocated-ways.ts';
 import { MILLI, reservedCpus, roundCpus } from '../../state/cpus.ts';
-import type { Placement } from '../../state/lent-ways.ts';
 import type { Demand } from '../demand.ts';
 import type { ClusterView } from '../types.ts';
 import { type DomainOffer, keyOf } from './offers.ts';

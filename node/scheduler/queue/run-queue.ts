@@ -5,8 +5,8 @@
 
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { isSharing } from '../../state/lent-ways.ts';
-import { leastWays } from '../capacity/offers.ts';
+import { isSharing } from '../../state/allocated-ways.ts';
+import { minimumWays } from '../capacity/offers.ts';
 import type { Unschedulable } from '../plan.ts';
 import { constraintKey } from '../stack.ts';
 import type { ConcurrencyLimits } from './concurrency-limits.ts';
@@ -194,7 +194,7 @@ export class RunQueue {
 
 function requirementOf(spec: RunSpec, limited: Requirement['limited']): Requirement {
   // A best-effort run can start without free ways.
-  const least = spec.yields === true ? 0 : leastWays(spec);
+  const least = spec.yields === true ? 0 : minimumWays(spec);
   const constraints = constraintKey(spec);
   if (constraints !== null)
     return { ways: null, demand: `${least} ${spec.sensitive} ${constraints}`, limited };

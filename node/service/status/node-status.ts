@@ -38,7 +38,7 @@ export interface NodeStatusReporterDependencies extends ClusterViewDependencies 
   readonly profilers: Pick<ProfilerSet, 'names'>;
   readonly interpreters: Pick<Interpreters, 'missing'>;
   readonly functions: { readonly offers: InterpreterOffers };
-  readonly launcher: {
+  readonly executor: {
     readonly allowsNetwork: boolean;
     readonly runsImages?: boolean;
     readonly limitStatus: LimitStatus | null;
@@ -89,8 +89,8 @@ export class NodeStatusReporter {
       ...(labels.length > 0 && { labels }),
       missingInterpreters: this.#deps.interpreters.missing,
       ...this.#deps.functions.offers,
-      allowsNetwork: this.#deps.launcher.allowsNetwork,
-      ...(this.#deps.launcher.runsImages && { imageArchitecture: OWN_ARCHITECTURE }),
+      allowsNetwork: this.#deps.executor.allowsNetwork,
+      ...(this.#deps.executor.runsImages && { imageArchitecture: OWN_ARCHITECTURE }),
       ...(blobStore && { blobStore }),
       cpuModel: topology.cpuModel,
       enforcement: enforcement(),
@@ -120,7 +120,7 @@ export class NodeStatusReporter {
   }
 
   inspection(): Inspection {
-    const { mesh, worker, stateStore, host, modelSync, lastDigest, rest, launcher } = this.#deps;
+    const { mesh, worker, stateStore, host, modelSync, lastDigest, rest, executor } = this.#deps;
     const { name, version } = this.#options;
     return {
       node: { id: mesh.id, name, version, mesh: mesh.addresses(), rest: rest.url },
@@ -128,7 +128,7 @@ export class NodeStatusReporter {
       peers: mesh.peers(),
       capacity: this.capacity(),
       held: worker.held(),
-      ...(launcher.limitStatus && { limits: launcher.limitStatus }),
+      ...(executor.limitStatus && { limits: executor.limitStatus }),
       digest: lastDigest(),
       model: { ...host.info(), current: stateStore.models.current, trouble: modelSync.trouble },
       tables: { versions: stateStore.versions(), fingerprint: stateStore.fingerprint() },

@@ -2,7 +2,7 @@
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { RunAccess } from '../isolation/types.ts';
 import type { DiskUsage } from '../quota/disk-usage.ts';
-import type { LaunchedProcess, LaunchFailure, LaunchOrder } from './executor.ts';
+import type { LaunchedProcess, LaunchFailure, LaunchSpec } from './executor.ts';
 
 export type Capability =
   /** Copies `ProcessSpec.file`, and then gives the run directory to the run's user. */
@@ -27,7 +27,7 @@ export interface ProcessExit {
 }
 
 export interface ProcessSpec {
-  readonly order: LaunchOrder;
+  readonly order: LaunchSpec;
   /** The run directory, which contains everything that the process can write. */
   readonly directory: string;
   readonly program: Argv;

@@ -5,11 +5,11 @@ import type { Isolation, ProgramUsage } from '../../../protocols/schema/run.ts';
 import type { NodeMemory, ProcessListener, ResidentProcess } from '../handlers/process-port.ts';
 import type { ProcessPriority } from '../isolation/priority/types.ts';
 import type { RunCgroup } from '../isolation/run-cgroup.ts';
-import type { LentUser } from '../isolation/types.ts';
+import type { UidLease } from '../isolation/types.ts';
 import type { Instrument } from '../profilers/types.ts';
 
 /** A program to start. The task's file is copied into the working directory as `fileName`, or unpacked there. */
-export interface LaunchOrder
+export interface LaunchSpec
   extends Pick<
     Dispatch,
     | 'runId'
@@ -45,7 +45,7 @@ export interface LaunchOrder
   /** The task's file on this node; it is copied. Null if the run uses the bundle cache. */
   readonly filePath: string | null;
   /** The user that was allocated for this attempt. */
-  readonly user: LentUser;
+  readonly user: UidLease;
   /** The CPUs to pin it to, in ascending order. */
   readonly cpus: readonly number[];
   /** How many bytes of each output stream are captured. */
@@ -162,14 +162,14 @@ export interface Executor {
   /** Called when no process is left. */
   stop(): Promise<void>;
   /** Allocates the user that an attempt runs as. A failure says why none is available. */
-  lendUser(runId: string, attempt: number): Promise<Outcome<LentUser, string>>;
+  allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, string>>;
   /**
    * Aborting `kill` kills the program and its descendants. Before the start, it makes the launch fail with `KILLED`.
    */
-  launch(order: LaunchOrder, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>>;
+  launch(order: LaunchSpec, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>>;
   /** As `launch`, for a long-lived handler process. Without it, every run has its own process and instances fail. */
   launchResident?(
-    order: LaunchOrder,
+    order: LaunchSpec,
     listener: ProcessListener,
     kill: AbortSignal,
   ): Promise<Outcome<ResidentProcess, LaunchFailure>>;

@@ -3,21 +3,21 @@ import { constants } from 'node:os';
 import { basename } from 'node:path';
 import { getSystemErrorMessage } from 'node:util';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Ending, Refusal } from '../../launcher/frames.ts';
-import type { NativeLauncher, NativeProgram } from '../../launcher/native-launcher.ts';
-import { liesNoExec } from '../../os/no-exec.ts';
+import type { ProgramExit, StartFailure } from '../../launcher/frames.ts';
+import type { LauncherClient, NativeProgram } from '../../launcher/launcher-client.ts';
+import { isOnNoExecMount } from '../../os/no-exec.ts';
 import { countsFileOf } from '../workspace/work-directory.ts';
 import type { Driver, ProcessSpec } from './driver.ts';
 import {
   KILLED,
   type LaunchedProcess,
   type LaunchFailure,
-  type LaunchOrder,
+  type LaunchSpec,
   notStarted,
   type ProcessEnd,
 } from './executor.ts';
 import type { SpareDirectories } from './spare-directories.ts';
-import { type CareDependencies, ProcessSupervisor } from './supervisor.ts';
+import { ProcessSupervisor, type SupervisorDependencies } from './supervisor.ts';
 
 /** A shell's exit statuses for a command that is missing and for one that is not executable (POSIX, 2.8.2). */
 const NOT_FOUND = 127;
@@ -31,9 +31,9 @@ export interface NativeProcess extends LaunchedProcess {
 }
 
 export function nativeDriver(
-  launcher: NativeLauncher,
+  launcher: LauncherClient,
   spares: SpareDirectories,
-  dependencies: Omit<CareDependencies, 'kill'>,
+  dependencies: Omit<SupervisorDependencies, 'kill'>,
 ): Driver {
   return {
     capabilities: new Set(['copy-file', 'counts-file', 'direct-exec', 'terminate', 'warm']),
@@ -43,15 +43,15 @@ export function nativeDriver(
 
 /** A failure leaves nothing running. Throws if the cgroup cannot be created. */
 async function startNatively(
-  launcher: NativeLauncher,
+  launcher: LauncherClient,
   spares: SpareDirectories,
   prepared: ProcessSpec,
-  dependencies: CareDependencies,
+  dependencies: SupervisorDependencies,
 ): Promise<Outcome<NativeProcess, LaunchFailure>> {
   const { order, directory, environment, access } = prepared;
   const { isolator, kill, clock } = dependencies;
   const preparedAtMs = clock.nowMs();
-  const isolated = await isolator.order(order.user, order.cpus, directory, prepared.program, {
+  const isolated = await isolator.launcherSpec(order.user, order.cpus, directory, prepared.program, {
     ...access,
     isResident: order.resident !== undefined,
   });
@@ -67,13 +67,13 @@ async function startNatively(
     outputLimitBytes: order.outputLimitBytes,
     file: prepared.file,
     isRemoved: prepared.mayRemove,
-    groupFile: group?.entrance ?? null,
+    groupFile: group?.procsFile ?? null,
     isHeld: order.enter != null,
     isWarm: prepared.isWarm,
     countsFile: order.instrument == null ? null : countsFileOf(directory),
     ...(order.resident && { onPipes: order.resident.connect }),
   });
-  const ready = started.ok ? await readyOf(started.value, order, kill) : notStarted(started.error);
+  const ready = started.ok ? await waitForStart(started.value, order, kill) : notStarted(started.error);
   if (!started.ok || !ready.ok) {
     spare?.release();
     await group?.remove();
@@ -87,14 +87,14 @@ async function startNatively(
   const terminate = (): boolean => {
     if (!state.isRunning) return false;
     state.terminated = true;
-    care.priority.hurry();
+    supervisor.priority.markStopping();
     program.terminate();
     return true;
   };
   const standby = { isIdle: prepared.isWarm };
   const isIdle = (): boolean => standby.isIdle;
-  const care = new ProcessSupervisor({ ...prepared, pid, group, isIdle }, dependencies);
-  const ended = attend(program, care, directory, state).finally(spare?.release);
+  const supervisor = new ProcessSupervisor({ ...prepared, pid, group, isIdle }, dependencies);
+  const ended = supervise(program, supervisor, directory, state).finally(spare?.release);
   const output: LaunchedProcess['output'] = (stream, offset) => program[stream].from(offset);
   const { cpus } = isolated;
   return succeed({
@@ -106,7 +106,7 @@ async function startNatively(
     startedAtMs,
     isolation,
     output,
-    priority: care.priority,
+    priority: supervisor.priority,
     terminate,
     ended,
   });
@@ -116,9 +116,9 @@ async function startNatively(
  * Resolves with the pid once the program is in its partition and has started. A failed exec also counts as a start,
  * because it is reported like any other exit.
  */
-async function readyOf(
+async function waitForStart(
   program: NativeProgram,
-  order: LaunchOrder,
+  order: LaunchSpec,
   kill: AbortSignal,
 ): Promise<Outcome<number, LaunchFailure>> {
   const end = () => program.kill();
@@ -157,7 +157,7 @@ export async function enterPartition(
   }
 }
 
-const WHAT: Readonly<Record<Exclude<Refusal['step'], 'killed'>, string>> = {
+const STEP_FAILURES: Readonly<Record<Exclude<StartFailure['step'], 'killed'>, string>> = {
   directory: 'its directory could not be filled',
   fork: 'fork failed',
   group: 'it could not be put into its cgroup',
@@ -169,24 +169,24 @@ const WHAT: Readonly<Record<Exclude<Refusal['step'], 'killed'>, string>> = {
   exec: 'it could not be executed',
 };
 
-function explain(refusal: Refusal): LaunchFailure {
+function explain(refusal: StartFailure): LaunchFailure {
   const { step, errno } = refusal;
   if (step === 'killed') return KILLED;
   const code = step === 'directory' && NO_SPACE.includes(errno) ? 'NO_ROOM' : 'NOT_STARTED';
-  return { code, message: `the program could not be started: ${whyRefused(refusal)}` };
+  return { code, message: `the program could not be started: ${describeStartFailure(refusal)}` };
 }
 
 /** Describes a failed start as a clause in which "it" is the program. */
-export function whyRefused({ step, errno, path }: Refusal): string {
+export function describeStartFailure({ step, errno, path }: StartFailure): string {
   if (step === 'killed') return 'it was killed';
   const reason = errno === 0 ? 'a process of the node was killed' : getSystemErrorMessage(-errno);
-  return `${WHAT[step]} (${path === undefined ? '' : `${path}: `}${reason})`;
+  return `${STEP_FAILURES[step]} (${path === undefined ? '' : `${path}: `}${reason})`;
 }
 
 /** Supervises the program from its start until it is cleaned up. */
-async function attend(
+async function supervise(
   program: NativeProgram,
-  care: ProcessSupervisor,
+  supervisor: ProcessSupervisor,
   directory: string,
   state: { isRunning: boolean; readonly terminated: boolean },
 ): Promise<ProcessEnd | null> {
@@ -195,18 +195,18 @@ async function attend(
     killed = true;
     program.kill();
   };
-  care.kills.addEventListener('abort', end, { once: true });
-  if (care.kills.aborted) end();
+  supervisor.kills.addEventListener('abort', end, { once: true });
+  if (supervisor.kills.aborted) end();
   const begun = await program.begun;
-  const ending = begun.ok ? await program.ended : unexecuted(begun.error);
-  care.kills.removeEventListener('abort', end);
+  const ending = begun.ok ? await program.ended : failedExec(begun.error);
+  supervisor.kills.removeEventListener('abort', end);
   state.isRunning = false;
   const { terminated } = state;
-  const isNoExec = !begun.ok && (await liesNoExec(directory));
-  if (ending?.isContained !== true) await care.sweep(null);
-  const { outOfMemoryAtBytes, overDisk } = care;
+  const isNoExec = !begun.ok && (await isOnNoExecMount(directory));
+  if (ending?.isContained !== true) await supervisor.sweep(null);
+  const { outOfMemoryAtBytes, overDisk } = supervisor;
   const wasStopped = killed || terminated || ending === null;
-  const isRemoved = await care.end({ isRemoved: ending?.isRemoved === true, wasStopped });
+  const isRemoved = await supervisor.end({ isRemoved: ending?.isRemoved === true, wasStopped });
   if (ending === null) return null;
   const { exitStatus, executionTimeNs, usage, isTruncated, isContained } = ending;
   const captured = (stream: 'stdout' | 'stderr') => ({
@@ -225,7 +225,7 @@ async function attend(
 }
 
 /** The exit of a program whose file, or the interpreter in whose `#!` line, could not be executed. */
-function unexecuted({ errno }: Refusal): Ending {
+function failedExec({ errno }: StartFailure): ProgramExit {
   const usage = { userNs: 0, systemNs: 0, minorFaults: 0, peakMemoryBytes: 0 };
   const exitStatus = errno === constants.errno.ENOENT ? NOT_FOUND : NOT_EXECUTABLE;
   const isTruncated = { stdout: false, stderr: false };

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import pMap from 'p-map';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { NativeLauncher } from '../../launcher/native-launcher.ts';
+import type { LauncherClient } from '../../launcher/launcher-client.ts';
 import { Mutex } from '../../lib/mutex.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
 import { type TtlCache, ttlCache } from '../../lib/ttl-cache.ts';
@@ -16,7 +16,7 @@ import type { ProcessListener, ResidentProcess } from '../handlers/process-port.
 import { readAccounts } from '../isolation/accounts.ts';
 import { openIsolation } from '../isolation/open-isolation.ts';
 import { recoverClaims } from '../isolation/run-users.ts';
-import { type IsolationOptions, type LentUser, PLAIN } from '../isolation/types.ts';
+import { type IsolationOptions, PLAIN, type UidLease } from '../isolation/types.ts';
 import { CLAIMS_DIRECTORY, UidClaims } from '../isolation/uid-claims.ts';
 import { userSweep } from '../isolation/user-sweep.ts';
 import type { DiskWatch } from '../quota/disk-watch.ts';
@@ -33,7 +33,7 @@ import {
   type Executor,
   type LaunchedProcess,
   type LaunchFailure,
-  type LaunchOrder,
+  type LaunchSpec,
   usesBundle,
 } from './executor.ts';
 import { type NativeProcess, nativeDriver } from './native-driver.ts';
@@ -65,7 +65,7 @@ export interface ProcessExecutorOptions {
 
 export interface ProcessExecutorDependencies {
   /** The native launcher. @default null: the daemon spawns programs itself */
-  readonly native?: NativeLauncher | null;
+  readonly native?: LauncherClient | null;
   /** Enforces the disk limits of runs. @default null: disk use is not watched */
   readonly disk?: DiskWatch | null;
   /** Why the disk is too full for large writes, or null if it has space. @default always null */
@@ -78,9 +78,9 @@ export interface ProcessExecutorDependencies {
   readonly logger: Logger;
 }
 
-const SWEEPS_AT_A_TIME = 4;
+const SWEEP_CONCURRENCY = 4;
 /** How long the result of a search path lookup is cached. */
-const FOUND_MS = 1000;
+const LOOKUP_TTL_MS = 1000;
 
 /** The services that exist once `start` has finished. */
 interface Ready extends WorkspaceServices {
@@ -97,7 +97,7 @@ export class ProcessExecutor implements Executor {
   readonly #loopDelay: LoopDelay;
   readonly #leftovers: CleanupRetry;
   /** Caches search path lookups by name. */
-  readonly #found: TtlCache<Promise<Outcome<string, CommandFailure>>>;
+  readonly #lookups: TtlCache<Promise<Outcome<string, CommandFailure>>>;
   /** Null without the native launcher, which the warm pool needs. */
   readonly #warm: WarmPool | null = null;
   #warmed = 0;
@@ -112,17 +112,21 @@ export class ProcessExecutor implements Executor {
     this.#pipes = new PipePool(join(options.directory, '.pipes'));
     this.#loopDelay = new LoopDelay(dependencies.clock);
     this.#leftovers = new CleanupRetry(dependencies);
-    this.#found = ttlCache(FOUND_MS, dependencies.clock);
+    this.#lookups = ttlCache(LOOKUP_TTL_MS, dependencies.clock);
     if (dependencies.native == null) return;
     const start = this.#warmUp.bind(this);
     this.#warm = new WarmPool({}, { ...dependencies, start, variablesOf, readMemoryBytes });
   }
 
   /** A health warning about run directories that cannot be removed or programs that cannot start, or null. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     const { isolator = null } = this.#ready ?? {};
-    const troubles = [this.#leftovers.trouble, isolator?.trouble, isolator?.launcher?.trouble];
-    return troubles.filter((trouble) => trouble != null).join('; ') || null;
+    const warnings = [
+      this.#leftovers.healthWarning,
+      isolator?.healthWarning,
+      isolator?.launcher?.healthWarning,
+    ];
+    return warnings.filter((healthWarning) => healthWarning != null).join('; ') || null;
   }
 
   /** The number of cold starts and of warm starts. */
@@ -141,8 +145,8 @@ export class ProcessExecutor implements Executor {
   }
 
   /** See `Isolator`. Before `start` the answer is unknown, so this assumes the unsafe case. */
-  get speaksAsDaemon(): boolean {
-    return this.#ready?.isolator.speaksAsDaemon ?? true;
+  get connectsAsDaemon(): boolean {
+    return this.#ready?.isolator.connectsAsDaemon ?? true;
   }
 
   get sandboxed(): boolean {
@@ -174,12 +178,12 @@ export class ProcessExecutor implements Executor {
     const isolator = await openIsolation(isolation, { ...place, claimsDirectory }, { clock, logger, native });
     await isolator.recoverUsers();
     const [shell] = await Promise.all([findLatchShell(searchPath), this.#pipes.start()]);
-    const care = { isolator, disk: this.#deps.disk ?? null, clock, logger };
+    const supervisorDeps = { isolator, disk: this.#deps.disk ?? null, clock, logger };
     const spares = new SpareDirectories(isolator.root, clock);
     const driver =
       isolator.launcher === null
-        ? spawnDriver({ ...care, pipes: this.#pipes, shell })
-        : nativeDriver(isolator.launcher, spares, care);
+        ? spawnDriver({ ...supervisorDeps, pipes: this.#pipes, shell })
+        : nativeDriver(isolator.launcher, spares, supervisorDeps);
     this.#ready = {
       ...{ isolator, driver, spares, searchPath, clock, logger },
       capabilities: driver.capabilities,
@@ -190,7 +194,8 @@ export class ProcessExecutor implements Executor {
       unpacking: new Mutex(),
       shortage: this.#deps.shortage ?? (() => null),
       functions: this.#deps.functions ?? noFunctions,
-      findProgram: (name) => this.#found.memo(name, { context: () => resolveProgram(name, searchPath, '/') }),
+      findProgram: (name) =>
+        this.#lookups.memo(name, { context: () => resolveProgram(name, searchPath, '/') }),
     };
     for (const note of isolator.notes) logger.warn({}, note);
     logger.info({ isolation: isolator.describe(null) }, 'programs are isolated');
@@ -235,26 +240,28 @@ export class ProcessExecutor implements Executor {
     return this.#loopDelay.readMs();
   }
 
-  async lendUser(runId: string, attempt: number): Promise<Outcome<LentUser, string>> {
-    const lent = await this.#lendUser(runId, attempt);
-    if (lent.ok || this.#warm === null) return lent;
+  async allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, string>> {
+    const allocated = await this.#allocateUser(runId, attempt);
+    if (allocated.ok || this.#warm === null) return allocated;
     // A run takes precedence over idle pre-warmed processes, so free their users.
-    await this.#warm.yieldAll();
-    return this.#lendUser(runId, attempt);
+    await this.#warm.evictIdle();
+    return this.#allocateUser(runId, attempt);
   }
 
-  async #lendUser(runId: string, attempt: number): Promise<Outcome<LentUser, string>> {
+  async #allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, string>> {
     if (this.#ready === null) throw new Error('the launcher was not started');
     const { isolator } = this.#ready;
     try {
-      const lent = await isolator.lendUser(workDirectoryOf(isolator.root, runId, attempt));
-      return lent === null ? fail('all users of --run-uids are in use on this node') : succeed(lent);
+      const allocated = await isolator.allocateUser(workDirectoryOf(isolator.root, runId, attempt));
+      return allocated === null
+        ? fail('all users of --run-uids are in use on this node')
+        : succeed(allocated);
     } catch (error) {
       return fail(`no user id is available: ${error instanceof Error ? error.message : String(error)}`);
     }
   }
 
-  async launch(order: LaunchOrder, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
+  async launch(order: LaunchSpec, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
     const pool = mayBeWarm(order) && this.#ready?.capabilities.has('warm') ? this.#warm : null;
     const launched = (await pool?.launch(order, kill)) ?? (await this.#launch(order, kill));
     if (!launched.ok) return launched;
@@ -264,7 +271,7 @@ export class ProcessExecutor implements Executor {
   }
 
   launchResident(
-    order: LaunchOrder,
+    order: LaunchSpec,
     listener: ProcessListener,
     kill: AbortSignal,
   ): Promise<Outcome<ResidentProcess, LaunchFailure>> {
@@ -273,10 +280,10 @@ export class ProcessExecutor implements Executor {
   }
 
   /** Starts a pre-warmed process for runs like this one. Null if that is not possible. */
-  async #warmUp(order: LaunchOrder, end: AbortSignal): Promise<NativeProcess | null> {
+  async #warmUp(order: LaunchSpec, end: AbortSignal): Promise<NativeProcess | null> {
     this.#warmed += 1;
     const runId = `warm${this.#warmed}`;
-    const user = await this.#lendUser(runId, 1);
+    const user = await this.#allocateUser(runId, 1);
     if (!user.ok) return null;
     const own = { runId, attempt: 1, user: user.value, inputSize: 0, parameters: null, enter: null };
     const { traceparent: _, ...untraced } = order;
@@ -288,7 +295,7 @@ export class ProcessExecutor implements Executor {
   }
 
   async #launch(
-    order: LaunchOrder,
+    order: LaunchSpec,
     kill: AbortSignal,
     isWarm = false,
   ): Promise<Outcome<LaunchedProcess | NativeProcess, LaunchFailure>> {
@@ -318,10 +325,10 @@ export class ProcessExecutor implements Executor {
         logger.info({ runId, attempt }, 'cleaned up a run left by a crash');
         await killAttempt(marks, this.#deps);
       },
-      { concurrency: SWEEPS_AT_A_TIME },
+      { concurrency: SWEEP_CONCURRENCY },
     );
     await pMap(left, ({ directory: each }) => this.#leftovers.remove(each), {
-      concurrency: SWEEPS_AT_A_TIME,
+      concurrency: SWEEP_CONCURRENCY,
     });
     await clearSecrets(root);
     return left.length;
@@ -329,7 +336,7 @@ export class ProcessExecutor implements Executor {
 }
 
 /** A pre-warmed process already has its sandbox, files and arguments, so it only serves runs that change none. */
-function mayBeWarm(order: LaunchOrder): boolean {
+function mayBeWarm(order: LaunchSpec): boolean {
   const { warm = 0, instrument, secrets, args, network, inputs = [], outputs = [], graceMs = 0 } = order;
   if (warm === 0 || instrument != null || usesBundle(order)) return false;
   const nodeOptions = order.environment?.find(({ name }) => name === 'NODE_OPTIONS')?.value ?? '';

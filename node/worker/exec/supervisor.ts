@@ -15,7 +15,7 @@ export interface SupervisedProgram extends ProcessSpec {
   readonly isIdle?: () => boolean;
 }
 
-export interface CareDependencies {
+export interface SupervisorDependencies {
   readonly isolator: Isolator;
   readonly kill: AbortSignal;
   /** Null if disk use is not watched. */
@@ -29,14 +29,14 @@ export class ProcessSupervisor {
   readonly kills: AbortSignal;
   readonly priority: ManagedProcess;
   readonly #program: SupervisedProgram;
-  readonly #deps: CareDependencies;
+  readonly #deps: SupervisorDependencies;
   readonly #unwatch: (() => void) | undefined;
   readonly #unwatchMemory: (() => void) | undefined;
   readonly #memoryLimitBytes: number | null;
   #isOverMemory = false;
   #overDisk: string | null = null;
 
-  constructor(program: SupervisedProgram, dependencies: CareDependencies) {
+  constructor(program: SupervisedProgram, dependencies: SupervisorDependencies) {
     this.#program = program;
     this.#deps = dependencies;
     const { order, directory, bytes, allowance, pid, group } = program;
@@ -52,8 +52,8 @@ export class ProcessSupervisor {
     order.resident?.attach(group);
     const full = new AbortController();
     this.kills = AbortSignal.any([kill, full.signal]);
-    this.kills.addEventListener('abort', () => this.priority.hurry(), { once: true });
-    if (this.kills.aborted) this.priority.hurry();
+    this.kills.addEventListener('abort', () => this.priority.markStopping(), { once: true });
+    if (this.kills.aborted) this.priority.markStopping();
     const uid = order.user.own ? order.user.user.uid : null;
     this.#memoryLimitBytes = isolator.memoryLimitBytes(order.memoryBytes);
     if (group === null && this.#memoryLimitBytes !== null) {

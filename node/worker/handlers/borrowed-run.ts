@@ -14,7 +14,7 @@ import {
   KILLED,
   type LaunchedProcess,
   type LaunchFailure,
-  type LaunchOrder,
+  type LaunchSpec,
   notStarted,
   type ProcessEnd,
 } from '../exec/executor.ts';
@@ -26,7 +26,7 @@ import { type ProcessPool, scalingOf } from './process-pool.ts';
 import type { ResidentProcess } from './process-port.ts';
 import { RunOutput } from './run-output.ts';
 
-type RunOrder = Omit<LaunchOrder, 'user'>;
+type RunOrder = Omit<LaunchSpec, 'user'>;
 type Ending = HandlerResponse | 'queued' | 'unread' | 'read';
 type Verdict = Omit<ProcessEnd, 'stdout' | 'stderr' | 'executionTimeNs' | 'usage'>;
 

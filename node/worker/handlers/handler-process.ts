@@ -3,7 +3,7 @@ import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.t
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import { type Executor, type LaunchFailure, notStarted, type ProcessEnd } from '../exec/executor.ts';
-import type { LentUser } from '../isolation/types.ts';
+import type { UidLease } from '../isolation/types.ts';
 import { messageOf } from '../workspace/step.ts';
 import { explainAbort, type Fault } from './faults.ts';
 import type { PipeReference, ResidentProcess } from './process-port.ts';
@@ -60,8 +60,8 @@ export interface Activity {
   readonly calls: number;
 }
 
-interface ProcessDependencies extends Pick<Executor, 'lendUser'> {
-  readonly launcher: Pick<Executor, 'launchResident'>;
+interface ProcessDependencies extends Pick<Executor, 'allocateUser'> {
+  readonly executor: Pick<Executor, 'launchResident'>;
   readonly onReady: (process: HandlerProcess) => void;
   readonly clock: Clock;
 }
@@ -71,7 +71,7 @@ export class HandlerProcess {
   readonly cpus: readonly number[];
   readonly createdAtMs: number;
   readonly session: Session;
-  readonly user: Promise<Outcome<LentUser, string>>;
+  readonly user: Promise<Outcome<UidLease, string>>;
   readonly started: Promise<Outcome<ResidentProcess, LaunchFailure>>;
   /** Resolves when the process has ended and its user id has been released. */
   readonly gone: Promise<void>;
@@ -112,7 +112,7 @@ export class HandlerProcess {
       onFault: (fault) => this.kill(fault),
       onOutput: (stream, bytes) => this.#owner?.onOutput(this, stream, bytes),
     });
-    this.user = dependencies.lendUser(order.runId, order.attempt);
+    this.user = dependencies.allocateUser(order.runId, order.attempt);
     this.started = this.#start(placement, dependencies);
     this.gone = this.#supervise();
   }
@@ -306,13 +306,13 @@ export class HandlerProcess {
 
   async #start(
     placement: Placement,
-    { launcher }: ProcessDependencies,
+    { executor }: ProcessDependencies,
   ): Promise<Outcome<ResidentProcess, LaunchFailure>> {
     const user = await this.user;
     if (!user.ok) return notStarted(user.error);
     const order = { ...this.order, ...placement, user: user.value, filePath: null, outputLimitBytes: 0 };
     return (
-      launcher.launchResident?.(order, this.session, this.#kill.signal) ??
+      executor.launchResident?.(order, this.session, this.#kill.signal) ??
       notStarted('this node cannot start resident processes')
     );
   }

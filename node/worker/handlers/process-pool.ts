@@ -5,7 +5,7 @@ import { DEFAULT_SCALING, type Scaling } from '../../../protocols/schema/functio
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Cancel, Clock, Random } from '../../lib/ports.ts';
 import type { Executor } from '../exec/executor.ts';
-import type { LentUser } from '../isolation/types.ts';
+import type { UidLease } from '../isolation/types.ts';
 import { EVICTED } from './faults.ts';
 import { HandlerProcess, type Placement } from './handler-process.ts';
 import { UseMeter } from './use-meter.ts';
@@ -24,7 +24,7 @@ const OVERHEAD_BYTES = 2 * 1024 ** 2;
 export const NO_MEMORY = 'the node has too little free memory for another handler process';
 
 interface PoolDependencies {
-  readonly launcher: Pick<Executor, 'lendUser' | 'launchResident' | 'readMemory' | 'readLoopDelayMs'>;
+  readonly executor: Pick<Executor, 'allocateUser' | 'launchResident' | 'readMemory' | 'readLoopDelayMs'>;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -105,7 +105,7 @@ export class ProcessPool {
    * memory is short, this evicts unused processes of other functions, so that a later try may succeed.
    */
   makeRoom(order: Where): boolean {
-    const memory = this.#deps.launcher.readMemory?.();
+    const memory = this.#deps.executor.readMemory?.();
     if (memory === undefined) return true;
     const own = this.#families.get(keyOf(order));
     const isFirst = !own?.processes.keys().some(({ takesWork }) => takesWork);
@@ -129,20 +129,20 @@ export class ProcessPool {
 
   /** Without enough memory, the process gets no user id and ends at once. */
   start(order: Dispatch, placement: Placement): HandlerProcess {
-    const { launcher, clock, random } = this.#deps;
+    const { executor, clock, random } = this.#deps;
     const { taskId, domain } = order;
     const hasRoom = this.makeRoom(order);
     const own = { ...order, runId: `resident${random.id().slice(-16)}`, attempt: 1, parameters: null };
     const key = keyOf(order);
     const family = this.#families.get(key) ?? {
       ...{ taskId, domain, cpus: placement.cpus.length, concurrency: scalingOf(order).concurrency },
-      meter: new UseMeter(() => launcher.readLoopDelayMs?.() ?? 0),
+      meter: new UseMeter(() => executor.readLoopDelayMs?.() ?? 0),
       processes: new Map(),
     };
     const process = new HandlerProcess(own, placement, {
-      launcher,
+      executor,
       clock,
-      lendUser: async (...name) => (hasRoom ? this.lendUser(...name) : fail(NO_MEMORY)),
+      allocateUser: async (...name) => (hasRoom ? this.allocateUser(...name) : fail(NO_MEMORY)),
       onReady: (ready) => family.meter.add(ready, clock.monotonicMs()),
     });
     family.processes.set(process, { secrets: secretsOf(own), settings: settingsOf(own) });
@@ -160,9 +160,9 @@ export class ProcessPool {
   }
 
   /** Evicts unused processes until a user id is free. */
-  async lendUser(runId: string, attempt: number): Promise<Outcome<LentUser, string>> {
+  async allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, string>> {
     for (;;) {
-      const allocated = await this.#deps.launcher.lendUser(runId, attempt);
+      const allocated = await this.#deps.executor.allocateUser(runId, attempt);
       if (allocated.ok) return allocated;
       // A process that is still starting may be waiting here too.
       const holders = this.#all().filter((each) => each.startupMs !== null || each.end !== null);
@@ -208,7 +208,7 @@ export class ProcessPool {
   }
 
   #excessBytes(unused: readonly HandlerProcess[]): number {
-    const memory = this.#deps.launcher.readMemory?.();
+    const memory = this.#deps.executor.readMemory?.();
     if (memory === undefined) return 0;
     const unusedBytes = unused.reduce((sum, process) => sum + this.#memoryOf(process), 0);
     return Math.max(

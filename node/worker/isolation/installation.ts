@@ -17,7 +17,7 @@ export function isSystemPath(path: string): boolean {
   return SYSTEM.some((directory) => isInside(path, directory));
 }
 
-export interface PrivatePlaces {
+export interface PrivatePaths {
   readonly homes: readonly string[];
   /** Paths that no program may see: the data directory and the run directories. */
   readonly hidden: readonly string[];
@@ -27,7 +27,7 @@ export interface PrivatePlaces {
  * Returns the directories to expose for programs in `directory`, which is absolute and has no symbolic links. Empty
  * for a system directory, or if exposing it would reveal private files.
  */
-export function installationOf(directory: string, places: PrivatePlaces): string[] {
+export function installationOf(directory: string, places: PrivatePaths): string[] {
   if (isSystemPath(directory)) return [];
   const prefix = dirname(directory);
   const name = basename(directory);
@@ -42,7 +42,7 @@ export function installationOf(directory: string, places: PrivatePlaces): string
   return isPrivate(directory, places) ? [] : [directory];
 }
 
-function isPrivate(directory: string, { homes, hidden }: PrivatePlaces): boolean {
+function isPrivate(directory: string, { homes, hidden }: PrivatePaths): boolean {
   if (directory === '/' || (dirname(directory) === '/' && directory !== '/opt')) return true;
   // Any directory in /home is private, even if /etc/passwd does not list it.
   if (dirname(directory) === '/home') return true;
@@ -50,6 +50,6 @@ function isPrivate(directory: string, { homes, hidden }: PrivatePlaces): boolean
   return hidden.some((place) => isInside(place, directory) || isInside(directory, place));
 }
 
-function isDotDirectoryOfHome(directory: string, { homes }: PrivatePlaces): boolean {
+function isDotDirectoryOfHome(directory: string, { homes }: PrivatePaths): boolean {
   return homes.includes(dirname(directory)) && basename(directory).startsWith('.');
 }

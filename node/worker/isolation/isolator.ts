@@ -7,8 +7,8 @@ import { mkdir } from 'node:fs/promises';
 import { relative } from 'node:path';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
 import type { Isolation } from '../../../protocols/schema/run.ts';
-import type { ProgramOrder } from '../../launcher/frames.ts';
-import type { NativeLauncher } from '../../launcher/native-launcher.ts';
+import type { ProgramSpec } from '../../launcher/frames.ts';
+import type { LauncherClient } from '../../launcher/launcher-client.ts';
 import { orNull } from '../../lib/or-null.ts';
 import type { Clock } from '../../lib/ports.ts';
 import { shareCalls } from '../../lib/shared-calls.ts';
@@ -27,13 +27,13 @@ import type { RunCgroup } from './run-cgroup.ts';
 import type { Identity } from './run-user.ts';
 import type { RunUsers } from './run-users.ts';
 import type { Sandbox, SandboxView } from './sandbox.ts';
-import type { IsolationOptions, LentUser, RunAccess, RunUser } from './types.ts';
+import type { IsolationOptions, RunAccess, RunUser, UidLease } from './types.ts';
 import { UNLIMITED } from './types.ts';
 import { formatUidRange } from './uid-range.ts';
 
 export interface IsolationParts {
   /** The native launcher. If it is null, a chain of util-linux tools isolates programs. */
-  readonly launcher: NativeLauncher | null;
+  readonly launcher: LauncherClient | null;
   readonly chain: ExecChain;
   readonly identity: Identity;
   readonly users: RunUsers;
@@ -83,7 +83,7 @@ export class Isolator implements AsyncDisposable {
   }
 
   /** Allocates a user for the run in this directory. Null if all users are in use. Throws on disk errors. */
-  lendUser(directory: string): Promise<LentUser | null> {
+  allocateUser(directory: string): Promise<UidLease | null> {
     return this.#parts.users.allocate(directory);
   }
 
@@ -93,7 +93,7 @@ export class Isolator implements AsyncDisposable {
   }
 
   /** A health warning about per-run users that cannot be cleaned up, or a CPU limit that is not enforced. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     const isUnenforced = this.#options.limits.cpus !== null && this.#parts.cgroups?.limitsCpu !== true;
     const unenforced =
       isUnenforced && '--cpu-limit is not enforced: run "fsched doctor" for the cause, or remove it';
@@ -101,7 +101,7 @@ export class Isolator implements AsyncDisposable {
   }
 
   /** The owner for the files of a run with this user, or null for the daemon's user. */
-  ownerOf({ user }: LentUser): RunUser | null {
+  ownerOf({ user }: UidLease): RunUser | null {
     return this.#changesUser ? user : null;
   }
 
@@ -129,7 +129,7 @@ export class Isolator implements AsyncDisposable {
   }
 
   /** Whether a run with this user and directory may start this program by its absolute path. */
-  allows(lease: LentUser, program: string, directory: string): boolean {
+  allows(lease: UidLease, program: string, directory: string): boolean {
     const { sandbox } = this.#parts;
     if (sandbox !== null) return sandbox.allows(program, directory);
     if (!this.#changesUser || isInside(program, directory)) return true;
@@ -140,20 +140,20 @@ export class Isolator implements AsyncDisposable {
     return this.launcher !== null || this.#parts.chain.taskset !== null;
   }
 
-  get launcher(): NativeLauncher | null {
+  get launcher(): LauncherClient | null {
     return this.#parts.launcher;
   }
 
   /** Builds the isolation part of the launcher's spec. The first word is the program's absolute path. */
-  async order(
-    lease: LentUser,
+  async launcherSpec(
+    lease: UidLease,
     cpus: readonly number[],
     directory: string,
     words: readonly [string, ...string[]],
     access: RunAccess = {},
   ): Promise<
     Pick<
-      ProgramOrder,
+      ProgramSpec,
       'words' | 'directory' | 'cwd' | 'entries' | 'user' | 'cpus' | 'limits' | 'view' | 'filter'
     >
   > {
@@ -175,7 +175,7 @@ export class Isolator implements AsyncDisposable {
 
   /** Builds the complete command line for a node without the launcher. The program must have an absolute path. */
   async wrap(
-    lease: LentUser,
+    lease: UidLease,
     cpus: readonly number[],
     directory: string,
     program: readonly [string, ...string[]],
@@ -240,7 +240,7 @@ export class Isolator implements AsyncDisposable {
   }
 
   /** Whether a program can connect to loopback services as the daemon's own user. */
-  get speaksAsDaemon(): boolean {
+  get connectsAsDaemon(): boolean {
     return !this.#changesUser && (this.#parts.sandbox === null || this.#options.sandboxNetwork);
   }
 
@@ -255,7 +255,7 @@ export class Isolator implements AsyncDisposable {
   }
 
   /** Describes the isolation of one run or, without a user, of runs in general. */
-  describe(lease: LentUser | null, access: RunAccess = {}): Omit<Isolation, 'pinned'> {
+  describe(lease: UidLease | null, access: RunAccess = {}): Omit<Isolation, 'pinned'> {
     const { identity, sandbox, cgroups, chain, launcher } = this.#parts;
     const { limits } = this.#options;
     const limited = Object.values(limits).some((limit) => limit !== null);
@@ -285,7 +285,7 @@ export class Isolator implements AsyncDisposable {
   }
 
   async #view(
-    lease: LentUser,
+    lease: UidLease,
     directory: string,
     program: string,
     access: RunAccess,
@@ -301,7 +301,7 @@ export class Isolator implements AsyncDisposable {
   }
 
   /** The arguments for `setpriv`. Empty if nothing needs to change. */
-  #privileges({ user }: LentUser): string[] {
+  #privileges({ user }: UidLease): string[] {
     // Bubblewrap already sets no_new_privs and dies with the daemon.
     if (!this.#changesUser)
       return this.#parts.sandbox === null ? ['--no-new-privs', '--pdeathsig', 'KILL', '--'] : [];
@@ -314,7 +314,7 @@ export class Isolator implements AsyncDisposable {
    * The per-process and per-user resource limits (getrlimit(2)), named as in prlimit(1). Cgroups enforce the others.
    * Core dumps are disabled, because they would contain the program's memory and fill the disk.
    */
-  async #limits(lease: LentUser, access: RunAccess): Promise<ReadonlyMap<string, number>> {
+  async #limits(lease: UidLease, access: RunAccess): Promise<ReadonlyMap<string, number>> {
     const { openFiles, processes, fileBytes } = this.#options.limits;
     const limits: [string, number | null][] = [
       ['core', 0],
@@ -335,7 +335,7 @@ export class Isolator implements AsyncDisposable {
    * Returns how many threads already count against the run's RLIMIT_NPROC. The kernel counts all threads of a user
    * within a user namespace. Null for root, to whom the limit does not apply.
    */
-  async #countTasks({ user: { uid }, own }: LentUser, { isResident }: RunAccess): Promise<number | null> {
+  async #countTasks({ user: { uid }, own }: UidLease, { isResident }: RunAccess): Promise<number | null> {
     if (uid === 0) return null;
     if (own) return 0;
     if (this.#parts.sandbox !== null && !this.#changesUser) return SANDBOX_TASKS;

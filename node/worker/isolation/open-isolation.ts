@@ -4,11 +4,11 @@ import { chmod, chown, lstat, mkdir, realpath, stat, writeFile } from 'node:fs/p
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { isFull } from '../../disk/space.ts';
-import type { NativeLauncher } from '../../launcher/native-launcher.ts';
+import type { LauncherClient } from '../../launcher/launcher-client.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
+import { isFull } from '../../os/disk-space.ts';
 import { resolveProgram } from '../command.ts';
-import { whyRefused } from '../exec/native-driver.ts';
+import { describeStartFailure } from '../exec/native-driver.ts';
 import { detectExecChain, succeeds } from '../exec/spawn/exec-chain.ts';
 import { removeTree } from '../workspace/remove-tree.ts';
 import { CgroupTree } from './cgroup-tree.ts';
@@ -20,7 +20,7 @@ import { oneUser, PerRunUsers, type RunUsers } from './run-users.ts';
 import { Sandbox } from './sandbox.ts';
 import { filterFor } from './seccomp/filter.ts';
 import { FilterFile } from './seccomp/filter-file.ts';
-import { IsolationError, type IsolationOptions, type LentUser, UNLIMITED } from './types.ts';
+import { IsolationError, type IsolationOptions, type UidLease, UNLIMITED } from './types.ts';
 import { formatUidRange } from './uid-range.ts';
 import { explainUserNamespaces } from './user-namespaces.ts';
 
@@ -49,7 +49,7 @@ export interface IsolationDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   /** The native launcher, which is preferred if it works. @default null */
-  readonly native?: NativeLauncher | null;
+  readonly native?: LauncherClient | null;
 }
 
 /** @throws IsolationError if the requested isolation is unavailable */
@@ -107,7 +107,7 @@ async function tryInGroup(isolator: Isolator, trial: Trial): Promise<Outcome<voi
   let group: RunCgroup | null = null;
   try {
     group = isolator.createGroup('probe');
-    return await probeIsolation(isolator, trial, group?.entrance);
+    return await probeIsolation(isolator, trial, group?.procsFile);
   } catch (error) {
     return fail(error instanceof Error ? error.message : String(error));
   } finally {
@@ -183,7 +183,7 @@ async function openPlain(trial: Trial): Promise<Isolator> {
 
 /** Creates an isolator whose sandbox is built by the launcher, or by bubblewrap as part of the exec chain. */
 async function sandboxedIsolator(
-  { launcher, program }: { readonly launcher: NativeLauncher | null; readonly program: string | null },
+  { launcher, program }: { readonly launcher: LauncherClient | null; readonly program: string | null },
   trial: Trial,
   root: string,
   filter: FilterFile | null,
@@ -257,11 +257,11 @@ async function probeIsolation(
     const environment = { PATH: searchPath };
     if (launcher !== null) {
       const tried = await launcher.probe(
-        await isolator.order(lease, [], directory, program),
+        await isolator.launcherSpec(lease, [], directory, program),
         environment,
         groupFile,
       );
-      return tried.ok ? tried : fail(tried.error && whyRefused(tried.error));
+      return tried.ok ? tried : fail(tried.error && describeStartFailure(tried.error));
     }
     const words = await isolator.wrap(lease, [], directory, program);
     const enter = groupFile === null ? [] : [shell.value, '-c', 'echo $$ > "$0" && exec "$@"', groupFile];
@@ -288,7 +288,7 @@ async function probeIsolation(
 }
 
 /** Tests with the last uid of a range, because that is the first to be missing in a container with few ids. */
-function probeUser(identity: Identity): LentUser {
+function probeUser(identity: Identity): UidLease {
   const release = async () => undefined;
   if (identity.kind !== 'own') return { user: identity.user, own: false, release };
   const { last } = identity.range;

@@ -37,7 +37,7 @@ export class RunCgroup {
   }
 
   /** The path of the file to which a pid is written to join the cgroup. */
-  get entrance(): string {
+  get procsFile(): string {
     return join(this.#directory, 'cgroup.procs');
   }
 

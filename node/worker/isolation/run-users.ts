@@ -6,14 +6,14 @@
 import pMap from 'p-map';
 import { backOff } from '../../lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
-import type { LentUser, RunUser } from './types.ts';
+import type { RunUser, UidLease } from './types.ts';
 import { type Orphan, UidClaims } from './uid-claims.ts';
 import { UidPool, type UidRange } from './uid-range.ts';
 import { type UserSweep, userSweep } from './user-sweep.ts';
 
 export interface RunUsers {
   /** Allocates a user for the run in `directory`. Null if all are in use. Throws on disk errors. */
-  allocate(directory: string): Promise<LentUser | null>;
+  allocate(directory: string): Promise<UidLease | null>;
   /** Cleans up after crashed daemons, including this node's previous process. Never rejects. */
   recover(): Promise<void>;
   /** A health warning for the operator, or null. */
@@ -103,7 +103,7 @@ export class PerRunUsers implements RunUsers {
     return `${what} can't be reused, such as ${first.uid}, because processes or files remain: the log says why, and the node retries`;
   }
 
-  async allocate(directory: string): Promise<LentUser | null> {
+  async allocate(directory: string): Promise<UidLease | null> {
     const found = await this.#allocate(directory);
     if (found !== null) return found;
     // Another daemon may have crashed while holding many uids, and a cleanup that failed earlier may succeed now.
@@ -137,7 +137,7 @@ export class PerRunUsers implements RunUsers {
     this.#schedule();
   }
 
-  async #allocate(directory: string): Promise<LentUser | null> {
+  async #allocate(directory: string): Promise<UidLease | null> {
     for (let left = this.#pool.size; left > 0; left--) {
       const uid = this.#pool.take();
       if (uid === null) break;

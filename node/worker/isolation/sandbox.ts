@@ -15,7 +15,7 @@ import { delimiter, dirname, isAbsolute, join, relative, resolve } from 'node:pa
 import type { View } from '../../launcher/frames.ts';
 import { orNull } from '../../lib/or-null.ts';
 import { SHOWN_SECRETS, showImage } from './image-view.ts';
-import { installationOf, isInside, isSystemPath, type PrivatePlaces } from './installation.ts';
+import { installationOf, isInside, isSystemPath, type PrivatePaths } from './installation.ts';
 import { ANYBODY, parentsOf, reach } from './reach.ts';
 import { FILTER_DESCRIPTOR } from './seccomp/filter.ts';
 import type { FilterFile } from './seccomp/filter-file.ts';
@@ -89,7 +89,7 @@ export class Sandbox {
   readonly #shown: readonly string[];
   /** The directories of the search path. Any program in them may be run. */
   readonly #programs: ReadonlySet<string>;
-  readonly #places: PrivatePlaces;
+  readonly #places: PrivatePaths;
 
   constructor(options: SandboxOptions) {
     this.program = options.program;
@@ -343,7 +343,7 @@ function makeParents(path: string): string[] {
 }
 
 /** Covers every directory of the search path, so that a script finds the same interpreters as the node. */
-function findInstallations(entries: readonly string[], places: PrivatePlaces): string[] {
+function findInstallations(entries: readonly string[], places: PrivatePaths): string[] {
   const found = new Set<string>();
   for (const entry of entries) {
     if (!exists(entry)) continue;

@@ -11,7 +11,7 @@ export interface RunUser {
 }
 
 /** The user of an attempt, held from before its directory is created until it is cleaned up. */
-export interface LentUser {
+export interface UidLease {
   readonly user: RunUser;
   /** Whether the user is exclusive, so that everything it owns belongs to this attempt. */
   readonly own: boolean;

@@ -12,9 +12,9 @@
  * anyway: a program may write in a way that is not counted, and the Raft log must not run out of space.
  */
 import { basename, dirname } from 'node:path';
-import type { DiskReserve } from '../../disk/reserve.ts';
-import { mebibytes, type ReadSpace } from '../../disk/space.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
+import type { DiskReserve } from '../../os/disk-reserve.ts';
+import { mebibytes, type ReadSpace } from '../../os/disk-space.ts';
 import { SHARED_DIRECTORIES } from '../isolation/shared-directories.ts';
 import { measureShared, type RunOwner } from './disk-usage.ts';
 import { type MeasuredRun, type RunUsage, RunUsageMeter } from './run-usage.ts';
@@ -39,7 +39,7 @@ export interface WatchedRun extends Omit<MeasuredRun, 'name'> {
 }
 
 export interface DiskWatchDependencies {
-  readonly reserve: Pick<DiskReserve, 'look' | 'room'>;
+  readonly reserve: Pick<DiskReserve, 'check' | 'room'>;
   readonly readSpace: ReadSpace;
   /** @default measures the runs on this machine */
   readonly measure?: RunUsageMeter['measure'];
@@ -182,7 +182,7 @@ export class DiskWatch {
     const root = dirname(first.run.directory);
     const [space] = await Promise.all([
       readSpace(root),
-      reserve.look(),
+      reserve.check(),
       this.#shared.poll(this.#runOwners()),
     ]);
     const now = {

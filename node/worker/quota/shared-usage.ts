@@ -2,8 +2,9 @@
  * Measures the files that unsandboxed runs store in world-writable directories. The cost depends on what other users
  * store there, so each directory is counted separately in the background, periodically and when its free space drops.
  */
-import type { DiskSpace, ReadSpace } from '../../disk/space.ts';
+
 import type { Clock } from '../../lib/ports.ts';
+import type { DiskSpace, ReadSpace } from '../../os/disk-space.ts';
 import { type Bounds, type Count, type DiskUsage, measureShared, type RunOwner } from './disk-usage.ts';
 
 export interface SharedUsageMeterOptions {

@@ -5,7 +5,7 @@
 import { totalmem } from 'node:os';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
-import type { LaunchedProcess, LaunchFailure, LaunchOrder } from '../exec/executor.ts';
+import type { LaunchedProcess, LaunchFailure, LaunchSpec } from '../exec/executor.ts';
 import { enterPartition, type NativeProcess } from '../exec/native-driver.ts';
 import { workOf } from '../isolation/priority/managed-process.ts';
 
@@ -20,9 +20,9 @@ export interface WarmPoolOptions {
 
 export interface WarmPoolDependencies {
   /** Starts a process for runs like this one, and kills it when `end` aborts. Null if that is not possible. */
-  readonly start: (order: LaunchOrder, end: AbortSignal) => Promise<NativeProcess | null>;
+  readonly start: (order: LaunchSpec, end: AbortSignal) => Promise<NativeProcess | null>;
   /** The environment variables that describe a run to its program. */
-  readonly variablesOf: (order: LaunchOrder) => Readonly<Record<string, string>>;
+  readonly variablesOf: (order: LaunchSpec) => Readonly<Record<string, string>>;
   /** The resident memory of a process. */
   readonly readMemoryBytes: (pid: number) => number;
   readonly clock: Clock;
@@ -70,7 +70,7 @@ export class WarmPool {
 
   /** Gives the run a pre-warmed process, or returns null if there is none for it. */
   async launch(
-    order: LaunchOrder,
+    order: LaunchSpec,
     kill: AbortSignal,
   ): Promise<Outcome<LaunchedProcess, LaunchFailure> | null> {
     const idle = this.#buckets.get(keyOf(order))?.ready.shift();
@@ -95,7 +95,7 @@ export class WarmPool {
   }
 
   /** Called after a launch. Starts processes until the task has as many as it requests. */
-  refill(order: LaunchOrder): void {
+  refill(order: LaunchSpec): void {
     const nowMs = this.#deps.clock.monotonicMs();
     const key = keyOf(order);
     const bucket = this.#buckets.get(key) ?? newBucket(order);
@@ -113,7 +113,7 @@ export class WarmPool {
   }
 
   /** Kills all idle processes, because a run needs their resources. */
-  async yieldAll(): Promise<void> {
+  async evictIdle(): Promise<void> {
     for (const bucket of this.#buckets.values()) {
       bucket.cooldownUntilMs = this.#deps.clock.monotonicMs() + COOLDOWN_MS;
       bucket.ready.splice(0);
@@ -131,7 +131,7 @@ export class WarmPool {
     await Promise.all(this.#ends.values());
   }
 
-  async #warmUp(order: LaunchOrder, bucket: Bucket): Promise<void> {
+  async #warmUp(order: LaunchSpec, bucket: Bucket): Promise<void> {
     const { start, readMemoryBytes, clock, logger } = this.#deps;
     const end = new AbortController();
     const exited = Promise.withResolvers<void>();
@@ -188,13 +188,13 @@ export class WarmPool {
   }
 }
 
-const newBucket = ({ taskId }: LaunchOrder): Bucket => ({
+const newBucket = ({ taskId }: LaunchSpec): Bucket => ({
   ...{ taskId, ready: [], warming: 0 },
   ...{ usedAtMs: LONG_AGO, cooldownUntilMs: LONG_AGO },
 });
 
 /** Runs with the same key differ only in their input. The task id suffices, because a task's file never changes. */
-const keyOf = ({ taskId, command, cpus, cpuLimit, memoryBytes }: LaunchOrder): string =>
+const keyOf = ({ taskId, command, cpus, cpuLimit, memoryBytes }: LaunchSpec): string =>
   JSON.stringify([taskId, command, cpus, cpuLimit, memoryBytes]);
 
 function remove<T>(list: T[], item: T): void {

@@ -4,13 +4,7 @@ import { join } from 'node:path';
 import { ENVIRONMENT_FILE } from '../../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { BundleLease, BundleSource } from '../../bundle/types.ts';
-import {
-  invalidRun,
-  type LaunchFailure,
-  type LaunchOrder,
-  notStarted,
-  usesBundle,
-} from '../exec/executor.ts';
+import { invalidRun, type LaunchFailure, type LaunchSpec, notStarted, usesBundle } from '../exec/executor.ts';
 import { type BundleKind, MOUNT_POINTS } from '../isolation/types.ts';
 import { showCode, withNodeModules } from './code-layout.ts';
 import { exempt, makeLink } from './directories.ts';
@@ -90,7 +84,7 @@ export const bundlesStep: StepFactory = (run, services) => {
 
 /** The environment for the platform of this node; null if the run needs none. */
 function chooseEnvironment(
-  order: LaunchOrder,
+  order: LaunchSpec,
   services: WorkspaceServices,
 ): Outcome<BundleSource | null, LaunchFailure> {
   const { deployment, build } = order;

@@ -4,9 +4,9 @@
  */
 import { lstat, mkdir, rename, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { isFull } from '../../disk/space.ts';
 import { backOff } from '../../lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
+import { isFull } from '../../os/disk-space.ts';
 import { removeTree } from './remove-tree.ts';
 import { countsFileOf } from './work-directory.ts';
 
@@ -34,7 +34,7 @@ export class CleanupRetry {
   }
 
   /** A health warning for the operator, or null if nothing is left over. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     const [first] = this.#pending.keys();
     if (first === undefined) return null;
     const count = this.#pending.size;

@@ -16,7 +16,7 @@ import { bridgeCommand } from '../../runtimes/provided/runtime.ts';
 import type { HandlerOptions, SandboxCommand } from '../../runtimes/types.ts';
 import { splitCommand } from '../command.ts';
 import type { Argv } from '../exec/driver.ts';
-import { invalidRun, type LaunchFailure, type LaunchOrder, notStarted } from '../exec/executor.ts';
+import { invalidRun, type LaunchFailure, type LaunchSpec, notStarted } from '../exec/executor.ts';
 import { SHOWN_PROGRAMS } from '../isolation/image-view.ts';
 import { ENV } from '../profilers/warm-calls.ts';
 import { type Plan, PREPARED, type StepFactory } from './step.ts';
@@ -57,7 +57,7 @@ export const imageStep: StepFactory = ({ order, cwd, kill }, { isolator, functio
   };
 };
 
-function findStart(order: LaunchOrder, variant: ImageVariant, root: string): Outcome<Argv, LaunchFailure> {
+function findStart(order: LaunchSpec, variant: ImageVariant, root: string): Outcome<Argv, LaunchFailure> {
   const { image, handler } = order.deployment ?? {};
   const isOwn = handler != null || (image !== undefined && order.command === commandOfImage(image));
   const command = isOwn ? succeed(undefined) : splitCommand(order.command);

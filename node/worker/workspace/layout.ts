@@ -8,7 +8,7 @@
  */
 import { basename, join } from 'node:path';
 import type { DirectoryEntry } from '../../launcher/frames.ts';
-import { type LaunchOrder, usesBundle } from '../exec/executor.ts';
+import { type LaunchSpec, usesBundle } from '../exec/executor.ts';
 import { accountsFor } from '../isolation/accounts.ts';
 import { makeDirectory, makeFile } from './directories.ts';
 import { PREPARED, type RunContext, type StepFactory, type WorkspaceServices } from './step.ts';
@@ -47,7 +47,7 @@ export const layoutStep: StepFactory = (run, services) => ({
  * The launcher fills the run directory much faster than the thread pool, but too late for steps that put files there.
  */
 export function isFilledByDriver(
-  { filePath, entry, inputs = [], outputs = [] }: LaunchOrder,
+  { filePath, entry, inputs = [], outputs = [] }: LaunchSpec,
   { capabilities, accounts }: WorkspaceServices,
 ): boolean {
   if (!capabilities.has('copy-file') || filePath === null || entry !== undefined) return false;

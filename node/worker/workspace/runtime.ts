@@ -4,13 +4,13 @@ import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { chooseInterpreter, requirementOf } from '../../lib/interpreter-choice.ts';
 import { LANGUAGES } from '../../runtimes/registry.ts';
 import type { Interpreter, SandboxCommand } from '../../runtimes/types.ts';
-import { type LaunchFailure, type LaunchOrder, notStarted } from '../exec/executor.ts';
+import { type LaunchFailure, type LaunchSpec, notStarted } from '../exec/executor.ts';
 import { reach } from '../isolation/reach.ts';
 import { type Plan, PREPARED, type Preparation, type RunContext, type WorkspaceServices } from './step.ts';
 
 /** The interpreter that the function needs; null if it needs none. */
 export function findInterpreter(
-  { deployment, build }: Pick<LaunchOrder, 'deployment' | 'build'>,
+  { deployment, build }: Pick<LaunchSpec, 'deployment' | 'build'>,
   { functions }: WorkspaceServices,
 ): Outcome<Interpreter | null, LaunchFailure> {
   const requirement = requirementOf(deployment) ?? (build && { runtime: build.runtime, versions: '' });

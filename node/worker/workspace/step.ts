@@ -13,7 +13,7 @@ import type { Clock, Logger } from '../../lib/ports.ts';
 import type { Installation } from '../../runtimes/types.ts';
 import type { CommandFailure } from '../command.ts';
 import type { Argv, Capability, ProcessSpec } from '../exec/driver.ts';
-import type { Collected, LaunchFailure, LaunchOrder } from '../exec/executor.ts';
+import type { Collected, LaunchFailure, LaunchSpec } from '../exec/executor.ts';
 import type { AccountFiles } from '../isolation/accounts.ts';
 import type { Isolator } from '../isolation/isolator.ts';
 import type { RunAccess } from '../isolation/types.ts';
@@ -59,7 +59,7 @@ export interface WorkspaceServices {
 }
 
 export interface RunRequest {
-  readonly order: LaunchOrder;
+  readonly order: LaunchSpec;
   readonly kill: AbortSignal;
   /** Whether the process is for the warm pool. */
   readonly isWarm: boolean;

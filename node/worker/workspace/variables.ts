@@ -2,7 +2,7 @@
 import { delimiter } from 'node:path';
 import { DEFAULT_SCALING } from '../../../protocols/schema/function.ts';
 import { variableOf } from '../../../protocols/schema/secret.ts';
-import { type LaunchOrder, notStarted } from '../exec/executor.ts';
+import { type LaunchSpec, notStarted } from '../exec/executor.ts';
 import { loginName } from '../isolation/accounts.ts';
 import { homeOf, temporaryDirectoryOf } from './layout.ts';
 import { PREPARED, type StepFactory, type Variables } from './step.ts';
@@ -73,12 +73,7 @@ function merge(ofRuntime: Variables, ofTask: Variables): Variables {
 }
 
 /** The run id and attempt mark the process for the reaper. The variables of a run arrive with its call. */
-const residentVariables = ({
-  runId,
-  attempt,
-  taskId,
-  scaling = DEFAULT_SCALING,
-}: LaunchOrder): Variables => ({
+const residentVariables = ({ runId, attempt, taskId, scaling = DEFAULT_SCALING }: LaunchSpec): Variables => ({
   FSCHED_RUN_ID: runId,
   FSCHED_ATTEMPT: String(attempt),
   FSCHED_TASK_ID: taskId,
@@ -93,7 +88,7 @@ export function variablesOf({
   inputSize,
   parameters,
   traceparent,
-}: Omit<LaunchOrder, 'user'>): Record<string, string> {
+}: Omit<LaunchSpec, 'user'>): Record<string, string> {
   return {
     // OpenTelemetry's convention for passing the trace context to a child process.
     ...(traceparent !== undefined && { TRACEPARENT: traceparent }),

@@ -19,8 +19,8 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
+import { memberOf, noticeOf, profileOf, specOf } from '../../builders/entities.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
-import { memberOf, noticeOf, profileOf, specOf } from '../../builders/nouns.ts';
 import type { EventClock } from '../../simulation/at-scale/event-clock.ts';
 import { type Prng, prng } from '../../simulation/prng.ts';
 import { emptySecretService } from '../../support/empty-secret-service.ts';
@@ -94,7 +94,7 @@ export async function startCluster(
   const common = { self: NODE, stateStore, statusCache, clock, logger, propose, call, term: () => 1 };
   const dispatcher = new Dispatcher({
     ...common,
-    vault: emptySecretService,
+    secretService: emptySecretService,
     slowdowns: (...run) => planner.slowdowns(...run),
     memoryStallShare: (...run) => planner.expected(...run)?.waiting ?? 0,
     callCurve: (...block) => planner.callCurve(...block),

@@ -15,7 +15,7 @@ import {
   isGuarantee,
   processesOf,
 } from '../../../protocols/schema/instance.ts';
-import { specOf } from '../../builders/nouns.ts';
+import { specOf } from '../../builders/entities.ts';
 import { prng } from '../../simulation/prng.ts';
 import type { CalledFunction } from './call-scenarios.ts';
 import { NODE, NOISE, startCluster } from './cluster.ts';
@@ -91,7 +91,7 @@ export const fschedCalls: CallPolicyFactory = async (server, clock, { batch, fun
       void site.member.update(request).then(() => {
         for (const each of own)
           if (each.state === 'draining')
-            void master.answer(NODE, { type: 'instance-released', ...fenceOf(each) });
+            void master.handle(NODE, { type: 'instance-released', ...fenceOf(each) });
       });
     }
   };
@@ -115,7 +115,7 @@ export const fschedCalls: CallPolicyFactory = async (server, clock, { batch, fun
     const loads = [...hosted].flatMap(([taskId, { peaks }]) =>
       Math.max(...peaks) > 0 ? { taskId, concurrency: Math.max(...peaks), inputSize: 1 } : [],
     );
-    void master.answer(NODE, { type: 'instance-load', loads, usage: [], ...(uses && { uses }) });
+    void master.handle(NODE, { type: 'instance-load', loads, usage: [], ...(uses && { uses }) });
   };
   clock.every(TICK_MS, () => {
     report([...hosted.values()].flatMap(takeUses));

@@ -26,7 +26,7 @@ import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { isTerminal, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
 import { NO_LIMITS, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { encode } from '../../../protocols/wire/codec.ts';
-import { memberOf, resultOf, specOf } from '../../builders/nouns.ts';
+import { memberOf, resultOf, specOf } from '../../builders/entities.ts';
 import { emptySecretService } from '../../support/empty-secret-service.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import type { Prng } from '../prng.ts';
@@ -123,7 +123,7 @@ export class Cluster {
     };
     const dispatcher = new Dispatcher({
       ...common,
-      vault: emptySecretService,
+      secretService: emptySecretService,
       slowdowns: () => null,
       memoryStallShare: () => 0,
     });

@@ -17,7 +17,7 @@ import type { WayState } from '../../../node/llc/allocation/types.ts';
 import type { Dispatch, HeldAttempt } from '../../../protocols/schema/attempt.ts';
 import type { CapacityNotice, DomainCapacity } from '../../../protocols/schema/capacity.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
-import { domainOf, noticeOf, shareOf } from '../../builders/nouns.ts';
+import { domainOf, noticeOf, shareOf } from '../../builders/entities.ts';
 
 export const WAYS = 16;
 export const CPUS = 8;

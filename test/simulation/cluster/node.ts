@@ -22,7 +22,7 @@ import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
-import { noticeOf } from '../../builders/nouns.ts';
+import { noticeOf } from '../../builders/entities.ts';
 import { CurveFitHost } from '../../support/curve-fit-host.ts';
 import { type MemoryDisk, MemoryLogStore } from '../../support/memory-log-store.ts';
 import { NO_IMAGES } from '../../support/no-images.ts';
@@ -166,8 +166,8 @@ export class WholeNode implements Listener {
     });
     this.programs = new SimulatedPrograms(id, clock, random, () => world.onPoison(id));
     this.handlers = new SimulatedHandlers(clock, random, world.onCallStart);
-    const launcher = Object.assign(new FakeExecutor(), { launchResident: this.handlers.launch });
-    launcher.launch = this.programs.launch;
+    const executor = Object.assign(new FakeExecutor(), { launchResident: this.handlers.launch });
+    executor.launch = this.programs.launch;
     this.#worker = new Worker(
       {},
       {
@@ -175,7 +175,7 @@ export class WholeNode implements Listener {
         random: dice,
         logger,
         topology: TOPOLOGY,
-        launcher,
+        executor,
         shortage: () => null,
         instrument: () => fail('nothing is measured here'),
         partitions: new UnenforcedPartitions({ reason: 'simulated' }, { topology: TOPOLOGY }),

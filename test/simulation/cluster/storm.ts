@@ -7,7 +7,7 @@
 import { encodeCommand } from '../../../node/state/commands.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { isTerminal, MAX_ATTEMPTS, type Run } from '../../../protocols/schema/run.ts';
-import { memberOf, peerId } from '../../builders/nouns.ts';
+import { memberOf, peerId } from '../../builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { MemoryDisk } from '../../support/memory-log-store.ts';
 import { silentLogger } from '../../support/silent-logger.ts';

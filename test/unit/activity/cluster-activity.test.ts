@@ -13,7 +13,7 @@ import { ControlRequest, ControlResponse } from '../../../protocols/schema/messa
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { decode, encode } from '../../../protocols/wire/codec.ts';
-import { memberOf, peerId } from '../../builders/nouns.ts';
+import { memberOf, peerId } from '../../builders/entities.ts';
 import { assignment, spec, stateWithTask, TASK } from '../state/fixtures.ts';
 
 const SHARED: CallCache = { class: 'shared', ways: 10, mask: 0xffc0, enforcement: 'shared' };

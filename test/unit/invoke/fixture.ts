@@ -17,7 +17,7 @@ import { processesOf } from '../../../protocols/schema/instance.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { NO_LIMITS, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { dispatchOf } from '../../builders/nouns.ts';
+import { dispatchOf } from '../../builders/entities.ts';
 import { FakeResident } from '../../support/fake-resident.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
 import { NODE_A, NODE_B, notice, setUp } from '../master/runs/scheduling-fixture.ts';
@@ -120,7 +120,7 @@ export function cluster(tasks: Task[], { cpus = 2, ids = [NODE_A, NODE_B], level
 
   const topology = { domains: [{ id: 0, cpus: [...Array(cpus).keys()], ways: 16, wayBytes: 1 }] };
   const nodes: Invocations[] = ids.map((id) => {
-    const launcher = Object.assign(new FakeExecutor(), {
+    const executor = Object.assign(new FakeExecutor(), {
       launchResident: launchOn(id),
       readMemory: () => ({
         totalBytes: machine.memoryBytes,
@@ -129,12 +129,12 @@ export function cluster(tasks: Task[], { cpus = 2, ids = [NODE_A, NODE_B], level
     });
     const sites = new SiteSet({
       ...{ topology, clock, coRunners: new CoRunnerTracker(clock) },
-      pool: new ProcessPool({ launcher, clock, random }),
+      pool: new ProcessPool({ executor, clock, random }),
       partitions: new UnenforcedPartitions({ reason: 'test' }, { topology }),
     });
     sites.start();
     const call: Mesh['call'] = async (_to, request) =>
-      succeed(await master.answer(id, request as Parameters<typeof master.answer>[1]));
+      succeed(await master.handle(id, request as Parameters<typeof master.handle>[1]));
     return new Invocations({
       ...{ stateStore, clock, random, logger, sites },
       mesh: { id, call, invoke: (to, ...rest) => (nodes[ids.indexOf(to)] as Invocations).serve(...rest) },

@@ -141,7 +141,7 @@ test('a drain waits for hosted and routed calls, and two seconds for the master 
     const running = call(f, callMs, via);
     await within(5, running);
     master.stop();
-    master.answer = async () => ({ type: 'ok' });
+    master.handle = async () => ({ type: 'ok' });
     state.hasMaster = hasMaster;
     const node = nodes[drained] ?? assert.fail();
     const draining = node.drain(new AbortController().signal);
@@ -178,8 +178,8 @@ test("a gateway's calls count in the statistics, the usage and the load of its n
   const { nodes, pass, stateStore, master } = cluster([f], { ids: [NODE_A] });
   const node = nodes[0] ?? assert.fail();
   const loads: number[] = [];
-  const answer = master.answer.bind(master);
-  master.answer = (from, request) => {
+  const answer = master.handle.bind(master);
+  master.handle = (from, request) => {
     if (request.type === 'instance-load') loads.push(...request.loads.map(({ concurrency }) => concurrency));
     return answer(from, request);
   };

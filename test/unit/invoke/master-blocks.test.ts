@@ -125,7 +125,7 @@ test('the blocks of a deleted function drain, and are removed at once if it is f
 
 test('an order has the latest prediction, also under a new master, and a failed one drains its block', async () => {
   const { report, world, pass, record, master, elect, blocks } = masterRig([handlerTask('f')]);
-  const order = () => master().answer('a', { type: 'instance-order', ...fenceOf(record('i1')) });
+  const order = () => master().handle('a', { type: 'instance-order', ...fenceOf(record('i1')) });
   await report({ f: 1 }, {}, 7);
   await report({});
   elect();

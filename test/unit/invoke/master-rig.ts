@@ -100,7 +100,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
   master.start();
   let loads: LoadReport['loads'] = [];
   const send = (more: Partial<LoadReport> = {}) =>
-    master.answer('a', { type: 'instance-load', loads, usage: [], ...more });
+    master.handle('a', { type: 'instance-load', loads, usage: [], ...more });
   const record = (id: string) => stateStore.instances.get(id) as Instance;
   return {
     ...{ stateStore, apply, clock, world, record, master: () => master },
@@ -127,7 +127,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     },
     /** A message of the instance's node. Returns the type of the response. */
     async tell(type: 'instance-released' | 'instance-unfit', id: string) {
-      const answer = await master.answer(record(id).assignment.node, {
+      const answer = await master.handle(record(id).assignment.node, {
         type,
         ...fenceOf(record(id)),
         reason: 'broken',

@@ -201,9 +201,9 @@ test('stale generations and other nodes are refused, and a snapshot restores the
   await within(100, call(f));
   const instance = stateStore.instances.all()[0] ?? assert.fail();
   const fence = fenceOf(instance);
-  assert.equal((await master.answer(NODE_B, { type: 'instance-order', ...fence })).type, 'refused');
+  assert.equal((await master.handle(NODE_B, { type: 'instance-order', ...fence })).type, 'refused');
   assert.equal(
-    (await master.answer(NODE_A, { type: 'instance-order', ...fence, generation: 2 })).type,
+    (await master.handle(NODE_A, { type: 'instance-order', ...fence, generation: 2 })).type,
     'refused',
   );
   assert.equal(apply({ type: 'instance-put', instance, atMs: 1 }).ok, false);

@@ -3,7 +3,7 @@ import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { NativeLauncher } from '../../../node/launcher/native-launcher.ts';
+import { LauncherClient } from '../../../node/launcher/launcher-client.ts';
 import { systemClock } from '../../../node/os/adapters.ts';
 import { USUAL_PATH } from '../../../node/os/search-path.ts';
 import { CgroupTree } from '../../../node/worker/isolation/cgroup-tree.ts';
@@ -26,7 +26,7 @@ test('a node whose programs cannot join a cgroup keeps its sandbox and reports t
   const { open } = CgroupTree;
   const redirect: typeof open = (options, clock) => open(options.tag === tag ? { tag, own } : options, clock);
   t.mock.method(CgroupTree, 'open', redirect);
-  await using native = new NativeLauncher(LAUNCHER_PATH ?? '', silentLogger);
+  await using native = new LauncherClient(LAUNCHER_PATH ?? '', silentLogger);
   const directory = join(own, 'work');
   await using isolator = await openIsolation(
     { ...PLAIN, sandbox: 'auto', limits: { ...UNLIMITED, cpus: 1 } },
@@ -43,5 +43,5 @@ test('a node whose programs cannot join a cgroup keeps its sandbox and reports t
   const { memory, cpus, warning = '' } = isolator.limitStatus;
   assert.deepEqual([memory, cpus, isolator.sandboxed], ['sampled', 'none', !NO_SANDBOX]);
   assert.match(warning, /could not be put into its cgroup/);
-  assert.match(isolator.trouble ?? '', /--cpu-limit is not enforced/);
+  assert.match(isolator.healthWarning ?? '', /--cpu-limit is not enforced/);
 });

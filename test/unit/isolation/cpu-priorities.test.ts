@@ -149,7 +149,7 @@ describe('a best-effort run', () => {
     const { start, pass } = modelNode();
     start('call', 0);
     const run = start('best-effort', 1);
-    run.process.hurry();
+    run.process.markStopping();
     await pass(1000);
     assert.deepEqual([run.isLow, run.changes], [false, 2]);
   });
@@ -229,7 +229,7 @@ for (const canRaise of [true, false]) {
       run.end();
       await pass(1000);
       run.demand = 1;
-      run.process.hurry();
+      run.process.markStopping();
       await pass(1500);
       assert.ok(run.cpuMs >= 100);
     });

@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { NativeLauncher } from '../../../node/launcher/native-launcher.ts';
+import { LauncherClient } from '../../../node/launcher/launcher-client.ts';
 import { systemClock } from '../../../node/os/adapters.ts';
 import { openIsolation } from '../../../node/worker/isolation/open-isolation.ts';
 import { type IsolationOptions, UNLIMITED } from '../../../node/worker/isolation/types.ts';
@@ -266,7 +266,7 @@ describe('the sandbox', () => {
   }, async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-isolation-'));
     const under = `exec setpriv --bounding-set -net_admin '${LAUNCHER_PATH}'`;
-    await using native = new NativeLauncher(scriptOf(under), silentLogger);
+    await using native = new LauncherClient(scriptOf(under), silentLogger);
     try {
       await symlink('/bin/sh', join(directory, 'sh'));
       const place = {

@@ -15,7 +15,7 @@ const executor = new ProcessExecutor(
 );
 await executor.start();
 setInterval(() => undefined, 1000);
-const user = await executor.lendUser('latched', 1);
+const user = await executor.allocateUser('latched', 1);
 if (!user.ok) throw new Error(user.error);
 await executor.launch(
   {

@@ -10,7 +10,7 @@ import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../../node/os/adapters.ts';
 import { readProcess } from '../../../node/os/procfs.ts';
-import type { LaunchOrder } from '../../../node/worker/exec/executor.ts';
+import type { LaunchSpec } from '../../../node/worker/exec/executor.ts';
 import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { isAlive } from '../worker/launch-bench.ts';
@@ -21,7 +21,7 @@ async function withExecutor(
   task: (
     launch: (
       source: string,
-      enter: LaunchOrder['enter'],
+      enter: LaunchSpec['enter'],
       options?: { readonly kill?: AbortSignal; readonly command?: string },
     ) => ReturnType<ProcessExecutor['launch']>,
     directory: string,
@@ -38,7 +38,7 @@ async function withExecutor(
       const { kill = new AbortController().signal, command = 'sh' } = options;
       const filePath = join(directory, 'source');
       await writeFile(filePath, source);
-      const user = await executor.lendUser('latched', 1);
+      const user = await executor.allocateUser('latched', 1);
       assert.ok(user.ok);
       return executor.launch(
         {

@@ -19,7 +19,7 @@ import { CachegrindProfiler } from '../../../node/worker/profilers/cachegrind.ts
 import type { Instrument } from '../../../node/worker/profilers/types.ts';
 import { tagOf } from '../../../node/worker/workspace/work-directory.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../builders/nouns.ts';
+import { dispatchOf } from '../../builders/entities.ts';
 import { eventually } from '../../support/eventually.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { isAlive, LaunchBench, type LaunchBenchOptions } from '../worker/launch-bench.ts';
@@ -267,7 +267,7 @@ ${after}`;
       await assert.rejects(lstat(join(directory, 'work', `${runId}-1`)), { code: 'ENOENT' });
       // The next run with this uid could otherwise read it.
       assert.equal(existsSync(secret), false);
-      const allocated = await executor.lendUser('next', 1);
+      const allocated = await executor.allocateUser('next', 1);
       assert.equal(allocated.ok && allocated.value.user.uid, range.first);
       if (allocated.ok) await allocated.value.release();
       await executor.stop();

@@ -8,11 +8,11 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { orNull } from '../../../node/lib/or-null.ts';
-import type { LaunchOrder } from '../../../node/worker/exec/executor.ts';
+import type { LaunchSpec } from '../../../node/worker/exec/executor.ts';
 import { canLeaveIdlePolicy } from '../../../node/worker/isolation/priority/idle-policy.ts';
 import { sampleTree } from '../../../node/worker/isolation/priority/process-tree.ts';
 import type { IsolationOptions } from '../../../node/worker/isolation/types.ts';
-import { dispatchOf } from '../../builders/nouns.ts';
+import { dispatchOf } from '../../builders/entities.ts';
 import { eventually } from '../../support/eventually.ts';
 import { HAS_LAUNCHER, LaunchBench, livingOf } from '../worker/launch-bench.ts';
 import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from './machine.ts';
@@ -54,11 +54,11 @@ async function expectPriority(runId: string, expected: typeof LOW): Promise<void
 }
 
 /** A program with a direct call in progress. */
-async function beginCall(bench: LaunchBench, changes: Partial<LaunchOrder> = {}) {
+async function beginCall(bench: LaunchBench, changes: Partial<LaunchSpec> = {}) {
   const runId = `call${process.hrtime.bigint()}`;
   const filePath = join(bench.directory, runId);
   await writeFile(filePath, 'exec sleep 600');
-  const user = await bench.launcher.lendUser(runId, 1);
+  const user = await bench.executor.allocateUser(runId, 1);
   assert.ok(user.ok);
   const kill = new AbortController();
   const order = {
@@ -67,7 +67,7 @@ async function beginCall(bench: LaunchBench, changes: Partial<LaunchOrder> = {})
     user: user.value,
     cpus: bench.domain.cpus,
   };
-  const launched = await bench.launcher.launch({ ...order, outputLimitBytes: 0, ...changes }, kill.signal);
+  const launched = await bench.executor.launch({ ...order, outputLimitBytes: 0, ...changes }, kill.signal);
   assert.ok(launched.ok && launched.value.priority);
   launched.value.priority.begin('call');
   return {
@@ -95,7 +95,7 @@ describe('CPU priority without cgroups', () => {
   for (const [name, isolation, skip] of MODES) {
     test(`is low for every thread of a best-effort run ${name}, once there are calls`, { skip }, async () => {
       await using bench = await LaunchBench.create({ isolation });
-      assert.equal(bench.launcher.limitStatus?.priority, CAN_RAISE ? 'sched-idle' : 'sched-idle-permanent');
+      assert.equal(bench.executor.limitStatus?.priority, CAN_RAISE ? 'sched-idle' : 'sched-idle-permanent');
       const earlier = await startRun(bench, FAMILY, { lowPriority: true });
       const reserved = await startRun(bench, FAMILY, {});
       assert.deepEqual(priorityOf(await livingOf(earlier)), NORMAL);
@@ -129,7 +129,7 @@ time.sleep(600)`;
     await eventually('a run starts warm', async () => {
       const runId = await startRun(bench, source, { lowPriority: true, warm: 1 });
       pid = Number.parseInt(await bench.written(runId, 'up'), 10);
-      if (bench.launcher.starts.warm > 0) return true;
+      if (bench.executor.starts.warm > 0) return true;
       bench.worker.cancel(runId, 1);
       return false;
     });

@@ -110,13 +110,13 @@ describe('programs that send SIGSTOP to the helper that kills them', {
         const options = { directory: join(root, 'work'), searchPath: process.env.PATH ?? '', isolation };
         const logged: string[] = [];
         const logger = { ...silentLogger, info: (_: object, message: string) => void logged.push(message) };
-        const launcher = new ProcessExecutor(options, { ...ports, logger });
-        await launcher.start();
-        assert.equal(launcher.trouble, null);
+        const executor = new ProcessExecutor(options, { ...ports, logger });
+        await executor.start();
+        assert.equal(executor.healthWarning, null);
         assert.deepEqual(logged, ['programs are isolated'], 'the sweep of the user removed the directory');
         assert.deepEqual((await readdir(join(root, 'work'))).sort(), ['.pipes']);
         assert.deepEqual(await livingOf(uid), []);
-        await launcher.stop();
+        await executor.stop();
       });
     } finally {
       await rm(root, { recursive: true });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { AnswerReader } from '../../../node/launcher/frames.ts';
+import { MessageReader } from '../../../node/launcher/frames.ts';
 
 /** A frame as the launcher writes it. */
 function frameOf(id: number, kind: string, body: Uint8Array): Buffer {
@@ -20,7 +20,7 @@ test('messages are parsed identically however the stream is split into chunks', 
       fc.infiniteStream(fc.integer({ min: 1, max: 60 })),
       (sent, cuts) => {
         const stream = Buffer.concat(sent.map(({ id, bytes }) => frameOf(id, 'o', bytes)));
-        const reader = new AnswerReader();
+        const reader = new MessageReader();
         const received = [];
         for (let at = 0; at < stream.length; ) {
           const end = at + (cuts.next().value as number);

@@ -7,8 +7,8 @@ import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { View } from '../../../node/launcher/frames.ts';
-import { NativeLauncher, type NativeProgram } from '../../../node/launcher/native-launcher.ts';
-import { whyRefused } from '../../../node/worker/exec/native-driver.ts';
+import { LauncherClient, type NativeProgram } from '../../../node/launcher/launcher-client.ts';
+import { describeStartFailure } from '../../../node/worker/exec/native-driver.ts';
 import { Sandbox } from '../../../node/worker/isolation/sandbox.ts';
 import { IS_EMULATED, LAUNCHER_PATH, scriptOf } from '../../support/launcher.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
@@ -22,7 +22,7 @@ function replace(path: string, text: string): void {
 
 async function outputOf(program: NativeProgram): Promise<string> {
   const begun = await program.begun;
-  if (!begun.ok) assert.fail(whyRefused(begun.error));
+  if (!begun.ok) assert.fail(describeStartFailure(begun.error));
   await program.ended;
   return Buffer.from(program.stdout.from(0)).toString();
 }
@@ -36,7 +36,7 @@ function createHost({ privileged = true, hasOwnEtc = false } = {}) {
   const path = hasOwnEtc
     ? scriptOf(`exec unshare --mount sh -c 'mount -n --bind "${at('etc')}" /etc && exec "${LAUNCHER_PATH}"'`)
     : (LAUNCHER_PATH ?? '');
-  const launcher = stack.use(new NativeLauncher(path, silentLogger));
+  const launcher = stack.use(new LauncherClient(path, silentLogger));
   const sandbox = new Sandbox({
     ...{ program: null, network: false, filter: null, disablesUserNamespaces: false, privileged },
     ...{ dropCapabilities: false, searchPath: '', hidden: [], root: at('work') },
@@ -73,7 +73,7 @@ describe('changes to the files of the host', { skip }, () => {
       const begun = await (await host.start({ shared, own: [...own, ...words] }, ':')).begun;
       const error = { step: 'view', errno: constants.errno.ENOENT, path } as const;
       assert.deepEqual(begun, { ok: false, error });
-      assert.ok(whyRefused(error).includes(path));
+      assert.ok(describeStartFailure(error).includes(path));
     }
   });
 

@@ -5,8 +5,8 @@ import { chmod, mkdtemp, readFile, realpath, rm, stat, writeFile } from 'node:fs
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import type { ProgramOrder } from '../../../node/launcher/frames.ts';
-import { NativeLauncher, type NativeProgram } from '../../../node/launcher/native-launcher.ts';
+import type { ProgramSpec } from '../../../node/launcher/frames.ts';
+import { LauncherClient, type NativeProgram } from '../../../node/launcher/launcher-client.ts';
 import { parseCpuList } from '../../../node/llc/cpu-list.ts';
 import { readProcess } from '../../../node/os/procfs.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -22,7 +22,7 @@ const path = LAUNCHER_PATH;
 const OWN_VIEW = NEEDS_ROOT === false ? [] : ['--unshare-user'];
 const VIEW_FAULT = HAS_NAMESPACES ? 'view' : 'fork';
 
-async function start(launcher: NativeLauncher, changes: Partial<ProgramOrder> = {}): Promise<NativeProgram> {
+async function start(launcher: LauncherClient, changes: Partial<ProgramSpec> = {}): Promise<NativeProgram> {
   const started = await launcher.start({ ...MINIMAL_SPEC, ...changes });
   assert.ok(started.ok);
   return started.value;
@@ -33,13 +33,13 @@ const NEEDS_VFORK = IS_EMULATED && 'qemu-user forks for vfork(2), and so goes on
 const NEEDS_REAPER = IS_EMULATED && 'qemu-user refuses prctl(PR_SET_CHILD_SUBREAPER)';
 const NEEDS_OWN_MEMORY = IS_EMULATED && 'the memory of qemu-user counts as that of the program';
 
-const shell = (script: string): Pick<ProgramOrder, 'words'> => ({ words: ['/bin/sh', '-c', script] });
+const shell = (script: string): Pick<ProgramSpec, 'words'> => ({ words: ['/bin/sh', '-c', script] });
 const written = (program: NativeProgram): string => Buffer.from(program.stdout.from(0)).toString();
 const isAlive = (pid: number): boolean => readProcess(pid)?.alive === true;
 
 describe('the launcher', () => {
   test('holds a program before its first instruction until it is released', async () => {
-    await using launcher = new NativeLauncher(path, silentLogger);
+    await using launcher = new LauncherClient(path, silentLogger);
     const program = await start(launcher, { ...shell('echo $$'), isHeld: true });
     const ready = await program.ready;
     assert.ok(ready.ok);
@@ -53,7 +53,7 @@ describe('the launcher', () => {
   test('reports the step at which a start failed, including a kill while the program is held', {
     skip: NEEDS_VFORK,
   }, async () => {
-    await using launcher = new NativeLauncher(path, silentLogger);
+    await using launcher = new LauncherClient(path, silentLogger);
     const held = await start(launcher, { isHeld: true });
     await held.ready;
     held.kill();
@@ -77,7 +77,7 @@ describe('the launcher', () => {
   });
 
   test('applies the requested CPUs and limits, and passes no extra descriptors or privileges', async () => {
-    await using launcher = new NativeLauncher(path, silentLogger);
+    await using launcher = new LauncherClient(path, silentLogger);
     const script = 'ulimit -n; grep -E "^(Cpus_allowed_list|NoNewPrivs)" /proc/self/status; ls /proc/self/fd';
     const status = await readFile('/proc/self/status', 'latin1');
     const [cpu = 0] = parseCpuList(/^Cpus_allowed_list:\s*(.*)$/m.exec(status)?.[1] ?? '');
@@ -89,7 +89,7 @@ describe('the launcher', () => {
   });
 
   test('reports the resource usage of the program only', { skip: NEEDS_OWN_MEMORY }, async () => {
-    await using launcher = new NativeLauncher(path, silentLogger);
+    await using launcher = new LauncherClient(path, silentLogger);
     const program = await start(launcher, {
       ...shell('read go; i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done'),
     });
@@ -103,7 +103,7 @@ describe('the launcher', () => {
   });
 
   test('kills all descendants of a program, even detached ones', { skip: NEEDS_REAPER }, async () => {
-    await using launcher = new NativeLauncher(path, silentLogger);
+    await using launcher = new LauncherClient(path, silentLogger);
     const script =
       '(setsid setsid sleep 1000 & echo $!) ; (cd /; env -i /bin/sleep 1000 >/dev/null 2>&1 & echo $!)';
     const program = await start(launcher, shell(script));
@@ -115,7 +115,7 @@ describe('the launcher', () => {
 
   test('fills the run directory, transfers its ownership, and removes it if it has few files', async () => {
     const root = await realpath(await mkdtemp(join(tmpdir(), 'fsched-launcher-')));
-    await using launcher = new NativeLauncher(path, silentLogger);
+    await using launcher = new LauncherClient(path, silentLogger);
     const source = join(root, 'source');
     await writeFile(source, 'a'.repeat(100_000));
     const user = process.getuid?.() === 0 ? { uid: 12_346, gid: 12_347 } : null;
@@ -146,7 +146,7 @@ describe('the launcher', () => {
   });
 
   test('warms up a program, and counts its usage only from when it gets its request', async () => {
-    await using launcher = new NativeLauncher(path, silentLogger);
+    await using launcher = new LauncherClient(path, silentLogger);
     const script =
       'i=0; while [ $i -lt 200000 ]; do i=$((i+1)); done; times; kill -STOP $$; cat <&4; cat; cat /dev/stdin';
     const program = await start(launcher, { ...shell(script), isWarm: true });
@@ -169,7 +169,7 @@ describe('the launcher', () => {
   });
 
   test('ignores a SIGTERM sent to the whole service, which programs still receive', async () => {
-    await using launcher = new NativeLauncher(path, silentLogger);
+    await using launcher = new LauncherClient(path, silentLogger);
     const program = await start(
       launcher,
       shell('trap "echo told; exit 7" TERM; echo up; while :; do sleep 0.01; done'),
@@ -184,7 +184,7 @@ describe('the launcher', () => {
   });
 
   test('kills its programs when its connection to the daemon closes', { skip: NEEDS_REAPER }, async () => {
-    const launcher = new NativeLauncher(path, silentLogger);
+    const launcher = new LauncherClient(path, silentLogger);
     const program = await start(launcher, shell('setsid sleep 1000 & echo $!; exec sleep 1000'));
     const pid = Number(await eventually('its pid', () => /^\d+\n/.exec(written(program))?.[0]));
     // This closes the socket, as the daemon's exit would.
@@ -194,7 +194,7 @@ describe('the launcher', () => {
   });
 
   test('is restarted after it is killed, and its programs die with an unknown outcome', async () => {
-    await using launcher = new NativeLauncher(path, silentLogger);
+    await using launcher = new LauncherClient(path, silentLogger);
     const program = await start(launcher, shell('exec sleep 1000'));
     const ready = await program.ready;
     assert.ok(ready.ok);

@@ -85,15 +85,15 @@ describe('the launcher of a node', () => {
     const held = await launcher.start({ ...MINIMAL_SPEC, isHeld: true });
     const ready = held.ok ? await held.value.ready : held;
     assert.ok(held.ok && ready.ok);
-    assert.equal(launcher.trouble, null);
+    assert.equal(launcher.healthWarning, null);
     await chmod(path, 0o600);
     const init = readProcess(ready.value)?.parent ?? 0;
     process.kill(readProcess(init)?.parent ?? 0, 'SIGKILL');
     await held.value.ended;
     assert.equal((await launcher.start(MINIMAL_SPEC)).ok, false);
-    assert.match(launcher.trouble ?? '', /EACCES/);
+    assert.match(launcher.healthWarning ?? '', /EACCES/);
     await chmod(path, 0o700);
     await eventually('it is back', async () => (await launcher.start(MINIMAL_SPEC)).ok);
-    assert.equal(launcher.trouble, null);
+    assert.equal(launcher.healthWarning, null);
   });
 });

@@ -1,7 +1,7 @@
-import type { ProgramOrder } from '../../../node/launcher/frames.ts';
+import type { ProgramSpec } from '../../../node/launcher/frames.ts';
 
 /** A minimal program spec. */
-export const MINIMAL_SPEC: ProgramOrder = {
+export const MINIMAL_SPEC: ProgramSpec = {
   words: ['/bin/true'],
   environment: { PATH: '/usr/bin:/bin' },
   directory: '/',

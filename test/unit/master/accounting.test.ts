@@ -8,9 +8,9 @@ import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts
 import { Offers } from '../../../node/scheduler/capacity/offer-index.ts';
 import { type DomainOffer, offersOf } from '../../../node/scheduler/capacity/offers.ts';
 import type { WayDemand } from '../../../node/scheduler/demand.ts';
-import { AllocatedWays, type Holder } from '../../../node/state/lent-ways.ts';
+import { AllocatedWays, type Holder } from '../../../node/state/allocated-ways.ts';
 import { describeCapacity } from '../../../node/worker/capacity.ts';
-import { specOf } from '../../builders/nouns.ts';
+import { specOf } from '../../builders/entities.ts';
 import { freeWaysOf, Rig, take, watched } from '../llc/partitions-rig.ts';
 
 const place = (demand: WayDemand, domains: readonly DomainOffer[]) => new Offers(domains).place(demand);

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { TenantService } from '../../../node/master/access/tenant-service.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
-import { apiTokenOf, scheduleOf, webhookOf } from '../../builders/nouns.ts';
+import { apiTokenOf, scheduleOf, webhookOf } from '../../builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { stateWithTask } from '../state/fixtures.ts';
 
@@ -19,7 +19,7 @@ test('deleting a tenant removes its tokens, schedules and webhooks, and no other
     stateStore,
     statusCache: { get: () => undefined },
     clock: new FakeClock(),
-    scheduler: { has: () => assert.fail() },
+    scheduler: { usageOf: () => assert.fail() },
     propose: async (command) => succeed(apply(command)),
   });
   assert.ok((await service.delete('red')).ok);

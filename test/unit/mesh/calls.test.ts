@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Clock } from '../../../node/lib/ports.ts';
 import { systemClock } from '../../../node/os/adapters.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
-import { resultOf } from '../../builders/nouns.ts';
+import { resultOf } from '../../builders/entities.ts';
 import { Fleet, type Node } from './fleet.ts';
 
 const output = (size: number) => ({ bytes: new Uint8Array(size).fill(3), truncated: false });

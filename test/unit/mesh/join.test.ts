@@ -11,7 +11,7 @@ import { purposeOf } from '../../../protocols/join/index.ts';
 import { isProof } from '../../../protocols/proof/signature.ts';
 import { joinCredential, joinKey, tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { JoinRequest } from '../../../protocols/schema/messages.ts';
-import { newMemberOf } from '../../builders/nouns.ts';
+import { newMemberOf } from '../../builders/entities.ts';
 import { authenticatorOf, Fleet, hostPort, INSPECTION, type Node, TOKEN } from './fleet.ts';
 
 const WRONG = 'another join token';

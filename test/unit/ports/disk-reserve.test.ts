@@ -4,9 +4,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { Ballast } from '../../../node/disk/ballast.ts';
-import { DiskReserve, type DiskStatus, type ReserveSize } from '../../../node/disk/reserve.ts';
-import type { DiskSpace } from '../../../node/disk/space.ts';
+import { Ballast } from '../../../node/os/disk-ballast.ts';
+import { DiskReserve, type DiskStatus, type ReserveSize } from '../../../node/os/disk-reserve.ts';
+import type { DiskSpace } from '../../../node/os/disk-space.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
@@ -46,7 +46,7 @@ describe('the disk reserve', () => {
     ] as const) {
       const fixture = new Fixture();
       fixture.disks.set('/data', spaceOf(size));
-      await fixture.reserve.look();
+      await fixture.reserve.check();
       assert.equal(fixture.reserve.room?.reserveBytes, reserveBytes);
     }
   });
@@ -75,19 +75,19 @@ describe('the disk reserve', () => {
   test('also covers inodes, and every disk that the node uses', async () => {
     const fixture = new Fixture();
     fixture.disks.set('/data', spaceOf(100 * GIB, 100 * GIB, 1000));
-    await fixture.reserve.look();
+    await fixture.reserve.check();
     assert.match(fixture.reserve.shortage ?? '', /inodes/);
     fixture.disks.set('/data', spaceOf(100 * GIB));
     fixture.reserve.include('/work');
     fixture.disks.set('/work', spaceOf(GIB, 0));
-    await fixture.reserve.look();
+    await fixture.reserve.check();
     assert.match(fixture.reserve.shortage ?? '', /the disk of \/work is full/);
   });
 
   test('blocks nothing if the free space is unknown', async () => {
     const fixture = new Fixture();
     fixture.disks.clear();
-    await fixture.reserve.look();
+    await fixture.reserve.check();
     assert.deepEqual([fixture.reserve.shortage, fixture.reserve.room], [null, null]);
   });
 });

@@ -25,7 +25,7 @@ import {
 import { Inspection } from '../../../protocols/schema/views.ts';
 import { decode, encode } from '../../../protocols/wire/codec.ts';
 import { WireError } from '../../../protocols/wire/error.ts';
-import { domainOf, newMemberOf, peerId, resultOf } from '../../builders/nouns.ts';
+import { domainOf, newMemberOf, peerId, resultOf } from '../../builders/entities.ts';
 import { arbitraryOf } from '../../support/arbitrary.ts';
 import { IS_THOROUGH } from '../../support/thorough.ts';
 import { notice } from '../mesh/fleet.ts';

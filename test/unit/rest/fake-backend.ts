@@ -3,7 +3,6 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import type { ConsensusStatus } from '../../../node/consensus/types.ts';
-import type { DiskStatus } from '../../../node/disk/reserve.ts';
 import type { Cancel } from '../../../node/lib/ports.ts';
 import { Signal } from '../../../node/lib/signal.ts';
 import type { TenantView } from '../../../node/master/access/tenant-service.ts';
@@ -23,6 +22,7 @@ import type {
 } from '../../../node/master/requests.ts';
 import type { ScheduleView } from '../../../node/master/triggers/schedule-service.ts';
 import type { WebhookView } from '../../../node/master/triggers/webhook-service.ts';
+import type { DiskStatus } from '../../../node/os/disk-reserve.ts';
 import type {
   Authority,
   EventFeed,
@@ -50,7 +50,7 @@ import type { Tenant } from '../../../protocols/schema/tenant.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { AuditEntry, Scope } from '../../../protocols/schema/token.ts';
 import type { ClusterView, DriftView } from '../../../protocols/schema/views.ts';
-import { apiTokenOf, joinTokenOf } from '../../builders/nouns.ts';
+import { apiTokenOf, joinTokenOf } from '../../builders/entities.ts';
 import { stateWithTask } from '../state/fixtures.ts';
 import { FakeInvoker } from './fake-invoker.ts';
 import {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { RunRequest } from '../../../node/master/requests.ts';
-import { specOf } from '../../builders/nouns.ts';
+import { specOf } from '../../builders/entities.ts';
 import { aRun, aTask } from './fixtures.ts';
 import { type Rest, startRest } from './harness.ts';
 

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { FastifyRequest } from 'fastify';
 import type { ApiError } from '../../../node/rest/errors.ts';
 import type { Principal } from '../../../node/rest/principal.ts';
-import { checkTenant, reachOf, sees } from '../../../node/rest/tenancy.ts';
+import { checkTenant, sees, tenantAccessOf } from '../../../node/rest/tenancy.ts';
 
 function attempt(action: () => unknown): unknown {
   try {
@@ -28,7 +28,7 @@ test("a request acts for the tenant of its header, if that lies within its token
       principal: { tenant },
     } as unknown as FastifyRequest;
     assert.deepEqual(
-      attempt(() => reachOf(request)),
+      attempt(() => tenantAccessOf(request)),
       expected,
     );
   }

@@ -12,7 +12,7 @@ import {
   waysOn,
 } from '../../../node/scheduler/capacity/offers.ts';
 import type { WayDemand } from '../../../node/scheduler/demand.ts';
-import type { Placement } from '../../../node/state/lent-ways.ts';
+import type { Placement } from '../../../node/state/allocated-ways.ts';
 
 const NODES = ['a', 'b', 'c', 'd'];
 const offer: fc.Arbitrary<DomainOffer> = fc

@@ -5,10 +5,10 @@ import { Offers } from '../../../node/scheduler/capacity/offer-index.ts';
 import { offersOf } from '../../../node/scheduler/capacity/offers.ts';
 import type { Step } from '../../../node/scheduler/plan.ts';
 import { Scheduler } from '../../../node/scheduler/scheduler.ts';
-import { AllocatedWays, type Holder, holderOf } from '../../../node/state/lent-ways.ts';
+import { AllocatedWays, type Holder, holderOf } from '../../../node/state/allocated-ways.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
-import { domainOf, noticeOf, specOf } from '../../builders/nouns.ts';
+import { domainOf, noticeOf, specOf } from '../../builders/entities.ts';
 
 const WAYS = 16;
 /** Slowdown with 1, 2, … ways, by task. */

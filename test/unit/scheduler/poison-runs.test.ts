@@ -10,7 +10,7 @@ import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import type { Mesh } from '../../../node/mesh/types.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { domainOf, memberOf, noticeOf, peerId } from '../../builders/nouns.ts';
+import { domainOf, memberOf, noticeOf, peerId } from '../../builders/entities.ts';
 import { emptySecretService } from '../../support/empty-secret-service.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
@@ -83,7 +83,7 @@ class World {
     const parts = { ...common, random: { next: () => 0.5, id: () => 'id' }, logger: silentLogger };
     const dispatcher = new Dispatcher({
       ...parts,
-      vault: emptySecretService,
+      secretService: emptySecretService,
       slowdowns: () => null,
       memoryStallShare: () => 0,
     });

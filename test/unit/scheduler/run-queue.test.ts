@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { leastWays } from '../../../node/scheduler/capacity/offers.ts';
+import { minimumWays } from '../../../node/scheduler/capacity/offers.ts';
 import { FairShare } from '../../../node/scheduler/queue/fair-share.ts';
 import { RunQueue } from '../../../node/scheduler/queue/run-queue.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import { type FunctionKey, keyOfFunction } from '../../../node/state/task-versions.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { NO_LIMITS, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { specOf } from '../../builders/nouns.ts';
+import { specOf } from '../../builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 const TENANTS = ['a', 'b', 'c'];
@@ -64,7 +64,7 @@ test('the next run matches a linear scan, whatever happened to the earlier ones'
         const next = (most: number): Run | undefined => {
           const mayBe = ({ spec }: Run): boolean =>
             !isFull(keyOf(spec.taskId)) &&
-            (asksMore(spec) || leastWays(spec) <= most) &&
+            (asksMore(spec) || minimumWays(spec) <= most) &&
             !closed.some((other) => asksAsMuch(spec, other));
           const firsts = [...Map.groupBy(there.filter(mayBe), ({ spec }) => tenantOf(spec)).values()]
             .flatMap((of) => of.sort(inOrder).slice(0, 1))

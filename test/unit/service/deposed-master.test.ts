@@ -11,7 +11,7 @@ import type { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { memberOf, peerId } from '../../builders/nouns.ts';
+import { memberOf, peerId } from '../../builders/entities.ts';
 import { emptySecretService } from '../../support/empty-secret-service.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
@@ -72,7 +72,7 @@ function masterOf(
   const parts = { stateStore, statusCache, call, propose, term: () => term, clock, logger: silentLogger };
   const dispatcher = new Dispatcher({
     ...parts,
-    vault: emptySecretService,
+    secretService: emptySecretService,
     slowdowns: () => null,
     memoryStallShare: () => 0,
   });
@@ -105,6 +105,6 @@ test("a deposed master cannot cancel its successor's runs, even if its node beco
   deposed.reconciler.stop();
   assert.deepEqual(deposed.answers, ['held: NOT_MASTER', 'cancel: NOT_MASTER']);
   assert.deepEqual(deposed.proposed, []);
-  assert.equal(bench.launcher.last.kill.aborted, false);
+  assert.equal(bench.executor.last.kill.aborted, false);
   assert.deepEqual(bench.reports, []);
 });

@@ -7,7 +7,7 @@ import { isValid } from '../../../protocols/schema/check.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { ClusterEvent, type EventFilter } from '../../../protocols/schema/event.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
-import { memberOf, peerId } from '../../builders/nouns.ts';
+import { memberOf, peerId } from '../../builders/entities.ts';
 import { prng } from '../../simulation/prng.ts';
 import type { SimNode } from '../../simulation/sim-node.ts';
 import { stateWorkload } from '../../simulation/workload.ts';

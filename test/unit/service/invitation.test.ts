@@ -4,7 +4,7 @@ import { describe, test } from 'node:test';
 import { pause } from '../../../node/lib/pause.ts';
 import type { JoinFailure } from '../../../node/mesh/types.ts';
 import { invite, SILENCE_MS } from '../../../node/service/invitation.ts';
-import { memberOf, peerId } from '../../builders/nouns.ts';
+import { memberOf, peerId } from '../../builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { Fleet } from '../mesh/fleet.ts';

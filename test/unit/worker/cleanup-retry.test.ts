@@ -28,13 +28,13 @@ test('a directory that cannot be removed is moved aside, reported, and retried w
     await leftovers.remove(directory);
     assert.deepEqual(await readdir(root), ['.left-r-1-0'], 'another attempt may take the name');
     assert.equal((await stat(join(root, '.left-r-1-0'))).mode & 0o777, 0o700, 'its user cannot enter it');
-    assert.match(leftovers.trouble ?? '', /\.left-r-1-0/);
+    assert.match(leftovers.healthWarning ?? '', /\.left-r-1-0/);
     await clock.until(() => tries === 2, 11_000);
     await clock.pass(15_000);
     assert.equal(tries, 2);
     await clock.until(() => tries === 3, 6_000);
     isStubborn = false;
-    await clock.until(() => leftovers.trouble === null, 60_000);
+    await clock.until(() => leftovers.healthWarning === null, 60_000);
     assert.deepEqual(await readdir(root), []);
     assert.deepEqual(clock.pending(), []);
     // The next start finds what this process could not remove.
@@ -70,7 +70,7 @@ describe('a directory that cannot be moved aside because the disk has no free in
     await mkdir(directory);
     disk.fill();
     await leftovers.remove(directory);
-    assert.match(leftovers.trouble ?? '', /\/r-1\b/);
+    assert.match(leftovers.healthWarning ?? '', /\/r-1\b/);
     await clock.pass(30_000);
     assert.ok((await readdir(disk.path)).includes('r-1'));
     for (const name of await readdir(disk.path))
@@ -82,7 +82,7 @@ describe('a directory that cannot be moved aside because the disk has no free in
     using disk = new SmallDisk(1024 ** 2, 20);
     const { clock, state, leftovers } = await setUp(disk);
     state.isStubborn = false;
-    await clock.until(() => leftovers.trouble === null, 120_000);
+    await clock.until(() => leftovers.healthWarning === null, 120_000);
     assert.deepEqual(await readdir(disk.path), []);
   });
 
@@ -91,7 +91,7 @@ describe('a directory that cannot be moved aside because the disk has no free in
     const { clock, leftovers, directory } = await setUp(disk);
     await removeTree(directory);
     await mkdir(directory);
-    await clock.until(() => leftovers.trouble === null, 120_000);
+    await clock.until(() => leftovers.healthWarning === null, 120_000);
     assert.deepEqual(await readdir(disk.path), ['r-1']);
   });
 });

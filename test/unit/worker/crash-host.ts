@@ -7,7 +7,7 @@ import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { PLAIN } from '../../../node/worker/isolation/types.ts';
 import { Worker } from '../../../node/worker/worker.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../builders/nouns.ts';
+import { dispatchOf } from '../../builders/entities.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
 /** The range of users of runs, if they are to have their own. */
@@ -26,7 +26,7 @@ const worker = new Worker(
     ...ports,
     topology,
     partitions: new UnenforcedPartitions({ reason: 'test' }, { topology }),
-    launcher: new ProcessExecutor(
+    executor: new ProcessExecutor(
       {
         directory: join(directory, 'work'),
         searchPath: process.env.PATH ?? '',

@@ -17,12 +17,12 @@ import { isAlive, livingOf } from './launch-bench.ts';
 const HOST = fileURLToPath(new URL('./crash-host.ts', import.meta.url));
 
 async function restart(directory: string): Promise<void> {
-  const launcher = new ProcessExecutor(
+  const executor = new ProcessExecutor(
     { directory: join(directory, 'work'), searchPath: process.env.PATH ?? '' },
     { clock: systemClock, logger: silentLogger },
   );
-  await launcher.start();
-  await launcher.stop();
+  await executor.start();
+  await executor.stop();
 }
 
 describe('startup after a crash', () => {

@@ -71,7 +71,7 @@ class Bench {
 
 function reserveOf(isLow: () => boolean, free: () => number): DiskWatchDependencies['reserve'] {
   return {
-    look: async () => undefined,
+    check: async () => undefined,
     get room() {
       return { directory: '/work', freeBytes: free(), reserveBytes: 0, isLow: isLow() };
     },

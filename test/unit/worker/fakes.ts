@@ -4,10 +4,10 @@ import type {
   Executor,
   LaunchedProcess,
   LaunchFailure,
-  LaunchOrder,
+  LaunchSpec,
   ProcessEnd,
 } from '../../../node/worker/exec/executor.ts';
-import type { LentUser } from '../../../node/worker/isolation/types.ts';
+import type { UidLease } from '../../../node/worker/isolation/types.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Isolation, ProgramUsage } from '../../../protocols/schema/run.ts';
 
@@ -32,14 +32,14 @@ export class FakeProgram implements LaunchedProcess {
   readonly preparedAtMs = 1_699_999_999_998;
   readonly startedAtMs = 1_700_000_000_000;
   readonly isolation = FAKE_ISOLATION;
-  readonly order: LaunchOrder;
+  readonly order: LaunchSpec;
   readonly ended: Promise<ProcessEnd>;
   readonly kill: AbortSignal;
   readonly #exit = Promise.withResolvers<void>();
   readonly exited = this.#exit.promise;
   readonly #end = Promise.withResolvers<ProcessEnd>();
 
-  constructor(order: LaunchOrder, kill: AbortSignal) {
+  constructor(order: LaunchSpec, kill: AbortSignal) {
     this.order = order;
     this.cpus = order.cpus;
     this.kill = kill;
@@ -92,7 +92,7 @@ export class FakeExecutor implements Executor {
   /** The attempts whose user has not been released. */
   readonly users = new Set<string>();
 
-  async lendUser(runId: string, attempt: number): Promise<Outcome<LentUser, string>> {
+  async allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, string>> {
     if (this.noUser !== null) return fail(this.noUser);
     const name = `${runId}-${attempt}`;
     this.users.add(name);
@@ -100,7 +100,7 @@ export class FakeExecutor implements Executor {
     return succeed({ user: { name: 'nobody', uid: 65_534, gid: 65_534 }, own: false, release });
   }
 
-  async launch(order: LaunchOrder, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
+  async launch(order: LaunchSpec, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
     if (kill.aborted) return fail({ code: 'KILLED', message: 'killed' });
     if (this.failure !== null) return fail(this.failure);
     const program = new FakeProgram(order, kill);

@@ -54,7 +54,7 @@ export async function functionBench(
       guardLoopback: () => () => {},
     },
   );
-  await stack.use(support).start(bench.launcher.openRoot);
+  await stack.use(support).start(bench.executor.openRoot);
 
   async function store(content: string | Readable): Promise<BlobRef> {
     const stored = await blobs.ingest(

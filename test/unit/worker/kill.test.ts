@@ -134,12 +134,12 @@ describe('the cleanup of a run', () => {
 
 test('a run is killed and its directory removed even if the kill helper cannot be started', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'fsched-kill-'));
-  const launcher = new ProcessExecutor(
+  const executor = new ProcessExecutor(
     { directory: join(directory, 'work'), searchPath: process.env.PATH ?? '' },
     { clock: systemClock, logger: silentLogger },
   );
   try {
-    await launcher.start();
+    await executor.start();
     const filePath = join(directory, 'source');
     await writeFile(filePath, 'sleep 1000');
     // `spawn` throws on this uid, as it does when memory runs out.
@@ -158,7 +158,7 @@ test('a run is killed and its directory removed even if the kill helper cannot b
         outputLimitBytes: 100,
       },
     };
-    const launched = await launcher.launch(order, kill.signal);
+    const launched = await executor.launch(order, kill.signal);
     assert.ok(launched.ok);
     kill.abort();
     const end = await launched.value.ended;
@@ -169,7 +169,7 @@ test('a run is killed and its directory removed even if the kill helper cannot b
       [],
     );
   } finally {
-    await launcher.stop();
+    await executor.stop();
     await rm(directory, { recursive: true });
   }
 });

@@ -4,7 +4,7 @@ import { MAX_LANE_WAIT_MS, MAX_TURN_MS } from '../../../node/worker/lanes.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { WorkerBench } from './worker-bench.ts';
 
-const started = (bench: WorkerBench) => bench.launcher.programs.map(({ order }) => order.runId);
+const started = (bench: WorkerBench) => bench.executor.programs.map(({ order }) => order.runId);
 const send = (bench: WorkerBench, ...ids: string[]) =>
   ids.map((runId) => bench.dispatch({ runId, lane: 'l' }));
 
@@ -14,7 +14,7 @@ test('a lane executes one attempt at a time, and does not wait for its report to
   send(bench, 'a', 'b', 'c');
   await settled();
   assert.deepEqual(started(bench), ['a']);
-  bench.launcher.last.finish();
+  bench.executor.last.finish();
   await settled();
   assert.deepEqual(started(bench), ['a', 'b']);
   assert.deepEqual(
@@ -33,7 +33,7 @@ test('an attempt that is cancelled while it waits never starts, and does not fre
   bench.worker.cancel('b', 1);
   assert.equal(await cancelled, 'LANE_BUSY');
   assert.deepEqual(started(bench), ['a']);
-  bench.launcher.last.finish();
+  bench.executor.last.finish();
   await settled();
   assert.deepEqual(started(bench), ['a', 'c']);
 });
@@ -43,7 +43,7 @@ test('attempts behind a slow one are refused', async () => {
   const answers = send(bench, 'a', 'b', 'c');
   await bench.clock.pass(MAX_TURN_MS);
   assert.deepEqual(await Promise.all(answers), ['ok', 'LANE_BUSY', 'LANE_BUSY']);
-  bench.launcher.last.finish();
+  bench.executor.last.finish();
   await settled();
   assert.deepEqual(started(bench), ['a']);
 });
@@ -55,7 +55,7 @@ test('attempts stay in a lane that moves slowly, up to a limit', async () => {
   const answers = send(bench, ...Array.from({ length: served + 1 }, (_, index) => `r${index}`));
   for (let turn = 0; turn < served; turn++) {
     await bench.clock.pass(turnMs);
-    bench.launcher.last.finish();
+    bench.executor.last.finish();
     await settled();
   }
   assert.deepEqual(await Promise.all(answers), [...Array(served).fill('ok'), 'LANE_BUSY']);

@@ -6,14 +6,14 @@ import { existsSync, readdirSync } from 'node:fs';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { readSpace } from '../../../node/disk/space.ts';
-import { NativeLauncher } from '../../../node/launcher/native-launcher.ts';
+import { LauncherClient } from '../../../node/launcher/launcher-client.ts';
 import type { Clock } from '../../../node/lib/ports.ts';
 import type { Partitions } from '../../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import { discoverTopology } from '../../../node/llc/topology.ts';
 import type { LlcDomain } from '../../../node/llc/types.ts';
 import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
+import { readSpace } from '../../../node/os/disk-space.ts';
 import { listProcesses, readEnvironment, readProcess } from '../../../node/os/procfs.ts';
 import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { type IsolationOptions, PLAIN } from '../../../node/worker/isolation/types.ts';
@@ -23,7 +23,7 @@ import { Worker } from '../../../node/worker/worker.ts';
 import type { FunctionServices } from '../../../node/worker/workspace/step.ts';
 import type { AttemptReport, Dispatch, StartedNotice } from '../../../protocols/schema/attempt.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../builders/nouns.ts';
+import { dispatchOf } from '../../builders/entities.ts';
 import { LAUNCHER_PATH } from '../../support/launcher.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
@@ -52,8 +52,8 @@ export class LaunchBench implements AsyncDisposable {
   readonly directory: string;
   readonly domain: LlcDomain;
   readonly worker: Worker;
-  readonly launcher: ProcessExecutor;
-  readonly native = LAUNCHER_PATH === null ? null : new NativeLauncher(LAUNCHER_PATH, silentLogger);
+  readonly executor: ProcessExecutor;
+  readonly native = LAUNCHER_PATH === null ? null : new LauncherClient(LAUNCHER_PATH, silentLogger);
   readonly #reports = new Map<string, PromiseWithResolvers<AttemptReport>>();
   readonly #started = new Map<string, PromiseWithResolvers<StartedNotice>>();
   #source = '';
@@ -82,7 +82,7 @@ export class LaunchBench implements AsyncDisposable {
       ...(isolation === undefined ? {} : { isolation: { ...PLAIN, ...isolation } }),
       ...(hidden === undefined ? {} : { hidden }),
     };
-    this.launcher = new ProcessExecutor(launch, {
+    this.executor = new ProcessExecutor(launch, {
       ...ports,
       disk: disk ? watchOf(disk) : null,
       native: this.native,
@@ -93,7 +93,7 @@ export class LaunchBench implements AsyncDisposable {
       ...ports,
       topology,
       partitions: partitions ?? new UnenforcedPartitions({ reason: 'test' }, { topology }),
-      launcher: this.launcher,
+      executor: this.executor,
       instrument: () => (instrument ? succeed(instrument) : fail('it measures nothing')),
       shortage: () => null,
       taskFile: async () => this.#source,
@@ -188,7 +188,7 @@ export class LaunchBench implements AsyncDisposable {
 
 /** Creates a watch for a disk that never runs low. */
 function watchOf(limits: DiskLimits): DiskWatch {
-  const reserve = { look: async () => undefined, room: null };
+  const reserve = { check: async () => undefined, room: null };
   return new DiskWatch(limits, { reserve, readSpace, clock: systemClock, logger: silentLogger });
 }
 

@@ -5,7 +5,7 @@ import { readFileSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { describe, test } from 'node:test';
-import { commandFor, USUAL_INTERPRETERS } from '../../../node/master/runs/submission.ts';
+import { COMMON_INTERPRETERS, commandFor } from '../../../node/master/runs/submission.ts';
 import { resolveProgram } from '../../../node/worker/command.ts';
 import { directoryWith } from '../../builders/directories.ts';
 import { NO_SANDBOX } from '../isolation/machine.ts';
@@ -92,7 +92,7 @@ describe('a sandbox', { skip: NO_SANDBOX }, () => {
 
   test('runs every interpreter that an extension selects', async (t) => {
     await using node = await inSandbox();
-    for (const name of USUAL_INTERPRETERS) {
+    for (const name of COMMON_INTERPRETERS) {
       const script = SCRIPTS[name];
       assert.ok(script, name);
       await t.test(name, { skip: await lacks(name) }, () => assertPrints(node, ...script, '1\n'));

@@ -7,7 +7,7 @@ import type { AttemptReport } from '../../../protocols/schema/attempt.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Measurement } from '../../../protocols/schema/run.ts';
 import type { Measure } from '../../../protocols/schema/task.ts';
-import { dispatchOf } from '../../builders/nouns.ts';
+import { dispatchOf } from '../../builders/entities.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { FakeExecutor } from './fakes.ts';
@@ -24,8 +24,8 @@ async function measuredRun(
   reading: Outcome<Measurement, string>,
   exitStatus = 0,
   instrumentOf?: (measure: Measure) => Outcome<Instrument, string>,
-): Promise<{ readonly report: AttemptReport; readonly launcher: FakeExecutor }> {
-  const launcher = new FakeExecutor();
+): Promise<{ readonly report: AttemptReport; readonly executor: FakeExecutor }> {
+  const executor = new FakeExecutor();
   const reported = Promise.withResolvers<AttemptReport>();
   const instrument: Instrument = {
     wrap: async (command) => command,
@@ -43,7 +43,7 @@ async function measuredRun(
     random: { next: () => 0.5, id: () => 'id' },
     logger: silentLogger,
     topology,
-    launcher,
+    executor,
     partitions: new UnenforcedPartitions({ reason: 'a test' }, { topology, onChange }),
     instrument:
       instrumentOf ??
@@ -64,10 +64,10 @@ async function measuredRun(
   await worker.start();
   await worker.dispatch(dispatchOf({ ways: 1, measure: MEASURE }));
   await settled();
-  const [program] = launcher.programs;
+  const [program] = executor.programs;
   assert.equal(program?.order.instrument, program && instrument);
   program?.finish({ exitStatus });
-  return { report: await reported.promise, launcher };
+  return { report: await reported.promise, executor };
 }
 
 test('the reading of the instrument goes into the result', async () => {
@@ -99,6 +99,6 @@ test('a program that failed gets no measurement', async () => {
 
 test('a profiling run fails without starting if the profiler is unavailable', async () => {
   const why = "this node can't measure by cachegrind";
-  const { report, launcher } = await measuredRun(succeed(READ), 0, () => fail(why));
-  assert.deepEqual([report.state, report.error, launcher.programs.length], ['failed', why, 0]);
+  const { report, executor } = await measuredRun(succeed(READ), 0, () => fail(why));
+  assert.deepEqual([report.state, report.error, executor.programs.length], ['failed', why, 0]);
 });

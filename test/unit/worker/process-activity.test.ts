@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HandlerProcess } from '../../../node/worker/handlers/handler-process.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../builders/nouns.ts';
+import { dispatchOf } from '../../builders/entities.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { FakeResident } from '../../support/fake-resident.ts';
 import { FakeExecutor } from './fakes.ts';
@@ -16,8 +16,8 @@ test('a process is busy from a call to its response, not while the node prepares
     {
       clock,
       onReady: () => undefined,
-      lendUser: (...name) => new FakeExecutor().lendUser(...name),
-      launcher: {
+      allocateUser: (...name) => new FakeExecutor().allocateUser(...name),
+      executor: {
         launchResident: async (...request) => {
           launched.resolve(new FakeResident(...request));
           return succeed(await launched.promise);

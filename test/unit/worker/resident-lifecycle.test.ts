@@ -5,7 +5,7 @@ import type { Executor } from '../../../node/worker/exec/executor.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { DEFAULT_SCALING } from '../../../protocols/schema/function.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../builders/nouns.ts';
+import { dispatchOf } from '../../builders/entities.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { FakeResident } from '../../support/fake-resident.ts';
 import { openSite } from './resident-bench.ts';
@@ -23,7 +23,7 @@ async function setUp(loaded = 0) {
   const processes: FakeResident[] = [];
   const memory = { totalBytes: 1024 ** 3, availableBytes: 1024 ** 3 };
   const behaviour = { load: (process: FakeResident): void => process.write('-', 'ready') };
-  const executor: Executor = bench.launcher;
+  const executor: Executor = bench.executor;
   executor.readMemory = () => memory;
   executor.launchResident = async (...parameters) => {
     const process = new FakeResident(...parameters);
@@ -62,7 +62,7 @@ async function setUp(loaded = 0) {
     async [Symbol.asyncDispose]() {
       await bench.worker.stop();
       assert.deepEqual(
-        [bench.launcher.users.size, processes.filter(({ state }) => state !== 'ended')],
+        [bench.executor.users.size, processes.filter(({ state }) => state !== 'ended')],
         [0, []],
       );
     },
@@ -170,9 +170,9 @@ test('memory pressure evicts the least recently used process, and the idle timeo
 
 test('a run takes the user id of an idle process, and not that of an active one', async () => {
   await using node = await setUp();
-  const lend = node.executor.lendUser.bind(node.executor);
-  node.executor.lendUser = async (...name) =>
-    node.bench.launcher.users.size > 0 ? fail('none') : lend(...name);
+  const lend = node.executor.allocateUser.bind(node.executor);
+  node.executor.allocateUser = async (...name) =>
+    node.bench.executor.users.size > 0 ? fail('none') : lend(...name);
   const busy = node.call('hang');
   await settled();
   assert.equal(await node.run('a', 'good'), 'FULL');

@@ -91,10 +91,10 @@ test('a run is cancelled while its input is being fetched', async () => {
 test('collecting outputs does not count against the time limit', async () => {
   await using bench = await WorkerBench.create();
   await bench.dispatch({ timeLimitMs: 1000 });
-  bench.launcher.last.exit();
+  bench.executor.last.exit();
   await settled();
   await bench.clock.advance(2000);
-  bench.launcher.last.finish();
+  bench.executor.last.finish();
   await settled();
   assert.equal(bench.reports[0]?.state, 'succeeded');
 });

@@ -116,13 +116,13 @@ describe('the secrets of a run', () => {
       host.kill('SIGKILL');
       await once(host, 'exit');
       assert.ok(existsSync(join(memory, 'crashed-1', 'SECRET')));
-      const launcher = new ProcessExecutor(
+      const executor = new ProcessExecutor(
         { directory: join(directory, 'work'), searchPath: process.env.PATH ?? '' },
         { clock: systemClock, logger: silentLogger },
       );
-      await launcher.start();
+      await executor.start();
       assert.equal(existsSync(memory), false);
-      await launcher.stop();
+      await executor.stop();
     } finally {
       host.kill('SIGKILL');
       await rm(directory, { recursive: true, force: true });

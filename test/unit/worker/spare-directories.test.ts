@@ -49,7 +49,7 @@ test('a run finds no trace of the run whose directories it gets', {
   });
   const run = (source: string, changes = {}) =>
     bench.run(source, { command: 'sh', fileName: 'a.sh', ...changes });
-  const root = bench.launcher.root ?? '';
+  const root = bench.executor.root ?? '';
   const spares = () =>
     readdirSync(root)
       .filter((name) => name.startsWith('.spare'))

@@ -1,17 +1,17 @@
 /** Tests the warm pool's size, expiry and eviction, with fake processes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { LaunchOrder } from '../../../node/worker/exec/executor.ts';
+import type { LaunchSpec } from '../../../node/worker/exec/executor.ts';
 import type { NativeProcess } from '../../../node/worker/exec/native-driver.ts';
 import { WarmPool, type WarmPoolOptions } from '../../../node/worker/warm/warm-pool.ts';
-import { dispatchOf } from '../../builders/nouns.ts';
+import { dispatchOf } from '../../builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
 const settled = () => new Promise<void>((resolve) => setImmediate(resolve));
-const orderOf = (taskId: string, changes: Partial<LaunchOrder> = {}): LaunchOrder => ({
+const orderOf = (taskId: string, changes: Partial<LaunchSpec> = {}): LaunchSpec => ({
   ...dispatchOf({ taskId, warm: 2 }),
-  user: null as unknown as LaunchOrder['user'],
+  user: null as unknown as LaunchSpec['user'],
   filePath: '/shelf/file',
   cpus: [0],
   outputLimitBytes: 100,
@@ -43,7 +43,7 @@ function setUp(options: WarmPoolOptions = {}) {
     logger: silentLogger,
   });
   const tasks = () => [...living.values()].map(({ taskId }) => taskId);
-  const refill = async (order: LaunchOrder) => {
+  const refill = async (order: LaunchSpec) => {
     pool.refill(order);
     await settled();
   };

@@ -5,7 +5,7 @@ import type { Delivery } from '../../../node/worker/outbox.ts';
 import { Worker } from '../../../node/worker/worker.ts';
 import type { AttemptReport, Dispatch, StartedNotice } from '../../../protocols/schema/attempt.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../builders/nouns.ts';
+import { dispatchOf } from '../../builders/entities.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { FakeExecutor } from './fakes.ts';
@@ -21,7 +21,7 @@ const TOPOLOGY: Topology = {
 
 export class WorkerBench implements AsyncDisposable {
   readonly clock = new FakeClock(0);
-  readonly launcher = new FakeExecutor();
+  readonly executor = new FakeExecutor();
   readonly reports: AttemptReport[] = [];
   readonly started: StartedNotice[] = [];
   changes = 0;
@@ -37,7 +37,7 @@ export class WorkerBench implements AsyncDisposable {
       logger: silentLogger,
       topology: TOPOLOGY,
       partitions: this.partitions,
-      launcher: this.launcher,
+      executor: this.executor,
       instrument: () => fail('It measures nothing.'),
       shortage: () => this.shortage,
       taskFile: (dispatch) => this.taskFile(dispatch),

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { START_NOTICE_DELAY_MS } from '../../../node/worker/attempt.ts';
 import type { Delivery } from '../../../node/worker/outbox.ts';
-import { dispatchOf } from '../../builders/nouns.ts';
+import { dispatchOf } from '../../builders/entities.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { FAKE_ISOLATION, USAGE } from './fakes.ts';
 import { WorkerBench } from './worker-bench.ts';
@@ -19,11 +19,11 @@ describe('Worker', () => {
     void bench.worker.idle().then(() => {
       isIdle = true;
     });
-    bench.launcher.programs[0]?.finish();
+    bench.executor.programs[0]?.finish();
     await settled();
     assert.deepEqual([bench.reports.length, isIdle], [1, false]);
     assert.deepEqual(await bench.worker.giveBack(), [{ runId: 'r2', attempt: 1, term: 1 }]);
-    assert.deepEqual([bench.reports.length, isIdle, bench.launcher.last.kill.aborted], [1, true, true]);
+    assert.deepEqual([bench.reports.length, isIdle, bench.executor.last.kill.aborted], [1, true, true]);
     const named = bench.worker.held().map(({ runId, phase }) => [runId, phase]);
     assert.deepEqual(named, [['r2', 'reporting']], 'it stays listed until the master is told');
   });
@@ -33,7 +33,7 @@ describe('Worker', () => {
     await bench.dispatch({ runId: 'short' });
     await bench.dispatch({ runId: 'long' });
     bench.clock.advance(START_NOTICE_DELAY_MS - 1);
-    bench.launcher.programs[0]?.finish();
+    bench.executor.programs[0]?.finish();
     await settled();
     assert.deepEqual(bench.started, []);
     bench.clock.advance(1);
@@ -43,9 +43,9 @@ describe('Worker', () => {
   test('executes a dispatch and reports the result', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ domain: 16, parameters: '{"a":1}' }), 'ok');
-    assert.deepEqual(bench.launcher.last.order, {
+    assert.deepEqual(bench.executor.last.order, {
       ...dispatchOf({ domain: 16, parameters: '{"a":1}' }),
-      user: bench.launcher.last.order.user,
+      user: bench.executor.last.order.user,
       filePath: '/shelf/file',
       cpus: [2],
       outputLimitBytes: 100,
@@ -53,7 +53,7 @@ describe('Worker', () => {
       instrument: null,
     });
     bench.clock.advance(20);
-    bench.launcher.last.finish({ executionTimeNs: 7 });
+    bench.executor.last.finish({ executionTimeNs: 7 });
     await settled();
     assert.deepEqual(bench.reports, [
       {
@@ -92,17 +92,17 @@ describe('Worker', () => {
   test('allocates a user to each attempt until it is cleaned up, and refuses a dispatch if none is free', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ ways: 1 }), 'ok');
-    assert.deepEqual([...bench.launcher.users], ['r1-1']);
-    bench.launcher.noUser = 'all are in use';
+    assert.deepEqual([...bench.executor.users], ['r1-1']);
+    bench.executor.noUser = 'all are in use';
     assert.equal(await bench.dispatch({ runId: 'r2' }), 'FULL');
     assert.deepEqual(bench.free(), [7, 4], 'its ways are given back');
-    bench.launcher.noUser = null;
+    bench.executor.noUser = null;
     bench.taskFile = async () => null;
     assert.equal(await bench.dispatch({ runId: 'r3' }), 'NO_TASK_FILE');
-    assert.deepEqual([...bench.launcher.users], ['r1-1']);
-    bench.launcher.last.finish();
+    assert.deepEqual([...bench.executor.users], ['r1-1']);
+    bench.executor.last.finish();
     await settled();
-    assert.deepEqual([...bench.launcher.users], []);
+    assert.deepEqual([...bench.executor.users], []);
   });
 
   test('reserves ways until the program ends, and refuses a dispatch that does not fit', async () => {
@@ -119,7 +119,7 @@ describe('Worker', () => {
     ]);
     const before = bench.changes;
     bench.answer = async () => 'retry';
-    bench.launcher.programs[0]?.finish();
+    bench.executor.programs[0]?.finish();
     await settled();
     assert.ok(bench.changes > before);
     assert.deepEqual(bench.free(), [5, 4], 'a result that waits for a master holds no ways');
@@ -155,7 +155,7 @@ describe('Worker', () => {
 
   test('drops an attempt that hit a full disk without a report, so that the master places it elsewhere', async () => {
     await using bench = await WorkerBench.create();
-    bench.launcher.failure = { code: 'NO_ROOM', message: 'no space left on device' };
+    bench.executor.failure = { code: 'NO_ROOM', message: 'no space left on device' };
     assert.equal(await bench.dispatch(), 'ok');
     assert.deepEqual([bench.worker.held(), bench.reports, bench.free()], [[], [], [8, 4]]);
   });
@@ -180,11 +180,11 @@ describe('Worker', () => {
     await using bench = await WorkerBench.create();
     assert.deepEqual(await Promise.all([bench.dispatch(), bench.dispatch()]), ['ok', 'ok']);
     assert.equal(await bench.dispatch(), 'ok');
-    assert.equal(bench.launcher.programs.length, 1);
-    bench.launcher.last.finish();
+    assert.equal(bench.executor.programs.length, 1);
+    bench.executor.last.finish();
     await settled();
     assert.equal(await bench.dispatch(), 'ok');
-    assert.equal(bench.launcher.programs.length, 1);
+    assert.equal(bench.executor.programs.length, 1);
     assert.equal(bench.reports.length, 1);
   });
 
@@ -193,24 +193,24 @@ describe('Worker', () => {
     assert.equal(await bench.dispatch({ term: 3, attempt: 2 }), 'ok');
     assert.equal(await bench.dispatch({ term: 3, attempt: 1 }), 'STALE');
     assert.equal(await bench.dispatch({ term: 2, attempt: 9 }), 'STALE');
-    bench.launcher.last.finish();
+    bench.executor.last.finish();
     await settled();
     assert.equal(await bench.dispatch({ term: 3, attempt: 1 }), 'STALE', 'even after it has finished');
-    assert.equal(bench.launcher.programs.length, 1);
+    assert.equal(bench.executor.programs.length, 1);
   });
 
   test('kills the older attempt of a run for a newer one, which gets its ways, and reports only the newer', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ ways: 8 }), 'ok');
-    const older = bench.launcher.last;
+    const older = bench.executor.last;
     assert.equal(await bench.dispatch({ ways: 8, term: 2 }), 'ok', 'the same attempt number of another term');
     assert.ok(older.kill.aborted);
     assert.equal(await bench.dispatch({ ways: 7, term: 2, attempt: 2 }), 'ok');
-    assert.equal(bench.launcher.programs.length, 3);
+    assert.equal(bench.executor.programs.length, 3);
     assert.deepEqual(bench.worker.held(), [
       { runId: 'r1', attempt: 2, term: 2, domain: 0, ways: 7, phase: 'running' },
     ]);
-    bench.launcher.last.finish();
+    bench.executor.last.finish();
     await settled();
     assert.deepEqual(
       bench.reports.map(({ term, attempt, state }) => ({ term, attempt, state })),
@@ -226,18 +226,18 @@ describe('Worker', () => {
     await settled();
     const second = bench.dispatch({ attempt: 2 });
     await settled();
-    assert.equal(bench.launcher.programs.length, 0, 'the second waits for the end of the first');
+    assert.equal(bench.executor.programs.length, 0, 'the second waits for the end of the first');
     file.resolve('/shelf/late');
     assert.deepEqual(await Promise.all([first, second]), ['STALE', 'ok']);
-    assert.equal(bench.launcher.programs.length, 1);
-    assert.equal(bench.launcher.last.order.attempt, 2);
+    assert.equal(bench.executor.programs.length, 1);
+    assert.equal(bench.executor.last.order.attempt, 2);
   });
 
   test('stops a program at its time limit', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch({ timeLimitMs: 1500 });
     bench.clock.advance(1499);
-    assert.equal(bench.launcher.last.kill.aborted, false);
+    assert.equal(bench.executor.last.kill.aborted, false);
     bench.clock.advance(1);
     await settled();
     assert.equal(bench.reports[0]?.state, 'timed_out');
@@ -248,7 +248,7 @@ describe('Worker', () => {
   test('lets a program that has just ended keep its own result', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch();
-    bench.launcher.last.finish({ killed: true });
+    bench.executor.last.finish({ killed: true });
     assert.equal(bench.worker.cancel('r1', 1), true);
     await settled();
     assert.equal(bench.reports[0]?.state, 'succeeded');
@@ -259,9 +259,9 @@ describe('Worker', () => {
     await bench.dispatch({ term: 6, attempt: 2 });
     assert.equal(bench.worker.cancel('r1', 2, 5), false, 'the same number, dispatched by a newer master');
     assert.equal(bench.worker.cancel('r1', 1, 6), false);
-    assert.equal(bench.launcher.last.kill.aborted, false);
+    assert.equal(bench.executor.last.kill.aborted, false);
     assert.equal(bench.worker.cancel('r1', 3, 6), true);
-    assert.equal(bench.launcher.last.kill.aborted, true);
+    assert.equal(bench.executor.last.kill.aborted, true);
   });
 
   test('cancels an attempt that is running or being prepared, and no other', async () => {
@@ -297,7 +297,7 @@ describe('Worker', () => {
     for (const [exitStatus, signal, error] of cases) {
       await using bench = await WorkerBench.create();
       await bench.dispatch();
-      bench.launcher.last.finish({ exitStatus, signal });
+      bench.executor.last.finish({ exitStatus, signal });
       await settled();
       assert.equal(bench.reports[0]?.state, 'failed');
       assert.equal(bench.reports[0]?.result?.exitStatus, exitStatus);
@@ -305,16 +305,16 @@ describe('Worker', () => {
     }
     await using greedy = await WorkerBench.create();
     await greedy.dispatch();
-    greedy.launcher.last.finish({ exitStatus: 137, signal: 'SIGKILL', outOfMemoryAtBytes: 64 * 1024 ** 2 });
+    greedy.executor.last.finish({ exitStatus: 137, signal: 'SIGKILL', outOfMemoryAtBytes: 64 * 1024 ** 2 });
     await settled();
     assert.match(greedy.reports[0]?.error ?? '', / 64 MiB.*--memory-limit/);
     await using barred = await WorkerBench.create();
     await barred.dispatch();
-    barred.launcher.last.finish({ exitStatus: 126, isUnexecuted: true, isNoExec: true });
+    barred.executor.last.finish({ exitStatus: 126, isUnexecuted: true, isNoExec: true });
     await settled();
     assert.match(barred.reports[0]?.error ?? '', /noexec.*--data-dir/);
     await using bench = await WorkerBench.create();
-    bench.launcher.failure = { code: 'NOT_FOUND', message: 'no such program; install it' };
+    bench.executor.failure = { code: 'NOT_FOUND', message: 'no such program; install it' };
     assert.equal(await bench.dispatch(), 'ok');
     assert.equal(bench.reports[0]?.state, 'failed');
     assert.equal(bench.reports[0]?.error, 'no such program; install it');
@@ -332,7 +332,7 @@ describe('Worker', () => {
       return answer ?? 'accepted';
     };
     await bench.dispatch();
-    bench.launcher.last.finish();
+    bench.executor.last.finish();
     await settled();
     for (const delayMs of [75, 150, 300]) {
       assert.deepEqual(bench.clock.pending(), [delayMs]);
@@ -349,7 +349,7 @@ describe('Worker', () => {
     await using bench = await WorkerBench.create();
     bench.answer = async () => 'retry';
     await bench.dispatch();
-    bench.launcher.last.finish();
+    bench.executor.last.finish();
     await settled();
     for (let tries = 0; tries < 20; tries++) {
       bench.clock.advance(bench.clock.pending()[0] ?? Number.NaN);
@@ -362,7 +362,7 @@ describe('Worker', () => {
     await using bench = await WorkerBench.create();
     bench.answer = async () => 'stale';
     await bench.dispatch();
-    bench.launcher.last.finish();
+    bench.executor.last.finish();
     await settled();
     assert.equal(bench.reports.length, 1);
     assert.deepEqual(bench.worker.held(), []);
@@ -377,7 +377,7 @@ describe('Worker', () => {
       return output && { text: Buffer.from(output.bytes).toString(), ended: output.ended };
     };
     assert.deepEqual(text(3), { text: 'far', ended: false });
-    bench.launcher.last.finish();
+    bench.executor.last.finish();
     await settled();
     assert.deepEqual(text(4), { text: 'of it', ended: true });
     assert.equal(bench.worker.output('r1', 2, 'stdout', 0), null);
@@ -397,16 +397,16 @@ describe('Worker', () => {
     await using bench = await WorkerBench.create();
     bench.answer = () => new Promise(() => undefined);
     await bench.dispatch({ runId: 'hangs', ways: 1 });
-    bench.launcher.last.finish();
+    bench.executor.last.finish();
     await bench.dispatch({ ways: 1 });
     const reported = bench.reports.length;
-    const program = bench.launcher.last;
+    const program = bench.executor.last;
     await Promise.all([bench.worker.stop(), bench.worker.stop()]);
     assert.ok(program.kill.aborted);
     assert.equal(bench.reports.length, reported);
     assert.deepEqual(bench.worker.held(), []);
     assert.equal(await bench.dispatch({ runId: 'r9' }), 'STOPPING');
-    assert.deepEqual(bench.launcher.calls, ['start', 'stop']);
+    assert.deepEqual(bench.executor.calls, ['start', 'stop']);
     assert.deepEqual(bench.clock.pending(), []);
   });
 });
@@ -415,7 +415,7 @@ test('a result includes the mean number of other programs that shared its cache'
   await using bench = await WorkerBench.create();
   await bench.dispatch();
   await bench.dispatch({ runId: 'r2' });
-  for (const program of bench.launcher.programs) {
+  for (const program of bench.executor.programs) {
     bench.clock.advance(10);
     program.finish();
     await settled();

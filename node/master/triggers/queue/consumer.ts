@@ -31,7 +31,7 @@ const AT_RISK =
 
 export interface ConsumerDependencies extends JobDependencies {
   readonly stateStore: StateStore;
-  readonly vault: Pick<SecretService, 'open'>;
+  readonly secretService: Pick<SecretService, 'open'>;
   readonly connectBroker: ConnectBroker;
   readonly logger: Logger;
 }
@@ -139,7 +139,7 @@ export class QueueConsumer {
   /** The credentials are read for each connection, because they may have been replaced or sealed under a new key. */
   #credentials(): Credentials {
     const { id, secrets } = this.#deps.stateStore.triggers.get(this.#trigger.id) ?? this.#trigger;
-    const opened = this.#deps.vault.open(`trigger ${id}`, secrets);
+    const opened = this.#deps.secretService.open(`trigger ${id}`, secrets);
     if (!opened.ok)
       throw new Error(
         `the credentials cannot be unsealed (${opened.error.code}); restore the cluster-key file, or add the trigger again`,

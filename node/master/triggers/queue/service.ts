@@ -29,7 +29,7 @@ export interface TriggerView {
 
 export interface TriggerDependencies extends ConsumerDependencies {
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
-  readonly vault: Pick<SecretService, 'seal' | 'open'>;
+  readonly secretService: Pick<SecretService, 'seal' | 'open'>;
   readonly propose: Propose;
 }
 
@@ -70,14 +70,14 @@ export class TriggerService {
 
   /** Repeating a request replaces the credentials of its trigger. */
   async create({ settings, credentials, createdBy }: TriggerRequest): Promise<Answer<TriggerView>> {
-    const { stateStore, vault, propose, random, clock } = this.#deps;
+    const { stateStore, secretService, propose, random, clock } = this.#deps;
     const valid = this.#validate(settings);
     if (!valid.ok) return valid;
     const existing = stateStore.triggers.named(settings);
     const reachable = await this.#probe(settings, credentials);
     if (!reachable.ok) return reachable;
     const id = existing?.id ?? random.id();
-    const sealed = await vault.seal(`trigger ${id}`, [
+    const sealed = await secretService.seal(`trigger ${id}`, [
       { name: 'USERNAME', value: Buffer.from(credentials.username) },
       { name: 'PASSWORD', value: Buffer.from(credentials.password) },
     ]);

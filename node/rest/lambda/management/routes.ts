@@ -6,7 +6,7 @@ import { noMaster, unwrap } from '../../errors.ts';
 import type { Forwarder } from '../../forward.ts';
 import { isRead } from '../../http-headers.ts';
 import type { App, RouteContext } from '../../routes/context.ts';
-import { reachOf } from '../../tenancy.ts';
+import { tenantAccessOf } from '../../tenancy.ts';
 import type { BodyLimit, RawBodies } from '../raw-body.ts';
 import { ALIAS_OPERATIONS } from './aliases.ts';
 import { FUNCTION_OPERATIONS } from './functions.ts';
@@ -84,7 +84,7 @@ async function isAnsweredElsewhere(context: Context, reply: FastifyReply, body: 
 }
 
 function callOf({ functionUrlOf }: Context, request: FastifyRequest): Omit<Call, 'service'> {
-  const tenant = reachOf(request).own;
+  const tenant = tenantAccessOf(request).own;
   const [, region = 'us-east-1'] = /\/\d{8}\/([\w-]{1,64})\//.exec(request.headers.authorization ?? '') ?? [];
   return {
     ...(request.body as ParsedBody),
@@ -104,5 +104,5 @@ function subjectOf({ name: operation }: Operation, request: FastifyRequest): str
   const { name = body.FunctionName, item = body.Name ?? body.StatementId } = request.params as Call['params'];
   const target = [name, queryOf(request).get('Qualifier'), item].filter((part) => typeof part === 'string');
   const fields = Object.keys(body).join(', ');
-  return `${operation} in ${reachOf(request).own}: ${target.join(' ')}${fields && ` (${fields})`}`;
+  return `${operation} in ${tenantAccessOf(request).own}: ${target.join(' ')}${fields && ` (${fields})`}`;
 }

@@ -11,7 +11,7 @@ import { messageOf, type WorkspaceServices } from '../../workspace/step.ts';
 import { workDirectoryOf } from '../../workspace/work-directory.ts';
 import type { Driver } from '../driver.ts';
 import { execute } from '../execute.ts';
-import { type LaunchFailure, type LaunchOrder, notStarted, type ResidentHooks } from '../executor.ts';
+import { type LaunchFailure, type LaunchSpec, notStarted, type ResidentHooks } from '../executor.ts';
 import { Freezer } from './freezer.ts';
 import { openPipes, type ResidentPipes } from './pipes.ts';
 import { sampleTree } from './sample.ts';
@@ -29,7 +29,7 @@ interface Connection {
 }
 
 export async function launchResident(
-  order: LaunchOrder,
+  order: LaunchSpec,
   listener: ProcessListener,
   kill: AbortSignal,
   services: WorkspaceServices & { readonly driver: Driver; readonly starts: Record<'cold' | 'warm', number> },
@@ -118,11 +118,7 @@ function hooksOf(
 /**
  * The launcher's init process adopts orphans, so a walk from there is complete. Otherwise all processes are scanned.
  */
-async function listMembers(
-  pid: number,
-  { user }: LaunchOrder,
-  isNative: boolean,
-): Promise<readonly number[]> {
+async function listMembers(pid: number, { user }: LaunchSpec, isNative: boolean): Promise<readonly number[]> {
   const parentOf = (child: number): number => readProcess(child)?.parent ?? 0;
   const init = parentOf(pid);
   // If its init was killed, its parent is a process whose other children belong to other runs.

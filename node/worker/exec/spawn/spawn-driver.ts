@@ -16,17 +16,17 @@ import {
   KILLED,
   type LaunchedProcess,
   type LaunchFailure,
-  type LaunchOrder,
+  type LaunchSpec,
   notStarted,
   type ProcessEnd,
 } from '../executor.ts';
-import { type CareDependencies, ProcessSupervisor } from '../supervisor.ts';
+import { ProcessSupervisor, type SupervisorDependencies } from '../supervisor.ts';
 import { Capture } from './capture.ts';
 import type { PipePool } from './pipe-pool.ts';
 import { type OutputPipe, openStreams, type ProgramStreams } from './program-streams.ts';
 import { StartLatch, withLatch } from './start-latch.ts';
 
-interface StartDependencies extends CareDependencies {
+interface StartDependencies extends SupervisorDependencies {
   readonly pipes: PipePool;
   /** The path of the shell that serves as the start latch. */
   readonly shell: string;
@@ -116,7 +116,7 @@ async function spawnProgram(
 
 /** Returns null once the process is in its cgroup and partition, or else the launch failure. */
 async function enter(
-  order: LaunchOrder,
+  order: LaunchSpec,
   { pid, group }: Spawned,
   kill: AbortSignal,
 ): Promise<Outcome<never, LaunchFailure> | null> {

@@ -5,7 +5,7 @@
  * own. The nice value alone does not make the kernel treat a CPU as free when a call wakes up.
  */
 import { writeFileSync } from 'node:fs';
-import type { NativeLauncher } from '../../../launcher/native-launcher.ts';
+import type { LauncherClient } from '../../../launcher/launcher-client.ts';
 import { readSmallFile } from '../../../os/procfs.ts';
 import { actAs, type Ids } from '../../exec/act-as.ts';
 import { readThreads, type Thread, type TreeRoot } from './process-tree.ts';
@@ -25,7 +25,7 @@ export function canLeaveIdlePolicy(): boolean {
 }
 
 export interface PolicyTools {
-  readonly launcher: Pick<NativeLauncher, 'setPolicy'> | null;
+  readonly launcher: Pick<LauncherClient, 'setPolicy'> | null;
   /** Path of chrt(1), which is used if there is no launcher. */
   readonly chrt: string | null;
   readonly canRaise: boolean;

@@ -85,7 +85,7 @@ export class ManagedProcess implements ProcessPriority {
   }
 
   /** Called when the process is told to stop. It needs the CPU to exit, so it is never lowered again. */
-  hurry(): void {
+  markStopping(): void {
     this.setYielding(false);
     if (this.#life !== 'running') return;
     this.#life = 'ending';

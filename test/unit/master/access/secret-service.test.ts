@@ -12,7 +12,7 @@ import { KeySync } from '../../../../node/service/sync/key-sync.ts';
 import type { ControlRequest } from '../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../protocols/schema/secret.ts';
-import { joinTokenOf, memberOf, peerId, webhookOf } from '../../../builders/nouns.ts';
+import { joinTokenOf, memberOf, peerId, webhookOf } from '../../../builders/entities.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
@@ -83,7 +83,7 @@ async function setUp() {
       clock,
       logger: silentLogger,
     });
-  const vault = masterOf('a');
+  const secretService = masterOf('a');
   /** Advances the clock until the condition holds. */
   const until = (what: string, condition: () => boolean) =>
     eventually(what, async () => {
@@ -94,13 +94,13 @@ async function setUp() {
   const holders = (id = current()): string => NAMES.filter((name) => ring(name).key(id)).join('');
   /** Seals a secret and creates a task with it, as an upload does. */
   const upload = async () => {
-    const sealed = await vault.seal(OWNER, [SECRET]);
+    const sealed = await secretService.seal(OWNER, [SECRET]);
     assert.ok(sealed.ok, JSON.stringify(sealed));
     return apply({ type: 'task-create', task: { ...TASK, id: 't2', secrets: sealed.value } });
   };
-  const opened = (master = vault) => master.open(OWNER, stateStore.task('t2')?.secrets ?? []);
+  const opened = (master = secretService) => master.open(OWNER, stateStore.task('t2')?.secrets ?? []);
   return {
-    ...{ stateStore, apply, clock, down, ids, requests, ring, keySync, masterOf, vault },
+    ...{ stateStore, apply, clock, down, ids, requests, ring, keySync, masterOf, secretService },
     ...{ until, current, holders, upload, opened },
     [Symbol.asyncDispose]: async () => {
       await Promise.all(pendingWrites);
@@ -112,8 +112,8 @@ async function setUp() {
 describe('the first secret', () => {
   test('the first secret creates a key that a majority stores before use, and workers never receive it', async () => {
     await using cluster = await setUp();
-    const { vault, upload, holders, stateStore, opened, until, keySync } = cluster;
-    assert.deepEqual(await vault.seal(OWNER, []), succeed([]));
+    const { secretService, upload, holders, stateStore, opened, until, keySync } = cluster;
+    assert.deepEqual(await secretService.seal(OWNER, []), succeed([]));
     assert.equal(stateStore.clusterKey.current, null);
     assert.deepEqual(await upload(), { ok: true });
     assert.ok(holders().length >= 2, holders());
@@ -132,14 +132,17 @@ describe('the first secret', () => {
 
   test('sealing fails without a majority, and the retry reuses the same key', async () => {
     await using cluster = await setUp();
-    const { vault, down, ids, stateStore, ring } = cluster;
+    const { secretService, down, ids, stateStore, ring } = cluster;
     down.add(ids.b).add(ids.c);
-    const refused = await vault.seal(OWNER, [SECRET]);
+    const refused = await secretService.seal(OWNER, [SECRET]);
     assert.ok(!refused.ok && refused.error.code === 'UNAVAILABLE');
     assert.match(refused.error.message, /\b2 of the 3\b/);
     assert.equal(stateStore.clusterKey.current, null);
     down.delete(ids.b);
-    const [one, two] = await Promise.all([vault.seal(OWNER, [SECRET]), vault.seal(OWNER, [SECRET])]);
+    const [one, two] = await Promise.all([
+      secretService.seal(OWNER, [SECRET]),
+      secretService.seal(OWNER, [SECRET]),
+    ]);
     assert.ok(one.ok && two.ok);
     assert.equal(ring('a').ids().length, 1);
   });
@@ -189,15 +192,16 @@ describe('a member without the key', () => {
 describe('when a member is removed', () => {
   test('removing a member rotates the key, reseals task secrets and deletes the old key', async () => {
     await using cluster = await setUp();
-    const { upload, apply, vault, ids, stateStore, ring, keySync, until, current, opened, holders } = cluster;
+    const { upload, apply, secretService, ids, stateStore, ring, keySync, until, current, opened, holders } =
+      cluster;
     await upload();
     const before = current();
     for (const name of NAMES) keySync(name).start();
     await until('all have it', () => holders() === 'abcd');
-    const own = await vault.seal('run r', [SECRET]);
+    const own = await secretService.seal('run r', [SECRET]);
     assert.ok(own.ok);
     apply({ type: 'run-create', spec: spec('r', { secrets: own.value }), assignment: null });
-    vault.start();
+    secretService.start();
     apply({ type: 'member-remove', id: ids.d, atMs: 1 });
     await until('a new key', () => current() !== before && stateStore.clusterKey.isFresh);
     await until('resealed', () => stateStore.task('t2')?.secrets[0]?.sealed?.keyId === current());
@@ -206,7 +210,7 @@ describe('when a member is removed', () => {
     assert.equal(ring('d').key(current()), null);
     assert.equal(keySync('a').handleRequest(ids.d, current()).type, 'refused');
     assert.notEqual(ring('b').key(before), null, 'an unfinished run still needs the old key');
-    assert.deepEqual(vault.open('run r', stateStore.run('r')?.spec.secrets ?? []), succeed([SECRET]));
+    assert.deepEqual(secretService.open('run r', stateStore.run('r')?.spec.secrets ?? []), succeed([SECRET]));
     apply({ type: 'run-cancel', runId: 'r', atMs: 1 });
     await until('all have forgotten the old key', () => holders(before) === 'd');
     keySync('d').forget();
@@ -215,49 +219,49 @@ describe('when a member is removed', () => {
     apply({ type: 'join-token-put', token, replaces: null });
     apply({ type: 'member-admit', member: memberOf(ids.d), tokenId: token.id, atMs: 3 });
     await until('the readmitted member has the current key', () => ring('d').key(current()) !== null);
-    vault.stop();
+    secretService.stop();
   });
 
   test('webhook secrets are resealed after a rotation, and the old key is retained until then', async () => {
     await using cluster = await setUp();
-    const { apply, vault, ids, stateStore, keySync, until, current, holders } = cluster;
+    const { apply, secretService, ids, stateStore, keySync, until, current, holders } = cluster;
     const owner = `webhook ${webhookOf('ci').id}` as const;
-    const sealed = await vault.seal(owner, [SECRET]);
+    const sealed = await secretService.seal(owner, [SECRET]);
     assert.ok(sealed.ok);
     apply({ type: 'webhook-put', webhook: webhookOf('ci', { secrets: sealed.value }) });
     const before = current();
     for (const name of NAMES) keySync(name).start();
     await until('all have it', () => holders() === 'abcd');
     apply({ type: 'member-remove', id: ids.d, atMs: 1 });
-    await vault.seal('run r', [SECRET]);
+    await secretService.seal('run r', [SECRET]);
     await until('all others have the new key', () => holders() === 'abc');
     assert.equal(holders(before), 'abcd');
-    vault.start();
+    secretService.start();
     await until('all have forgotten the old key', () => holders(before) === 'd');
-    assert.deepEqual(vault.open(owner, stateStore.webhooks.secrets()), succeed([SECRET]));
-    vault.stop();
+    assert.deepEqual(secretService.open(owner, stateStore.webhooks.secrets()), succeed([SECRET]));
+    secretService.stop();
   });
 
   test('a removed voter that is still in the Raft configuration does not receive the new key', async () => {
     await using cluster = await setUp();
-    const { upload, apply, vault, ids, requests, ring, current } = cluster;
+    const { upload, apply, secretService, ids, requests, ring, current } = cluster;
     await upload();
     apply({ type: 'member-remove', id: ids.b, atMs: 1 });
     requests.length = 0;
-    assert.ok((await vault.seal('run r', [SECRET])).ok);
+    assert.ok((await secretService.seal('run r', [SECRET])).ok);
     assert.ok(!requests.some((call) => call.endsWith(ids.b)), String(requests));
     assert.equal(ring('b').key(current()), null);
   });
 
   test('a removal during key creation discards the pending key, which the removed member may have', async () => {
     await using cluster = await setUp();
-    const { vault, down, ids, apply, ring, stateStore, current } = cluster;
+    const { secretService, down, ids, apply, ring, stateStore, current } = cluster;
     down.add(ids.b).add(ids.c);
-    assert.equal((await vault.seal(OWNER, [SECRET])).ok, false);
+    assert.equal((await secretService.seal(OWNER, [SECRET])).ok, false);
     const [pushed] = ring('a').ids();
     apply({ type: 'member-remove', id: ids.d, atMs: 1 });
     down.clear();
-    assert.ok((await vault.seal(OWNER, [SECRET])).ok);
+    assert.ok((await secretService.seal(OWNER, [SECRET])).ok);
     assert.notEqual(current(), pushed);
     assert.ok(stateStore.clusterKey.isFresh);
   });
@@ -265,9 +269,9 @@ describe('when a member is removed', () => {
 
 test('a secret that was copied to another task fails to open, and the error names it', async () => {
   await using cluster = await setUp();
-  const { upload, vault, stateStore } = cluster;
+  const { upload, secretService, stateStore } = cluster;
   await upload();
-  const moved = vault.open('task t3', stateStore.task('t2')?.secrets ?? []);
+  const moved = secretService.open('task t3', stateStore.task('t2')?.secrets ?? []);
   assert.deepEqual(
     moved,
     fail({ code: 'DAMAGED', message: 'the secret PASSWORD is damaged: submit it again' }),

@@ -9,7 +9,7 @@ import type { Command } from '../../../../protocols/schema/command.ts';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { MAX_LOGINS_PER_TENANT } from '../../../../protocols/schema/registry-login.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
-import { apiTokenOf, scheduleOf, webhookOf } from '../../../builders/nouns.ts';
+import { apiTokenOf, scheduleOf, webhookOf } from '../../../builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { stateWithTask, TASK } from '../../state/fixtures.ts';
 
@@ -26,7 +26,7 @@ function setUp(level = 4) {
     propose: async (command: Command) =>
       lost.has(command.type) ? fail({ code: 'NOT_LEADER', leader: null } as const) : succeed(apply(command)),
   };
-  const scheduler = { has: () => ({ running: 0, ways: 0, queued: 0, wayMsToday: 0 }) };
+  const scheduler = { usageOf: () => ({ running: 0, ways: 0, queued: 0, wayMsToday: 0 }) };
   return { stateStore, apply, lost, common, tenants: new TenantService({ ...common, scheduler }) };
 }
 
@@ -38,7 +38,7 @@ test('a token and registry credentials need their tenant, which has a limit of r
     tokens.create({ kind: 'api', name: 'ci', scope: 'read', ttlMs: null, tenant }, 'me');
   assert.equal(codeOf(await token('blue')), 'NOT_FOUND');
   assert.partialDeepStrictEqual(await token('red'), { value: { token: { tenant: 'red' } } });
-  const logins = new RegistryLoginService({ ...common, vault: { seal: async () => succeed([]) } });
+  const logins = new RegistryLoginService({ ...common, secretService: { seal: async () => succeed([]) } });
   const login = async (tenant: string, at: number) =>
     codeOf(await logins.put({ tenant, registry: `r${at}.test` }, { username: 'u', password: 'p' }));
   for (let at = 0; at < MAX_LOGINS_PER_TENANT; at++) assert.equal(await login('red', at), 'OK');

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { TenantService } from '../../../../node/master/access/tenant-service.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
-import { memberOf, peerId } from '../../../builders/nouns.ts';
+import { memberOf, peerId } from '../../../builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { stateWithTask, TASK } from '../../state/fixtures.ts';
 
@@ -15,7 +15,7 @@ function setUp() {
   const service = new TenantService({
     statusCache: { get: () => undefined },
     stateStore,
-    scheduler: { has: () => ({ running: 1, ways: 2, queued: 3, wayMsToday: 4 }) },
+    scheduler: { usageOf: () => ({ running: 1, ways: 2, queued: 3, wayMsToday: 4 }) },
     propose: async (command) => succeed(apply(command)),
     clock: new FakeClock(),
   });

@@ -16,7 +16,7 @@ import { RunWatch } from '../../../../node/service/run-watch.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { configOf } from '../../../../protocols/schema/function-config.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
-import { noticeOf } from '../../../builders/nouns.ts';
+import { noticeOf } from '../../../builders/entities.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { NO_IMAGES } from '../../../support/no-images.ts';
@@ -62,7 +62,7 @@ export function setUp(t: TestContext) {
   };
   const key = new Uint8Array(32);
   apply({ type: 'cluster-key-put', id: keyIdOf(key), removals: 0 });
-  const vault: Pick<SecretService, 'seal' | 'open'> = {
+  const secretService: Pick<SecretService, 'seal' | 'open'> = {
     seal: async (owner, secrets) => succeed(secrets.map((each) => seal(key, owner, each))),
     open: (owner, sealed) => succeed(sealed.map((each) => open(key, owner, each) ?? assert.fail())),
   };
@@ -70,8 +70,11 @@ export function setUp(t: TestContext) {
     { buildTimeLimitMs: 1000 },
     {
       ...common,
-      tasks: new TaskService({ maxUploadBytes: 0 }, { ...common, replicate: () => assert.fail(), vault }),
-      vault,
+      tasks: new TaskService(
+        { maxUploadBytes: 0 },
+        { ...common, replicate: () => assert.fail(), secretService },
+      ),
+      secretService,
       load: async (id) =>
         loads[configOf(stateStore.task(id) ?? assert.fail()).environment?.LOAD ?? ''] ?? { type: 'loaded' },
       domains: () => Object.keys(platforms).map((node) => ({ node }) as DomainOffer),

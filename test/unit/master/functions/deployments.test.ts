@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { NodeFitness } from '../../../../node/scheduler/filters/platform.ts';
-import { profileOf } from '../../../builders/nouns.ts';
+import { profileOf } from '../../../builders/entities.ts';
 import { settled } from '../../../support/fake-clock.ts';
 import { spec, TASK } from '../../state/fixtures.ts';
 import { setUp } from './deploy-fixture.ts';

@@ -14,7 +14,7 @@ import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../protocols/schema/secret.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
 import { storedZip } from '../../../builders/archives.ts';
-import { memberOf, peerId } from '../../../builders/nouns.ts';
+import { memberOf, peerId } from '../../../builders/entities.ts';
 import { aProfile } from '../../rest/fixtures.ts';
 import { stateWithTask } from '../../state/fixtures.ts';
 
@@ -32,7 +32,7 @@ test('a task that cannot be pre-warmed is refused before anything is committed',
       proposed.push(command);
       return succeed({ ok: true });
     },
-    vault: { seal: async () => succeed([]) },
+    secretService: { seal: async () => succeed([]) },
     clock: { nowMs: () => 1 },
     random: { id: () => 'task-1' },
   } as unknown as ConstructorParameters<typeof TaskService>[1]);
@@ -73,7 +73,7 @@ test("a tenant's storage quota includes its sub-tenants", async () => {
     blobStore: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 60 }) },
     replicate: async () => succeed(undefined),
     propose: async (command: Command) => succeed(apply(command)),
-    vault: { seal: async () => succeed([]) },
+    secretService: { seal: async () => succeed([]) },
     clock: { nowMs: () => 1 },
     random: { id: () => `made-${++made}` },
   } as unknown as ConstructorParameters<typeof TaskService>[1]);
@@ -102,7 +102,7 @@ test('an identical upload returns the same task, and a new version of the same p
     },
     replicate: async () => succeed(undefined),
     propose: async (command: Command) => succeed(apply(command)),
-    vault: {
+    secretService: {
       seal: async (owner: Owner, secrets: readonly Secret[]) =>
         succeed(secrets.map((secret) => seal(KEY, owner, secret))),
     },
@@ -151,7 +151,7 @@ test('the entry file of an archive selects the command, and an invalid entry is 
       blobStore: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 1 }), path: () => path },
       replicate: async () => succeed(undefined),
       propose: async () => succeed({ ok: true }),
-      vault: { seal: async () => succeed([]) },
+      secretService: { seal: async () => succeed([]) },
       clock: { nowMs: () => 1 },
       random: { id: () => 'task-1' },
     } as unknown as ConstructorParameters<typeof TaskService>[1]);
@@ -184,7 +184,7 @@ test("a function's concurrency limit is set with one version and inherited by la
     },
     replicate: async () => succeed(undefined),
     propose: async (command: Command) => succeed(apply(command)),
-    vault: { seal: async () => succeed([]) },
+    secretService: { seal: async () => succeed([]) },
     clock: { nowMs: () => 1 },
     random: { id: () => `task-${++ids}` },
   } as unknown as ConstructorParameters<typeof TaskService>[1]);

@@ -5,7 +5,7 @@ import type { UpdateRequest } from '../../../../node/master/functions/deploy-typ
 import { configOf, type SettingsPatch } from '../../../../protocols/schema/function-config.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { secretVariable } from '../../../../protocols/schema/secret.ts';
-import { profileOf } from '../../../builders/nouns.ts';
+import { profileOf } from '../../../builders/entities.ts';
 import { setUp } from './deploy-fixture.ts';
 
 function atLevel4(t: TestContext) {

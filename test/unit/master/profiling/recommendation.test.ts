@@ -4,7 +4,7 @@ import { type RecommendationInput, recommend } from '../../../../node/master/pro
 import { chooseWays } from '../../../../predictor/choose-ways.ts';
 import type { Prediction } from '../../../../predictor/types.ts';
 import type { ProfilerName } from '../../../../protocols/schema/task.ts';
-import { profileOf } from '../../../builders/nouns.ts';
+import { profileOf } from '../../../builders/entities.ts';
 
 const handler = { runtime: 'python', file: 'app.py', name: 'handler' } as const;
 const TASK = { name: 'f', deployment: { handler, dependencies: null } };

@@ -21,7 +21,7 @@ function cluster(nodes = [node()], level = SUPPORTED_LEVEL) {
   const { apply, scheduler, clock, stateStore } = world;
   apply({ type: 'feature-level', level, members: nodes.map((each) => each.node) });
   apply({ type: 'task-create', task: handlerTask('f') });
-  clock.every(1000, world.hearAll);
+  clock.every(1000, world.reportAll);
   let ids = 0;
   const submit = async (count: number, changes: Partial<RunSpec> = {}) => {
     const run = { taskId: 'f', ways: 8, yields: true, createdAtMs: clock.nowMs(), ...changes } as const;

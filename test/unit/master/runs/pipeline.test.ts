@@ -54,9 +54,9 @@ test('short runs take free CPUs first, then share their reservations', async () 
   assert.deepEqual([placed(), dispatched().length, free()], ['abcdef', 7, [0, 8]]);
   assert.notEqual(stateStore.run('a')?.assignment?.lane, stateStore.run('b')?.assignment?.lane);
   await end('a');
-  assert.deepEqual([placed(), free(), scheduler.has('default').running], ['bcdefg', [0, 8], 2]);
+  assert.deepEqual([placed(), free(), scheduler.usageOf('default').running], ['bcdefg', [0, 8], 2]);
   await end('bcdefg');
-  assert.deepEqual([free(), scheduler.has('default').running], [[2, 16], 0]);
+  assert.deepEqual([free(), scheduler.usageOf('default').running], [[2, 16], 0]);
 });
 
 test('a plain program joins lanes only after a series of short runs', async () => {
@@ -153,7 +153,7 @@ test('a run that the worker returns is queued again without using up an attempt'
 });
 
 test('tenants share lanes by weight, and are not charged for waiting in them', async () => {
-  const { submit, end, stateStore, clock, apply, addTenant, hearAll } = await warmedUp();
+  const { submit, end, stateStore, clock, apply, addTenant, reportAll } = await warmedUp();
   for (const [tenant, weight] of [
     ['heavy', 3],
     ['light', 1],
@@ -167,7 +167,7 @@ test('tenants share lanes by weight, and are not charged for waiting in them', a
   }
   for (let n = 0; n < 100; n++) {
     await clock.pass(30);
-    hearAll();
+    reportAll();
     await end([stateStore.activeRuns().find(isPlaced)?.spec.id ?? '']);
   }
   const { runs, wayMs } = stateStore.tenants.account('heavy') ?? assert.fail();

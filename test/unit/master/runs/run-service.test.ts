@@ -8,7 +8,7 @@ import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../protocols/schema/secret.ts';
 import type { ProfilerName } from '../../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
-import { aliasOf, profileOf } from '../../../builders/nouns.ts';
+import { aliasOf, profileOf } from '../../../builders/entities.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
@@ -46,7 +46,7 @@ function setUp() {
         clock: new FakeClock(),
         logger: silentLogger,
       }),
-      vault: {
+      secretService: {
         seal: async (owner, secrets) => {
           sealing.push(owner);
           return succeed(secrets.map((secret) => seal(KEY, owner, secret)));

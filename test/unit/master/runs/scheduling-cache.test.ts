@@ -5,7 +5,7 @@ import type { SchedulingLoopDependencies } from '../../../../node/master/runs/sc
 import type { CapacityNotice, DomainCapacity } from '../../../../protocols/schema/capacity.ts';
 import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
 import { isPlaced, type RunSpec } from '../../../../protocols/schema/run.ts';
-import { domainOf, noticeOf } from '../../../builders/nouns.ts';
+import { domainOf, noticeOf } from '../../../builders/entities.ts';
 import { finish, spec } from '../../state/fixtures.ts';
 import { NODE_A, NODE_B, setUp } from './scheduling-fixture.ts';
 
@@ -149,7 +149,7 @@ describe('a virtual machine', () => {
   });
 
   test('a virtual machine delays only the runs that slow each other, and only until the evidence expires', async () => {
-    const { running, admit, end, clock, hearAll, scheduler } = await observed([3, 3, 3]);
+    const { running, admit, end, clock, reportAll, scheduler } = await observed([3, 3, 3]);
     assert.equal(running().length, 1);
     const other = await admit({ ...PROFILED, inputSize: 7 });
     const queued = await admit({ ...PROFILED, inputSize: 7 });
@@ -157,7 +157,7 @@ describe('a virtual machine', () => {
     end(queued.spec.id);
     assert.equal(running().length, 1);
     clock.advance(601_000);
-    hearAll();
+    reportAll();
     scheduler.pump();
     assert.equal(running().length, 2);
   });

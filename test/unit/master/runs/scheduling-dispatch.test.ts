@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { keyIdOf, open, seal } from '../../../../node/secrets/sealing.ts';
 import type { ControlResponse } from '../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
-import { peerId } from '../../../builders/nouns.ts';
+import { peerId } from '../../../builders/entities.ts';
 import type { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { settled } from '../../../support/fake-clock.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
@@ -34,7 +34,7 @@ describe('a node that could not start a run', () => {
 
   test('a node that could not start a program gets no runs of that program for five minutes', async () => {
     const bench = setUp({ nodes: [A, B] });
-    const { scheduler, stateStore, clock, hearAll } = bench;
+    const { scheduler, stateStore, clock, reportAll } = bench;
     await scheduler.admit(spec('r1'));
     const first = stateStore.run('r1')?.assignment?.node;
     const second = await fails(bench, 'r1');
@@ -50,7 +50,7 @@ describe('a node that could not start a run', () => {
     assert.equal(stateStore.run('r5')?.state, 'queued');
     assert.equal(await placed('r6', 'node'), first);
     clock.advance(300_000);
-    hearAll();
+    reportAll();
     scheduler.pump();
     assert.equal(stateStore.run('r5')?.assignment?.node, first);
   });
@@ -114,7 +114,7 @@ describe('a node that overstates its capacity', () => {
   });
 
   test('a node that refuses every run is retried with growing backoff until it accepts one', async () => {
-    const { scheduler, answers, clock, dispatched, hearAll } = setUp({ queueLimit: 10 });
+    const { scheduler, answers, clock, dispatched, reportAll } = setUp({ queueLimit: 10 });
     answers.set(NODE_A, (request) =>
       request.type === 'dispatch' ? { type: 'refused', code: 'NO', message: 'no' } : { type: 'ok' },
     );
@@ -123,7 +123,7 @@ describe('a node that overstates its capacity', () => {
       const before = dispatched().length;
       for (let passed = 0; passed < ms; passed += 250) {
         clock.advance(250);
-        hearAll();
+        reportAll();
         await settled();
       }
       return dispatched().length - before;

@@ -12,7 +12,7 @@ import type { Mesh } from '../../../../node/mesh/types.ts';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import type { ControlRequest, ControlResponse } from '../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
-import { domainOf, memberOf, noticeOf, peerId } from '../../../builders/nouns.ts';
+import { domainOf, memberOf, noticeOf, peerId } from '../../../builders/entities.ts';
 import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
@@ -60,7 +60,7 @@ export function setUp(
     statusCache,
     propose,
     call,
-    vault: { ...emptySecretService, ...(options.open && { open: options.open }) },
+    secretService: { ...emptySecretService, ...(options.open && { open: options.open }) },
     slowdowns: (_run, ways, cache) => [ways, cache.ways],
     memoryStallShare: () => 0,
     term: () => 1,
@@ -92,7 +92,7 @@ export function setUp(
     calls.flatMap(({ to, request }) =>
       request.type === 'dispatch' ? [`${request.dispatch.runId}@${to}`] : [],
     );
-  const hearAll = (): void => {
+  const reportAll = (): void => {
     for (const [i, node] of nodes.entries())
       statusCache.receive({ ...node, sequence: Math.round(clock.monotonicMs()) + 2 + i });
   };
@@ -108,7 +108,7 @@ export function setUp(
     scheduler,
     reconciler,
     dispatched,
-    hearAll,
+    reportAll,
   };
 }
 

@@ -82,7 +82,7 @@ describe('admission', () => {
   });
 
   test('a resctrl measurement starts once its domain is empty, and then has it to itself', async () => {
-    const { scheduler, stateStore, apply, clock, hearAll } = setUp();
+    const { scheduler, stateStore, apply, clock, reportAll } = setUp();
     const measure = { profiler: 'resctrl', ways: 2, wayBytes: 1 } as const;
     const pinnedTo = { node: NODE_A, domain: 0 };
     await scheduler.admit(spec('before', { ways: 1 }));
@@ -96,7 +96,7 @@ describe('admission', () => {
     await settled();
     assert.deepEqual(states(), ['succeeded', 'assigned', 'queued']);
     assert.equal(scheduler.freeWays(), 0);
-    hearAll();
+    reportAll();
     clock.advance(1000);
     await settled();
     assert.deepEqual(states(), ['succeeded', 'assigned', 'queued']);

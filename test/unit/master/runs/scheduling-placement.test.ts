@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
-import { memberOf, peerId, profileOf, resultOf } from '../../../builders/nouns.ts';
+import { memberOf, peerId, profileOf, resultOf } from '../../../builders/entities.ts';
 import { settled } from '../../../support/fake-clock.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
 test('a run waits for a node with the labels that it requires, and others pass', async () => {
-  const { scheduler, stateStore, hearAll, clock } = setUp({
+  const { scheduler, stateStore, reportAll, clock } = setUp({
     nodes: [notice(NODE_A), { ...notice(NODE_B), labels: ['ssd', 'gpu=a100'] }],
   });
   const placed = async (id: string, requires?: readonly string[]) => {
@@ -22,7 +22,7 @@ test('a run waits for a node with the labels that it requires, and others pass',
   const why = (id: string) => scheduler.waitOf(stateStore.run(id) ?? assert.fail())?.why ?? '';
   assert.match(why('r2'), /needs 9 ways .* has 7 ways/);
   assert.match(why('r3'), /^no node .*gpu=h100/);
-  hearAll();
+  reportAll();
 });
 
 describe('memory and CPUs that a run needs', () => {
@@ -70,13 +70,13 @@ describe('memory and CPUs that a run needs', () => {
 
   test('a large run eventually starts although small runs keep arriving', async () => {
     const bench = setUp({ nodes: [nodeWithMemory(NODE_A)], queueLimit: 100 });
-    const { scheduler, apply, clock, hearAll } = bench;
+    const { scheduler, apply, clock, reportAll } = bench;
     for (const id of ['s1', 's2', 's3', 's4']) await scheduler.admit(spec(id, { ways: 1 }));
     await scheduler.admit(spec('large', { ways: 1, needs: { cpus: 4 }, createdAtMs: clock.nowMs() }));
     for (let i = 5; i < 40 && bench.stateStore.run('large')?.state === 'queued'; i++) {
       await scheduler.admit(spec(`s${i}`, { ways: 1, createdAtMs: clock.nowMs() }));
       clock.advance(1_000);
-      hearAll();
+      reportAll();
       apply(finish(`s${i - 4}`));
       await settled();
       scheduler.pump(true);
@@ -133,11 +133,11 @@ describe('choosing among nodes with capacity', () => {
   });
 
   test('a node that has slowed down is filled last, and is tried again after five minutes', async () => {
-    const { take, place, clock, hearAll } = twoNodes();
+    const { take, place, clock, reportAll } = twoNodes();
     await take(...Array<number>(16).fill(1));
     assert.equal(await take(5, 5, 1, 5, 5, 5, 5, 1), 'aaaaaaab');
     clock.advance(301_000);
-    hearAll();
+    reportAll();
     assert.equal(await take(5, 1), 'ab');
     assert.equal(await place(5, {}), 'bbbba');
   });

@@ -15,7 +15,7 @@ describe('deadlines and wait reasons', () => {
     }) as const;
 
   test("a deadline ends a run's wait in the queue, and shortens its time limit", async () => {
-    const { scheduler, stateStore, clock, calls, hearAll } = setUp({ nodes: [nodeStatus] });
+    const { scheduler, stateStore, clock, calls, reportAll } = setUp({ nodes: [nodeStatus] });
     const now = clock.nowMs();
     await scheduler.admit(spec('first', { ways: 16, finishByMs: now + 2_000, timeLimitMs: 60_000 }));
     await scheduler.admit(spec('late', { startByMs: now + 1_000 }));
@@ -30,7 +30,7 @@ describe('deadlines and wait reasons', () => {
     clock.advance(600);
     assert.deepEqual(states(), ['timed_out', 'queued']);
     assert.match(stateStore.run('late')?.error ?? '', /deadline/);
-    hearAll();
+    reportAll();
     clock.advance(2_000);
     assert.deepEqual(states(), ['timed_out', 'timed_out']);
   });
@@ -57,7 +57,7 @@ describe('deadlines and wait reasons', () => {
     assert.ok(!refused.ok && refused.error.code === 'QUEUE_FULL');
     assert.match(refused.error.message, /a has .* 2 queued runs/);
     assert.deepEqual(
-      [scheduler.has('a').running, scheduler.has('a').ways, scheduler.has('a').queued],
+      [scheduler.usageOf('a').running, scheduler.usageOf('a').ways, scheduler.usageOf('a').queued],
       [1, 10, 2],
     );
   });
@@ -107,7 +107,7 @@ describe('runs with parents', () => {
       await settled();
       return [
         ...['ab', 'abc', 'anyway'].map((each) => stateStore.run(each)?.state),
-        scheduler.has('default').queued,
+        scheduler.usageOf('default').queued,
       ];
     };
     for (const id of 'abc') await scheduler.admit(spec(id, { ways: 1 }));
@@ -146,11 +146,11 @@ describe('runs with parents', () => {
 });
 
 test('the Retry-After of a full queue is the time for one hundredth of it to drain', async () => {
-  const { scheduler, apply, clock, hearAll } = setUp({ queueLimit: 100 });
+  const { scheduler, apply, clock, reportAll } = setUp({ queueLimit: 100 });
   const admit = (id: string) => scheduler.admit(spec(id, { ways: 16, createdAtMs: clock.nowMs() }));
   for (let index = 0; index <= 100; index += 1) await admit(`r${index}`);
   for (let index = 0; index < 60; index += 1) {
-    hearAll();
+    reportAll();
     apply(finish(`r${index}`));
     clock.advance(4_000);
     await settled();
@@ -257,7 +257,7 @@ test('proposed runs count for their tenant until they are committed', () => {
 });
 
 test('a queued run gets a wait estimate from the recent start rate, unless no node could run it', async () => {
-  const { scheduler, stateStore, apply, clock, hearAll } = setUp({
+  const { scheduler, stateStore, apply, clock, reportAll } = setUp({
     nodes: [notice(NODE_A)],
   });
   const turnOf = (id: string) => scheduler.waitOf(stateStore.run(id) ?? assert.fail())?.turnInMs;
@@ -266,7 +266,7 @@ test('a queued run gets a wait estimate from the recent start rate, unless no no
   for (let run = 0; run < 4; run += 1) {
     assert.equal(turnOf('r8'), undefined);
     clock.advance(2000);
-    hearAll();
+    reportAll();
     apply(finish(`r${run}`));
     clock.advance(0);
     await settled();

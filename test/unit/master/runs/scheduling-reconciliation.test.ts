@@ -5,7 +5,7 @@ import { NODE_LOST_MS } from '../../../../node/master/runs/reconciler.ts';
 import { offersOf } from '../../../../node/scheduler/capacity/offers.ts';
 import type { HeldAttempt } from '../../../../protocols/schema/attempt.ts';
 import type { ControlResponse } from '../../../../protocols/schema/messages.ts';
-import { peerId } from '../../../builders/nouns.ts';
+import { peerId } from '../../../builders/entities.ts';
 import { settled } from '../../../support/fake-clock.ts';
 import { finish, spec } from '../../state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
@@ -79,7 +79,7 @@ describe('reconciliation', () => {
   });
 
   test('a node keeps its runs through a short outage and loses them in a long one', async () => {
-    const { scheduler, reconciler, answers, stateStore, clock, hearAll } = setUp();
+    const { scheduler, reconciler, answers, stateStore, clock, reportAll } = setUp();
     await scheduler.admit(spec('r'));
     await settled();
     answers.set(NODE_A, () => null);
@@ -92,7 +92,7 @@ describe('reconciliation', () => {
     scheduler.stop();
     for (let at = 0; at < 3_000; at += 1_000) {
       clock.advance(1_000);
-      hearAll();
+      reportAll();
       await settled();
     }
     assert.equal(stateStore.run('r')?.state, 'queued');
@@ -109,7 +109,7 @@ test('the incrementally counted free ways always equal a full recount', async ()
   });
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 40, size: 'max' }), async (steps) => {
-      const { scheduler, stateStore, apply, clock, hearAll } = setUp({ queueLimit: 100, nodes });
+      const { scheduler, stateStore, apply, clock, reportAll } = setUp({ queueLimit: 100, nodes });
       for (const [index, { what, which, ways, sensitive }] of steps.entries()) {
         const active = stateStore.activeRuns();
         const run = active[which % Math.max(1, active.length)];
@@ -126,7 +126,7 @@ test('the incrementally counted free ways always equal a full recount', async ()
       }
       // A fresh notice confirms that the cancelled programs have exited.
       clock.advance(1);
-      hearAll();
+      reportAll();
       const known = nodes.map((node) => ({ ...node, takesRuns: !stateStore.isDrained(node.node) }));
       assert.deepEqual(new Set(scheduler.domains()), new Set(offersOf(known, [stateStore.allocated])));
       clock.advance(1);
@@ -143,7 +143,7 @@ test('the incrementally counted free ways always equal a full recount', async ()
 });
 
 test('a failed program is retried with growing delays until its retries are used up', async () => {
-  const { scheduler, stateStore, apply, clock, hearAll } = setUp({
+  const { scheduler, stateStore, apply, clock, reportAll } = setUp({
     nodes: [notice(NODE_A)],
   });
   const retry = { times: 2, backoffMs: 1_000, exits: [75], timeouts: false };
@@ -156,7 +156,7 @@ test('a failed program is retried with growing delays until its retries are used
       atMs: clock.nowMs(),
     });
   const after = async (ms: number) => {
-    hearAll();
+    reportAll();
     clock.advance(ms);
     await settled();
     return [stateStore.run('r')?.state, stateStore.run('r')?.attempts];

@@ -10,7 +10,7 @@ import { usualSeconds } from '../../../../node/scheduler/scores/expected-duratio
 import type { ControlRequest } from '../../../../protocols/schema/messages.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
-import { domainOf, memberOf, noticeOf, peerId } from '../../../builders/nouns.ts';
+import { domainOf, memberOf, noticeOf, peerId } from '../../../builders/entities.ts';
 import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
@@ -47,7 +47,15 @@ async function setUp(
   const propose = async (command: Parameters<typeof apply>[0]) => succeed(apply(command));
   const ids = ['s1', 's2', 's3'];
   const common = {
-    ...{ stateStore, statusCache, propose, call, clock, logger: silentLogger, vault: emptySecretService },
+    ...{
+      stateStore,
+      statusCache,
+      propose,
+      call,
+      clock,
+      logger: silentLogger,
+      secretService: emptySecretService,
+    },
     ...{ self: A, term: () => 1, random: { next: () => 0.5, id: () => ids.shift() ?? 'none' } },
   };
   const dispatcher = new Dispatcher({ ...common, slowdowns: () => null, memoryStallShare: () => 0 });

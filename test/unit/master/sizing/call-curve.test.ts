@@ -6,8 +6,8 @@ import { CurveFitPredictor } from '../../../../predictor/research/eval/baselines
 import { type MeasuredCurve, NOTHING_KNOWN, type Prediction } from '../../../../predictor/types.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../protocols/schema/task.ts';
+import { profileOf } from '../../../builders/entities.ts';
 import { handlerTask } from '../../../builders/handler-task.ts';
-import { profileOf } from '../../../builders/nouns.ts';
 import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { silentLogger as logger } from '../../../support/silent-logger.ts';
 import { assignment, spec } from '../../state/fixtures.ts';
@@ -39,7 +39,7 @@ function blockWith(changes: Partial<RunSpec>) {
     predictor: new MeasuredPredictor(),
   });
   const dispatcher = new Dispatcher({
-    ...{ stateStore, statusCache, clock, logger, vault: emptySecretService, term: () => 1 },
+    ...{ stateStore, statusCache, clock, logger, secretService: emptySecretService, term: () => 1 },
     ...{
       propose: () => assert.fail(),
       call: () => assert.fail(),

@@ -15,7 +15,7 @@ import type { DomainOffer } from '../../../../node/scheduler/capacity/offers.ts'
 import { NOTHING_KNOWN, type Prediction } from '../../../../predictor/types.ts';
 import { type CallTimes, MAX_CALL_SERIES, MAX_CALL_TIMES } from '../../../../protocols/schema/call-times.ts';
 import type { CallSample, FunctionUse } from '../../../../protocols/schema/instance.ts';
-import { profileOf } from '../../../builders/nouns.ts';
+import { profileOf } from '../../../builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { enforcing, samples } from './guarantees-fixture.ts';
 

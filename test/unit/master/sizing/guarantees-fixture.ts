@@ -9,8 +9,8 @@ import { type CallSample, isGuarantee } from '../../../../protocols/schema/insta
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../../protocols/schema/tenant.ts';
+import { profileOf } from '../../../builders/entities.ts';
 import { handlerTask } from '../../../builders/handler-task.ts';
-import { profileOf } from '../../../builders/nouns.ts';
 import { settled } from '../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../support/silent-logger.ts';
 import { assignment, spec } from '../../state/fixtures.ts';
@@ -61,7 +61,7 @@ export function guaranteed(nodes = [enforcing()], curveOf = cliffAt) {
       ...{ taskId: task.id, tenant: tenantOf(task), inputSize: 0, sizeGuess: { field: null } },
       ...{ yields: true, needs: { memoryBytes: 2 ** 28 } },
     });
-  clock.every(1000, world.hearAll);
+  clock.every(1000, world.reportAll);
   clock.every(250, () => {
     for (const task of tasks) master.guarantees.review(task, typical(task));
   });

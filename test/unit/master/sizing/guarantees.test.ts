@@ -9,7 +9,7 @@ import { HELD_BY_CALLS } from '../../../../node/scheduler/scheduler.ts';
 import { StateStore } from '../../../../node/state/state-store.ts';
 import { evidenceOf } from '../../../../predictor/evidence.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
-import { peerId } from '../../../builders/nouns.ts';
+import { peerId } from '../../../builders/entities.ts';
 import { spec } from '../../state/fixtures.ts';
 import { NODE_A, NODE_B } from '../runs/scheduling-fixture.ts';
 import { enforcing, guaranteed, samples } from './guarantees-fixture.ts';

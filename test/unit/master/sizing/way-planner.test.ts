@@ -73,7 +73,7 @@ function setUp(predictor: Predictor = new FakePredictor()) {
       ...memoryArchive(stateStore),
       statusCache: { get: () => undefined },
       planner,
-      vault: emptySecretService,
+      secretService: emptySecretService,
       scheduler: {
         admit: async (wanted) => {
           admitted.push(wanted);

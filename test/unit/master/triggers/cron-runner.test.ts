@@ -5,7 +5,7 @@ import type { SubmitRequest } from '../../../../node/master/requests.ts';
 import { CronRunner } from '../../../../node/master/triggers/cron-runner.ts';
 import { type ApiFailure, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Schedule } from '../../../../protocols/schema/schedule.ts';
-import { scheduleOf } from '../../../builders/nouns.ts';
+import { scheduleOf } from '../../../builders/entities.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';

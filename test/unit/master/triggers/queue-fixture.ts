@@ -68,7 +68,7 @@ export async function setUp(level = 3, settings: Partial<TriggerSettings> = {}) 
     random: { next: () => 0, id: () => `id${++ids}` },
     statusCache: { get: () => undefined },
     propose: async (command) => world.proposal ?? succeed(apply(command)),
-    vault: {
+    secretService: {
       async seal(owner, secrets) {
         if (!world.hasKey) return fail({ code: 'UNAVAILABLE', message: 'no key' });
         stored.set(owner, [...secrets]);

@@ -20,7 +20,9 @@ function setUp(proposals: Awaited<ReturnType<Propose>>[] = []) {
     clock: new FakeClock(),
     random: { next: () => 0, id: () => `w${++ids}` },
     webhookSender: { lastErrorOf: () => null },
-    vault: { seal: async (owner, secrets) => succeed(secrets.map((secret) => seal(KEY, owner, secret))) },
+    secretService: {
+      seal: async (owner, secrets) => succeed(secrets.map((secret) => seal(KEY, owner, secret))),
+    },
     statusCache: { get: () => undefined },
     propose: async (command) => proposals.shift() ?? succeed(apply(command)),
   });

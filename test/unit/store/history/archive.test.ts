@@ -10,7 +10,7 @@ import { UNREFERENCED_MS } from '../../../../node/store/blobs/backend.ts';
 import { PushIntake } from '../../../../node/store/blobs/push-intake.ts';
 import { ArchiveUnavailableError } from '../../../../node/store/history/lookup.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
-import { resultOf } from '../../../builders/nouns.ts';
+import { resultOf } from '../../../builders/entities.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
 import { quorumSync } from '../../../support/quorum-sync.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';

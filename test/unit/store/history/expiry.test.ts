@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
 import { MAX_PENDING_EVENTS } from '../../../../protocols/schema/webhook.ts';
-import { webhookOf } from '../../../builders/nouns.ts';
+import { webhookOf } from '../../../builders/entities.ts';
 import { spec } from '../../state/fixtures.ts';
 import { blobOutput, setUp, throughSnapshot } from './rig.ts';
 

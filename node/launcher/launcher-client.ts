@@ -7,16 +7,16 @@ import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { Logger } from '../lib/ports.ts';
 import { startProcess } from '../os/start-process.ts';
 import {
-  type Answer,
-  AnswerReader,
-  askFrames,
   closeFrame,
-  type Ending,
   goFrame,
   killFrame,
-  type ProgramOrder,
+  type LauncherMessage,
+  MessageReader,
+  type ProgramExit,
+  type ProgramSpec,
   policyFrame,
-  type Refusal,
+  resumeFrames,
+  type StartFailure,
   startFrames,
   terminateFrame,
   VERSION,
@@ -27,33 +27,33 @@ import { OutputBuffer } from './output-buffer.ts';
 const CHANNEL = 3;
 
 /** A message that concerns one program. */
-type ProgramMessage = Exclude<Answer, { kind: 'version' | 'unstaged' }>;
+type ProgramMessage = Exclude<LauncherMessage, { kind: 'version' | 'unstaged' }>;
 
 /** A handle for a program that the launcher starts. */
 export class NativeProgram {
   readonly stdout = new OutputBuffer();
   readonly stderr = new OutputBuffer();
-  readonly #ready = Promise.withResolvers<Outcome<number, Refusal>>();
-  readonly #begun = Promise.withResolvers<Outcome<void, Refusal>>();
+  readonly #ready = Promise.withResolvers<Outcome<number, StartFailure>>();
+  readonly #begun = Promise.withResolvers<Outcome<void, StartFailure>>();
   readonly #warmed = Promise.withResolvers<boolean>();
-  readonly #ended = Promise.withResolvers<Ending | null>();
+  readonly #ended = Promise.withResolvers<ProgramExit | null>();
   readonly #id: number;
   readonly #send: (frame: Buffer) => void;
-  readonly #onPipes: ProgramOrder['onPipes'];
+  readonly #onPipes: ProgramSpec['onPipes'];
 
-  constructor(id: number, send: (frame: Buffer) => void, onPipes?: ProgramOrder['onPipes']) {
+  constructor(id: number, send: (frame: Buffer) => void, onPipes?: ProgramSpec['onPipes']) {
     this.#onPipes = onPipes;
     this.#id = id;
     this.#send = send;
   }
 
   /** Resolves with the pid once only the exec remains. */
-  get ready(): Promise<Outcome<number, Refusal>> {
+  get ready(): Promise<Outcome<number, StartFailure>> {
     return this.#ready.promise;
   }
 
   /** Resolves after the exec. */
-  get begun(): Promise<Outcome<void, Refusal>> {
+  get begun(): Promise<Outcome<void, StartFailure>> {
     return this.#begun.promise;
   }
 
@@ -63,7 +63,7 @@ export class NativeProgram {
   }
 
   /** Resolves with null if the launcher exited and the outcome is unknown. Never settles after a failed start. */
-  get ended(): Promise<Ending | null> {
+  get ended(): Promise<ProgramExit | null> {
     return this.#ended.promise;
   }
 
@@ -74,7 +74,7 @@ export class NativeProgram {
 
   /** Resumes a warm program with its request. */
   resume(request: string, input: string | null): void {
-    this.#send(askFrames(this.#id, request, input));
+    this.#send(resumeFrames(this.#id, request, input));
   }
 
   /** Kills the program and its descendants. If it has not started yet, the start fails. */
@@ -91,7 +91,7 @@ export class NativeProgram {
     if (message.kind === 'ready') this.#ready.resolve(succeed(message.pid));
     else if (message.kind === 'begun') this.#begun.resolve(succeed(undefined));
     else if (message.kind === 'warm') this.#warmed.resolve(true);
-    else if (message.kind === 'refused') this.#failStart(message.refusal);
+    else if (message.kind === 'refused') this.#failStart(message.failure);
     else if (message.kind === 'ended') this.#end(message.ending);
     else if (message.kind === 'pipes') {
       this.#onPipes?.(message.descriptors.map((fd) => `/proc/${message.pid}/fd/${fd}`));
@@ -105,19 +105,19 @@ export class NativeProgram {
   }
 
   /** A program ends without having started if its init process was killed. That counts as a failed start. */
-  #end(ending: Ending | null): void {
+  #end(ending: ProgramExit | null): void {
     this.#failStart({ step: 'fork', errno: 0 });
     this.#ended.resolve(ending);
   }
 
-  #failStart(failure: Refusal): void {
+  #failStart(failure: StartFailure): void {
     this.#ready.resolve(fail(failure));
     this.#begun.resolve(fail(failure));
     this.#warmed.resolve(false);
   }
 }
 
-export class NativeLauncher implements AsyncDisposable {
+export class LauncherClient implements AsyncDisposable {
   readonly path: string;
   readonly #logger: Logger;
   readonly #programs = new Map<number, NativeProgram>();
@@ -134,7 +134,7 @@ export class NativeLauncher implements AsyncDisposable {
   }
 
   /** Why no program can be started, or null if no problem is known. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     return this.#healthWarning;
   }
 
@@ -149,7 +149,7 @@ export class NativeLauncher implements AsyncDisposable {
     return connection.ok ? succeed(undefined) : connection;
   }
 
-  async start(spec: ProgramOrder): Promise<Outcome<NativeProgram, string>> {
+  async start(spec: ProgramSpec): Promise<Outcome<NativeProgram, string>> {
     const connection = await this.#connect();
     if (!connection.ok) return connection;
     const channel = connection.value;
@@ -172,10 +172,10 @@ export class NativeLauncher implements AsyncDisposable {
    * otherwise or the launcher is gone.
    */
   async probe(
-    isolated: Pick<ProgramOrder, 'words' | 'directory' | 'user' | 'cpus' | 'limits' | 'view' | 'filter'>,
-    environment: ProgramOrder['environment'],
+    isolated: Pick<ProgramSpec, 'words' | 'directory' | 'user' | 'cpus' | 'limits' | 'view' | 'filter'>,
+    environment: ProgramSpec['environment'],
     groupFile: string | null = null,
-  ): Promise<Outcome<void, Refusal | null>> {
+  ): Promise<Outcome<void, StartFailure | null>> {
     const nothing = { input: null, outputLimitBytes: 0, groupFile, file: null };
     const own = { environment, ...nothing, isRemoved: false, isHeld: false, isWarm: false, countsFile: null };
     const started = await this.start({ ...isolated, ...own });
@@ -226,7 +226,7 @@ export class NativeLauncher implements AsyncDisposable {
     const child = started.value;
     const channel = child.stdio[CHANNEL] as Duplex;
     const greeting = Promise.withResolvers<number | null>();
-    const reader = new AnswerReader();
+    const reader = new MessageReader();
     channel.on('error', () => undefined);
     channel.on('data', (chunk: Buffer) => {
       for (const message of reader.read(chunk)) {

@@ -6,8 +6,8 @@ import { randomBytes } from 'node:crypto';
 import { open, rm, stat, unlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Logger } from '../lib/ports.ts';
-import type { DiskStatus } from './reserve.ts';
-import type { ReadSpace } from './space.ts';
+import type { DiskStatus } from './disk-reserve.ts';
+import type { ReadSpace } from './disk-space.ts';
 
 /** Enough for LevelDB to rewrite its 4 MiB log as a table when it opens, and to compact tables afterwards. */
 export const BALLAST_BYTES = 16 * 1024 ** 2;

@@ -3,8 +3,8 @@
  * uploads. Free space is polled, because programs and other users also write to the disk.
  */
 import type { Cancel, Clock, Logger } from '../lib/ports.ts';
-import type { Ballast } from './ballast.ts';
-import { type DiskSpace, mebibytes, type ReadSpace } from './space.ts';
+import type { Ballast } from './disk-ballast.ts';
+import { type DiskSpace, mebibytes, type ReadSpace } from './disk-space.ts';
 
 export interface ReserveSize {
   /** A fraction of the file system, from 0 to 1. */
@@ -55,9 +55,9 @@ export class DiskReserve {
   }
 
   async start(): Promise<void> {
-    await this.look();
+    await this.check();
     this.#stop = this.#deps.clock.every(PERIOD_MS, () => {
-      void this.look();
+      void this.check();
       this.#deps.ballast.restore(this.#room);
     });
   }
@@ -85,7 +85,7 @@ export class DiskReserve {
     return `the disk of ${directory} is full: ${free}, and this node reserves ${mebibytes(reserveBytes)} for its log; it accepts no runs or uploads until you free some space`;
   }
 
-  look(): Promise<void> {
+  check(): Promise<void> {
     this.#looking ??= this.#look().finally(() => {
       this.#looking = null;
     });
