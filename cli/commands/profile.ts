@@ -21,9 +21,9 @@ import { printable, printableJson } from '../../protocols/schema/text.ts';
 import { wholeNumber } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { note } from '../output.ts';
-import { describePortraits } from '../portrait-view.ts';
 import { execute } from '../profile-execution.ts';
 import { type Invocation, parseInvocation, SEPARATOR_HINT } from '../profile-invocation.ts';
+import { describeProfileSummaries } from '../profile-summary-view.ts';
 
 const MORE = `
 Runs COMMAND under valgrind, 30 to 100 times slower than usual, and reports how
@@ -74,7 +74,7 @@ async function profile(invocation: Invocation, flags: Flags, environment: Enviro
   for (const path of [flags.output, flags.svg]) if (path !== undefined) await checkWritable(path);
   const cache = await cacheOf(flags);
   const tool = await toolOf(environment);
-  const portraits: ProfileSummary[] = [];
+  const summaries: ProfileSummary[] = [];
   for (const { inputSize, argv, label } of runs) {
     const { processes, ending, stderr, interrupted } = await execute(tool, argv, {
       attached,
@@ -92,27 +92,27 @@ async function profile(invocation: Invocation, flags: Flags, environment: Enviro
       const reason = attached ? '' : ` (${stderr.trim().split('\n').at(-1) || 'no error output'})`;
       note(`${label} ended with ${ending}${reason}; the profile covers the execution up to that point`);
     }
-    portraits.push(summarizeProfile(inputSize, processes.value, cache));
+    summaries.push(summarizeProfile(inputSize, processes.value, cache));
     if (interrupted) break;
   }
-  if (portraits.length > 0) await report(invocation, portraits, cache, flags);
+  if (summaries.length > 0) await report(invocation, summaries, cache, flags);
 }
 
 async function report(
   { attached, title, subject }: Invocation,
-  portraits: readonly ProfileSummary[],
+  summaries: readonly ProfileSummary[],
   cache: CacheGeometry,
   flags: Flags,
 ): Promise<void> {
   const text = flags.json
-    ? printableJson(JSON.stringify({ ...subject, cache, sizes: portraits }, null, 2))
-    : describePortraits(portraits, cache)
+    ? printableJson(JSON.stringify({ ...subject, cache, sizes: summaries }, null, 2))
+    : describeProfileSummaries(summaries, cache)
         .map((line) => printable(line))
         .join('\n');
   if (flags.svg !== undefined)
     await save(
       flags.svg,
-      profileSvg({ title: printable(title), cache, summaries: portraits.toSorted(byInputSize) }),
+      profileSvg({ title: printable(title), cache, summaries: summaries.toSorted(byInputSize) }),
     );
   if (flags.output !== undefined) await save(flags.output, `${text}\n`);
   else if (attached) process.stderr.write(`\n${text}\n`);

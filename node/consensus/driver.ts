@@ -182,7 +182,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
   }
 
   /** A health warning for this node's operator; null if there is none. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     return this.#running?.core.abstains === true ? ABSTENTION_WARNING : null;
   }
 

@@ -63,9 +63,9 @@ export function createApi(
     staleMs: () => digests.staleMs(),
     invite: (target) =>
       invite(target, { ...common, master, clusterId, knownPeers, logger: log('membership') }),
-    shutdown: () => shutdown.trouble,
-    troubles: () => health.warnings(),
-    room: () => reserve.room,
+    shutdown: () => shutdown.healthWarning,
+    healthWarnings: () => health.warnings(),
+    diskStatus: () => reserve.status,
     starts: () => executor.starts,
     limits: () => executor.limitStatus,
     logger: log('blobs'),

@@ -92,8 +92,8 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
   );
   const common = { consensus, stateStore, statusCache, mesh, clock };
 
-  health.addFirst(() => consensus.trouble);
-  health.add(() => check.trouble);
+  health.addFirst(() => consensus.healthWarning);
+  health.add(() => check.healthWarning);
   return {
     common,
     stateStore,

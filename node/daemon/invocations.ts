@@ -28,8 +28,8 @@ export async function openInvocations(
     isCurrent: () => staleMs() !== null,
     // The margin keeps logs from being what takes the node out of service.
     hasRoom: () => {
-      const { room } = reserve;
-      return room === null || (!room.isLow && room.freeBytes > room.reserveBytes + QUEUE_BYTES.node);
+      const { status } = reserve;
+      return status === null || (!status.isLow && status.freeBytes > status.reserveBytes + QUEUE_BYTES.node);
     },
     exporter: stack.use(await openExporter(context, common.mesh.id)),
     logger: log('logs'),

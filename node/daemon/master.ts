@@ -67,7 +67,7 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
     logger: log('service'),
   });
 
-  health.add(() => loop.trouble);
+  health.add(() => loop.healthWarning);
   health.add(() => masterLifecycle.master?.archiver.healthWarning);
   health.add(() => masterLifecycle.master?.scheduler.healthWarning);
   health.add(() => masterLifecycle.master?.triggers.healthWarning);

@@ -46,8 +46,8 @@ export async function openMembership(
   const clusterId = (): string | null => membership.clusterId;
   const knownPeers = membership.knownPeers.bind(membership);
 
-  health.add(() => heldToken.trouble);
-  health.add(() => reach.trouble);
+  health.add(() => heldToken.healthWarning);
+  health.add(() => reach.healthWarning);
   return { membership, heldToken, rediscovery, reach, clusterId, knownPeers };
 }
 
@@ -58,5 +58,5 @@ export async function joinCluster(context: Context, parts: MembershipParts): Pro
   stack.defer(() => membership.stop());
   const joined = await membership.start();
   if (!joined.ok) throw new StartError('MEMBERSHIP', joined.error.message);
-  if (reach.trouble !== null) log('mesh').warn({}, reach.trouble);
+  if (reach.healthWarning !== null) log('mesh').warn({}, reach.healthWarning);
 }

@@ -41,7 +41,7 @@ export function createPeerServices(
   const { clusterId } = parts;
   const { rest } = parts;
 
-  const takesRuns = (): boolean => reserve.shortage === null && shutdown.trouble === null;
+  const takesRuns = (): boolean => reserve.shortage === null && shutdown.healthWarning === null;
   const self = new NodeStatusReporter(
     { name: config.name, version: VERSION, labels: config.label, memoryLimit: config.memoryLimit },
     {
@@ -71,16 +71,16 @@ export function createPeerServices(
     members: () => stateStore.members().length,
   });
   // A peer's report of a duplicate identity is not trusted. This node checks, and exits only if the other is older.
-  const meetTwin = async (addresses: readonly string[]): Promise<void> => {
-    const twin = await mesh.findTwin(addresses);
-    if (twin === null) return;
-    const reason = duplicateIdentityError(twin);
+  const onDuplicateReport = async (addresses: readonly string[]): Promise<void> => {
+    const duplicate = await mesh.findDuplicate(addresses);
+    if (duplicate === null) return;
+    const reason = duplicateIdentityError(duplicate);
     log('mesh').error({}, reason.message);
     onFatal(reason);
   };
   const control = new RpcRouter({
     ...common,
-    ...{ master, worker, keys: keySync, log: options.logger, meetTwin },
+    ...{ master, worker, keys: keySync, log: options.logger, onDuplicateReport },
     invocations: parts.invocations,
   });
   const pushGate = new PushIntake({ maxBytes }, { blobSync, isMaster: (id) => control.isMaster(id), clock });
@@ -99,8 +99,8 @@ export async function startMesh(
 
   // This node is not listening yet, so anything that answers with its key at its last address is another process.
   const known = await loadIdentity(store);
-  const twin = await mesh.findTwin(known?.peers.find(({ id }) => id === mesh.id)?.addresses ?? []);
-  if (twin !== null) throw duplicateIdentityError(twin);
+  const duplicate = await mesh.findDuplicate(known?.peers.find(({ id }) => id === mesh.id)?.addresses ?? []);
+  if (duplicate !== null) throw duplicateIdentityError(duplicate);
   await mesh.start({
     pushGate,
     onRaftFrame: (from, frame) => {
@@ -117,6 +117,6 @@ export async function startMesh(
     onPeerChange: (id, connected) => {
       if (!connected) consensus.peerLost(id);
     },
-    onTwins: (id) => statusCache.forget(id),
+    onDuplicate: (id) => statusCache.forget(id),
   });
 }

@@ -27,7 +27,7 @@ export interface RpcRouterDependencies {
   readonly keys: Pick<KeySync, 'keep' | 'handleRequest'>;
   readonly log: Pick<DaemonLog, 'level'>;
   /** Checks whether another process with this node's identity runs at these addresses. */
-  readonly meetTwin: (addresses: readonly string[]) => void;
+  readonly onDuplicateReport: (addresses: readonly string[]) => void;
   readonly clock: Clock;
 }
 
@@ -104,7 +104,7 @@ export class RpcRouter {
         await awaitApplied(request.index, this.#deps);
         return OK;
       case 'twin':
-        this.#deps.meetTwin(request.addresses);
+        this.#deps.onDuplicateReport(request.addresses);
         return OK;
       default: {
         const master = this.#deps.master();

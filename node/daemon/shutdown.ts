@@ -37,7 +37,7 @@ export class GracefulShutdown {
   }
 
   /** The health warning during a shutdown, otherwise null. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     return this.#isStopping ? 'it is being stopped and takes no runs' : null;
   }
 

@@ -63,7 +63,7 @@ export async function openStorage(context: Context, { ensureBlob, onOutput, pred
   );
   const keys = await KeyRing.open(join(config.dataDir, 'cluster-key'));
   health.add(() => reserve.shortage);
-  health.add(() => blobStore.trouble);
+  health.add(() => blobStore.healthWarning);
   health.add(() => slowness);
   health.add(() => executor.healthWarning);
   health.add(() =>

@@ -38,6 +38,6 @@ export async function openSync(context: Context, parts: StorageParts & ClusterPa
 
   const keySync = new KeySync({ ...common, keys, logger: log('master') });
 
-  health.add(() => keySync.trouble);
+  health.add(() => keySync.healthWarning);
   return { ...blobs, host, history, blobSync, modelSync, keySync, maxBytes };
 }

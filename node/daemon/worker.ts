@@ -85,7 +85,7 @@ export async function openWorker(
     deliverGivenBack: (attempt) => deliverGivenBack(attempt, common),
     logger: log('worker'),
   });
-  health.addFirst(() => shutdown.trouble);
+  health.addFirst(() => shutdown.healthWarning);
   return { worker, topology, profilers, interpreters, enforcement, shutdown };
 }
 

@@ -28,7 +28,7 @@ export interface JoinTokenWatchDependencies {
 export class JoinTokenWatch {
   readonly #options: JoinTokenWatchOptions;
   readonly #deps: JoinTokenWatchDependencies;
-  #trouble: string | null = null;
+  #healthWarning: string | null = null;
   #stops: Cancel[] = [];
   #cancelCheck: Cancel | null = null;
 
@@ -38,8 +38,8 @@ export class JoinTokenWatch {
   }
 
   /** A health warning about a revoked token that is still on disk, or null. */
-  get trouble(): string | null {
-    return this.#trouble;
+  get healthWarning(): string | null {
+    return this.#healthWarning;
   }
 
   start(): void {
@@ -69,7 +69,7 @@ export class JoinTokenWatch {
       const where = file === ownFile ? 'join-token in its data directory' : 'the file of --token-file';
       warnings.push(`${where} holds join token ${id}, which was revoked: remove or replace it`);
     }
-    this.#trouble = warnings[0] ?? null;
+    this.#healthWarning = warnings[0] ?? null;
   }
 
   /** Coalesces checks, because log replay at startup can revoke many tokens at once. */

@@ -68,7 +68,7 @@ export class ReachabilityCheck {
   }
 
   /** A health warning for the operator, or null. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     const { mesh, stateStore, here = localHosts } = this.#deps;
     const members = stateStore
       .members()

@@ -126,10 +126,15 @@ export class DuplicatePeerDetector {
     if (starts.size > MAX_REFUSED && oldest !== undefined) starts.delete(oldest);
     const open = (table.get(id)?.connections ?? []).map(({ connection }) => connection);
     const addressOf = (report: ProcessReport): string => addressOfProcess(report, open, this.#reports);
-    const twins = { id, kept: addressOf(kept), refused: addressOf(refused), lastAtMs: clock.monotonicMs() };
-    this.#seen.set(id, twins);
+    const duplicate = {
+      id,
+      kept: addressOf(kept),
+      refused: addressOf(refused),
+      lastAtMs: clock.monotonicMs(),
+    };
+    this.#seen.set(id, duplicate);
     logger.error(
-      { peer: id, kept: twins.kept, refused: twins.refused },
+      { peer: id, kept: duplicate.kept, refused: duplicate.refused },
       'two processes use the peer id of one member',
     );
     for (const connection of open) {

@@ -126,7 +126,7 @@ export class Libp2pMesh implements Mesh {
       requestReport: async (connection, limitMs) =>
         this.#running && requestStart(this.#running.host, connection, clock, limitMs),
       notify: (connection, addresses) => notifyDuplicate(connection, addresses, clock),
-      onDuplicate: (id) => this.#running?.handlers.onTwins(id),
+      onDuplicate: (id) => this.#running?.handlers.onDuplicate(id),
     });
     const calls = new MemberCalls(
       { self: this.id },
@@ -218,7 +218,7 @@ export class Libp2pMesh implements Mesh {
   }
 
   /** Concurrent callers share one check, because several members may report a duplicate at the same time. */
-  findTwin(addresses: readonly string[]): Promise<string | null> {
+  findDuplicate(addresses: readonly string[]): Promise<string | null> {
     const isFirst = this.#state === 'new';
     const isDuplicate = (start: ProcessStart | null): boolean =>
       isFirst || (start !== null && start.nonce !== this.#start.nonce && isOlder(start, this.#start));

@@ -73,7 +73,7 @@ export interface MeshHandlers {
   /** Called when a member connects or disconnects. */
   onPeerChange(id: NodeId, connected: boolean): void;
   /** Called when two live processes share a member's id. Earlier messages may have come from either. */
-  onTwins(id: NodeId): void;
+  onDuplicate(id: NodeId): void;
 }
 
 export interface MeshOptions {
@@ -115,7 +115,7 @@ export interface Mesh extends AsyncDisposable {
    * Returns the one of `addresses` at which an older process with this node's key runs, or null. Before the mesh has
    * started, every other process counts as older, regardless of the clocks.
    */
-  findTwin(addresses: readonly string[]): Promise<string | null>;
+  findDuplicate(addresses: readonly string[]): Promise<string | null>;
   /**
    * Replaces the member list, which may include this node, and connects, redials and disconnects to match it.
    * Subscribes to the gossip topics of `clusterId`.

@@ -41,7 +41,7 @@ export class DiskReserve {
   readonly #size: ReserveSize;
   readonly #deps: DiskReserveDependencies;
   readonly #directories: Set<string>;
-  #room: DiskStatus | null = null;
+  #status: DiskStatus | null = null;
   #looking: Promise<void> | null = null;
   #stop: Cancel | null = null;
 
@@ -58,7 +58,7 @@ export class DiskReserve {
     await this.check();
     this.#stop = this.#deps.clock.every(PERIOD_MS, () => {
       void this.check();
-      this.#deps.ballast.restore(this.#room);
+      this.#deps.ballast.restore(this.#status);
     });
   }
 
@@ -73,14 +73,14 @@ export class DiskReserve {
   }
 
   /** Null until the disk has been measured. */
-  get room(): DiskStatus | null {
-    return this.#room;
+  get status(): DiskStatus | null {
+    return this.#status;
   }
 
   /** Why the node accepts no runs or uploads, with the remedy. Null if there is enough space. */
   get shortage(): string | null {
-    if (this.#room?.isLow !== true) return null;
-    const { directory, freeBytes, reserveBytes } = this.#room;
+    if (this.#status?.isLow !== true) return null;
+    const { directory, freeBytes, reserveBytes } = this.#status;
     const free = freeBytes < reserveBytes ? `${mebibytes(freeBytes)} are free` : 'almost no inodes are free';
     return `the disk of ${directory} is full: ${free}, and this node reserves ${mebibytes(reserveBytes)} for its log; it accepts no runs or uploads until you free some space`;
   }
@@ -99,17 +99,17 @@ export class DiskReserve {
       if (space !== null) rooms.push(this.#judge(directory, space));
     }
     const tightest = rooms.toSorted((left, right) => spare(left) - spare(right));
-    const room = tightest.find(({ isLow }) => isLow) ?? tightest[0] ?? null;
-    const wasLow = this.#room?.isLow === true;
-    this.#room = room;
-    if (wasLow === (room?.isLow === true)) return;
-    if (wasLow) this.#deps.logger.info({ ...room }, 'disk has free space again');
-    else this.#deps.logger.error({ ...room }, this.shortage ?? 'disk is full');
+    const status = tightest.find(({ isLow }) => isLow) ?? tightest[0] ?? null;
+    const wasLow = this.#status?.isLow === true;
+    this.#status = status;
+    if (wasLow === (status?.isLow === true)) return;
+    if (wasLow) this.#deps.logger.info({ ...status }, 'disk has free space again');
+    else this.#deps.logger.error({ ...status }, this.shortage ?? 'disk is full');
     this.#deps.onChange();
   }
 
   #judge(directory: string, space: DiskSpace): DiskStatus {
-    return { directory, ...assessDisk(space, this.#size, this.#room?.isLow === true ? HYSTERESIS : 1) };
+    return { directory, ...assessDisk(space, this.#size, this.#status?.isLow === true ? HYSTERESIS : 1) };
   }
 }
 

@@ -100,10 +100,10 @@ async function refuseForeign(directory: string): Promise<void> {
     await mkdir(directory, { recursive: true, mode: 0o700 });
     const names = await readdir(directory);
     // LevelDB creates CURRENT last, so a crash during the first start can leave only LOCK and LOG.
-    const strangers = names.filter(
+    const foreignFiles = names.filter(
       (name) => !/^(CURRENT|LOCK|LOG|LOG\.old|MANIFEST-\d+|\d+\.(log|ldb|sst|dbtmp)|lost)$/.test(name),
     );
-    if (strangers.length > 0) throw foreign(directory, `${strangers[0]} doesn't belong there`);
+    if (foreignFiles.length > 0) throw foreign(directory, `${foreignFiles[0]} doesn't belong there`);
   } catch (error) {
     throw storeFailure(directory, error);
   }

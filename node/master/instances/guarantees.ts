@@ -96,7 +96,7 @@ export class Guarantees {
   cost(task: Task, spec: RunSpec, domain: DomainOffer): number {
     if (this.#targetOf(task) === null || this.#recordOn(task, domain) !== undefined) return 0;
     const forecast = domain.isPartitioned === false ? null : this.#forecast(task, spec, domain);
-    return forecast !== null && forecast.needed <= this.#room(task, domain, 0) ? 0 : 1;
+    return forecast !== null && forecast.needed <= this.#availableWays(task, domain, 0) ? 0 : 1;
   }
 
   /** How many processes may compute at once on the domain within the target. Without a guarantee there, its CPUs. */
@@ -104,8 +104,12 @@ export class Guarantees {
     if (this.#targetOf(task) === null || domain.isPartitioned === false) return domain.cpus;
     const forecast = this.#forecast(task, spec, domain);
     if (forecast === null) return domain.cpus;
-    const room = this.#room(task, domain, this.#recordOn(task, domain)?.assignment.ways ?? 0);
-    return Math.min(domain.cpus, Math.floor(room / forecast.needed)) || domain.cpus;
+    const availableWays = this.#availableWays(
+      task,
+      domain,
+      this.#recordOn(task, domain)?.assignment.ways ?? 0,
+    );
+    return Math.min(domain.cpus, Math.floor(availableWays / forecast.needed)) || domain.cpus;
   }
 
   observe(from: NodeId, uses: readonly FunctionUse[]): void {
@@ -159,13 +163,13 @@ export class Guarantees {
     const held = record?.assignment.ways ?? 0;
     const wanted = plan.wantedWays(forecast, domain, processes, nowMs);
     const least = Math.min(wanted, forecast.needed);
-    const room = this.#room(task, domain, held);
-    if (room < least) {
+    const availableWays = this.#availableWays(task, domain, held);
+    if (availableWays < least) {
       if (least <= (scheduler.wayRoom(tenantOf(task))?.free ?? least)) plan.unmetWays = least;
       return 'too few ways or CLOSIDs are left';
     }
     // Ways beyond the need of one process yield to other guarantees that would otherwise get nothing.
-    const most = Math.max(least, room - this.#unmetOn(domain, room - least, nowMs));
+    const most = Math.max(least, availableWays - this.#unmetOn(domain, availableWays - least, nowMs));
     const isSettling = nowMs - plan.changedAtMs < SHRINK_AFTER_MS;
     const ways = Math.min(most, isSettling ? Math.max(held, wanted) : wanted);
     plan.granted(ways, forecast, domain);
@@ -226,7 +230,7 @@ export class Guarantees {
     return needed === null ? null : { curve, inputSize, maxSlowdown, needed };
   }
 
-  #room(task: Task, domain: DomainOffer, held: number): number {
+  #availableWays(task: Task, domain: DomainOffer, held: number): number {
     const free = this.#deps.scheduler.wayRoom(tenantOf(task))?.free ?? Number.POSITIVE_INFINITY;
     return Math.min(exclusiveRoom(domain, held), held + free);
   }

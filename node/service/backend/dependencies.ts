@@ -52,10 +52,10 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
   /** Describes the graceful shutdown while it is in progress. Otherwise null. */
   readonly shutdown: () => string | null;
   /** Health warnings for the operator of this node. */
-  readonly troubles: () => readonly string[];
+  readonly healthWarnings: () => readonly string[];
   readonly limits?: () => LimitStatus | null;
   /** Free space on the node's disk, or null until it has been measured. */
-  readonly room: () => DiskStatus | null;
+  readonly diskStatus: () => DiskStatus | null;
   /** Numbers of cold and warm starts on this node. */
   readonly starts: () => Readonly<Record<'cold' | 'warm', number>>;
   /** How this node enforces cache partitions. */

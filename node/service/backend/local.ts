@@ -73,9 +73,9 @@ export function localBackend(
         modelVersion: deps.host.info().version,
         removed: deps.isRemoved() ? REMOVED : null,
         leaving: deps.shutdown() ?? (deps.stateStore.isDrained(deps.mesh.id) ? DRAINED : null),
-        troubles: deps.troubles(),
+        troubles: deps.healthWarnings(),
         limits: deps.limits?.() ?? null,
-        room: deps.room(),
+        room: deps.diskStatus(),
         starts: deps.starts(),
         uptimeSeconds: (deps.clock.monotonicMs() - startedAtMs) / 1000,
       };

@@ -53,7 +53,7 @@ export class EventLoopMonitor {
   }
 
   /** A health warning for the operator, or null. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     const last = this.#late.at(-1);
     if (last === undefined || this.#deps.clock.monotonicMs() - last > WARNING_MS) return null;
     return `it is overloaded: its event loop was blocked for ${Math.round(this.#worstMs)} ms, and late heartbeats can cause an election`;
@@ -64,7 +64,7 @@ export class EventLoopMonitor {
     const lagMs = readLag();
     if (lagMs < this.#boundMs) return;
     const now = clock.monotonicMs();
-    if (this.trouble === null) this.#worstMs = 0;
+    if (this.healthWarning === null) this.#worstMs = 0;
     this.#worstMs = Math.max(this.#worstMs, lagMs);
     this.#late = [...this.#late.filter((at) => now - at < PERIODS * PERIOD_MS), now];
     if (now - this.#warnedAtMs >= WARNING_MS) {

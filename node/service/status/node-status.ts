@@ -44,7 +44,7 @@ export interface NodeStatusReporterDependencies extends ClusterViewDependencies 
     readonly limitStatus: LimitStatus | null;
   };
   readonly host: Pick<ModelHost, 'info'>;
-  readonly modelSync: Pick<ModelSync, 'trouble'>;
+  readonly modelSync: Pick<ModelSync, 'healthWarning'>;
   readonly masterLifecycle: Pick<MasterLifecycle, 'master'>;
   readonly check: Pick<StateCheck, 'newest'>;
   readonly readMachine: () => MachineReading;
@@ -130,7 +130,7 @@ export class NodeStatusReporter {
       held: worker.held(),
       ...(executor.limitStatus && { limits: executor.limitStatus }),
       digest: lastDigest(),
-      model: { ...host.info(), current: stateStore.models.current, trouble: modelSync.trouble },
+      model: { ...host.info(), current: stateStore.models.current, trouble: modelSync.healthWarning },
       tables: { versions: stateStore.versions(), fingerprint: stateStore.fingerprint() },
     };
   }

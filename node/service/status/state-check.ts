@@ -61,7 +61,7 @@ export class StateCheck {
   }
 
   /** A health warning for the operator, or null. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     const theirs = this.#deps.lastDigest()?.checksum;
     const own = this.#own.find(({ number }) => number === theirs?.number);
     if (theirs === undefined || own === undefined || own.sha256 === theirs.sha256) return null;

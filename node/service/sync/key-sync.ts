@@ -61,7 +61,7 @@ export class KeySync {
   }
 
   /** A health warning for the operator, or null. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     const missing = this.#missing();
     if (missing.length === 0 || this.#failures < 3) return null;
     return `it lacks the key that secrets are sealed under, and no member provides it (${missing.join(', ')}): start the members that are down, or submit the secrets again`;

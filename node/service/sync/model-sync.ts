@@ -63,7 +63,7 @@ export class ModelSync {
   }
 
   /** Why this node lacks the selected version. Null if it has loaded that version or is about to. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     return this.#lastFailure;
   }
 
@@ -133,11 +133,11 @@ export class ModelSync {
   #failed(version: number, reason: string): void {
     const delayMs = backOff(RETRY, this.#failures);
     this.#failures += 1;
-    const trouble = `version ${version} can't be used: ${reason}`;
+    const healthWarning = `version ${version} can't be used: ${reason}`;
     const fields = { version, reason, keeps: this.#loadedVersion(), retryMs: delayMs };
-    if (trouble === this.#lastFailure) this.#deps.logger.debug(fields, 'model version missing');
+    if (healthWarning === this.#lastFailure) this.#deps.logger.debug(fields, 'model version missing');
     else this.#deps.logger.warn(fields, 'model version missing');
-    this.#lastFailure = trouble;
+    this.#lastFailure = healthWarning;
     if (this.#state !== 'stopped') this.#retry = this.#deps.clock.after(delayMs, () => void this.follow());
   }
 

@@ -71,8 +71,8 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
   }
 
   /** A health warning for the operator, or null. */
-  get trouble(): string | null {
-    return this.#intact.trouble;
+  get healthWarning(): string | null {
+    return this.#intact.healthWarning;
   }
 
   /** The size of all blobs as of the last `list`, adjusted for later changes. Null before the first. */

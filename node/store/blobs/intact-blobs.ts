@@ -36,7 +36,7 @@ export class IntactBlobs {
   }
 
   /** A health warning for the operator, or null. */
-  get trouble(): string | null {
+  get healthWarning(): string | null {
     const damaged = this.#damaged;
     if (damaged === null || this.#deps.clock.nowMs() - damaged.atMs > TOLD_MS) return null;
     const { count, path, atMs } = damaged;

@@ -39,7 +39,7 @@ export interface WatchedRun extends Omit<MeasuredRun, 'name'> {
 }
 
 export interface DiskWatchDependencies {
-  readonly reserve: Pick<DiskReserve, 'check' | 'room'>;
+  readonly reserve: Pick<DiskReserve, 'check' | 'status'>;
   readonly readSpace: ReadSpace;
   /** @default measures the runs on this machine */
   readonly measure?: RunUsageMeter['measure'];
@@ -190,7 +190,7 @@ export class DiskWatch {
       freeFiles: space?.freeFiles ?? 0,
       atMs: clock.monotonicMs(),
     };
-    if (reserve.room?.isLow === true) {
+    if (reserve.status?.isLow === true) {
       const since =
         this.#low === null || now.atMs - this.#low.since.atMs > FALLING_MS ? now : this.#low.since;
       this.#low = { since, now };
@@ -325,9 +325,9 @@ export class DiskWatch {
 
   /** Whether the disk of the runs is full or still filling, after all runs have had time to be counted. */
   #isStillFilling({ since, now }: { readonly since: Reading; readonly now: Reading }): boolean {
-    const { room } = this.#deps.reserve;
+    const { status } = this.#deps.reserve;
     // It may be another disk that is nearly full.
-    if (room === null || now.freeBytes > room.freeBytes + FALLING_BYTES) return false;
+    if (status === null || now.freeBytes > status.freeBytes + FALLING_BYTES) return false;
     if (now.atMs - since.atMs < ENDING_MS) return false;
     return now.freeBytes < FULL_BYTES || since.freeBytes - now.freeBytes >= FALLING_BYTES;
   }

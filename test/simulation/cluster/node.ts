@@ -207,7 +207,7 @@ export class WholeNode implements Listener {
       invocations: this.invocations,
       keys: { keep: async () => refused, handleRequest: () => refused },
       log: { level: 'silent' },
-      meetTwin: () => {},
+      onDuplicateReport: () => {},
     });
   }
 

@@ -64,7 +64,7 @@ test('a node that lost its whole log trusts the voters that it knew, and is rest
   await saveLost(store, { term, index: 7, voters: ['a', 'c'] });
   const again = await rig.add('b');
   a.driver.peerLost('b');
-  assert.match(again.driver.trouble ?? '', /its log was damaged/);
+  assert.match(again.driver.healthWarning ?? '', /its log was damaged/);
   await rig.clock.pass(1000);
-  assert.deepEqual([again.machine.applied, again.driver.trouble], [['x'], null]);
+  assert.deepEqual([again.machine.applied, again.driver.healthWarning], [['x'], null]);
 });

@@ -105,19 +105,22 @@ test("a revoked token is deleted from the data directory, and one in the operato
     held.start();
     put(TOKEN, { expiresAtMs: 3 });
     await held.check();
-    assert.equal(held.trouble, null, 'an expired one harms nobody');
+    assert.equal(held.healthWarning, null, 'an expired one harms nobody');
     await access(ownFile);
 
     apply({ type: 'token-revoke', id: ID, atMs: 2 });
     clock.advance(1);
-    await eventually('what it found', async () => held.trouble !== null);
-    assert.match(held.trouble ?? '', new RegExp(`--token-file holds join token ${ID}, which was revoked`));
+    await eventually('what it found', async () => held.healthWarning !== null);
+    assert.match(
+      held.healthWarning ?? '',
+      new RegExp(`--token-file holds join token ${ID}, which was revoked`),
+    );
     await assert.rejects(access(ownFile));
     await access(givenFile);
 
     await writeFile(givenFile, 'another join token');
     clock.advance(10_000);
-    await eventually('that it is over', async () => held.trouble === null);
+    await eventually('that it is over', async () => held.healthWarning === null);
     held.stop();
     assert.deepEqual(clock.pending(), []);
   } finally {

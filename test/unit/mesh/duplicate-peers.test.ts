@@ -140,9 +140,9 @@ describe('a process with the key of a member', () => {
       [first.mesh.id, first.mesh.addresses()[0], twin.mesh.addresses()[0]],
     );
     assert.deepEqual(watcher.recorder.frames, []);
-    assert.equal(await twin.mesh.findTwin(first.mesh.addresses()), first.mesh.addresses()[0]);
-    assert.equal(await first.mesh.findTwin(twin.mesh.addresses()), null, 'the older one stays');
-    assert.equal(await twin.mesh.findTwin(twin.mesh.addresses()), null, 'it is not its own twin');
+    assert.equal(await twin.mesh.findDuplicate(first.mesh.addresses()), first.mesh.addresses()[0]);
+    assert.equal(await first.mesh.findDuplicate(twin.mesh.addresses()), null, 'the older one stays');
+    assert.equal(await twin.mesh.findDuplicate(twin.mesh.addresses()), null, 'it is not its own twin');
     first.mesh.sendRaftFrame(watcher.mesh.id, FRAME);
     await watcher.recorder.until(() => watcher.recorder.frames.length > 0);
   });

@@ -123,7 +123,7 @@ export class Recorder implements MeshHandlers {
   onInspect() {
     return INSPECTION;
   }
-  onTwins() {}
+  onDuplicate() {}
   onPeerChange(id: string, connected: boolean) {
     this.changes.push({ id, connected });
     this.#check();

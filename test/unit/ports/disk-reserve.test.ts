@@ -47,7 +47,7 @@ describe('the disk reserve', () => {
       const fixture = new Fixture();
       fixture.disks.set('/data', spaceOf(size));
       await fixture.reserve.check();
-      assert.equal(fixture.reserve.room?.reserveBytes, reserveBytes);
+      assert.equal(fixture.reserve.status?.reserveBytes, reserveBytes);
     }
   });
 
@@ -88,7 +88,7 @@ describe('the disk reserve', () => {
     const fixture = new Fixture();
     fixture.disks.clear();
     await fixture.reserve.check();
-    assert.deepEqual([fixture.reserve.shortage, fixture.reserve.room], [null, null]);
+    assert.deepEqual([fixture.reserve.shortage, fixture.reserve.status], [null, null]);
   });
 });
 

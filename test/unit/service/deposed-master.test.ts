@@ -39,7 +39,7 @@ async function workerOf(bench: WorkerBench) {
     worker: bench.worker,
     keys: { keep: ok, handleRequest: () => ({ type: 'ok' }) },
     log: { level: 'silent' },
-    meetTwin: () => {},
+    onDuplicateReport: () => {},
     clock: bench.clock,
   });
   const follow = (leader: string, term: number): void => {

@@ -29,14 +29,14 @@ function watchOf(lags: readonly number[], leads = true) {
 test('event loop lag is logged once a minute, and its health warning expires after a minute', async () => {
   const { clock, watch, told, did } = watchOf([10, 299, 350, 20, 420]);
   await clock.pass(2_000);
-  assert.deepEqual([watch.trouble, told.length], [null, 0], 'neither its start nor what is usual');
+  assert.deepEqual([watch.healthWarning, told.length], [null, 0], 'neither its start nor what is usual');
   await clock.pass(3_000);
-  assert.match(watch.trouble ?? '', /420 ms/);
+  assert.match(watch.healthWarning ?? '', /420 ms/);
   assert.equal(told.length, 1);
   await clock.pass(60_000);
-  assert.ok(watch.trouble !== null);
+  assert.ok(watch.healthWarning !== null);
   await clock.pass(1_000);
-  assert.deepEqual([watch.trouble, did.length], [null, 0]);
+  assert.deepEqual([watch.healthWarning, did.length], [null, 0]);
 });
 
 test('a master that is repeatedly late transfers leadership, at most once in five minutes', async () => {
@@ -55,5 +55,5 @@ test('isolated late periods trigger no transfer, and a follower only reports its
   assert.equal(apart.did.length, 0);
   const follower = watchOf(Array(20).fill(400), false);
   await follower.clock.pass(20_000);
-  assert.match(follower.watch.trouble ?? '', /blocked/);
+  assert.match(follower.watch.healthWarning ?? '', /blocked/);
 });

@@ -105,7 +105,7 @@ test('keeps the current model if the weights are missing, warns once, and retrie
   keeper.start();
   await rest();
   assert.equal(host.version, 0);
-  assert.match(keeper.trouble ?? '', /version 1 can't be used: no member provided its file/);
+  assert.match(keeper.healthWarning ?? '', /version 1 can't be used: no member provided its file/);
   for (const ms of [1_000, 2_000, 4_000]) await rest(ms);
   assert.equal(told.length, 1);
   assert.deepEqual(told[0], [
@@ -117,7 +117,7 @@ test('keeps the current model if the weights are missing, warns once, and retrie
   assert.equal(host.version, 0, 'not yet asked again');
   await rest(1_000);
   assert.equal(host.version, 1);
-  assert.equal(keeper.trouble, null);
+  assert.equal(keeper.healthWarning, null);
   keeper.stop();
   assert.deepEqual(clock.pending(), []);
 });
@@ -128,7 +128,7 @@ test('weights that fail to load are verified in the blob store and retried', asy
   put('one', 0);
   keeper.start();
   await rest();
-  assert.match(keeper.trouble ?? '', /damaged/);
+  assert.match(keeper.healthWarning ?? '', /damaged/);
   assert.equal(verified.length, 1);
   host.refusal = null;
   await rest(1_000);

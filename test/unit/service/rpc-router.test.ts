@@ -53,7 +53,7 @@ function setUp(known: Partial<ConsensusStatus> = { term: 5, leader: MASTER }) {
       },
     },
     log,
-    meetTwin: () => {},
+    onDuplicateReport: () => {},
     clock,
   });
   const learn = (news: Partial<ConsensusStatus>): void => {

@@ -74,7 +74,7 @@ test('a leader without runs transfers leadership and stops immediately', async (
   const { did, said, shutdown } = setUp(0);
   await said;
   assert.deepEqual(did, [...FIRST, 'is gone']);
-  assert.match(shutdown.trouble ?? '', /being stopped/);
+  assert.match(shutdown.healthWarning ?? '', /being stopped/);
 });
 
 test('a node waits for its runs, and transfers leadership again if it was re-elected meanwhile', async () => {

@@ -42,7 +42,7 @@ test('checksums are compared at the same change count, also after a snapshot, an
   const all = [master, same, other];
   await eventually('checksums', () => all.every(({ check }) => check.newest?.number === 1));
   assert.deepEqual(
-    [same.check.trouble, /differs from the master's/.test(other.check.trouble ?? '')],
+    [same.check.healthWarning, /differs from the master's/.test(other.check.healthWarning ?? '')],
     [null, true],
   );
 
@@ -52,7 +52,7 @@ test('checksums are compared at the same change count, also after a snapshot, an
   image.finish();
   for (let id = 15; id < 25; id += 1) for (const { run } of [master, restored]) run(`r${id}`);
   await eventually('the next', () => [master, restored].every(({ check }) => check.newest?.number === 2));
-  assert.equal(restored.check.trouble, null);
+  assert.equal(restored.check.healthWarning, null);
   assert.deepEqual(restored.check.newest, master.check.newest);
-  assert.equal(same.check.trouble, null, 'it is behind, and nothing is compared');
+  assert.equal(same.check.healthWarning, null, 'it is behind, and nothing is compared');
 });

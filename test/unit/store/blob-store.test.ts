@@ -269,16 +269,16 @@ describe('BlobStore', () => {
       await blobStore.overwrite(sha256(text), Buffer.from('damage'));
       assert.equal(await blobStore.store.has(sha256(text)), false);
     };
-    assert.equal(blobStore.store.trouble, null);
+    assert.equal(blobStore.store.healthWarning, null);
     await damage('one');
     assert.match(
-      blobStore.store.trouble ?? '',
+      blobStore.store.healthWarning ?? '',
       /^a stored file was damaged and dropped, last at 2023-.*Z: check what/,
     );
     await damage('two');
-    assert.match(blobStore.store.trouble ?? '', /^2 stored files were .* writes to .*fsched-blobs-/);
+    assert.match(blobStore.store.healthWarning ?? '', /^2 stored files were .* writes to .*fsched-blobs-/);
     clock.advance(24 * 3_600_000 + 1);
-    assert.equal(blobStore.store.trouble, null);
+    assert.equal(blobStore.store.healthWarning, null);
   });
 
   test('a recently requested blob counts as used, regardless of its age', async () => {

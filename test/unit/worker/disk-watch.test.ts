@@ -72,7 +72,7 @@ class Bench {
 function reserveOf(isLow: () => boolean, free: () => number): DiskWatchDependencies['reserve'] {
   return {
     check: async () => undefined,
-    get room() {
+    get status() {
       return { directory: '/work', freeBytes: free(), reserveBytes: 0, isLow: isLow() };
     },
   };

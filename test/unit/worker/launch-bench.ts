@@ -188,7 +188,7 @@ export class LaunchBench implements AsyncDisposable {
 
 /** Creates a watch for a disk that never runs low. */
 function watchOf(limits: DiskLimits): DiskWatch {
-  const reserve = { check: async () => undefined, room: null };
+  const reserve = { check: async () => undefined, status: null };
   return new DiskWatch(limits, { reserve, readSpace, clock: systemClock, logger: silentLogger });
 }
 

@@ -164,11 +164,11 @@ describe('a member without the key', () => {
     );
     for (const id of [ids.a, ids.b, ids.d]) down.add(id);
     keySync('c').start();
-    await until('a health warning', () => /lacks the key/.test(keySync('c').trouble ?? ''));
+    await until('a health warning', () => /lacks the key/.test(keySync('c').healthWarning ?? ''));
     down.clear();
     await until('the key has arrived', () => ring('c').key(current()) !== null);
     assert.deepEqual(opened(late), succeed([SECRET]));
-    await until('the health warning has cleared', () => keySync('c').trouble === null);
+    await until('the health warning has cleared', () => keySync('c').healthWarning === null);
   });
 
   test('a master without the key creates a new one, and reseals old secrets once it has the old key', async () => {

@@ -11,24 +11,24 @@ import { formatPairs, formatTable, type Pair } from './table.ts';
 const MAX_STEPS = 4;
 
 /** The first entry is for the requested input size. */
-export function describePortraits(
-  portraits: readonly ProfileSummary[],
+export function describeProfileSummaries(
+  summaries: readonly ProfileSummary[],
   cache: CacheGeometry,
 ): readonly string[] {
-  const [first] = portraits;
+  const [first] = summaries;
   if (first === undefined) return [];
   return [
     ...drawSizes(first, cache),
     '',
-    ...formatPairs([...pairsOf(first, cache), ...growthPairs(portraits)]),
-    ...(portraits.length > 1 ? ['', ...tableOf(portraits)] : []),
+    ...formatPairs([...pairsOf(first, cache), ...growthPairs(summaries)]),
+    ...(summaries.length > 1 ? ['', ...tableOf(summaries)] : []),
   ];
 }
 
-function pairsOf(portrait: ProfileSummary, { ways, wayBytes, l2Bytes }: CacheGeometry): Pair[] {
-  const { workingSetBytes, touchedBytes, neededWays, steps, instructions, processes } = portrait;
+function pairsOf(summary: ProfileSummary, { ways, wayBytes, l2Bytes }: CacheGeometry): Pair[] {
+  const { workingSetBytes, touchedBytes, neededWays, steps, instructions, processes } = summary;
   const all = `${plural(ways, 'way')} of ${formatBytes(wayBytes)}`;
-  const least = portrait.ways[0] ?? 1;
+  const least = summary.ways[0] ?? 1;
   const own =
     neededWays === 1
       ? `one of its ${all} is enough`
@@ -53,17 +53,17 @@ const inWords = ({ count, mostly, share }: ProcessCensus): string =>
 const stepInWords = ({ toBytes, before, after }: ProfileSummary['steps'][number]): string =>
   `${times(before)} to ${times(after)} by ${formatBytes(toBytes)}`;
 
-function growthPairs(portraits: readonly ProfileSummary[]): Pair[] {
-  const growth = (read: (portrait: ProfileSummary) => number): number | null =>
-    growthOf(portraits.map((portrait) => ({ inputSize: portrait.inputSize ?? 0, value: read(portrait) })));
+function growthPairs(summaries: readonly ProfileSummary[]): Pair[] {
+  const growth = (read: (summary: ProfileSummary) => number): number | null =>
+    growthOf(summaries.map((summary) => ({ inputSize: summary.inputSize ?? 0, value: read(summary) })));
   const set = growth(({ workingSetBytes }) => workingSetBytes);
   const work = growth(({ instructions }) => instructions);
   if (set === null || work === null) return [];
   return [['twice the size', `${times(2 ** set)} the working set, ${times(2 ** work)} the instructions`]];
 }
 
-const tableOf = (portraits: readonly ProfileSummary[]): readonly string[] =>
-  formatTable(portraits.toSorted(byInputSize), [
+const tableOf = (summaries: readonly ProfileSummary[]): readonly string[] =>
+  formatTable(summaries.toSorted(byInputSize), [
     { title: 'SIZE', value: ({ inputSize }) => String(inputSize), align: 'right' },
     { title: 'WORKING SET', value: ({ workingSetBytes }) => formatBytes(workingSetBytes), align: 'right' },
     { title: 'MEMORY', value: ({ touchedBytes }) => formatBytes(touchedBytes), align: 'right' },
