@@ -15,12 +15,12 @@ const neededByCurve = new WeakMap<CacheBehaviour, Map<number, number>>();
 
 /** A guarantee is relative to the physical cache, so it also pays for the system reserve. */
 const reserveFor = (demand: Demand, known: CacheBehaviour, cache: CacheGeometry): number =>
-  isBestEffort(demand) ? 1 : reserveSlowdown(known.believed.slowdown, cache.reservedWays);
+  isBestEffort(demand) ? 1 : reserveSlowdown(known.predictedCurve.slowdown, cache.reservedWays);
 
 function neededWays(known: CacheBehaviour, choice: RunChoice, reserve: number): number {
   const maxSlowdown = allocatableTarget(choice.maxSlowdown, reserve);
   const byTarget = neededByCurve.get(known) ?? new Map<number, number>();
-  const needed = byTarget.get(maxSlowdown) ?? chooseWays(known.believed, { maxSlowdown }).needed;
+  const needed = byTarget.get(maxSlowdown) ?? chooseWays(known.predictedCurve, { maxSlowdown }).needed;
   neededByCurve.set(known, byTarget.set(maxSlowdown, needed));
   return needed;
 }
@@ -74,10 +74,10 @@ export function placedChoice(
   const keepsWays = isBestEffort(demand) && needed === choice.needed;
   const resized = demand.yields === true ? needed : granted;
   const ways = keepsWays ? Math.min(choice.ways, cache.ways) : resized;
-  const expectedSlowdown = (known.believed.slowdown[ways - 1] ?? 1) * reserve;
+  const expectedSlowdown = (known.predictedCurve.slowdown[ways - 1] ?? 1) * reserve;
   const atMost = Math.max(
     expectedSlowdown,
-    (quantileCurve(known.believed, DEFAULT_CONFIDENCE)[ways - 1] ?? 1) * reserve,
+    (quantileCurve(known.predictedCurve, DEFAULT_CONFIDENCE)[ways - 1] ?? 1) * reserve,
   );
   if (
     keepsWays &&

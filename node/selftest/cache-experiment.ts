@@ -177,12 +177,12 @@ function predict(
       if (ways !== null || !hasNeighbours) return slowdown[(ways ?? domain.ways) - 1] ?? 1;
       // A stream always waits for memory and is never slowed, so each adds exactly 1 to the total progress.
       const streams = neighbourCpus.map(() => ({
-        believed: { slowdown: slowdown.map(() => 1), quantiles: [] },
+        predictedCurve: { slowdown: slowdown.map(() => 1), quantiles: [] },
         waiting: 1,
       }));
       return (
         1 /
-        (progressTogether([{ believed: { slowdown, quantiles: [] } }, ...streams], domain.ways) -
+        (progressTogether([{ predictedCurve: { slowdown, quantiles: [] } }, ...streams], domain.ways) -
           streams.length)
       );
     })

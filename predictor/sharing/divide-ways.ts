@@ -13,7 +13,7 @@ import { type PredictedCurve, type UtilityCurve, utilityCurveOf } from './utilit
 
 export interface Demand {
   /** The predicted curve, with at least one way. All demands must be for the same cache. */
-  readonly believed: PredictedCurve;
+  readonly predictedCurve: PredictedCurve;
   /** The slowdown limit, relative to the whole cache. */
   readonly maxSlowdown: number;
   /** See `waitingShare`. @default 0 */
@@ -58,8 +58,8 @@ const FAVOURITES = 3;
 /** @returns null if the guarantees need more ways or classes of service than there are */
 export function divideWays(demands: readonly Demand[], options: DivideOptions): Divided | null {
   const { ways, classes = Number.POSITIVE_INFINITY, promise = DEFAULT_VIOLATION_COST } = options;
-  const utilities = demands.map(({ believed, maxSlowdown, waiting = 0 }) =>
-    utilityCurveOf(believed, waiting, maxSlowdown, promise),
+  const utilities = demands.map(({ predictedCurve, maxSlowdown, waiting = 0 }) =>
+    utilityCurveOf(predictedCurve, waiting, maxSlowdown, promise),
   );
   const utilityOf = (member: number): UtilityCurve => utilities[member] as UtilityCurve;
   const promised = [...demands.keys()].filter((i) => (demands[i]?.promised ?? 0) > 0);

@@ -23,20 +23,20 @@ export interface Newcomer extends CacheBehaviour {
  * @param ways the ways that are not dedicated to any run
  */
 export function gainOfJoining(running: readonly BestEffortRun[], newcomer: Newcomer, ways: number): number {
-  const { promised, believed } = newcomer;
+  const { promised, predictedCurve } = newcomer;
   const before = progressOf(running, ways);
   if (promised === null) return progressTogether([...running, newcomer], ways) - before;
   if (promised > ways || (running.length > 0 && promised === ways)) return Number.NEGATIVE_INFINITY;
-  return 1 / slowdownWith(believed, promised) + progressTogether(running, ways - promised) - before;
+  return 1 / slowdownWith(predictedCurve, promised) + progressTogether(running, ways - promised) - before;
 }
 
 /** The throughput before the new run starts. Each run can have its own ways if there are enough. */
 function progressOf(running: readonly BestEffortRun[], ways: number): number {
   const together = progressTogether(running, ways);
   if (running.reduce((sum, each) => sum + each.ways, 0) > ways) return together;
-  const apart = running.reduce((sum, each) => sum + 1 / slowdownWith(each.believed, each.ways), 0);
+  const apart = running.reduce((sum, each) => sum + 1 / slowdownWith(each.predictedCurve, each.ways), 0);
   return Math.max(together, apart);
 }
 
-const slowdownWith = ({ slowdown }: CacheBehaviour['believed'], ways: number): number =>
+const slowdownWith = ({ slowdown }: CacheBehaviour['predictedCurve'], ways: number): number =>
   slowdown[Math.min(ways, slowdown.length) - 1] ?? 1;

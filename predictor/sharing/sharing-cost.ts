@@ -26,7 +26,7 @@ export function costsTogether(members: readonly UtilityCurve[], ways: number): A
 
 /** A function's predicted curve, and how much it streams (see `waitingShare`). */
 export interface CacheBehaviour {
-  readonly believed: PredictedCurve;
+  readonly predictedCurve: PredictedCurve;
   /** @default 0 */
   readonly waiting?: number;
 }
@@ -49,10 +49,10 @@ export function progressTogether(members: readonly CacheBehaviour[], ways: numbe
 const utilities = new WeakMap<PredictedCurve, Map<number, UtilityCurve>>();
 
 /** The utility curve from the slowdown alone. Predictions are immutable, so it is cached by identity. */
-function utilityCurveFor({ believed, waiting = 0 }: CacheBehaviour): UtilityCurve {
-  const known = utilities.get(believed) ?? new Map<number, UtilityCurve>();
-  utilities.set(believed, known);
-  const found = known.get(waiting) ?? utilityCurveOf(believed, waiting, 1, 0);
+function utilityCurveFor({ predictedCurve, waiting = 0 }: CacheBehaviour): UtilityCurve {
+  const known = utilities.get(predictedCurve) ?? new Map<number, UtilityCurve>();
+  utilities.set(predictedCurve, known);
+  const found = known.get(waiting) ?? utilityCurveOf(predictedCurve, waiting, 1, 0);
   known.set(waiting, found);
   return found;
 }

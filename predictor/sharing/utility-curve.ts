@@ -29,13 +29,13 @@ const STEEPER = 2;
  * @param promise the cost of exceeding `maxSlowdown`; see `DEFAULT_VIOLATION_COST`
  */
 export function utilityCurveOf(
-  believed: PredictedCurve,
+  predictedCurve: PredictedCurve,
   waiting: number,
   maxSlowdown: number,
   promise: number,
 ): UtilityCurve {
-  const { slowdown } = believed;
-  const broken = promise === 0 ? [] : exceedProbabilities(believed, maxSlowdown);
+  const { slowdown } = predictedCurve;
+  const broken = promise === 0 ? [] : exceedProbabilities(predictedCurve, maxSlowdown);
   const alone = slowdown.map((expected, i) => expected + promise * (broken[i] ?? 0));
   const costs = byCapacity(alone);
   const flows = byCapacity(slowdown);

@@ -69,7 +69,7 @@ function widePool(domain: DomainState, taken: readonly Span[]): Span | null {
 }
 
 const demandOf = (slowdown: Slowdowns, { waiting }: { readonly waiting: number }): Demand => ({
-  believed: { slowdown, quantiles: [] },
+  predictedCurve: { slowdown, quantiles: [] },
   maxSlowdown: DEFAULT_MAX_SLOWDOWN,
   waiting,
 });

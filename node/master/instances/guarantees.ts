@@ -223,7 +223,10 @@ export class Guarantees {
       this.#sizes.get(task.id)?.at(clock.monotonicMs()) ?? (spec.sizeGuess ? null : spec.inputSize);
     const inputSize =
       predictedSize(profiles, sampled) ?? Math.max(0, ...profiles.map((each) => each.inputSize));
-    const curve = planner.expected({ taskId: task.id, command: spec.command, inputSize }, domain)?.believed;
+    const curve = planner.expected(
+      { taskId: task.id, command: spec.command, inputSize },
+      domain,
+    )?.predictedCurve;
     const maxSlowdown = this.#targetOf(task);
     if (curve === undefined || maxSlowdown === null) return null;
     const needed = neededWays(curve, domain, maxSlowdown);

@@ -130,7 +130,7 @@ export class SchedulingLoop {
 
   /** A health warning about nodes that cannot start programs; null if there is none. */
   get healthWarning(): string | null {
-    return this.#state.health.runtimes.trouble(this.#state.nameOf);
+    return this.#state.health.runtimes.healthWarning(this.#state.nameOf);
   }
 
   /** The current usage and queue length of a tenant, including its sub-tenants. */

@@ -6,14 +6,14 @@ import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 
 /** A prediction, and the share of its time that the function waits for memory with the whole cache. */
 export interface Expected {
-  readonly believed: Prediction;
+  readonly predictedCurve: Prediction;
   readonly waiting: number;
 }
 
 export type CallCurve = Required<Pick<Dispatch, 'slowdowns' | 'yields'>>;
 
 /** The curve by which a node chooses the function's cache class. A cache-insensitive function wants one way. */
-export function callCurveOf({ believed, waiting }: Expected): CallCurve {
-  const wanted = gainsFromCache(believed) ? chooseWays(believed).needed : 1;
-  return { slowdowns: believed.slowdown, yields: { wanted, waiting } };
+export function callCurveOf({ predictedCurve, waiting }: Expected): CallCurve {
+  const wanted = gainsFromCache(predictedCurve) ? chooseWays(predictedCurve).needed : 1;
+  return { slowdowns: predictedCurve.slowdown, yields: { wanted, waiting } };
 }

@@ -182,7 +182,7 @@ export class WayPlanner {
   /** The predicted slowdown with 1, 2, … ways of `cache`; null if more than `ways` are not known to help. */
   slowdowns(spec: RunSpec, ways: number, cache: CacheGeometry): readonly number[] | null {
     if (spec.choice === null || !spec.sensitive) return null;
-    const slowdown = this.expected(spec, cache)?.believed.slowdown;
+    const slowdown = this.expected(spec, cache)?.predictedCurve.slowdown;
     if (slowdown === undefined || spec.yields === true) return slowdown ?? null;
     const own = slowdown[ways - 1] ?? 1;
     return slowdown.slice(ways).some((more) => more < own - MIN_GAIN) ? slowdown : null;
@@ -248,7 +248,7 @@ export class WayPlanner {
           cacheAwareCurves.length === evidence.curves.length ? prediction : predict(cacheAwareCurves);
         if (cacheAware.mode === 'INOP') return { evidence, prediction, cacheAware: null, expected: null };
         const waiting = waitingShare(cacheAwareCurves, inputSize, cache);
-        return { evidence, prediction, cacheAware, expected: { believed: cacheAware, waiting } };
+        return { evidence, prediction, cacheAware, expected: { predictedCurve: cacheAware, waiting } };
       },
     });
   }

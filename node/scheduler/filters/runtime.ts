@@ -84,7 +84,7 @@ export class RuntimeFilter {
   }
 
   /** A health warning that tells the operator what to repair; null if there is none. */
-  trouble(nameOf: (node: NodeId) => string): string | null {
+  healthWarning(nameOf: (node: NodeId) => string): string | null {
     const now = this.#clock.monotonicMs();
     const reported = [...this.#reportedMissing].flatMap(([program, { nodes, untilMs }]) =>
       untilMs > now ? [...nodes].map((node) => ({ node, program })) : [],

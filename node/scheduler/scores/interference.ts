@@ -65,7 +65,7 @@ export const interference: Score = {
 /** Without measured bandwidth, the pressure is the share of its time that it waits for memory. */
 function traitsOf(demand: Demand, cache: CacheGeometry, { expected, profiles }: ClusterView): Traits {
   const known = expected?.(demand, cache);
-  const slowdown = Math.max(1, known?.believed.slowdown[0] ?? 1);
+  const slowdown = Math.max(1, known?.predictedCurve.slowdown[0] ?? 1);
   const measured = neededBandwidth(profiles?.(demand.taskId) ?? [], demand, cache.wayBytes);
   const pressure =
     measured === null ? ((known?.waiting ?? 0) + slowdown - 1) / slowdown : measured / STREAMING;

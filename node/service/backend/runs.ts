@@ -77,7 +77,7 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
       });
     const estimate = estimateSlowdown(
       run,
-      (cache) => deps.master()?.planner.expectedWhereRun(run, cache)?.believed,
+      (cache) => deps.master()?.planner.expectedWhereRun(run, cache)?.predictedCurve,
     );
     const sizeFrom = deps.stateStore.task(run.spec.taskId)?.settings?.sizeFrom;
     const value = result.value && (await readValue(result.value));

@@ -64,10 +64,10 @@ async function predictAll(
     const learns = `the model learns from ${functionsOf(split.train).size} functions`;
     progress(`${shipped ? 'predicting with the shipped model' : learns}: ${i + 1} of ${splits.length}`);
     const fit = { seed, signal: new AbortController().signal, shipped };
-    for (const [curve, believed] of await predicted(split, curves, fit, learn)) {
+    for (const [curve, predictedCurve] of await predicted(split, curves, fit, learn)) {
       const truth = truthfully(truths.get(curve) as Workload);
       const allowed = { maxSlowdown: DEFAULT_MAX_SLOWDOWN };
-      knowledge.set(curve, { truth: { ...truth, ...allowed }, predicted: { ...believed, ...allowed } });
+      knowledge.set(curve, { truth: { ...truth, ...allowed }, predicted: { ...predictedCurve, ...allowed } });
     }
   }
   return knowledge;

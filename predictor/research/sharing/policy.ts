@@ -11,7 +11,7 @@ import type { Workload } from './workload.ts';
 /** A policy's information about one function, either true or predicted. */
 export interface Tenant {
   readonly workload: Workload;
-  readonly believed: PredictedCurve;
+  readonly predictedCurve: PredictedCurve;
   /** See `waitingShare`. */
   readonly waiting: number;
   /** The ways that other predictors request, by predictor name. */

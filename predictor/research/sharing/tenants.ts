@@ -22,8 +22,8 @@ export const ASKING = [ORIGINAL, nearestNeighbour];
 
 export function truthfully(workload: Workload): FunctionKnowledge {
   const waiting = waitingAlone(workload).at(-1) ?? 0;
-  const believed = { slowdown: workload.alone, quantiles: [] };
-  return { workload, believed, waiting, asked: new Map() };
+  const predictedCurve = { slowdown: workload.alone, quantiles: [] };
+  return { workload, predictedCurve, waiting, asked: new Map() };
 }
 
 /**
@@ -50,15 +50,15 @@ export async function predicted(
       const sampling = { exhaustive: true, looksBeyond: true, next: () => null };
       measured.push(await benchmark(each, geometry, sampling, 'one pass'));
     }
-    const believed = model.predict(measured, inputSize, geometry);
+    const predictedCurve = model.predict(measured, inputSize, geometry);
     const waiting = waitingShare(measured, inputSize, geometry);
     const ways = new Map<string, number>();
     for (const { name, fitted } of asking)
       ways.set(name, (await fitted.predict({ known: measured, inputSize, geometry })).ways);
     knowledge.set(curve, {
-      believed,
+      predictedCurve,
       waiting,
-      workload: fromSlowdown(believed.slowdown, waiting),
+      workload: fromSlowdown(predictedCurve.slowdown, waiting),
       asked: ways,
     });
   }

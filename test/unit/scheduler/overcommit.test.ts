@@ -30,7 +30,7 @@ class Domain {
       clock: { nowMs: () => 0 },
       expected: ({ taskId }) => {
         const slowdown = CURVES[taskId];
-        return slowdown === undefined ? null : { believed: { slowdown, quantiles: [] } };
+        return slowdown === undefined ? null : { predictedCurve: { slowdown, quantiles: [] } };
       },
     },
   );

@@ -9,11 +9,11 @@ import type { Cache, Policy, Tenant } from '../policy.ts';
 
 type Asking = Demand & BestEffortRun;
 
-const askingOf = ({ believed, maxSlowdown, waiting }: Tenant): Asking => ({
-  believed,
+const askingOf = ({ predictedCurve, maxSlowdown, waiting }: Tenant): Asking => ({
+  predictedCurve,
   maxSlowdown,
   waiting,
-  ways: chooseWays(believed, { maxSlowdown }).needed,
+  ways: chooseWays(predictedCurve, { maxSlowdown }).needed,
 });
 
 const askedBy = (all: readonly Asking[]): number => all.reduce((sum, { ways }) => sum + ways, 0);

@@ -16,7 +16,7 @@ async function warmedUp({ cpus = 1, level = 3, runMs = 30 } = {}) {
     queueLimit: 1000,
     expected: ({ inputSize }) =>
       inputSize === PROFILED_SIZE
-        ? { believed: { slowdown: [2, ...Array(15).fill(1)], quantiles: [] } }
+        ? { predictedCurve: { slowdown: [2, ...Array(15).fill(1)], quantiles: [] } }
         : null,
     nodes: [{ ...notice(NODE_A, 16, cpus), platforms: { python: 'p' } }],
   });

@@ -13,7 +13,7 @@ const MiB = 2 ** 20;
 
 /** 1.74 times slower until 24 MiB fit. */
 const expected: SchedulingLoopDependencies['expected'] = (_demand, { ways, wayBytes }) => ({
-  believed: {
+  predictedCurve: {
     slowdown: Array.from({ length: ways }, (_, i) => ((i + 1) * wayBytes < 24 * MiB ? 1.74 : 1)),
     quantiles: [],
   },
@@ -166,7 +166,10 @@ describe('a virtual machine', () => {
 describe('guaranteed runs', () => {
   test('guaranteed runs allow for the system reserve, unlike best-effort runs', async () => {
     const falling: typeof expected = (_demand, { ways }) => ({
-      believed: { slowdown: Array.from({ length: ways }, (_, i) => 1.01 ** (ways - 1 - i)), quantiles: [] },
+      predictedCurve: {
+        slowdown: Array.from({ length: ways }, (_, i) => 1.01 ** (ways - 1 - i)),
+        quantiles: [],
+      },
     });
     const masks = { reserve: 0xc000, foreign: 0, io: 0, pool: 0 };
     const nodes = [server(NODE_A, 4, [{ freeWays: 14, masks }])];

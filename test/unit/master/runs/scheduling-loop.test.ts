@@ -23,7 +23,7 @@ test('a drained node gets no runs, and a refusal by a stopping node does not use
 
 test('when ways are scarce, a run starts beside best-effort runs, and the dispatch carries the wanted ways', async () => {
   const slowdown = Array.from({ length: 16 }, (_, i) => 1 + 0.05 * Math.max(0, 7 - i));
-  const expected = () => ({ believed: { slowdown, quantiles: [] } });
+  const expected = () => ({ predictedCurve: { slowdown, quantiles: [] } });
   const { scheduler, stateStore, clock, calls, apply } = setUp({
     nodes: [notice(NODE_A)],
     expected,

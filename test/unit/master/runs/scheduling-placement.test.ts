@@ -262,7 +262,7 @@ test('best-effort runs that share ways are limited by the CPUs, and their placem
   const slowdown = Array.from({ length: 16 }, (_, i) => 1 + 0.01 * (15 - i));
   const { scheduler, stateStore, apply } = setUp({
     nodes: [{ ...notice(NODE_A, 16, 2) }],
-    expected: () => ({ believed: { slowdown, quantiles: [] } }),
+    expected: () => ({ predictedCurve: { slowdown, quantiles: [] } }),
   });
   const ids = ['r1', 'r2', 'r3'];
   await scheduler.admit(spec('whole', { ways: 16 }));

@@ -49,7 +49,7 @@ export function guaranteed(nodes = [enforcing()], curveOf = cliffAt) {
           stateStore.profiles(taskId).length === 0
             ? null
             : {
-                believed: { ...NOTHING_KNOWN, mode: 'ASSISTED', slowdown: curveOf(inputSize, ways) },
+                predictedCurve: { ...NOTHING_KNOWN, mode: 'ASSISTED', slowdown: curveOf(inputSize, ways) },
                 waiting: 0,
               },
       },

@@ -6,7 +6,7 @@ import { type Demand, divideWays } from '../../../../predictor/sharing/divide-wa
 
 const WAYS = 16;
 const demand = (slowdown: readonly number[], changes: Partial<Demand> = {}): Demand => ({
-  believed: { slowdown, quantiles: [] },
+  predictedCurve: { slowdown, quantiles: [] },
   maxSlowdown: 1.05,
   ...changes,
 });
