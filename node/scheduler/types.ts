@@ -52,7 +52,7 @@ export interface PluginContext extends ClusterView {
 export type Accepts = (domain: DomainOffer) => boolean;
 /** Lower is better, and 0 is ideal. */
 export type Cost = (domain: DomainOffer) => number;
-/** Domains that are being emptied for starving demands, by `keptKey`. */
+/** Domains that are being emptied for starving demands, by `reservationKey`. */
 export type Reserved = ReadonlySet<string>;
 
 export interface Reserver {

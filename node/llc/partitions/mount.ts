@@ -523,7 +523,7 @@ export class Mount {
   }
 
   /**
-   * Moves the root group and the cache classes to the ways that are neither owned now nor `comingIn` a domain of
+   * Moves the root group and the cache classes to the ways that are neither owned now nor `incomingWays` a domain of
    * `next`.
    */
   async #fit(
