@@ -92,6 +92,15 @@ test('a loan is recalled when its instance is stopped, its node drains, or the n
   }
 });
 
+test('a drain waits until a lent process is back', async () => {
+  const { node, lend, within } = await warm();
+  const loan = await lend();
+  const drained = node.drain(new AbortController().signal);
+  assert.equal(await within(5000, drained), 'pending');
+  loan?.close('usable');
+  assert.equal(await within(100, drained), undefined);
+});
+
 test('nothing is lent for a tenant with a quota of queued calls', async () => {
   const { lend, tenant } = await warm();
   tenant('default', { queued: 4 });
