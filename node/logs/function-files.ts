@@ -30,7 +30,7 @@ export class FunctionFiles {
   readonly name: string;
   readonly logs: Series;
   readonly stats: Series;
-  /** The function's versions when they were last seen. Unlike names, task ids are never reused. */
+  /** The task ids of the function's versions, as last seen. Unlike names, task ids are never reused. */
   taskIds: readonly string[] = [];
   /** Whether the function has been deleted. */
   isDeleted = false;
@@ -45,7 +45,7 @@ export class FunctionFiles {
     this.stats = new Series(directory, 'stats');
   }
 
-  /** Null if the directory has no owner, as after a crash while it was created or deleted. */
+  /** Loads a directory. Returns null if it has no owner, as after a crash during its creation or deletion. */
   static async load(directory: string): Promise<FunctionFiles | null> {
     const names = await readdir(directory);
     const text = names.includes(OWNER_FILE) ? await readFile(join(directory, OWNER_FILE), 'utf8') : '';

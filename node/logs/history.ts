@@ -1,4 +1,7 @@
-/** The logs and statistics of direct calls on this node's disk. Recording only queues; `Writer` does the rest. */
+/**
+ * Stores the logs and statistics of direct calls on this node's disk. Records are queued here, and `Writer` writes
+ * them.
+ */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
@@ -46,9 +49,9 @@ export class FunctionHistory implements CallHistory {
   readonly #deps: HistoryDependencies;
   readonly #catalog: Catalog;
   readonly #writer: Writer;
-  /** By task id. */
+  /** The statistics that are not saved yet, by task id. */
   readonly #unsaved = new Map<string, StatsRecord & { readonly files: FunctionFiles }>();
-  /** Statistics from before the restart, oldest first, until their directory is confirmed. */
+  /** Statistics from before the restart, oldest first. They wait here until their directory's owner is confirmed. */
   readonly #loaded = new WeakMap<FunctionFiles, readonly StatsRecord[]>();
   #stops: Cancel[] = [];
 

@@ -1,6 +1,7 @@
 /**
  * Exports logs and statistics by OTLP over HTTP. The library sends and retries, and reads the standard variables for
- * headers, compression and certificates. The queue is ours, because the library's does not say what it drops.
+ * headers, compression and certificates. This module has its own queue, because the library's queue does not report
+ * what it drops.
  */
 import { SeverityNumber } from '@opentelemetry/api';
 import { OTLPLogExporter } from '@opentelemetry/exporter-logs-otlp-http';
@@ -17,7 +18,9 @@ import { pause } from '../lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 
 export interface OtlpLogsOptions {
-  /** `/v1/logs` is added if it is missing, except to OTEL_EXPORTER_OTLP_LOGS_ENDPOINT. */
+  /**
+   * The collector's URL. `/v1/logs` is added if missing, unless the URL comes from OTEL_EXPORTER_OTLP_LOGS_ENDPOINT.
+   */
   readonly endpoint: string;
   readonly resource: Readonly<Record<string, string>>;
 }
@@ -31,14 +34,14 @@ type Owner = { readonly tenant: string; readonly name: string };
 const DELAY_MS = 500;
 /** How long a stopping node waits for the collector to take the last records. */
 const STOP_MS = 1_000;
-/** Sizes count characters, plus `record` for the other fields of each record. */
+/** Size limits. The size of a record is its number of characters, plus `record` for its other fields. */
 const BYTES = { record: 512, batch: 256 * 1024, queue: 16 * 1024 ** 2 };
 const SCOPE = { name: 'fsched' };
 
 const sizeOf = ({ body }: LogRecord): number => BYTES.record + String(body).length;
 
 export class OtlpLogs implements AsyncDisposable {
-  /** Records that the collector did not get. */
+  /** The number of records that did not reach the collector. */
   dropped = 0;
   readonly #deps: { readonly clock: Clock; readonly logger: Logger };
   readonly #exporter: OTLPLogExporter;
@@ -156,7 +159,7 @@ export class OtlpLogs implements AsyncDisposable {
       if (failure !== null && this.#works) this.#deps.logger.warn({ reason: failure }, 'log export failed');
       if (failure === null && !this.#works) this.#deps.logger.info({}, 'log export resumed');
       this.#works = failure === null;
-      // A trickle waits for the next timer, instead of sending one request per round trip.
+      // The last records fit in one batch. Later ones wait for the timer, to avoid one request per round trip.
       if (last === -1) break;
     }
     this.#timer = null;

@@ -27,7 +27,10 @@ function decode(at: Position, [version, requestId, stream, text]: unknown[]): Lo
 
 const escaped = (text: string): string => JSON.stringify(text).slice(1, -1);
 
-/** @param position a sequence number that no stored entry exceeds and every later entry will */
+/**
+ * Returns the log entries that match the selection.
+ * @param position a sequence number that is at least that of every stored entry, and below that of every later entry
+ */
 export async function readLogs(
   series: Series,
   selection: LogSelection,

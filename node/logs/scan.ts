@@ -3,18 +3,18 @@ import { type LogGap, MAX_GAPS } from '../../protocols/schema/function-activity.
 import type { Block, Position, Series } from './series.ts';
 
 export interface ScanRange {
-  /** Only records with a greater sequence. */
+  /** Only records with a greater sequence number are read. */
   readonly after: number;
   readonly sinceMs: number;
-  /** Exclusive. */
+  /** The end of the time range, exclusive. */
   readonly untilMs: number;
 }
 
 export interface ScanOptions<T> extends ScanRange {
   readonly isForward: boolean;
-  /** A cheap test that spares most lines from being parsed. */
+  /** A cheap pre-filter, so that most lines need not be parsed. */
   readonly mayMatch?: (line: string) => boolean;
-  /** Null if the fields are not those of a record. */
+  /** Builds a record from the fields of a line. Returns null if the fields are invalid. */
   readonly decode: (at: Position, fields: unknown[]) => T | null;
   /** Returns false to end the scan after this record. */
   readonly take: (record: T) => boolean;
@@ -36,7 +36,7 @@ function parse(line: string): [Position, unknown[]] | null {
   }
 }
 
-/** A record ends with a string or a list. Counts of dropped records and most torn lines do not. */
+/** A record's line ends with a string or a list, unlike a count of dropped records and most partly written lines. */
 const isRecord = (line: string): boolean => line.endsWith('"]') || line.endsWith(']]');
 
 export async function scan<T>(series: Series, options: ScanOptions<T>): Promise<Scanned> {

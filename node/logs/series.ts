@@ -1,21 +1,21 @@
 /**
  * An append-only sequence of records: a queue in memory, then segment files of JSON lines. A segment is never appended
- * to after a restart or a failed write, so a torn line can only be the last of its file.
+ * to after a restart or a failed write, so only the last line of a file can be incomplete.
  */
 import { appendFile, readFile, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 
 export interface Position {
-  /** Increases on each node, also across restarts. */
+  /** A number that increases with each record of a node, also across restarts. */
   readonly sequence: number;
   readonly atMs: number;
 }
 
-/** Consecutive lines. `last` is an upper bound. */
+/** Consecutive lines of a series. `last` is an upper bound for the position of the last line. */
 export interface Block {
   readonly first: Position;
   readonly last: Position;
-  /** Null if the segment has been deleted meanwhile. */
+  /** Reads the lines. Returns null if their segment has been deleted meanwhile. */
   text(): Promise<string | null>;
 }
 
@@ -34,7 +34,7 @@ interface Segment {
 type Line = Position & { readonly text: string };
 
 const DISK_BLOCK_BYTES = 4096;
-/** File times come from a coarser clock. */
+/** The tolerance for file modification times, which come from a coarser clock than record times. */
 const MTIME_SLACK_MS = 20;
 
 const onDisk = (bytes: number): number => Math.ceil(bytes / DISK_BLOCK_BYTES) * DISK_BLOCK_BYTES;
@@ -71,7 +71,7 @@ export class Series {
     return this.#segments.at(-1)?.last.sequence ?? 0;
   }
 
-  /** @param names the files of the directory */
+  /** @param names the names of the files in the series' directory */
   async load(names: readonly string[]): Promise<void> {
     for (const name of names.filter((each) => each.endsWith(this.#suffix)).sort()) {
       const [sequence = Number.NaN, atMs = Number.NaN] = name.split(/[-.]/, 2).map(Number);
@@ -97,7 +97,7 @@ export class Series {
     this.#dropped = { ...at, count: (this.#dropped?.count ?? 0) + 1 };
   }
 
-  /** Everything appended so far, oldest first. Later changes do not affect it. */
+  /** Returns everything appended so far, oldest first. Later changes to the series do not affect the result. */
   blocks(): Block[] {
     const blocks: Block[] = this.#segments.map(({ path, first, last, bytes }) => ({
       first,
@@ -115,7 +115,8 @@ export class Series {
   }
 
   /**
-   * Writes what is queued now. If it throws, the rest stays queued. Calls must not overlap with each other or `evict`.
+   * Writes the queued lines. If a write throws, the unwritten lines stay queued. A call must not overlap with another
+   * call or with `evict`.
    */
   async write(limits: SegmentLimits): Promise<void> {
     for (let left = this.#queue.length; left > 0; ) left -= await this.#writeSome(limits);
@@ -149,7 +150,7 @@ export class Series {
     let text = '';
     let count = 0;
     for (const line of this.#queue) {
-      // Timestamps never decrease within a segment, so its first and last ones bound all others.
+      // Timestamps never decrease within a segment, so its first and last lines give its time range.
       if (count > 0 && (segment.bytes + text.length >= limits.bytes || line.atMs < last.atMs)) break;
       text += line.text;
       last = line;

@@ -1,4 +1,7 @@
-/** Statistics on disk. A record has the calls of one version in one interval, or in part of it; records add up. */
+/**
+ * Statistics on disk. A record covers the calls of one version in all or part of one interval. Readers sum the
+ * records.
+ */
 import { isValid } from '../../protocols/schema/check.ts';
 import {
   CacheCount,
@@ -76,7 +79,10 @@ function sumAt<K>(sums: Map<K, Interval>, key: K, atMs: number): Interval {
   return sum;
 }
 
-/** @param only the task ids that count; absent: all */
+/**
+ * Sums the stored statistics of a time range.
+ * @param only the task ids to include; undefined includes all
+ */
 export async function readStats(
   series: Series,
   range: StatsRange,

@@ -8,10 +8,10 @@ import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import type { FunctionFiles } from './function-files.ts';
 import { lineOf, type Position, type Series } from './series.ts';
 
-/** Read at each use, so that a reload applies. */
+/** The limits on stored logs. They are read at each use, so that a configuration reload takes effect. */
 export interface LogRetention {
   readonly keepLogsFor: number;
-  /** Per tenant. */
+  /** The size limit for each tenant. */
   readonly keepLogsBytes: number;
 }
 
@@ -26,11 +26,11 @@ export interface WriterDependencies {
 const DELAY_MS = 200;
 const RETRY_MS = 2_000;
 const MAX_SEGMENT_BYTES = 1024 ** 2;
-/** A series may always queue `assured` bytes, so that floods from other functions cannot silence it. */
+/** A series may always queue `assured` bytes, so that floods from other functions cannot crowd out its records. */
 export const QUEUE_BYTES = { assured: 16 * 1024, series: 4 * 1024 ** 2, node: 32 * 1024 ** 2 };
 
 export class Writer {
-  /** Records lost since the start, by cause. */
+  /** The number of records lost since the node started, by cause. */
   readonly dropped = { overload: 0, disk: 0 };
   /** The last sequence number that was assigned. */
   sequence = 0;
@@ -102,11 +102,11 @@ export class Writer {
     this.#isStopped = true;
     this.#timer?.();
     await this.flush();
-    // The first round may have left counts of dropped records and changed owner files.
+    // The first flush may have left unwritten counts of dropped records, and changes to owner files.
     await this.flush();
   }
 
-  /** @returns why it failed, or null */
+  /** Writes one function's files. Returns the reason for a failure, or null on success. */
   async #write(files: FunctionFiles): Promise<string | null> {
     const { keepLogsBytes, keepLogsFor } = this.#retention;
     const limits = { bytes: Math.min(MAX_SEGMENT_BYTES, keepLogsBytes / 16), spanMs: keepLogsFor / 8 };
@@ -124,7 +124,10 @@ export class Writer {
     }
   }
 
-  /** The largest series of a tenant loses its oldest segment, so a flood displaces its own function's logs first. */
+  /**
+   * Enforces the age and size limits. A tenant over its size limit loses the oldest segment of its largest series, so
+   * a function that floods the log displaces its own entries first.
+   */
   async #trim(tenants: ReadonlySet<string> | null): Promise<void> {
     const { keepLogsBytes, keepLogsFor } = this.#retention;
     const expiredMs = this.#deps.clock.nowMs() - keepLogsFor;

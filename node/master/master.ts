@@ -363,7 +363,7 @@ export class Master {
     }
   }
 
-  /** Call it before the audited action, and skip the action if recording fails. */
+  /** Records an audit event. Call it before the audited action, and skip the action if recording fails. */
   async record(event: AuditEvent): Promise<Answer<void>> {
     const entry = { ...event, atMs: this.#deps.clock.nowMs() };
     const outcome = await this.#propose({ type: 'audit', entry });
@@ -391,7 +391,8 @@ export class Master {
   /** Once this resolves, no further run is assigned to a drained node. */
   async drain(id: string, drained: boolean): Promise<Answer<void>> {
     const command = { type: 'member-drain', id, drained, atMs: this.#deps.clock.nowMs() } as const;
-    // The second commit is a barrier: placements that were proposed before the first was applied precede it.
+    // Commit twice. The second commit is a barrier: every placement that was proposed before the first commit was
+    // applied precedes the second commit in the log.
     for (let round = 0; round < 2; round += 1) {
       const outcome = await this.#propose(command);
       if (!outcome.ok) return unavailable(outcome.error);

@@ -70,7 +70,7 @@ const REMEDIES = {
   webhook: 'GET /webhooks lists them',
 } as const;
 
-/** The message does not reveal whether another tenant uses the name. */
+/** The failure for an unknown name. The message does not reveal whether another tenant uses the name. */
 export function unknownName(kind: keyof typeof REMEDIES, { tenant, name }: QualifiedName): Answer<never> {
   const message = `there is no ${kind} ${JSON.stringify(name)} in tenant ${tenant}; ${REMEDIES[kind]}`;
   return fail({ code: 'NOT_FOUND', message });

@@ -10,7 +10,10 @@ import type { ApplyResult } from '../state/types.ts';
 
 /** `INVALID` means that the command violates its schema, and so never reaches the log. */
 export type ProposeFailure = ProposalFailure | { readonly code: 'INVALID'; readonly reason: string };
-/** An invalid command is a failure and not a rejection, because its content may come from another node. */
+/**
+ * Proposes a command. An invalid command returns a failure instead of throwing, because its content may come from
+ * another node.
+ */
 export type Propose = (command: Command) => Promise<Outcome<ApplyResult, ProposeFailure>>;
 
 export function proposeTo(

@@ -63,7 +63,7 @@ export interface RunRequest extends ExecuteRequest, Pick<RunOptions, 'race'> {
   readonly unmeasured?: boolean;
 }
 
-/** A benchmark creates many runs, so its idempotency key is not used. */
+/** A benchmark creates many runs, so the request's idempotency key is not used. */
 export interface BenchmarkRequest extends ExecuteRequest {
   readonly profiler: ProfilerName | 'auto';
   /** The maximum number of executions, at least 2; null means as many as the curve needs. */
@@ -91,7 +91,7 @@ export interface SubmitRequest
   readonly secrets: readonly Secret[];
   readonly maxSlowdown: number | null;
   readonly idempotencyKey: string | null;
-  /** Null or absent: the default of the node. */
+  /** The run's time limit. If null or absent, the node's default applies. */
   readonly timeLimitMs?: number | null;
 }
 

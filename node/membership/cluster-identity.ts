@@ -29,7 +29,10 @@ const ClusterIdentity = Type.Object({
   ...Format1.properties,
   /** Version of the stored format. A format change takes the next number and must still read the earlier ones. */
   format: Type.Literal(2),
-  /** The member that admitted this node, which it trusts while its log is empty. Null if none or unknown. */
+  /**
+   * The member that admitted this node, or null if none is known. This node trusts that member while its own log is
+   * empty.
+   */
   introducer: nullable(PeerId),
 });
 export type ClusterIdentity = Omit<Value<typeof ClusterIdentity>, 'format'>;
@@ -49,7 +52,10 @@ export class ClusterIdentityError extends Error {
   }
 }
 
-/** Returns null if this node has never been in a cluster. @throws ClusterIdentityError */
+/**
+ * Loads the stored identity. Returns null if this node has never been in a cluster.
+ * @throws ClusterIdentityError
+ */
 export async function loadIdentity(store: Store): Promise<ClusterIdentity | null> {
   const bytes = await store.get(KEY);
   if (bytes === null) return null;

@@ -11,7 +11,7 @@ import { type DnsName, LAN, parseDnsName } from '../net/join-targets.ts';
 const MAX_DNS_RECORDS = 64;
 
 export interface Resolver {
-  /** Resolves a name to IP addresses with the system resolver. Rejects if it has none. */
+  /** Resolves a name to IP addresses with the system resolver. Rejects if the name has no address. */
   addresses(name: string): Promise<readonly string[]>;
   /** Returns the name's SRV records (RFC 2782). */
   services(
@@ -28,9 +28,9 @@ const systemResolver: Resolver = {
 export interface Candidate {
   /** HOST:PORT or multiaddr. */
   readonly target: string;
-  /** True if it came from DNS or LAN discovery, in which case it may be this node itself. */
+  /** True if the candidate came from DNS or LAN discovery, in which case it may be this node itself. */
   readonly isDiscovered: boolean;
-  /** True if it may belong to another cluster. */
+  /** True if the candidate may belong to another cluster. */
   readonly mayBeForeign: boolean;
 }
 

@@ -1,5 +1,6 @@
 /**
- * Decides which join tokens this node accepts: those in the replicated state or, until there are any, its own token.
+ * Decides which join tokens this node accepts: those in the replicated state or, while that state has no join tokens,
+ * the node's own token.
  */
 import type { KnownCredential, TokenCredential } from '../../protocols/proof/index.ts';
 import { joinCredential, joinKey } from '../../protocols/proof/token-keys.ts';
@@ -33,9 +34,9 @@ export class JoinAuthenticator {
   }
 
   /**
-   * The credential with which this node joins or accepts an invitation. Null if it has no token, or if the replicated
-   * state shows the token as revoked: anyone who found that token could otherwise invite the node into another
-   * cluster. An expired token still works, because a node may wait a long time for its invitation.
+   * The credential with which this node joins or accepts an invitation. Null if the node has no token, or if the
+   * replicated state shows the token as revoked. Anyone who found a revoked token could otherwise invite the node into
+   * another cluster. An expired token still works, because a node may wait a long time for its invitation.
    */
   get credential(): TokenCredential | null {
     const own = this.#credential;
@@ -43,17 +44,21 @@ export class JoinAuthenticator {
     return token && token.revokedAtMs !== null ? null : own;
   }
 
-  /** @param bearer the peer that presents the token */
+  /**
+   * Looks up a join token. For an unknown token, returns null, or `not-ready` while this node is still catching up.
+   * @param bearer the peer that presents the token
+   */
   known(id: TokenId, bearer: NodeId): KnownCredential | null | 'not-ready' {
     const { stateStore, caughtUp, clock } = this.#deps;
     const token = stateStore.tokens.join(id);
     if (!token) {
-      // Accept the founder's own token before it has been committed.
+      // Accept the founding node's own token before it has been committed.
       if (stateStore.tokens.joinTokens().length === 0 && id === this.#credential?.bearer.id) return this.#own;
       return caughtUp() ? null : 'not-ready';
     }
     const fault = faultOf(token, clock.nowMs());
-    // An existing member may have missed the response to its join. It adds no node, so only revocation blocks it.
+    // An existing member may have missed the response to its join. Its repeated join adds no node, so only a revoked
+    // token is refused.
     const isExempt = fault !== 'REVOKED' && stateStore.member(bearer) !== undefined;
     return { key: token.key, refusal: isExempt || fault === 'UNKNOWN_TOKEN' ? null : fault };
   }

@@ -11,7 +11,7 @@ import type { Candidate } from './discovery.ts';
 
 const RETRY: BackOffRange = { firstMs: 250, longestMs: 5_000 };
 
-/** A permanent reason why this node cannot be a member. It must not retry. */
+/** A permanent reason why this node cannot be a member. The node must not retry. */
 export interface MembershipFailure {
   readonly code: 'TOKEN' | 'OTHER_CLUSTER' | 'REMOVED' | 'OUTDATED';
   readonly message: string;
@@ -25,7 +25,7 @@ export interface JoinLoopDependencies {
   readonly candidates: () => Promise<readonly Candidate[]>;
   /** Whether this node still needs to join. */
   readonly isNeeded: () => boolean;
-  /** `by` is the member that responded. */
+  /** Called when this node is admitted. `by` is the member that responded. */
   readonly onAdmitted: (clusterId: string, members: readonly KnownPeer[], by: NodeId) => Promise<void>;
   readonly clock: Clock;
   readonly random: Random;

@@ -1,8 +1,10 @@
 /**
- * Keeps builds below the cluster's feature level away from its state, parts of which they would silently drop.
+ * Keeps a build that does not support the cluster's feature level away from the replicated state, because that build
+ * would silently drop parts of the state.
  *
  * Each node records the level in its log store, which an older build then refuses to open. A member that was rolled
- * back before it applied the raise has no such record, so the others isolate it once they receive its gossip.
+ * back before it applied the new level has no such record, so the other members isolate it once they receive its
+ * gossip.
  */
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import {
@@ -36,13 +38,16 @@ export class LevelGuard {
     dependencies.stateStore.onReplaced(() => this.#record());
   }
 
-  /** No Raft messages are exchanged with an outdated peer, so it can neither lead nor receive entries. */
+  /**
+   * Whether a peer's build is below the cluster's feature level. No Raft messages are exchanged with such a peer, so
+   * it can neither lead nor receive entries.
+   */
   isOutdated(peer: NodeId): boolean {
     const notice = this.#deps.statusCache.get(peer)?.notice;
     return notice !== undefined && advertisedLevel(notice) < this.#deps.stateStore.featureLevel;
   }
 
-  /** Marks the notice of an outdated member so that it gets no runs and its status gives the reason. */
+  /** Marks the notice of an outdated member so that the member gets no runs and its status gives the reason. */
   screen(notice: CapacityNotice): CapacityNotice {
     const { featureLevel } = this.#deps.stateStore;
     const level = advertisedLevel(notice);

@@ -29,8 +29,7 @@ const ANNOUNCE_PERIOD_MS = 1_000;
  */
 const REJOIN_AFTER_MS = 3_000;
 /**
- * Time that the cluster has to commit and replicate an invited or restarted node's row before the node requests to
- * join.
+ * How long an invited or restarted node waits for its row to be committed and replicated before it requests to join.
  */
 const KNOWN_GRACE_MS = 3_000;
 
@@ -62,7 +61,10 @@ export interface MembershipDependencies {
   readonly discovery: Pick<Discovery, 'find'>;
   /** Stores the cluster identity. */
   readonly store: Pick<LogStore, 'get' | 'put'>;
-  /** Called when this node is removed from its cluster, which orphans its runs. It may be readmitted later. */
+  /**
+   * Called when this node is removed from its cluster, which orphans the node's runs. The node may be readmitted
+   * later.
+   */
   readonly onRemoved: () => void;
   readonly clock: Clock;
   readonly random: Random;
@@ -103,12 +105,12 @@ export class Membership {
       onAdmitted: async (clusterId, peers, by) => {
         if (this.#identity?.clusterId !== clusterId) await this.#adopt({ clusterId, peers, introducer: by });
         this.#deps.consensus.introduce([by]);
-        // If that member fails before the log arrives, join again so that another member becomes the trusted
+        // If the admitting member fails before the log arrives, join again so that another member becomes the trusted
         // introducer.
         this.#joinLoop.schedule(REJOIN_AFTER_MS);
       },
     });
-    // Subscribe before the log is replayed, so that a removal in it is not missed.
+    // Subscribe before the log is replayed, so that a removal entry in the log is not missed.
     this.#stops.push(
       dependencies.stateStore.onApplied((command, result) => {
         if (!result.ok || !command.type.startsWith('member-')) return;
@@ -166,7 +168,8 @@ export class Membership {
     void this.#announce();
     if (!this.#needsJoining()) return succeed(undefined);
     if (!this.#identity) return this.#joinLoop.once();
-    // The cluster knows this node by its peer id. It needs a token only if the log turns out not to list it.
+    // The cluster knows this node by its peer id. The node needs a token only if it turns out to be missing from the
+    // log.
     const { introducer } = this.#identity;
     if (introducer !== null) this.#deps.consensus.introduce([introducer]);
     this.#joinLoop.schedule(KNOWN_GRACE_MS);
@@ -182,7 +185,7 @@ export class Membership {
 
   /**
    * Handles a join request or an invitation. `proof` is the peer's proof of a join token, which the master verifies
-   * again. It is null if the peer is a member of a cluster that knows this node's token.
+   * again. `proof` is null if the peer is a member of a cluster that knows this node's token.
    */
   async handleJoin(from: NodeId, request: JoinRequest, proof: ShownProof | null): Promise<JoinResponse> {
     // Before the identity is loaded, accepting an invitation could erase the log of this node's real cluster.
@@ -233,7 +236,8 @@ export class Membership {
       before.filter(({ id }) => !isMember || leaving.has(id)).map((peer) => [peer.id, peer]),
     );
     for (const member of members) byId.set(member.id, peerOf(member));
-    // A vouched peer may be the leader. It knows this node's address, so admit it before its row has arrived.
+    // A peer that the Raft layer vouches for may be the leader. Such a peer knows this node's address, so admit it
+    // before its row has arrived.
     for (const id of this.#deps.consensus.status().vouched) {
       if (!byId.has(id) && isValid(PeerId, id)) byId.set(id, { id, addresses: [] });
     }
@@ -255,8 +259,8 @@ export class Membership {
       );
     }
     this.#deps.logger.info({ clusterId }, 'invited into another cluster');
-    // Reset the log first. A crash between the steps leaves a founder with an empty log, which founds its cluster
-    // again.
+    // Reset the log first. A crash between the steps leaves a founding node with an empty log, and that node founds
+    // its cluster again.
     await this.#deps.consensus.reset();
     await this.#adopt({ clusterId, peers: members, introducer: from });
     this.#deps.consensus.introduce([from]);
@@ -264,7 +268,7 @@ export class Membership {
     return { type: 'accepted', member: this.self(), featureLevel: SUPPORTED_LEVEL };
   }
 
-  /** Lets a node that founded a cluster but never used it join another one when restarted with `--join`. */
+  /** Lets a node that founded a cluster but never used it join another cluster when restarted with `--join`. */
   async #leaveOwnCluster(): Promise<Outcome<void, MembershipFailure>> {
     if ((this.#identity?.peers ?? []).some((peer) => peer.id !== this.#deps.mesh.id))
       return succeed(undefined);

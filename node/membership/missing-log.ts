@@ -7,10 +7,15 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { writeDurably } from '../os/durable-file.ts';
 
-/** Records the loss, because a start that fails leaves a new, empty log behind. */
+/**
+ * The path of the file that records the loss of the log. The file is needed because a failed startup leaves a new,
+ * empty log behind.
+ */
 const markerIn = (dataDir: string): string => join(dataDir, 'missing-log');
 
-/** Call before the log is opened. Returns true if neither the log nor its mark is left. */
+/**
+ * Records a lost log. Call it before the log is opened. Returns true if both the log and its `log.mark` file are gone.
+ */
 export async function detectMissingLog(dataDir: string): Promise<boolean> {
   const has = (name: string): boolean => existsSync(join(dataDir, name));
   if (!has('peer-key')) {

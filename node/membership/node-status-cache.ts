@@ -3,8 +3,8 @@
  * one is fenced later.
  *
  * A notice may be false or replayed, so it is accepted only if it is consistent with the node's earlier notices. The
- * sequence number must increase, the hardware must not change without a restart, and a start that was superseded never
- * becomes current again.
+ * sequence number must increase, the hardware must not change without a restart, and a superseded process start time
+ * never becomes current again.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
@@ -12,7 +12,7 @@ import type { NodeId } from '../consensus/types.ts';
 import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 
 const SILENCE_MS = 5_000;
-/** Maximum number of superseded starts remembered per node. */
+/** Maximum number of superseded process start times remembered per node. */
 const MAX_PAST_STARTS = 16;
 
 export interface ReceivedStatus {
@@ -26,9 +26,9 @@ export interface ReceivedStatus {
 }
 
 interface CacheEntry extends ReceivedStatus {
-  /** Start times of the node's superseded starts, newest first. */
+  /** The start times of the node's earlier processes, newest first. */
   readonly pastStarts: readonly number[];
-  /** Whether an inconsistent notice has been logged since the node's current start. */
+  /** Whether an inconsistent notice has been logged since the node last started. */
   hasLoggedConflict: boolean;
 }
 
@@ -43,7 +43,7 @@ export class NodeStatusCache {
     this.#logger = dependencies.logger;
   }
 
-  /** Stores a notice. Returns false if it is stale or inconsistent: gossip can be reordered or false. */
+  /** Stores a notice. Returns false if it is stale or inconsistent, because gossip can be reordered or false. */
   receive(notice: CapacityNotice): boolean {
     const known = this.#entries.get(notice.node);
     if (known !== undefined && !this.#supersedes(known, notice)) return false;
@@ -98,7 +98,8 @@ export class NodeStatusCache {
       return false;
     }
     if (known.pastStarts.includes(notice.startedAtMs)) return false;
-    // After a silence, accept an earlier start time: the node's wall clock may have been set back before it restarted.
+    // After a gap in the node's notices, accept an earlier start time, because the node's wall clock may have been set
+    // back before it restarted.
     const isSilent = this.#clock.monotonicMs() - known.receivedAtMs > SILENCE_MS;
     return notice.startedAtMs > startedAtMs || isSilent;
   }

@@ -6,7 +6,10 @@
 
 const SHORTEST_MS = 250;
 const MESSAGES_PER_SECOND = 100;
-/** Must stay well below a minute, after which `mesh/connection-watch.ts` aborts a connection without gossip. */
+/**
+ * The longest interval between notices. It must stay well below a minute, because `mesh/connection-watch.ts` aborts a
+ * connection after a minute without gossip.
+ */
 const LONGEST_MS = 20_000;
 /** In a small cluster, each member publishes at this interval even if nothing has changed. */
 export const HEARTBEAT_MS = 1_000;
@@ -14,7 +17,7 @@ export const HEARTBEAT_MS = 1_000;
 const MAX_MISSED_NOTICES = 3;
 const DELIVERY_ALLOWANCE_MS = 2_000;
 
-/** Minimum interval between a node's notices, although every run changes its capacity. */
+/** Minimum interval between a node's notices. It applies even though every run changes the node's capacity. */
 export const spacingMs = (members: number): number =>
   Math.min(LONGEST_MS, Math.max(SHORTEST_MS, (1000 * members) / MESSAGES_PER_SECOND));
 

@@ -23,7 +23,7 @@ export const localHosts = (): ReadonlySet<string> =>
 
 /**
  * Explains why other nodes cannot reach this one, with the remedy. Returns null if no cause is evident locally.
- * @param told this node's advertised multiaddrs
+ * @param advertised this node's advertised multiaddrs
  * @param others the locations of the other nodes
  */
 export function explainUnreachable(
@@ -42,7 +42,8 @@ export function explainUnreachable(
 }
 
 /**
- * The locations of the join targets. Targets that need discovery are skipped: they report their location once found.
+ * The locations of the join targets. Targets that need discovery are skipped, because they report their location once
+ * found.
  */
 export async function locationsOf(targets: readonly string[]): Promise<readonly NodeLocation[]> {
   const locations = targets.filter(isPlain).map(async (name) => {

@@ -1,6 +1,4 @@
-/**
- * Join token files. Any node that has a token can become a member. The founder of a cluster generates the first one.
- */
+/** Join token files. Any node that has a token can become a member. The founding node generates the first token. */
 import { randomBytes } from 'node:crypto';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { tokenProblem } from '../../protocols/schema/token.ts';

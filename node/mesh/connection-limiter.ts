@@ -1,7 +1,7 @@
 /**
  * A bounded set of connection slots, shared fairly among source addresses. A newcomer is never refused: when all slots
  * are taken, it evicts the oldest occupant of the source that has the most. A source that takes or holds many slots
- * therefore evicts only its own occupants and cannot lock others out.
+ * therefore evicts only its own occupants and cannot lock out other sources.
  */
 export class ConnectionLimiter<T> {
   readonly #capacity: number;
@@ -39,7 +39,10 @@ export class ConnectionLimiter<T> {
     if (ofSource.size === 0) this.#occupants.delete(source);
   }
 
-  /** The source with the most occupants. Ties go against other sources, so that the newcomer is not evicted. */
+  /**
+   * The source with the most occupants. In a tie, a source other than `source` is chosen, so that the newcomer is not
+   * evicted.
+   */
   #largest(source: string): [string, ReadonlySet<T>] {
     let found: [string, ReadonlySet<T>] = [source, this.#occupants.get(source) ?? new Set()];
     for (const [other, ofSource] of this.#occupants) {

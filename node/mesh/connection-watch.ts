@@ -14,8 +14,8 @@ import type { RaftLinks } from './raft-links.ts';
 
 const GOSSIP_PREFIX = '/meshsub/';
 /**
- * Minimum age of both duplicate connections before one is closed. If the other end has not seen both yet, the peer
- * would briefly appear to be lost.
+ * Minimum age of both duplicate connections before one is closed. If the other end has not seen both connections yet,
+ * the peer would briefly appear to be lost.
  */
 const DUPLICATE_MIN_AGE_MS = 5000;
 /**
@@ -160,7 +160,10 @@ export class ConnectionWatch {
     this.#closeDuplicates(peer, now);
   }
 
-  /** Closes duplicate connections. Only the end with the smaller id does so, so that the ends never close one each. */
+  /**
+   * Closes duplicate connections. Only the end with the smaller id does so, so that the two ends never close different
+   * connections.
+   */
   #closeDuplicates(peer: Peer, now: number): void {
     const { logger, table } = this.#deps;
     if (peer.connections.length < 2) return;

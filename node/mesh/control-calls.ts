@@ -26,7 +26,10 @@ export class ControlCalls {
     this.#clock = dependencies.clock;
   }
 
-  /** @throws WireError, or libp2p's error */
+  /**
+   * Sends one request and returns the response.
+   * @throws WireError, or libp2p's error
+   */
   async call(
     connection: Connection,
     request: ControlRequest,

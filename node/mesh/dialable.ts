@@ -6,14 +6,15 @@ import { lookup } from 'node:dns/promises';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { type DialRules, tcpEnd } from '../net/dial-rules.ts';
 
-/** Resolves a host name to its IP addresses. Rejects if it has none. */
+/** Resolves a host name to its IP addresses. Rejects if the name has no address. */
 export type Resolve = (name: string) => Promise<readonly string[]>;
 
 const resolveBySystem: Resolve = async (name) =>
   (await lookup(name, { all: true })).map(({ address }) => address);
 
 /**
- * Returns the addresses that the rules permit for `address`. A host name may give several, a forbidden address none.
+ * Returns the addresses that the rules permit for `address`. A host name may give several addresses, and a forbidden
+ * address gives none.
  * @throws the resolver's error
  */
 export async function dialable(

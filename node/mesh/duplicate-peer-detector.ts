@@ -1,7 +1,7 @@
 /**
- * Detects two live processes with the same peer id and rejects the newer one. Its traffic is ignored, it is sent the
- * addresses of the older process, and it is disconnected. While a member has another open connection, traffic on a new
- * connection waits for the verdict, so that votes are never accepted from both processes.
+ * Detects two live processes with the same peer id and rejects the newer process. That process's traffic is ignored,
+ * it is sent the addresses of the older process, and it is disconnected. While a member has another open connection,
+ * traffic on a new connection waits for the verdict, so that votes are never accepted from both processes.
  */
 import type { Connection } from '@libp2p/interface';
 import type { NodeId } from '../consensus/types.ts';
@@ -9,17 +9,20 @@ import type { Clock, Logger } from '../lib/ports.ts';
 import { type PeerTable, remoteAddress } from './peer-table.ts';
 import { compareStarts, isOlder, type ProcessStart } from './process-start.ts';
 
-/** Maximum number of rejected starts remembered per member. */
+/** Maximum number of rejected processes remembered per member. */
 const MAX_REFUSED = 16;
 /** Timeout for the identify response on a new connection. */
 const FIRST_RESPONSE_MS = 5_000;
-/** Timeout for the repeated request. A restarted member waits this long if its old connection still appears open. */
+/**
+ * Timeout for the repeated identify request on an older connection. A restarted member waits this long if its old
+ * connection still appears open.
+ */
 const RESPONSE_MS = 2_000;
 
 /** What a process reports about itself through identify. */
 export interface ProcessReport {
   readonly start: ProcessStart;
-  /** Its listen addresses. */
+  /** The process's listen addresses. */
   readonly addresses: readonly string[];
 }
 
@@ -38,7 +41,7 @@ export interface DuplicatePeerDetectorDependencies {
   readonly table: Pick<PeerTable, 'get' | 'isMember'>;
   /** Sends an identify request. Returns null if no start record arrives in time. Never rejects. */
   readonly requestReport: (connection: Connection, limitMs: number) => Promise<ProcessReport | null>;
-  /** Sends the rejected process the addresses of the accepted one. Never rejects. */
+  /** Sends the rejected process the addresses of the accepted process. Never rejects. */
   readonly notify: (connection: Connection, addresses: readonly string[]) => Promise<void>;
   /** Called when duplicates are found. Earlier messages from this member may have come from either process. */
   readonly onDuplicate: (id: NodeId) => void;
@@ -64,7 +67,10 @@ export class DuplicatePeerDetector {
     return [...this.#seen.values()];
   }
 
-  /** Checks a connection for a duplicate. Called when it opens, and when its peer becomes a member. */
+  /**
+   * Checks whether a connection leads to a duplicate process. Called when the connection opens, and when its peer
+   * becomes a member.
+   */
   examine(connection: Connection): Promise<void> {
     const before = this.#verdicts.get(connection) ?? Promise.resolve();
     const verdict = before.then(() => this.#examine(connection));
@@ -101,8 +107,8 @@ export class DuplicatePeerDetector {
     if (!table.isMember(id)) return;
     const kept = this.#refused.get(id)?.get(report.start.nonce);
     if (kept !== undefined) return this.#refuse(id, report, kept);
-    // Compare only with connections that responded before this one. A repeated response from a later one would prove
-    // nothing.
+    // Compare only with connections that responded before this connection did. A second response from a connection
+    // that responded later would not prove that both processes were alive at once.
     const earlier = (table.get(id)?.connections ?? []).flatMap(({ connection: other }) => {
       const before = this.#reports.get(other);
       return before === undefined || this.#blocked.has(other) ? [] : { other, before };

@@ -98,7 +98,7 @@ export const NO_TOKEN: JoinFailure = {
     'its cluster does not count this node as a member yet, and it has no join token; create one on a member with: fsched token create --join, and start this node with --token-file',
 };
 
-/** The message for a rejected node key that was presented instead of a join token. */
+/** The message for a node that presented its node key instead of a join token, and was rejected. */
 export const rejectedKeyMessage = (target: string): string =>
   `${target} doesn't know the key of this data directory as a member's; name a file with a join token with --token-file`;
 
@@ -115,7 +115,7 @@ function flatten(cause: unknown): Error[] {
   return error.cause === undefined ? [error] : [error, ...flatten(error.cause)];
 }
 
-/** libp2p also rejects with the event that ended a stream. */
+/** Converts a rejection to an Error, because libp2p can also reject with the event that ended a stream. */
 function asError(cause: unknown): Error {
   if (cause instanceof Error) return cause;
   if (!(cause instanceof Event)) return new Error(String(cause));

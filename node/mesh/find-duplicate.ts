@@ -18,7 +18,7 @@ import { createDialler, type WithIdentify } from './libp2p-settings.ts';
 import { openStream } from './open-stream.ts';
 import { type ProcessStart, readStart } from './process-start.ts';
 
-/** A live process responds within this time. It also bounds how long a stale address can delay startup. */
+/** A live process responds within this time. The timeout also bounds how long a stale address can delay startup. */
 const RESPONSE_TIMEOUT_MS = 2_000;
 
 /** Requests the start record and addresses of the remote process. Returns null if it sends none in time. */
@@ -38,7 +38,9 @@ export async function requestStart(
   }
 }
 
-/** Tells the remote process to check `addresses` for a duplicate of itself. It may exit before it responds. */
+/**
+ * Tells the remote process to check `addresses` for a duplicate of itself. That process may exit before it responds.
+ */
 export async function notifyDuplicate(
   connection: Connection,
   addresses: readonly string[],
@@ -58,7 +60,8 @@ export async function notifyDuplicate(
 
 /**
  * Returns the first of `addresses` at which a duplicate of this node runs, or null.
- * @param isDuplicate decides from the start record of the process that has the key, which is null for older releases
+ * @param isDuplicate decides from the start record of the process that has this node's key. The record is null for
+ * older releases.
  */
 export async function findDuplicate(
   self: NodeId,

@@ -5,9 +5,10 @@
  * address. A member is limited only in its number of connections; the oldest is evicted.
  *
  * Before the Noise handshake the peer is unknown, so only the handshakes in progress and the handshake rate per source
- * are limited. A client that starts thousands per second blocks other clients behind the same address while it does
- * so. In every other case a newcomer evicts an older connection instead of being refused (see `FairRoom`). So
- * unauthenticated peers cannot lock out a member, and one address cannot lock out a node that joins from another.
+ * are limited. While a client starts thousands of handshakes per second, it blocks other clients behind the same
+ * address. In every other case a newcomer evicts an older connection instead of being refused (see
+ * `ConnectionLimiter`). So unauthenticated peers cannot lock out a member, and one address cannot lock out a node that
+ * joins from another address.
  */
 import type { ConnectionGater, MultiaddrConnection, PeerId } from '@libp2p/interface';
 import type { NodeId } from '../consensus/types.ts';
@@ -62,7 +63,7 @@ export class Gate {
     };
   }
 
-  /** Tracks and limits a member's connections. It needs one, or briefly two when both ends dial. */
+  /** Tracks and limits a member's connections. A member needs one connection, or briefly two when both ends dial. */
   #admit(id: NodeId, connection: MultiaddrConnection): void {
     const connections = this.#members.get(id) ?? new Set();
     this.#members.set(id, connections.add(connection));
@@ -102,7 +103,7 @@ export class Gate {
     const nonMember: NonMemberConnection = { source, connection, bytes: 0 };
     this.#nonMembers.set(id, (this.#nonMembers.get(id) ?? new Set()).add(nonMember));
     connection.addEventListener('close', () => this.#forget(id, nonMember));
-    // Noise has attached its own listener by now, so this one only counts bytes.
+    // Noise has attached its own listener by now, so this listener only counts bytes.
     connection.addEventListener('message', ({ data }) => this.#count(id, nonMember, data.byteLength));
     const evicted = this.#unauthenticated.enter(source, nonMember);
     evicted?.connection.abort(new Error('evicted for other unauthenticated peers'));

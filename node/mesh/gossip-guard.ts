@@ -42,7 +42,8 @@ export class GossipGuard {
 
   constructor(dependencies: GossipGuardDependencies) {
     this.#deps = dependencies;
-    // Stricter than the receivers' limit, because messages can be delayed and then arrive in a burst.
+    // This node's own limit is stricter than the receivers' limit, because messages can be delayed and arrive in a
+    // burst.
     this.#own = new TokenBucket(
       { burst: AUTHOR_BUDGET.burst / 2, perSecond: AUTHOR_BUDGET.perSecond - 4 },
       dependencies,

@@ -60,7 +60,7 @@ export class GossipPlane {
     this.#publish(digestTopic, ClusterDigest, digest);
   }
 
-  /** Drops a message that cannot be sent, because the next one supersedes it. */
+  /** Publishes a message. A message that cannot be sent is dropped, because the next message supersedes it. */
   #publish<S extends TSchema>(topicOf: (clusterId: string) => string, schema: S, message: Value<S>): void {
     if (this.#clusterId === null) return;
     const { gossip, guard, logger } = this.#deps;
@@ -80,9 +80,10 @@ export class GossipPlane {
   }
 
   /**
-   * Subscribes to a topic and delivers messages from within its validator. Gossipsub validates each message once, but
-   * forgets it after two minutes, and any peer can then replay it. An author is therefore charged only for messages
-   * that it delivers itself or that are new. A stale relayed message is charged to the relay and is not forwarded.
+   * Subscribes to a topic and delivers messages from within the topic's validator. Gossipsub validates each message
+   * once, but forgets it after two minutes, and any peer can then replay it. An author is therefore charged only for
+   * messages that are new or that the author delivers directly. A stale relayed message is charged to the relay and is
+   * not forwarded.
    */
   #listen<T>(
     topic: string,
@@ -95,7 +96,8 @@ export class GossipPlane {
       const author = message.from.toString();
       const bytes = message.data.length;
       const isOwn = relay.toString() === author;
-      // Only the relay is known to be connected. A relayed message says nothing about the connection to its author.
+      // Only the relay is known to be connected. A relayed message says nothing about the connection to the message's
+      // author.
       table.recordActivity(relay.toString());
       guard.chargeRelay(relay.toString(), bytes);
       if (guard.isMuted(relay.toString())) return TopicValidatorResult.Ignore;

@@ -27,7 +27,7 @@ export interface RegistryLoginServiceDependencies extends ClusterState {
   readonly random: Pick<Random, 'id'>;
 }
 
-/** Null if the tenant has no credentials for the registry. */
+/** Decrypts a tenant's credentials for a registry. The value is null if the tenant has none. */
 export function openLogin(
   key: LoginKey,
   { stateStore, secretService }: LoginReader,

@@ -78,7 +78,7 @@ export class SecretService {
     return key === null ? fail(STALE_KEY) : succeed(secrets.map((secret) => seal(key, owner, secret)));
   }
 
-  /** The failure `NO_KEY` is temporary, because the key may still arrive from another member. */
+  /** Decrypts sealed secrets. The failure `NO_KEY` is temporary, because another member may still supply the key. */
   open(
     owner: Owner,
     sealed: readonly SealedSecret[],
@@ -156,7 +156,7 @@ export class SecretService {
     return this.#rotating;
   }
 
-  /** Never rejects. The error is a clause that says why the key is not in use. */
+  /** Creates a new cluster key, and never rejects. The error is a clause that says why the key is not in use. */
   async #createKey(): Promise<Outcome<void, string>> {
     const { stateStore, keys, self, configuration, propose, logger } = this.#deps;
     const { removals } = stateStore.clusterKey;
@@ -180,7 +180,9 @@ export class SecretService {
     return succeed(undefined);
   }
 
-  /** Returns null once the key is on the voter's disk, or else the reason. */
+  /**
+   * Sends the key to a voter. Returns null once the key is on the voter's disk, or else the reason for the failure.
+   */
   async #push(voter: NodeId, key: Uint8Array): Promise<string | null> {
     const { stateStore, call, term } = this.#deps;
     if (stateStore.member(voter)?.mayVote !== true) return `${voter} is not allowed to hold the key`;

@@ -43,7 +43,7 @@ export class TenantService {
     this.#deps = dependencies;
   }
 
-  /** Sorted by name, and including the default tenant. */
+  /** Lists the tenants by name, including the default tenant. */
   list(): readonly TenantView[] {
     const { tenants } = this.#deps.stateStore;
     const known = tenants.all();
@@ -75,7 +75,7 @@ export class TenantService {
     if (supported?.ok === false) return supported;
     const cleared = known === undefined ? await this.#removeDependents(name) : null;
     if (cleared?.ok === false) return cleared;
-    // An older client sends no retention, and resetting it could delete results.
+    // An older client sends no retention settings. Keep the stored ones, because a reset could delete results.
     const tenant: Tenant = { ...known, name, ...wanted, createdAtMs: known?.createdAtMs ?? clock.nowMs() };
     const outcome = await propose({ type: 'tenant-put', tenant });
     return outcome.ok ? succeed(this.#view(tenant)) : unavailable(outcome.error);
@@ -94,8 +94,9 @@ export class TenantService {
   }
 
   /**
-   * A later tenant with the same name must not inherit its tokens, webhooks and schedules. They take separate log
-   * entries, which a change of master can lose, so this is repeated by a retry and before the name is used again.
+   * Removes a tenant's tokens, webhooks and schedules, so that a later tenant with the same name does not inherit
+   * them. The removals are separate log entries, which a change of master can lose. This method is therefore called
+   * again when the deletion is retried, and before the name is reused.
    */
   async #removeDependents(name: string): Promise<Answer<void>> {
     if (name === DEFAULT_TENANT) return succeed(undefined);
@@ -122,7 +123,8 @@ export class TenantService {
     const { name } = tenant;
     const account = stateStore.tenants.account(name);
     const current = scheduler.usageOf(name);
-    // Today's figure includes allocations that are not charged yet, and the total must not be the smaller one.
+    // Today's way-time includes allocations that are not charged yet. Add them, so that the total is never below
+    // today's figure.
     const unchargedMs = Math.max(
       0,
       current.wayMsToday - stateStore.tenants.wayMsOn(name, dayOf(clock.nowMs())),

@@ -54,7 +54,7 @@ export class TokenService {
     this.#deps = dependencies;
   }
 
-  /** Newest first. */
+  /** Lists the tokens, newest first. */
   list(): readonly TokenView[] {
     const { tokens } = this.#deps.stateStore;
     const api = tokens.apiTokens().map((token) => this.#view({ kind: 'api', token }));

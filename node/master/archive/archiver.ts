@@ -54,7 +54,7 @@ export class Archiver {
     this.#deps.writer.stop();
   }
 
-  /** For the health report. */
+  /** A health warning while archiving fails; otherwise null. */
   get healthWarning(): string | null {
     return this.#failure && `finished runs cannot be archived: ${this.#failure}`;
   }
@@ -64,7 +64,7 @@ export class Archiver {
     return this.#exceedsMemory(BACKLOG_FACTOR) ? this.healthWarning : null;
   }
 
-  /** Does what is due, or joins the round in progress. Never rejects. */
+  /** Runs a round of archiving and expiry, or waits for the round in progress. Never rejects. */
   work(): Promise<void> {
     this.#round ??= this.#runRound()
       .catch((err: unknown) => {
@@ -109,7 +109,10 @@ export class Archiver {
       : { tenant, evict, store: evict };
   }
 
-  /** Plans from one view of the state. The state machine rejects a stale edit, and the next period plans it again. */
+  /**
+   * Expires old runs, planning from one view of the state. The state machine rejects a stale edit, and the next period
+   * plans the edit again.
+   */
   async #expire(): Promise<void> {
     const { stateStore, writer, clock, logger } = this.#deps;
     const segments = Map.groupBy(stateStore.archive.segments, ({ tenant }) => tenant);
@@ -142,7 +145,7 @@ export class Archiver {
     this.#expireAtMs = clock.monotonicMs() + EXPIRY_PERIOD_MS;
   }
 
-  /** One unreadable segment must not stop archiving or expiry. */
+  /** Reads a segment. Returns null on failure, because one unreadable segment must not stop archiving or expiry. */
   #read(segment: Segment): Promise<readonly Run[] | null> {
     return this.#deps.history.segments.read(segment).catch((err: unknown) => {
       this.#deps.logger.warn({ err, sha256: segment.sha256 }, 'archived runs could not be read');

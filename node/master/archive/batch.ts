@@ -10,10 +10,10 @@ const MAX_SEGMENT_BYTES = 2 * 1024 ** 2;
 const MAX_CANDIDATES = 10 * MAX_SEGMENT_RUNS;
 /** A finished run stays in memory this long, so that requests which were waiting for it still find it there. */
 const SETTLE_MS = 2_000;
-/** The worker of a cancelled run still reports the output so far. */
+/** How long to wait for a cancelled run's result, because its worker still reports the partial output. */
 const LATE_RESULT_MS = 60_000;
 
-/** The oldest runs of the tenant that occupies the most memory. */
+/** Returns the oldest runs of the tenant that occupies the most memory. */
 export function nextBatch(stateStore: StateStore, nowMs: number): readonly Run[] {
   const shownBySchedules = new Set(stateStore.schedules.all().map(({ lastRun }) => lastRun?.runId));
   const candidates: Run[] = [];
@@ -37,6 +37,6 @@ export const hasRoomFor = (segment: Segment, runs: readonly Run[]): boolean =>
 
 function isSettled({ state, assignment, result, finishedAtMs }: Run, nowMs: number): boolean {
   const awaitsResult = state === 'cancelled' && assignment !== null && result === null;
-  // The clock of an earlier master may have been far ahead.
+  // Use the absolute difference, because the clock of an earlier master may have been far ahead.
   return Math.abs(nowMs - (finishedAtMs ?? 0)) >= (awaitsResult ? LATE_RESULT_MS : SETTLE_MS);
 }

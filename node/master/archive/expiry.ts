@@ -14,11 +14,14 @@ import type { RetentionOptions } from '../runs/retention.ts';
 import type { Edit } from './writer.ts';
 
 export interface ExpiryOptions extends RetentionOptions {
-  /** Null: no limit. */
+  /** The size limit for retained runs; null means no limit. */
   readonly keepRunsBytes: number | null;
 }
 
-/** Each setting comes from the tenant, or else from its nearest parent, or else from the options of the master. */
+/**
+ * Returns a tenant's retention. Each setting comes from the tenant, else from its nearest ancestor that has the
+ * setting, else from the master's options.
+ */
 export function retentionOf(
   tenants: StateStore['tenants'],
   tenant: string,
@@ -39,13 +42,15 @@ export interface ExpiryInput {
   readonly recent: readonly Run[];
   readonly retention: Required<TenantRetention>;
   readonly nowMs: number;
-  /** Whether the run with this id hash has a pending event. Newer runs do not expire in its place. */
+  /** Whether the run with this id hash has a pending webhook event. Newer runs do not expire in its place. */
   readonly isPending: (hash: number) => boolean;
-  /** Null if the segment is unavailable. It then stays until it expires as a whole. */
+  /**
+   * Reads a segment's runs. Returns null if the segment is unavailable, in which case it can only expire as a whole.
+   */
   readonly read: (segment: Segment) => Promise<readonly Run[] | null>;
 }
 
-/** The edits are independent of each other. */
+/** Yields the archive edits that remove the expired runs. The edits are independent of each other. */
 export async function* planExpiry(input: ExpiryInput): AsyncGenerator<Edit> {
   const { tenant, segments, recent, retention, isPending } = input;
   const cutoffMs = input.nowMs - retention.seconds * 1000;

@@ -48,7 +48,7 @@ const parentsOf = ({ after, inputs = [] }: Dependent): readonly string[] => [
 
 export class ArchiveWriter {
   readonly #deps: ArchiveWriterDependencies;
-  /** The parents of each submission in progress. */
+  /** The ids of the parent runs of each submission in progress. */
   readonly #held = new Set<readonly string[]>();
   #queue: Promise<unknown> = Promise.resolve();
   #lastProposal: Promise<unknown> = Promise.resolve();
@@ -62,7 +62,7 @@ export class ArchiveWriter {
     this.#isStopped = true;
   }
 
-  /** `plan` runs after all earlier operations. The result is false if it found nothing to do. */
+  /** Calls `plan` after all earlier operations, and commits its edit. The value is false if `plan` returned null. */
   edit(plan: () => Promise<Edit | null>): Promise<Answer<boolean>> {
     return this.#enqueue(async () => {
       const edit = await plan();
@@ -71,7 +71,10 @@ export class ArchiveWriter {
     });
   }
 
-  /** Keeps the parents of a request in memory until disposal. The caller rejects unknown and foreign parents. */
+  /**
+   * Keeps a request's parent runs in memory until the result is disposed. The caller must reject parents that are
+   * unknown or belong to another tenant.
+   */
   async holdParents(
     request: Dependent & { readonly within?: string | null },
   ): Promise<Answer<Disposable | null>> {
@@ -80,7 +83,7 @@ export class ArchiveWriter {
     using hold = new DisposableStack();
     this.#held.add(ids);
     hold.defer(() => this.#held.delete(ids));
-    // A command that was proposed before the hold may still evict them.
+    // A command that was proposed before this hold may still evict the parent runs.
     await this.#lastProposal;
     const isMissing = (id: string): boolean => this.#deps.stateStore.run(id) === undefined;
     const pinned = ids.some(isMissing)
@@ -165,7 +168,10 @@ export class ArchiveWriter {
     return replicated.ok ? succeed(describeSegment(stored.value, tenant, runs)) : replicated;
   }
 
-  /** Valid only for a command that is proposed in the same turn of the event loop. */
+  /**
+   * Returns those of `ids` that are parents of an unfinished run or of a submission in progress. The result is valid
+   * only for a command that is proposed in the same turn of the event loop.
+   */
   #neededOf(ids: readonly string[]): ReadonlySet<string> {
     if (ids.length === 0) return new Set();
     const parents = new Set([...this.#held].flat());
@@ -175,7 +181,7 @@ export class ArchiveWriter {
   }
 
   async #propose(command: Command): Promise<Answer<void>> {
-    // This node may lead again, with submissions that this instance does not know.
+    // This node may have become leader again, and have submissions that this stopped writer does not know.
     if (this.#isStopped) return fail({ code: 'NO_MASTER', message: 'the master has changed; try again' });
     const proposal = this.#deps.propose(command);
     this.#lastProposal = proposal;

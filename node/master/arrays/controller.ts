@@ -12,7 +12,7 @@ import { expiresAtMs, releasable } from './limits.ts';
 const PERIOD_MS = 1000;
 /** The delay before a full queue is checked again. */
 const REFILL_MS = 25;
-/** Proposals that share a commit. Small enough that heartbeats and other requests are served in between. */
+/** The number of proposals that share a commit. It is small, so that heartbeats and other requests are not delayed. */
 const CREATES_PER_STEP = 64;
 const CANCELS_PER_STEP = 500;
 const TRANSIENT: ReadonlySet<ApiFailure['code']> = new Set([
@@ -71,14 +71,14 @@ export class ArrayController {
     }
   }
 
-  /** Whether another step may achieve more right away. */
+  /** Advances an array by one step. Returns true if another step may make progress right away. */
   async #step(array: ArrayView): Promise<boolean> {
     const { propose, clock } = this.#deps;
     const atMs = clock.nowMs();
     const state = stateOf(array);
     if (state === 'running') return array.items.counts.pending > 0 && this.#release(array);
     if (state === 'cancelling') {
-      // Queued runs go first: each would start as soon as a running one frees its place.
+      // Cancel queued runs first. Otherwise they would start as soon as the running ones are cancelled.
       const indexes = array.items.find(
         array.items.counts.queued > 0 ? ['queued'] : ['running'],
         CANCELS_PER_STEP,

@@ -44,7 +44,8 @@ export class ArrayIntake {
   async create(request: ArrayRequest): Promise<Answer<ArrayView>> {
     const supported = requireFeature('arrays', this.#deps);
     if (!supported.ok) return supported;
-    // Relative deadlines and the trace differ between repeats. A hash of the secrets would allow guessing them.
+    // Omit relative deadlines and the trace from the digest, because they differ between repeats of a request. Omit
+    // the values of secrets too, because a hash would allow guessing them.
     const {
       startByMs: _start,
       finishByMs: _finish,
@@ -111,7 +112,7 @@ export class ArrayIntake {
     return stored ? succeed(stored) : fail(STALE_KEY);
   }
 
-  /** Repeating a chunk has no effect. The array starts with its last item. */
+  /** Adds a chunk of items. Repeating a chunk has no effect. The array starts to run once its last item is added. */
   async append(id: string, offset: number, items: readonly string[]): Promise<Answer<ArrayView>> {
     const found = findArray(this.#deps.stateStore, id);
     if (!found.ok) return found;

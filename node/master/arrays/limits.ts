@@ -9,7 +9,7 @@ const TENANT_ARRAYS = 1000;
 const TENANT_MIB = 64;
 const CHUNK_OVERHEAD_BYTES = 256;
 
-/** Null while the array is active. An abandoned upload expires after an hour. */
+/** When the array expires; null while it is active. An abandoned upload expires after an hour. */
 export const expiresAtMs = (array: ArrayView): number | null =>
   isActive(array) ? null : array.header.updatedAtMs + (isFinished(array) ? KEEP_FINISHED_MS : HOUR_MS);
 
@@ -40,7 +40,8 @@ export function planEviction(
 
 /**
  * How many pending items may get a run now. An array that does not fit into the queue takes only as many places as it
- * leaves free, so other submissions still find room. With nothing queued it tries one run, which may start at once.
+ * leaves free, so other submissions still find room. An array with no queued runs always tries one run, which may
+ * start at once.
  */
 export function releasable(
   { pending, queued }: Pick<Record<ItemState, number>, 'pending' | 'queued'>,

@@ -27,7 +27,7 @@ export interface ClusterState {
 export const requireFeature = (feature: Feature, cluster: ClusterState): Answer<void> =>
   requireLevel(FEATURES[feature], cluster);
 
-/** Only the committed level decides. Gossip is used to name the members that hold the level back. */
+/** Fails if the committed feature level is too low. Gossip is used only to name the members that need an upgrade. */
 export function requireLevel(
   { level, title }: { readonly level: number; readonly title: string },
   { stateStore, statusCache }: ClusterState,
@@ -63,7 +63,7 @@ export class LevelRaiser {
     this.#deps = dependencies;
   }
 
-  /** A founder proposes its level before this returns, so the level precedes every admission in the log. */
+  /** On the founding node, the level is proposed before this returns, so it precedes every admission in the log. */
   start(): void {
     this.#timer = this.#deps.clock.every(PERIOD_MS, () => void this.#raise());
     void this.#raise();

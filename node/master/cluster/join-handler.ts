@@ -33,7 +33,7 @@ export interface JoinHandlerDependencies {
 }
 
 type Request = Extract<ControlRequest, { readonly type: 'admit' | 'admit-joiner' }>;
-/** `api` is the error for REST clients, if it differs from CONFLICT. */
+/** The outcome of an admission. `api` is the error for REST clients, if that error is not CONFLICT. */
 type AdmitResult = Outcome<
   Member,
   { readonly code: string; readonly message: string; readonly api?: ApiFailure }
@@ -98,11 +98,11 @@ export class JoinHandler {
     return fail(api);
   }
 
-  /** Commits a member's new name or addresses, or the founder's first row. */
+  /** Commits a member's new name or addresses, or the founding node's first row. */
   async #updateMember(from: NodeId, member: NewMember): Promise<AdmitResult> {
     const { mesh, stateStore, clock } = this.#deps;
     const known = stateStore.member(from);
-    // The founder is master before it has a row in the member table.
+    // The founding node is master before it has a row in the member table.
     if (member.id !== from || (!known && from !== mesh.id)) return fail(NOT_YOURSELF);
     const { mayVote, joinedBy, joinedAtMs } = known ?? {
       mayVote: true,
@@ -130,8 +130,8 @@ export class JoinHandler {
   }
 
   /**
-   * Consumes one use of the token. A member that missed the response to its join is accepted again with its row
-   * unchanged, because any member can replay a proof. It announces its changes separately.
+   * Admits a node, consuming one use of the token. A member that missed the response to its join is accepted again
+   * with its row unchanged, because any member can replay a proof. The member announces its changes separately.
    */
   async #admit(tokenId: TokenId, member: NewMember, featureLevel: number): Promise<AdmitResult> {
     const { stateStore, clock } = this.#deps;

@@ -54,7 +54,7 @@ export class LeaderTransfer {
   }
 
   /**
-   * Starts a transfer without waiting for it. The caller sees the outcome by which node leads afterwards.
+   * Starts a transfer without waiting for it. To learn the outcome, check which node leads afterwards.
    * @param wanted the new leader; null selects the best candidate
    */
   begin(wanted: NodeId | null): Answer<Member> {

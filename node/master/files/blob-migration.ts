@@ -1,6 +1,6 @@
 /**
- * Copies every referenced blob to the cluster's current location, while new blobs already go there. It stores no
- * progress: a new master learns what is done from the target itself.
+ * Copies every referenced blob to the cluster's current location, where new blobs are already being stored. It stores
+ * no progress: a new master lists the target to learn which blobs are copied.
  */
 import pMap from 'p-map';
 import type { Logger } from '../../lib/ports.ts';
@@ -10,16 +10,18 @@ import type { BlobSync } from '../../store/blobs/blob-sync.ts';
 const CONCURRENCY = 4;
 /** A pass ends after this many failures in a row, so that an outage does not cost one attempt per blob. */
 const MAX_FAILURES = 16;
-/** A blob counts as lost once this many passes have not found it, because a failed disk read looks the same. */
+/**
+ * A blob counts as lost once this many passes have not found it, because a failed disk read looks like a missing blob.
+ */
 const PASSES_UNTIL_LOST = 3;
 
 export interface MigrationProgress {
-  /** Zero until the first pass has listed the referenced blobs. */
+  /** The number of referenced blobs. It is zero until the first pass has listed them. */
   readonly files: number;
   readonly bytes: number;
   readonly copiedFiles: number;
   readonly copiedBytes: number;
-  /** Referenced blobs that exist nowhere. They do not hold the migration back. */
+  /** The number of referenced blobs that exist nowhere. They do not prevent the migration from finishing. */
   readonly lostFiles: number;
   /** Why the last pass was incomplete. */
   readonly problem: string | null;
@@ -28,7 +30,7 @@ export interface MigrationProgress {
 export interface BlobMigrationDependencies {
   readonly blobSync: Pick<BlobSync, 'referenced' | 'named' | 'fetch' | 'whyUnavailable'>;
   readonly target: Pick<BlobBackend, 'persist'>;
-  /** The blobs that the target already has. Rejects if it cannot be listed. */
+  /** Lists the blobs that the target already has. Rejects if the target cannot be listed. */
   readonly listTarget: () => Promise<Iterable<string>>;
   /** Blobs that were stored before the migration began and may still be committed. */
   readonly listUncommitted: () => Promise<Iterable<string>>;
@@ -79,7 +81,7 @@ export class BlobMigration {
     this.#misses.delete(sha256);
   }
 
-  /** Returns true if the sources are no longer needed. */
+  /** Runs one pass of the migration. Returns true if the source locations are no longer needed. */
   async pass(): Promise<boolean> {
     const { blobSync, listTarget, listUncommitted } = this.#deps;
     let hasSkipped = false;
@@ -90,7 +92,7 @@ export class BlobMigration {
       }
       this.#referenced = await blobSync.referenced(({ sha256 }) => {
         hasSkipped ||= !this.#isLost(sha256);
-        // Copying the unreadable segment again finds out whether it is lost.
+        // Copy the unreadable segment again, to find out whether it is lost.
         this.#copied.delete(sha256);
         return true;
       });
@@ -103,7 +105,7 @@ export class BlobMigration {
     }
   }
 
-  /** Returns the last failure, or null. */
+  /** Copies the blobs. Returns the last failure, or null if there was none. */
   async #copyAll(names: readonly string[]): Promise<string | null> {
     let problem: string | null = null;
     let failures = 0;

@@ -20,7 +20,7 @@ import { StoreSelector, type StoreSelectorDependencies } from './store-selector.
 
 const PERIOD_MS = 1000;
 const RETRY_MS = 5000;
-/** The limit of a health warning in gossip. */
+/** The maximum length of a health warning in gossip. */
 const MAX_WARNING_LENGTH = 1024;
 const FIRST_COLLECTION_MS = 60_000;
 /** Listing a large bucket takes many requests, which providers charge for. */
@@ -37,7 +37,7 @@ export interface BlobServiceDependencies extends StoreSelectorDependencies {
 export class BlobService {
   readonly #deps: BlobServiceDependencies;
   readonly #selector: StoreSelector;
-  /** By address. */
+  /** The S3 backends, by address. */
   readonly #backends = new Map<string, S3Backend>();
   #migration: { readonly target: string; readonly work: BlobMigration } | null = null;
   #stop: Cancel | null = null;
@@ -66,12 +66,14 @@ export class BlobService {
     this.#selector.stop();
   }
 
-  /** Null unless a migration is under way. */
+  /** The progress of the current migration; null if there is none. */
   get progress(): MigrationProgress | null {
     return this.#currentMigration()?.progress ?? null;
   }
 
-  /** Why the cluster cannot move to the store that all voters name. */
+  /**
+   * Why the cluster cannot migrate to the blob store that all voters are configured with; null if nothing prevents it.
+   */
   get obstacle(): string | null {
     return this.#selector.obstacle;
   }
@@ -82,7 +84,9 @@ export class BlobService {
     return warning?.slice(0, MAX_WARNING_LENGTH) ?? null;
   }
 
-  /** Resolves once a local blob is durable. A migration that began meanwhile may have missed it, hence the loop. */
+  /**
+   * Resolves once a local blob is durable. It loops because a migration that began meanwhile may have missed the blob.
+   */
   async persist(sha256: string): Promise<Answer<void>> {
     for (;;) {
       const { current } = this.#deps.stateStore.blobStorage;
@@ -116,7 +120,8 @@ export class BlobService {
     const { stateStore, buckets } = this.#deps;
     const { current, sources } = stateStore.blobStorage;
     if (sources.length === 0) return null;
-    // The voters can be the target again after a detour, during which they may have evicted blobs.
+    // The sources are part of the key, because the cluster can migrate away from the voters' disks and back. The
+    // voters may have evicted blobs in between.
     const target = [current, ...sources].map(addressOf).join(' ');
     if (this.#migration?.target === target) return this.#migration.work;
     const work: BlobMigration = new BlobMigration({
@@ -143,7 +148,10 @@ export class BlobService {
     return [...local, ...this.#backends.values().flatMap((backend) => backend.recent())];
   }
 
-  /** Collection pauses during a migration, which relies on the objects that it finds in the target. */
+  /**
+   * Garbage collection pauses during a migration, because the migration relies on the objects that it finds in the
+   * target.
+   */
   async #work(): Promise<void> {
     const { clock, logger } = this.#deps;
     if (this.#isWorking || clock.monotonicMs() < this.#retryAtMs) return;

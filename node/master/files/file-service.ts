@@ -56,7 +56,10 @@ export class FileService {
     this.#stop?.();
   }
 
-  /** Resolves once a quorum has the file on disk. Uploading the same content again renews it. */
+  /**
+   * Stores an uploaded file, and resolves once a quorum has it on disk. Uploading the same content again renews its
+   * lifetime.
+   */
   async upload(tenant: string, content: AsyncIterable<Uint8Array>): Promise<Answer<StoredFile>> {
     const { stateStore, blobStore, replicate, propose, clock } = this.#deps;
     const supported = requireFeature('functions', this.#deps);
@@ -102,7 +105,7 @@ export class FileService {
     return succeed({ [Symbol.dispose]: () => void this.#reservations.delete(reservation) });
   }
 
-  /** Runs that already have the file as an input retain it until they finish. */
+  /** Deletes an upload. Runs that already have the file as an input retain it until they finish. */
   async delete(tenant: string, sha256: string): Promise<Answer<void>> {
     if (this.#deps.stateStore.files.get({ tenant, sha256 }) === undefined)
       return fail({ code: 'NOT_FOUND', message: `${tenant} has no uploaded file ${sha256}` });

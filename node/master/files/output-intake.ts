@@ -18,7 +18,7 @@ import { UNREFERENCED_MS } from '../../store/blobs/backend.ts';
 import type { FileService, FileServiceOptions } from './file-service.ts';
 import { isBelow } from './run-inputs.ts';
 
-/** After this long, a transfer that keeps failing, as on a full disk, fails the run. */
+/** The run fails once its transfer has kept failing for this long, for example on a full disk. */
 const RETRY_FOR_MS = 120_000;
 
 export interface OutputIntakeDependencies {
@@ -33,7 +33,7 @@ export interface OutputIntakeDependencies {
 }
 
 export interface IntakeFailure {
-  /** False: the worker should send its report again. */
+  /** False if the failure is temporary, and the worker should send its report again. */
   readonly isFinal: boolean;
   readonly message: string;
 }
@@ -41,7 +41,7 @@ export interface IntakeFailure {
 export class OutputIntake {
   readonly #options: FileServiceOptions;
   readonly #deps: OutputIntakeDependencies;
-  /** Keyed by the record, which the next attempt replaces. */
+  /** When each transfer began to fail. The key is the run's record, which the next attempt replaces. */
   readonly #failingSinceMs = new WeakMap<Run, number>();
 
   constructor(options: FileServiceOptions, dependencies: OutputIntakeDependencies) {
@@ -49,7 +49,10 @@ export class OutputIntake {
     this.#deps = dependencies;
   }
 
-  /** On success, dispose of the quota reservation after the result is committed. */
+  /**
+   * Transfers an attempt's blobs. Returns a quota reservation, which the caller disposes of after committing the
+   * result.
+   */
   async take(
     run: Run,
     worker: NodeId,
@@ -70,7 +73,8 @@ export class OutputIntake {
         const failure = await this.#transfer(run, worker, blob);
         if (failure !== null) return fail(failure);
       }
-      // After a very slow transfer, garbage collection could soon take the first blobs, so their grace is renewed.
+      // After a very slow transfer, garbage collection could soon delete the first blobs, so their grace period is
+      // renewed.
       if (clock.monotonicMs() - begunAtMs < UNREFERENCED_MS / 2) return succeed(stack.move());
     }
   }
@@ -88,7 +92,7 @@ export class OutputIntake {
     return isTooLarge ? `the return value exceeds ${MAX_VALUE_BYTES} bytes` : null;
   }
 
-  /** Returns null once the blob is durable. */
+  /** Transfers one blob. Returns null once the blob is durable, or else the failure. */
   async #transfer(run: Run, worker: NodeId, blob: BlobRef): Promise<IntakeFailure | null> {
     const problem = await this.#fetch(worker, blob);
     if (problem !== null) return this.#failure(run, problem);
@@ -101,7 +105,7 @@ export class OutputIntake {
     return { isFinal: false, message };
   }
 
-  /** Returns null once the blob is on this node, otherwise the reason. */
+  /** Fetches a blob. Returns null once the blob is on this node, or else the reason for the failure. */
   async #fetch(worker: NodeId, { sha256, size }: BlobRef): Promise<string | null> {
     const { blobStore, mesh, ensureBlob } = this.#deps;
     let local = await blobStore.open(sha256);

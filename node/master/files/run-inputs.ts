@@ -20,7 +20,9 @@ export type InputRequest = Omit<RunFile, 'size'> | ParentOutput;
 export const isBelow = (path: string, parent: string): boolean =>
   path === parent || path.startsWith(`${parent}/`);
 
-/** A hash alone grants no access: the tenant must have uploaded that content. */
+/**
+ * Finds the upload that an input refers to. A hash alone grants no access: the tenant must have uploaded that content.
+ */
 export function findUpload(
   stateStore: Pick<StateStore, 'files' | 'tasks'>,
   tenant: string,
@@ -34,7 +36,10 @@ export function findUpload(
   return fail({ code: 'NOT_FOUND', message });
 }
 
-/** @param parents the runs that this one waits for */
+/**
+ * Resolves the input files of a submitted run.
+ * @param parents the runs that the submitted run waits for
+ */
 export function admitInputs(
   stateStore: Pick<StateStore, 'files' | 'tasks' | 'run'>,
   tenant: string,
@@ -118,7 +123,7 @@ function outputsOf(
   return succeed(selected.map((file) => ({ ...file, name: name + file.name.slice(output.length) })));
 }
 
-/** A path that occurs twice, or that contains another one. */
+/** Finds a path that occurs twice, or that is a parent directory of another path. Returns null if there is none. */
 function findClash(paths: readonly string[]): string | null {
   const seen = new Set<string>();
   for (const path of paths.toSorted((a, b) => a.length - b.length)) {

@@ -1,6 +1,7 @@
 /**
- * Begins a migration when every voter has the same `--blob-store` and the cluster uses another. One node cannot move
- * the cluster's data by becoming master, and the cluster does not alternate between the settings of its masters.
+ * Begins a migration when every voter has the same `--blob-store` and the cluster uses a different store. Because all
+ * voters must agree, one node cannot move the cluster's data by becoming master, and the cluster does not alternate
+ * between the settings of its masters.
  */
 import { isDeepStrictEqual } from 'node:util';
 import {
@@ -45,7 +46,9 @@ export class StoreSelector {
     this.#deps = dependencies;
   }
 
-  /** Why the cluster cannot move to the store that all voters name. */
+  /**
+   * Why the cluster cannot migrate to the blob store that all voters are configured with; null if nothing prevents it.
+   */
   get obstacle(): string | null {
     return this.#obstacle;
   }
@@ -78,7 +81,7 @@ export class StoreSelector {
     return configuration().voters.every(agrees) ? blobStore : null;
   }
 
-  /** Returns the obstacle, or null. */
+  /** Begins a migration to the store that `setting` names. Returns why that is not possible, or null on success. */
   async #moveTo(setting: string, storage: BlobStorage): Promise<string | null> {
     const { buckets, logger } = this.#deps;
     const supported = requireFeature('blobStores', this.#deps);
@@ -97,8 +100,9 @@ export class StoreSelector {
   }
 
   /**
-   * Creates the namespace that a recovery has chosen. Also records this node's endpoint and region once they are known
-   * to work, for nodes without a setting and for the time when the bucket is the source of a migration.
+   * Creates the bucket namespace that a recovery has chosen. Also records this node's endpoint and region once they
+   * are known to work. Nodes without a setting use the recorded values, and so does a later migration away from the
+   * bucket.
    */
   async #maintain(storage: BlobStorage): Promise<string | null> {
     if (storage.current === QUORUM) return null;
@@ -112,7 +116,7 @@ export class StoreSelector {
       : null;
   }
 
-  /** Returns the obstacle, or null. */
+  /** Commits the storage configuration. Returns the reason for a failure, or null on success. */
   async #commit(storage: BlobStorage): Promise<string | null> {
     if (this.#isStopped) return 'this node is no longer master';
     const outcome = await this.#deps.propose({ type: 'blob-storage-set', storage });

@@ -20,7 +20,9 @@ import { unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { type HostState, requireFreeHost } from './host-names.ts';
 
-/** A move is often the remedy for an outage, so it does not wait long for a slow handler. */
+/**
+ * How long an alias move waits for the handler to load. The wait is short, because a move often remedies an outage.
+ */
 const LOAD_WAIT_MS = 5_000;
 
 /** An absent field keeps its value, and null removes it. */
@@ -38,7 +40,7 @@ export interface AliasChange {
 
 export interface AliasView {
   readonly alias: Alias;
-  /** The number of the main version. For an alias that follows the newest version, it is that version's number. */
+  /** The number of the main version. If the alias follows the newest version, this is the newest version's number. */
   readonly version: number;
   readonly canary: { readonly version: number; readonly weight: number } | null;
 }

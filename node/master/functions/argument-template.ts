@@ -49,8 +49,10 @@ export function parseTemplate(text: string): Outcome<Template, string> {
 }
 
 /**
- * The arguments after the command. They start with `file`, unless the command or the template already names it.
- * @param file null for an image, which has no such file, and whose working directory is not that of the run
+ * Returns the arguments that follow the command. The first argument is `file`, unless the command or the template
+ * already names that file.
+ * @param file the file to start; null for an image, which has no such file and does not start in the run's working
+ * directory
  */
 export function expandTemplate(
   text: string,

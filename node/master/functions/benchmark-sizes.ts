@@ -28,7 +28,7 @@ export function sizeBenchmark(
   const unsized = isUnsized(task, { inputSize: request.inputSize ?? null, parameters })
     ? requireFeature('unsizedProfiles', cluster)
     : null;
-  // Its runs state size 0, which would be written into an absent event.
+  // The benchmark's runs state size 0. Pass an empty event, because that size would be written into an absent one.
   if (unsized?.ok) return succeed({ ...sized, inputSize: 0, parameters: parameters ?? '{}', unsized: true });
   if (sizeGuess === undefined) return succeed(sized);
   const advice = adviseSize(sizeGuess.field, task.settings?.sizeFrom);
@@ -42,7 +42,7 @@ export function sizeBenchmark(
 /** The same call at half the size; null if changing a number would not halve the function's input. */
 export function halveRequest(task: Task, request: SizedBenchmark): SizedBenchmark | null {
   const { command, inputSize, inputs } = request;
-  // A command that names the size too would be given two sizes that disagree.
+  // If the command also contains the size, halving would give the program two sizes that disagree.
   const isNamed = command.split(/[^\w.]+/).includes(String(inputSize));
   const mayDescribeFiles = inputs !== undefined && task.settings?.sizeFrom === undefined;
   if (inputSize < 2 || isNamed || mayDescribeFiles) return null;

@@ -1,7 +1,7 @@
 /**
  * Resolves and installs dependencies. Each step is an ordinary run, so it is placed, limited, logged and cancelled
- * like one. Results are reused within a tenant only: a build executes that tenant's code and cannot be trusted by
- * another.
+ * like one. Results are reused within a tenant only: a build executes that tenant's code and another tenant cannot
+ * trust the result.
  */
 import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
@@ -73,7 +73,8 @@ export class BuildService {
   }
 
   /**
-   * The latest dependencies built from this manifest. The function's own come first, so a redeploy keeps its versions.
+   * Returns the latest dependencies built from this manifest. Builds of the same function are preferred, so that a
+   * redeploy keeps its package versions.
    */
   find(task: Pick<Task, 'name' | 'tenant'>, runtime: Runtime, manifest: string): Dependencies | undefined {
     const matching = this.#built(task, runtime).filter(

@@ -11,7 +11,10 @@ const BUILD_WARNING = /^warning: (.+)/;
 const INSTALLER_WARNING =
   /^(?:npm warn |WARNING: |DEPRECATION: |\s?\[?WARN\]?\s|[│\s]{0,8}(?=Ignored build scripts))(.+)/;
 
-/** The build program's warnings come first, because an installer may list dozens of deprecated packages. */
+/**
+ * Returns the warnings in a build log. The build program's warnings come first, because an installer may list dozens
+ * of deprecated packages.
+ */
 export function warningsIn(log: string, runId: string): string[] {
   const lines = log.split('\n').map((line) => stripVTControlCharacters(line.slice(0, 4 * MAX_LENGTH)));
   const found = [BUILD_WARNING, INSTALLER_WARNING].flatMap((pattern) =>

@@ -25,7 +25,10 @@ export interface DeletedTask {
   readonly cancelledRuns: readonly string[];
 }
 
-/** Not even `force` deletes a version that an alias points to, so this is checked before anything is cancelled. */
+/**
+ * Fails if an alias points to the version. `force` does not override this, so it is checked before any run is
+ * cancelled.
+ */
 export function requireNoAlias(stateStore: DeleteTaskDependencies['stateStore'], id: string): Answer<void> {
   const task = stateStore.task(id);
   const names = task ? stateStore.aliasesUsing(task).map(referenceOf) : [];
@@ -34,7 +37,7 @@ export function requireNoAlias(stateStore: DeleteTaskDependencies['stateStore'],
   return fail({ code: 'CONFLICT', message });
 }
 
-/** With `force`, queued and running runs are cancelled. Otherwise they block the deletion. */
+/** Deletes a task. With `force`, its queued and running runs are cancelled. Otherwise they block the deletion. */
 export async function deleteTask(
   { id, force }: { readonly id: string; readonly force: boolean },
   { stateStore, propose, cancel, clock }: DeleteTaskDependencies,

@@ -17,7 +17,7 @@ export interface DeployBuildDependencies extends ClusterState {
   readonly propose: Propose;
 }
 
-/** `cpython-313` for `cpython-313-x86_64-glibc2.36`. */
+/** Extracts the interpreter from a platform name: `cpython-313` from `cpython-313-x86_64-glibc2.36`. */
 const interpreterOf = (platform: string): string | undefined => /^[a-z]+-\d+/.exec(platform)?.[0];
 
 type BuildOptions = { readonly upgrade: boolean } & Omit<BuildOrder, 'task' | 'runtime' | 'platform'>;
@@ -31,7 +31,8 @@ export async function buildDependencies(
   const supported = needsNewNodes ? requireFeature('projectBuilds', deps) : succeed(undefined);
   const built = supported.ok ? await findOrBuild(draft, options, deps) : supported;
   if (built.ok) for (const warning of warnings) options.onWarning?.(warning);
-  // The author asked for no build, and the function may find the SDK on the nodes, or not need it.
+  // A failed build of only the AWS SDK is just a warning. The author asked for no build, and the function may find the
+  // SDK on the nodes, or not need it.
   if (built.ok || !isOnlySdk || !['UNPROCESSABLE', 'CONFLICT'].includes(built.error.code)) return built;
   const [reason = ''] = built.error.message.replace(', so the function is unchanged', '').split('\n', 1);
   options.onWarning?.(`the function uses the AWS SDK, which could not be provided: ${reason}`);
@@ -46,7 +47,8 @@ async function findOrBuild(
   if (declared === null) return succeed(null);
   const { runtime, manifest, source } = declared;
   const platforms = platformsFor(task, runtime, nodes());
-  // An update or a rollback keeps the exact versions, even if the function has been upgraded since.
+  // An update or a rollback keeps the exact package versions, even if the function's dependencies have been upgraded
+  // since.
   const own = inherited?.runtime === runtime && inherited.manifest === manifest ? inherited : undefined;
   const known = upgrade ? undefined : (own ?? builds.find(task, runtime, manifest));
   if (known?.environments.some(({ platform }) => platforms.includes(platform))) return succeed(known);
@@ -59,7 +61,7 @@ async function findOrBuild(
   if (!staged.ok) return unavailable(staged.error);
   try {
     const order = { task, runtime, platform, ...listeners };
-    // Versions that were resolved for another interpreter version may not exist for this one.
+    // Package versions that were resolved for another interpreter version may not exist for this interpreter.
     const isResolved = known?.environments.some(
       (each) => interpreterOf(each.platform) === interpreterOf(platform),
     );

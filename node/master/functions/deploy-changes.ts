@@ -30,7 +30,7 @@ const withoutNulls = <T extends object>(values: T): { [K in keyof T]: Exclude<T[
     Object.entries(values).filter(([, value]) => value !== null && value !== undefined),
   ) as never;
 
-/** Whether the bundle has to be inspected again to find what to start. */
+/** Whether an update requires inspecting the bundle again, to find the handler or program to start. */
 export const changesStart = (
   base: Task,
   {
@@ -51,7 +51,7 @@ export const changesStart = (
 const NO_START = { serve: null, port: null, event_path: null, args: null, runtime: null, image_mode: null };
 
 /**
- * `startOf` for a version that was an image, or becomes one. A change of the mode drops the settings of the old one.
+ * Like `startOf`, for a version that is or becomes an image. Changing the image mode drops the old mode's settings.
  */
 function imageStartOf({ deployment, command, settings }: Task, changes: SettingsPatch): SettingsPatch {
   const image = deployment?.image;
@@ -99,7 +99,10 @@ export function patchConfig(base: Task, changes: SettingsPatch): FunctionConfig 
   });
 }
 
-/** The stored secrets that an update leaves in place. Setting or removing a variable also replaces a secret one. */
+/**
+ * The stored secrets that an update leaves in place. Setting or removing a variable also drops the secret variable of
+ * that name.
+ */
 export function keptSecrets<T extends Named[number]>(
   stored: readonly T[],
   {
@@ -116,7 +119,7 @@ export function keptSecrets<T extends Named[number]>(
   return stored.filter(({ name }) => !replaced.has(name));
 }
 
-/** Removals of things that the version does not have, which are probably misspelt. */
+/** Reports removals of things that the version does not have. Their names are probably misspelt. */
 export function needlessRemovals(base: Task, { changes, removedSecrets = [] }: UpdateRequest): string[] {
   const present = new Set(partsOf(base, base.secrets));
   return [
@@ -127,7 +130,7 @@ export function needlessRemovals(base: Task, { changes, removedSecrets = [] }: U
   ].flatMap((part) => (present.has(part) ? [] : `${base.name} has no ${part} to remove`));
 }
 
-/** A secret variable replaces the plain one of its name. */
+/** Returns the task without the plain variables that a secret variable of the same name replaces. */
 export function withoutShadowed(task: Task, secrets: Named): Task {
   const names = new Set(secrets.map(({ name }) => variableOf(name)));
   const { environment = [], ...rest } = task;

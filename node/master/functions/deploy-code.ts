@@ -44,7 +44,10 @@ export async function inspectCode(
   }
 }
 
-/** Settings may come from the bundle's own configuration file, whose changes are compared as settings. */
+/**
+ * Whether two bundles contain the same code. The bundle's own configuration file is ignored, because its changes are
+ * compared as settings.
+ */
 export async function haveSameCode(
   tasks: readonly [Task, Task],
   { bundles, stopped }: CodeDependencies,

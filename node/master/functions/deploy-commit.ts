@@ -18,7 +18,7 @@ import { missingForGuarantee } from '../sizing/guarantee-needs.ts';
 import type { Deployed, Pending, Prepared, WriteVersions } from './deploy-types.ts';
 import { isSameVersion, type TaskService } from './task-service.ts';
 
-/** Preparing the request again may succeed. */
+/** The failure for a version whose function changed during preparation. Preparing the request again may succeed. */
 export const OUTDATED: ApiFailure = {
   code: 'CONFLICT',
   message: 'the function changed while this version was prepared, so nothing was deployed; try again',
@@ -32,7 +32,10 @@ export interface CommitDependencies {
   readonly propose: Propose;
 }
 
-/** A request that supplies secrets always creates a version. Otherwise its sender could confirm a guessed secret. */
+/**
+ * Whether the newest version already matches the request. A request that supplies secrets always creates a version.
+ * Otherwise its sender could confirm a guessed secret.
+ */
 export function isUnchanged(
   newest: Task | undefined,
   task: Task,
@@ -77,7 +80,7 @@ export class VersionCommitter {
     );
   }
 
-  /** The task as the log stores it. */
+  /** Returns the task with its secrets sealed, as the log stores it. */
   async seal(task: Task, { request, secrets }: Pick<Pending, 'request' | 'secrets'>): Promise<Answer<Task>> {
     const sealed = await this.#deps.secretService.seal(`task ${task.id}`, secrets);
     if (!sealed.ok) return sealed;
@@ -140,7 +143,10 @@ export class VersionCommitter {
     return succeed(undefined);
   }
 
-  /** If the master fails before this is done, repeating the deployment completes it. */
+  /**
+   * Applies the concurrency limit, environments and profiles of a committed version. If the master fails first,
+   * repeating the deployment completes these steps.
+   */
   async #finish({ task: draft, isNew, pending, ...findings }: Prepared): Promise<Answer<Deployed>> {
     const { stateStore, tasks, nodes, propose } = this.#deps;
     const { id, name, sha256 } = draft;

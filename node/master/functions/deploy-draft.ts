@@ -45,7 +45,7 @@ export interface DraftDependencies extends CodeDependencies, ImageDependencies {
 }
 
 interface Sketch {
-  /** Without its secrets and dependencies. */
+  /** The future version, without its secrets and dependencies. */
   readonly task: Task;
   readonly secrets: readonly Secret[];
   readonly declared: Inspection['declared'];
@@ -148,7 +148,10 @@ function sketchImage(
   return succeed({ task, secrets, declared: null, inherited: null, warnings: found.warnings });
 }
 
-/** Only a change that names an image resolves it again, so the others work while the registry is down. */
+/**
+ * Applies an update to an image version. The image is resolved again only if the update names an image, so other
+ * updates work while the registry is down.
+ */
 async function updateImage(
   base: Task,
   { code, changes }: UpdateRequest,

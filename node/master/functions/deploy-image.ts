@@ -1,5 +1,5 @@
 /**
- * The part of a deployment that is about an image: resolves it, decides how it starts, and pulls it once as a check.
+ * The image-specific part of a deployment: resolves the image, decides how to start it, and pulls it once as a check.
  */
 import { posix } from 'node:path';
 import { Readable } from 'node:stream';
@@ -51,13 +51,13 @@ export interface FoundImage {
   readonly image: Image;
   /** The task's file. */
   readonly file: Pick<Task, 'sha256' | 'size' | 'fileName'>;
-  /** The content of that file, unless it is stored already. */
+  /** The content of the task's file; null if it is stored already. */
   readonly manifest: Buffer | null;
   readonly defaultName: string;
   readonly warnings: readonly string[];
 }
 
-/** Recorded even while no node has them, for nodes that join later. */
+/** These architectures are recorded even if no current node has them, because such a node may join later. */
 const USUAL_ARCHITECTURES = ['amd64', 'arm64'];
 const FAILURES = {
   INVALID: 'BAD_REQUEST',
@@ -71,7 +71,10 @@ const unprocessable = (message: string) => fail({ code: 'UNPROCESSABLE', message
 const notPulled = ({ code, message }: BundleFailure) =>
   fail({ code: FAILURES[code], message: `the image cannot be pulled: ${message}` });
 
-/** @param setting a reference, or the name of the uploaded `code` */
+/**
+ * Resolves an image.
+ * @param setting an image reference, or the name of the uploaded `code`
+ */
 export async function findImage(
   tenant: string,
   setting: string,
@@ -218,7 +221,7 @@ function handlerOf(mode: ImageMode, variant: ImageVariant, config: FunctionConfi
   };
 }
 
-/** Stores the task's file. With `verifies` it first pulls the image to the master, which verifies every layer. */
+/** Stores the task's file. With `verifies`, the master first pulls the image, which verifies every layer. */
 export async function admitImage(
   task: Task,
   { image, manifest }: FoundImage,
@@ -258,7 +261,7 @@ function startProblem(
     image === undefined || command === null || command === commandOfImage(image)
       ? null
       : splitCommand(command);
-  // An argument template is expanded only for a run.
+  // The program is not known yet, because an argument template is expanded only when a run starts.
   if (given === null && settings?.args !== undefined && variant.entrypoint.join('') === '') return null;
   const [name = ''] = argumentVector(variant, {
     command: given?.ok ? given.value : undefined,

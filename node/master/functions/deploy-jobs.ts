@@ -32,7 +32,10 @@ export class DeployJobs<Request extends { readonly tenant: string }, Result> {
     this.#deps = dependencies;
   }
 
-  /** @param waitMs how long to wait before reporting progress instead of the result; null: no limit */
+  /**
+   * Starts a deployment, or polls the one in progress.
+   * @param waitMs how long to wait before reporting progress instead of the result; null means no limit
+   */
   async deploy(
     request: Request,
     idempotencyKey: string,
@@ -56,7 +59,7 @@ export class DeployJobs<Request extends { readonly tenant: string }, Result> {
     const { tenant } = request;
     for (const [each, { finishedAtMs }] of this.#jobs)
       if (finishedAtMs !== null && finishedAtMs + RETAIN_MS < clock.monotonicMs()) this.#jobs.delete(each);
-    // Comparing the values of secrets would let a caller confirm a guess.
+    // Omit the values of secrets from the comparison, because a caller could otherwise confirm a guess.
     const compared = JSON.stringify(request, function (this: Record<string, unknown>, field, value) {
       const original = this[field];
       return original instanceof Uint8Array ? original.length : value;

@@ -30,7 +30,7 @@ import type {
 } from './deploy-types.ts';
 import { type Verdict, type VerificationDependencies, verifyVersion } from './deploy-verification.ts';
 
-/** How often a request is prepared while other deployments keep changing the function. */
+/** The maximum number of times that a request is prepared while other deployments keep changing the function. */
 const MAX_ROUNDS = 5;
 
 type Dependencies = DraftDependencies &
@@ -51,7 +51,7 @@ export class DeployService {
     this.#committer = new VersionCommitter(dependencies);
   }
 
-  /** Discards the staged versions of an earlier master, whose deployments cannot continue. */
+  /** Discards the staged versions of an earlier master, because their deployments cannot continue. */
   start(): void {
     for (const task of this.#deps.stateStore.tasks()) if (task.staged) void this.#deps.discard(task.id);
   }
@@ -143,7 +143,10 @@ export class DeployService {
     });
   }
 
-  /** @param write replaces the default, which adds each version with a `task-create` of its own */
+  /**
+   * Makes prepared versions live.
+   * @param write commits the versions; by default, each version gets its own `task-create` command
+   */
   commit(prepared: readonly Prepared[], write?: WriteVersions): Promise<Answer<readonly Deployed[]>> {
     return this.#committer.commit(prepared, write);
   }

@@ -24,7 +24,7 @@ interface CommonRequest {
 
 /** New code with all its settings. It inherits only the function's concurrency limit. */
 export interface DeployRequest extends CommonRequest {
-  /** The upload. Absent for an image in a registry. */
+  /** The hash of the uploaded code. Absent for an image in a registry. */
   readonly sha256?: string | undefined;
   readonly fileName?: string | undefined;
   readonly config: FunctionConfig;
@@ -41,10 +41,10 @@ export interface UpdateRequest extends CommonRequest {
   readonly from?: string;
   readonly code?: Code;
   readonly changes: SettingsPatch;
-  /** Each replaces the stored secret of its name. */
+  /** Secrets to set. Each replaces the stored secret of the same name. */
   readonly secrets?: readonly Secret[];
   readonly removedSecrets?: readonly string[];
-  /** A changed version could reveal the secrets that it inherits, so keeping them needs more than the deploy scope. */
+  /** Whether the new version may inherit secrets. It could reveal them, so this needs more than the deploy scope. */
   readonly mayKeepSecrets: boolean;
 }
 
@@ -59,25 +59,27 @@ export type OnProgress = (progress: DeployProgress) => void;
 
 export interface DeployPlan {
   readonly name: string;
-  /** The newest version; null for a new function. */
+  /** The number of the version that the deployment would replace; null for a new function. */
   readonly replaces: number | null;
-  /** The settings of that version which the new one lacks, such as `variable A` or `time-limit`. */
+  /** The settings that the replaced version has and the new version lacks, such as `variable A` or `time-limit`. */
   readonly dropped: readonly string[];
   readonly warnings: readonly string[];
 }
 
 interface Findings extends Pick<DeployPlan, 'dropped' | 'warnings'> {
   readonly build: 'none' | 'reused' | 'installed';
-  /** `failed`: the handler did not load, and neither did the one that it replaces. */
+  /** `failed` means that neither the new handler nor the handler of the replaced version could be loaded. */
   readonly verification: 'loaded' | 'failed' | 'skipped';
 }
 
-/** A version that is ready to go live. Disposing of it discards it, unless it was committed. */
+/** A version that is ready to go live. Unless it was committed, disposal discards the version. */
 export interface Prepared extends Findings, AsyncDisposable {
-  /** With its final id, and without its secrets. If nothing has changed, the id is that of the newest version. */
+  /**
+   * The task with its final id, and without its secrets. If nothing has changed, the id is that of the newest version.
+   */
   readonly task: Task;
   readonly isNew: boolean;
-  /** For `commit`. */
+  /** The state that `commit` needs. */
   readonly pending: Pending;
 }
 
@@ -96,8 +98,8 @@ export type WriteVersions = (tasks: readonly Task[]) => Promise<Answer<unknown>>
 
 export interface Deployed extends Findings {
   readonly task: Task;
-  /** False: the newest version already had this code and these settings. */
+  /** False if the newest version already had this code and these settings. */
   readonly isNew: boolean;
-  /** Null if no earlier version has profiles to offer. */
+  /** The result of copying an earlier version's profiles; null if no earlier version has profiles to offer. */
   readonly carryOver: CarryOver | null;
 }

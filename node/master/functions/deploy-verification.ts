@@ -1,4 +1,4 @@
-/** The third step of a deployment: decides from loading its handler whether a version may go live. */
+/** The third step of a deployment: loads a version's handler to decide whether the version may go live. */
 import { isServer } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -13,7 +13,7 @@ export interface VerificationDependencies {
   readonly stopped: AbortSignal;
 }
 
-/** `task` must be in the table, staged or as `previous` itself. */
+/** Decides whether `task` may go live. `task` must be in the task table: either staged, or the same as `previous`. */
 export async function verifyVersion(
   task: Task,
   previous: Task | undefined,
@@ -30,7 +30,7 @@ export async function verifyVersion(
       message: 'the master changed during the deployment; deploy again',
       retryAfterSeconds: 1,
     });
-  // A command that starts no server is a mistake in the deployment, even if it would replace nothing that works.
+  // A command that starts no server is a mistake in the deployment, even if no working version would be replaced.
   if (isServer(task) && result.type === 'failed')
     return fail({
       code: 'UNPROCESSABLE',

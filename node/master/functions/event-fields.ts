@@ -10,7 +10,7 @@ export function readField(event: string | null, path: string): string | null {
   return json;
 }
 
-/** Null if the event, or a value along the path, is not an object. */
+/** Returns the event with the field set; null if the event, or a value along the path, is not an object. */
 export function setField(event: string, path: string, value: number): string | null {
   if (!isObject(event)) return null;
   const [key = '', ...rest] = path.split('.');

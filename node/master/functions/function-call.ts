@@ -12,9 +12,9 @@ import { expandTemplate, parseTemplate } from './argument-template.ts';
 import { sizeCall } from './input-size.ts';
 
 export interface CallRequest extends Pick<RunSpec, 'outputs' | 'after'> {
-  /** Absent or null: the command of the task. */
+  /** The command to run. If absent or null, the task's command is used. */
   readonly command?: string | null;
-  /** Absent or null: taken from the event or the input files. */
+  /** If absent or null, the size is taken from the event or the input files. */
   readonly inputSize?: number | null;
   /** The event: valid JSON, as it was written. */
   readonly parameters?: string | null;
@@ -62,7 +62,7 @@ export function prepareCall(
   return problem === null ? succeed(call) : fail({ code: 'BAD_REQUEST', message: problem });
 }
 
-/** The outputs of the function and of the request, without paths that another one contains. */
+/** The output paths of the function and of the request, except paths that lie inside another output path. */
 export function outputsOf(
   { settings }: Pick<Task, 'settings'>,
   { outputs = [] }: CallRequest,
@@ -89,7 +89,7 @@ function whyInvalid(task: Task, call: FunctionCall, awaitsFiles: boolean): strin
   return args.ok ? null : args.error;
 }
 
-/** Null: the function has no argument template. */
+/** Expands the function's argument template. The value is null if the function has no template. */
 function argumentsOf(task: Task, call: FunctionCall): Outcome<readonly string[] | null, string> {
   const { args, sizeFrom = 'input_size' } = task.settings ?? {};
   if (args === undefined) return succeed(null);
@@ -98,7 +98,10 @@ function argumentsOf(task: Task, call: FunctionCall): Outcome<readonly string[] 
   return expandTemplate(args, task.deployment?.image ? null : startedFile(task), call);
 }
 
-/** With a free choice of paths, a caller could plant a module that prints the function's secrets, or collect them. */
+/**
+ * Returns an error message if the call uses an undeclared input or output path, or else null. With a free choice of
+ * paths, a caller could plant a module that prints the function's secrets, or collect the secrets as an output.
+ */
 function whyUndeclared(task: Task, { inputs = [], outputs = [] }: FunctionCall): string | null {
   const hasSecrets = task.secrets.length > 0;
   const accepted = task.settings?.inputs ?? (hasSecrets ? [] : null);
@@ -122,7 +125,7 @@ function commandOf(task: Task, asked: string | null): Outcome<string, string> {
     if (asked === deployment.handler.runtime) return succeed(command);
     return fail(`${task.name} is a handler, so its command cannot be changed: give ${command}`);
   }
-  // A caller could otherwise print the secrets with a program of its own choice.
+  // A task with secrets runs only its own command, because another program could print the secrets.
   if (secrets.length === 0) return succeed(asked);
   return fail(
     `task ${id} has secrets, which are for its own command only (${command}): give that one, or upload the file again with another`,

@@ -12,7 +12,10 @@ export interface HostOwner {
   readonly name: string;
 }
 
-/** An alias that inherits its URL setting counts even without a URL, because any move can give it one. */
+/**
+ * Returns the owners of a host name. An alias that inherits its URL setting is an owner even while it has no URL,
+ * because moving the alias to another version can give it a URL.
+ */
 function ownersOf(stateStore: HostState, host: QualifiedName): HostOwner[] {
   const { tenant, name } = host;
   const owners: HostOwner[] = stateStore.aliases
@@ -34,7 +37,10 @@ export const ownerOfUrl = (url: {
     ? { kind: 'function', name: url.functionName }
     : { kind: 'alias', name: referenceOf({ functionName: url.functionName, name: url.alias }) };
 
-/** @param allowed the claimant, and any owner that gives the name up in the same change */
+/**
+ * Fails if the host name has an owner that is not in `allowed`.
+ * @param allowed the claimant, and any owner that gives up the name in the same change
+ */
 export function requireFreeHost(
   stateStore: HostState,
   host: QualifiedName,

@@ -12,10 +12,10 @@ type SizedTask = Pick<Task, 'settings' | 'deployment'>;
 export type SizedCall = Pick<RunSpec, 'inputSize' | 'parameters' | 'sizeGuess'>;
 
 export interface Call {
-  /** The size that the request states beside the event. */
+  /** The size that the request states outside the event. */
   readonly inputSize: number | null;
   readonly parameters: string | null;
-  /** Null: a parent run has not produced them yet. */
+  /** The input files; null if a parent run has not produced them yet. */
   readonly files: readonly RunFile[] | null;
   /** Whether the function was benchmarked at a size above 0. */
   readonly hasOtherSizes?: boolean;
@@ -26,19 +26,20 @@ export interface Call {
 const FILE_PREFIX = 'input.';
 const DEFAULT_FIELD = 'input_size';
 
-/** The event's `input_size`; null if it has none that is a size. */
+/** The event's `input_size` field; null if the field is missing or is not a valid size. */
 const statedSize = (event: string | null): number | null =>
   readField(event, DEFAULT_FIELD) === null ? null : inputSizeOf(event);
 
 /**
- * The size comes from the function's `sizeFrom` source, else from the request, else it is a guess. A stated size is
- * written into an event that lacks the source field, so that the function works on the size that was predicted for.
+ * Determines a call's input size. The size comes from the function's `sizeFrom` source, else from the request, else it
+ * is a guess. A stated size is written into an event that lacks the source field, so that the function works on the
+ * size that the prediction used.
  */
 export function sizeCall(task: SizedTask, call: Call): Answer<SizedCall> {
   const { parameters } = call;
   const source = task.settings?.sizeFrom;
   const inEvent = statedSize(parameters);
-  // A handler's event belongs to its caller, whose own input_size may be anything, such as [224, 224].
+  // A handler's caller defines the event, so its input_size field may be anything, such as [224, 224].
   const isHandler = task.deployment?.handler != null;
   if (!isHandler && inputSizeOf(parameters) === null)
     return refuse(
@@ -76,7 +77,7 @@ export function sampleSize(task: SizedTask, event: Uint8Array): number | null {
   return sized.ok && sized.value.sizeGuess === undefined ? sized.value.inputSize : null;
 }
 
-/** Whether the call is one of a handler for which neither the settings, the request nor the event give a size. */
+/** Whether this is a handler call for which neither the settings, the request nor the event give a size. */
 export const isUnsized = (task: SizedTask, call: Pick<Call, 'inputSize' | 'parameters'>): boolean =>
   task.deployment?.handler != null &&
   task.settings?.sizeFrom === undefined &&
@@ -91,7 +92,7 @@ type SizedProfile = Pick<Profile, 'inputSize' | 'unsized'>;
  */
 export function predictedSize(profiles: readonly SizedProfile[], sampled: number | null): number | null {
   if (profiles.some(({ unsized }) => unsized)) return profilesFor(profiles, sampled ?? 0).inputSize;
-  // A handler that is known to have sizes uses a default of its own for an empty event.
+  // If the handler has profiles at other sizes, an empty event means the handler's own default size, which is unknown.
   return sampled === 0 && profiles.some(({ inputSize }) => inputSize > 0) ? null : sampled;
 }
 
@@ -119,7 +120,7 @@ export function resizeCall(task: SizedTask, { parameters }: SizedCall, inputSize
   return { inputSize, parameters: setField(parameters, sizeFrom, inputSize) };
 }
 
-/** Null: the call does not have this file or field. */
+/** Reads the size from a file or an event field. The value is null if the call lacks that file or field. */
 function measure(source: string, { parameters, files }: Call): Answer<number | null> {
   const path = source.startsWith(FILE_PREFIX) ? source.slice(FILE_PREFIX.length) : source;
   const json = readField(parameters, source);
@@ -146,8 +147,8 @@ function sizeOf(value: unknown): number | null {
 }
 
 /**
- * A call has size 0 if an unsized profile describes it. So does a call without any input, unless the handler is known
- * to have sizes, in which case it uses a default of its own.
+ * Guesses the size of a call. A call has size 0 if an unsized profile describes it. So does a call without any input,
+ * unless the handler has profiles at other sizes, because such a handler uses its own default size.
  */
 function guess({ settings, deployment }: SizedTask, call: Call, inputSize: number): SizedCall {
   const { parameters, files } = call;
@@ -159,7 +160,7 @@ function guess({ settings, deployment }: SizedTask, call: Call, inputSize: numbe
 }
 
 const SIZE_LIKE = /^n$|size|count|len|width|rows|num/i;
-/** A suggestion appears in messages as part of a command. */
+/** A suggested field name must be safe in a shell, because messages show it as part of a command. */
 const SHELL_SAFE = /^\w[\w./-]{0,127}$/;
 
 function suggestSource({ parameters, files }: Call): string | null {
@@ -178,7 +179,10 @@ function suggestSource({ parameters, files }: Call): string | null {
   return (candidates.find(({ name }) => SIZE_LIKE.test(name)) ?? candidates[0])?.name ?? null;
 }
 
-/** @param sizeFrom the setting of the function, if it has one */
+/**
+ * Returns advice on how to give a call an input size.
+ * @param sizeFrom the function's `sizeFrom` setting, if any
+ */
 export function adviseSize(field: string | null, sizeFrom: string | undefined): string {
   if (sizeFrom !== undefined)
     return `the function takes its size from ${sizeFrom}, which was not available: provide it, or set input_size`;

@@ -38,7 +38,7 @@ export interface Inspection {
   >;
   readonly handler: Handler | null;
   readonly runtimeChoice: RuntimeChoice | null;
-  /** Null: there is nothing to install. */
+  /** The declared dependencies; null if there is nothing to install. */
   readonly declared:
     | (Pick<Dependencies, 'runtime' | 'manifest'> & {
         readonly source: string;
@@ -128,7 +128,7 @@ async function findStart(files: BundleFiles, config: FunctionConfig): Promise<Ou
       '"handler" cannot be combined with "entry", "command" or "args", which describe a plain program',
     );
   if (isProgram) return findProgram(files, config);
-  // As on Lambda, a language's runtime does not start a bootstrap.
+  // As on Lambda, a `bootstrap` file is not started if the settings select a language runtime.
   const mayBeBootstrap = config.runtime?.startsWith('provided') ?? true;
   const bootstrap = mayBeBootstrap ? await detectBootstrap(files, config.handler ?? null) : succeed(null);
   if (!bootstrap.ok) return bootstrap;
@@ -183,7 +183,7 @@ async function findProgram(files: BundleFiles, config: FunctionConfig): Promise<
   return succeed({ handler: null, entry, command });
 }
 
-/** A plain program of a compiled language brings its own libraries. */
+/** Whether the runtime is interpreted. A plain program in a compiled language brings its own libraries. */
 const isInterpreted = (runtime: Runtime | null): boolean =>
   runtime !== null && LANGUAGES[runtime].source !== undefined;
 
@@ -194,7 +194,7 @@ function runtimeOf(command: string): Runtime | null {
   return LANGUAGE_IDS.find((id) => RUNTIMES[id].command === program) ?? null;
 }
 
-/** A settings file above the started file, in a bundle that has none at its top. */
+/** Finds a settings file in a parent directory of the entry file, if the bundle has no settings file at its root. */
 function findMisplacedConfig({ paths }: BundleFiles, entry: string): string | undefined {
   if (paths.includes(CONFIG_FILE)) return undefined;
   return ancestorsOf(entry)

@@ -1,5 +1,6 @@
 /**
- * Recognises handlers for API Gateway's REST events. Given a URL's default format, they fail or see every path as "/".
+ * Recognises handlers that expect API Gateway's REST events. With the default event format of a function URL, such
+ * handlers fail or see every path as "/".
  */
 import type { FunctionSettings } from '../../../protocols/schema/function-settings.ts';
 
@@ -7,7 +8,10 @@ const FORMAT_1 = /["']aws-serverless-express["']|\bhttpMethod\b/;
 const FORMAT_2 =
   /\b(?:rawPath|routeKey|rawQueryString)\b|["']http["']\s*[\]),]\s*[[.{]|requestContext\??\.http\b/;
 
-/** @param read gives the text of the handler's file */
+/**
+ * Returns a warning if the handler seems to expect another event format.
+ * @param read returns the text of the handler's file
+ */
 export async function payloadWarnings(
   settings: FunctionSettings | undefined,
   read: () => Promise<string>,

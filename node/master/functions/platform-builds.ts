@@ -44,7 +44,7 @@ export function platformsFor(
 export class PlatformBuilds {
   readonly #deps: PlatformBuildsDependencies;
   readonly #retryAtMs = new Map<string, number>();
-  /** Each tenant has at most one of these builds at a time. */
+  /** The tenants with a platform build in progress. Each tenant has at most one at a time. */
   readonly #busyTenants = new Set<string>();
   #stop: Cancel | null = null;
 

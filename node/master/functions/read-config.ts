@@ -33,7 +33,8 @@ export async function readConfig(
     return fail(
       `${CONFIG_FILE} has the unknown key ${JSON.stringify(unknown.slice(0, 64))}; the keys are ${known.join(', ')}`,
     );
-  // A request that chooses between handler, plain program and web server discards the file's settings for the others.
+  // A request that chooses between handler, plain program and web server discards the file's settings for the other
+  // two kinds.
   const chosen = START_KEYS.find(([key]) => overrides[key] !== undefined);
   const discarded: readonly string[] = START_KEYS.filter((keys) => chosen && keys !== chosen).flat();
   const base = Object.fromEntries(Object.entries(config).filter(([key]) => !discarded.includes(key)));

@@ -27,7 +27,9 @@ interface Program {
   readonly declared: { readonly source: string; readonly versions?: string | undefined } | null;
 }
 
-/** Null: nothing restricts the version, so each node uses its default. */
+/**
+ * Determines the interpreter requirement. Without any restriction the value is null, and each node uses its default.
+ */
 export async function chooseRuntime(
   files: BundleFiles,
   { entry, language, handler, declared }: Program,
@@ -55,7 +57,10 @@ export async function chooseRuntime(
   return succeed({ requirement: { runtime: language, versions }, rules });
 }
 
-/** @param nodes those that accept runs */
+/**
+ * Checks that some node has an interpreter that meets the requirement.
+ * @param nodes the nodes that accept runs
+ */
 export function checkOffered(
   { requirement, rules }: RuntimeChoice,
   nodes: readonly CapacityNotice[],
@@ -85,7 +90,9 @@ export function checkOffered(
   });
 }
 
-/** The requirement to store. Until all nodes are upgraded, a rule in the bundle's files is only a warning. */
+/**
+ * The requirement to store. Until all nodes are upgraded, a version rule in the bundle's files only causes a warning.
+ */
 export function admitChoice(
   choice: RuntimeChoice | null,
   isRequired: boolean,

@@ -63,7 +63,7 @@ export interface TaskServiceDependencies {
 
 type TaskDraft = Omit<Task, 'id'>;
 
-/** Whether they have the same code and settings. It ignores secrets and the function's concurrency limit. */
+/** Whether two drafts have the same code and settings, ignoring secrets and the function's concurrency limit. */
 export const isSameVersion = (one: TaskDraft, other: TaskDraft): boolean =>
   changedParts(one, other).length === 0 &&
   isDeepStrictEqual([one.warm, one.needs, one.settings], [other.warm, other.needs, other.settings]);
@@ -252,7 +252,7 @@ function whyNotWarmable(command: string | null, hasSecrets: boolean): string | n
     : `only python3 and node can be pre-warmed, not ${command ?? 'a task without a command'}: leave out "warm", or give such a command`;
 }
 
-/** Passes the content on and keeps its start, to look for a `#!` line and for handlers. */
+/** Passes the content through, and saves its first bytes in `head` for detecting a `#!` line and handlers. */
 async function* keepHead(content: AsyncIterable<Uint8Array>, head: Uint8Array[]): AsyncGenerator<Uint8Array> {
   let size = 0;
   for await (const chunk of content) {

@@ -1,7 +1,7 @@
 /**
  * Sizes each function's budget of processes to the load that routers report. A budget grows as soon as a report or
  * free capacity allows, and everything else is reviewed periodically. A new master needs no handover: the instance
- * table and the next reports are all its state.
+ * table and the next reports supply all the state that it needs.
  */
 import type { LoadReport, Shortage } from '../../../protocols/schema/instance.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -26,9 +26,9 @@ export class Autoscaler {
   readonly #scalers = new Map<string, FunctionScaler>();
   /** Functions that have a smaller budget than their load needs. */
   readonly #short = new Set<FunctionScaler>();
-  /** Ids of the tasks that were deleted by force, while they have records. */
+  /** Ids of force-deleted tasks that still have instance records. */
   readonly #ended = new Set<string>();
-  /** Ids of the tasks that have a minimum; null after a change of the tasks. */
+  /** Ids of the tasks that have a minimum number of instances. This cache is null after the tasks have changed. */
   #withMinimum: readonly string[] | null = null;
 
   constructor(dependencies: AutoscalerDependencies) {
@@ -62,12 +62,12 @@ export class Autoscaler {
     this.#review();
   }
 
-  /** Undefined unless the task exists and has a handler. */
+  /** Returns the task's scaler; undefined unless the task exists and has a handler. */
   scalerOf(taskId: string): FunctionScaler | undefined {
     const task = this.#deps.stateStore.task(taskId);
     if (!task?.deployment?.handler) return undefined;
     const known = this.#scalers.get(taskId);
-    // A staged version that goes live comes under the limits of its function.
+    // Replace the scaler when a staged version goes live, because the function's limits then apply to the version.
     if (known !== undefined && known.task.staged === task.staged) return known;
     const scaler = new FunctionScaler(task, { ...this.#deps, loads: this.#loads, nodes: this.#nodes });
     this.#scalers.set(taskId, scaler);
@@ -79,7 +79,10 @@ export class Autoscaler {
     this.#nodes.update(domains(), stateStore.instances.all(), clock.monotonicMs());
   }
 
-  /** Offers free capacity to the functions that come before the queued runs, then to the runs, then to the others. */
+  /**
+   * Offers free capacity first to the functions with priority over queued runs, then to the runs, and then to the
+   * remaining functions.
+   */
   reconsider(scalers: Iterable<FunctionScaler>): void {
     for (const scaler of scalers) if (this.#isShort(scaler)) this.#short.add(scaler);
     if (this.#short.size === 0) return;

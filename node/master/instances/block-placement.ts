@@ -1,4 +1,4 @@
-/** Decides where a function gets its next block of processes, and how large that is. Pure. */
+/** Decides where a function gets its next block of processes, and how large the block is. Pure. */
 
 /** With this minimum, a function can take one extra call without waiting for the master. */
 const MIN_BLOCK = 2;
@@ -6,24 +6,24 @@ const MIN_BLOCK = 2;
 /** One LLC domain that can run the function. */
 export interface Candidate {
   readonly cpus: number;
-  /** The processes that the function's blocks allow there. */
+  /** The number of processes that the function's blocks allow on the domain. */
   readonly held: number;
-  /** The processes that its CPUs and memory make useful there. */
+  /** The number of processes that can be put to use with the domain's CPUs and memory. */
   readonly useful: number;
-  /** Above 0 if the function's cache guarantee does not fit there. */
+  /** Above 0 if the function's cache guarantee does not fit on the domain. */
   readonly guaranteeCost: number;
   /** How busy the domain is with all work, per CPU. */
   readonly load: number;
-  /** Whether calls of the function enter at its node, and so need no hop. */
+  /** Whether the function's calls enter the cluster at the domain's node, and so need no extra network hop. */
   readonly isEntry: boolean;
 }
 
 export interface Need {
-  /** The processes that the present calls would occupy. */
+  /** The number of processes that the current calls would occupy. */
   readonly processes: number;
   /** How many more processes the function's maximum allows. */
   readonly room: number;
-  /** Whether a block is exactly one process, so that limits count no more than is used. */
+  /** Whether a block is exactly one process, so that only processes in use count against limits. */
   readonly isExact: boolean;
 }
 
@@ -33,7 +33,10 @@ export const budgetFor = ({ processes, isExact }: Omit<Need, 'room'>): number =>
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
-/** Fills the domains that the function is on up to what is useful there, then takes new ones, then spreads evenly. */
+/**
+ * Ranks a domain. The function first fills its current domains up to their useful number of processes, then takes new
+ * domains, and then spreads evenly.
+ */
 const rankOf = ({ guaranteeCost, held, useful, cpus, load, isEntry }: Candidate): readonly number[] => [
   guaranteeCost,
   held >= useful ? 2 + held / cpus : Number(held === 0),
@@ -51,7 +54,10 @@ export function bestCandidate<T extends Candidate>(candidates: readonly T[]): T 
   return best?.candidate ?? null;
 }
 
-/** Null if another block would not help. Its size is 0 if it would, but the maximum of instances is reached. */
+/**
+ * Chooses the next block, or returns null if another block would not help. The block's size is 0 if a block would help
+ * but the function has reached its maximum number of instances.
+ */
 export function nextBlock<T extends Candidate>(
   need: Need,
   candidates: readonly T[],
@@ -63,8 +69,8 @@ export function nextBlock<T extends Candidate>(
   const spare = candidate.useful - candidate.held;
   if (held >= budgetFor(need) && (effective >= need.processes || spare <= 0)) return null;
   const peers = candidates.filter(({ guaranteeCost }) => guaranteeCost === candidate.guaranteeCost).length;
-  // Multiplying keeps the number of blocks, and so of commits, logarithmic in the load. A domain that can use more
-  // processes gets a wider margin, because a burst is reported in several steps.
+  // Growing by a factor keeps the number of blocks, and so of commits, logarithmic in the load. A domain that can use
+  // more processes gets a wider margin, because a burst is reported in several steps.
   const size =
     spare > 0
       ? Math.min(spare, 4 * need.processes - effective)

@@ -13,7 +13,7 @@ import type { Loads } from './loads.ts';
 
 /** The load of one CPU of runs (which yield to calls) and of one block, relative to one CPU of calls. */
 const WEIGHT = { runs: 0.5, block: 0.02 };
-/** Loads that differ by less are equal, so that the entry node wins among domains that are about as busy. */
+/** Loads that differ by less than this count as equal, so that the entry node wins among similarly busy domains. */
 const LOAD_STEP = 0.05;
 
 export interface CandidatesDependencies {
@@ -38,7 +38,7 @@ export function heldByDomain(blocks: readonly Instance[]): Map<string, number> {
 export class Candidates {
   readonly #task: Task;
   readonly #deps: CandidatesDependencies;
-  /** The number of useful processes by domain, as its node last reported. */
+  /** The number of useful processes by domain, as last reported by the domain's node. */
   readonly #useful = new Map<string, number>();
   #cpuShare: number | null = null;
 
@@ -52,14 +52,16 @@ export class Candidates {
     if (processes !== undefined) this.#useful.set(keyOf({ node, domain }), processes);
   }
 
-  /** How many processes of these blocks their nodes can use. */
+  /** The number of processes in these blocks that the nodes can put to use. */
   effective(blocks: readonly Instance[]): number {
     return heldByDomain(blocks)
       .entries()
       .reduce((sum, [key, held]) => sum + Math.min(held, this.#useful.get(key) ?? held), 0);
   }
 
-  /** A block whose processes its node cannot use. */
+  /**
+   * Finds a block that its domain does not need, because the other blocks there already allow every useful process.
+   */
   surplus(blocks: readonly Instance[]): Instance | undefined {
     const held = heldByDomain(blocks);
     return blocks.findLast((block) => {

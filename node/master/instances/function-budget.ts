@@ -67,12 +67,12 @@ export class FunctionBudget {
     return policyOf(this.#deps.stateStore, this.task);
   }
 
-  /** The processes of its active blocks on responsive nodes. */
+  /** The number of processes in the function's active blocks on responsive nodes. */
   get active(): number {
     return sumProcesses(this.activeBlocks());
   }
 
-  /** The processes that its present calls would occupy. */
+  /** The number of processes that the function's current calls would occupy. */
   get needed(): number {
     return this.need().processes;
   }
@@ -111,7 +111,10 @@ export class FunctionBudget {
     };
   }
 
-  /** A leaving block does not count against the maximum, so that a drain or a stop does not delay its replacement. */
+  /**
+   * Whether the block is leaving. Such a block does not count against the maximum number of instances, so that
+   * draining or stopping a node does not delay the block's replacement.
+   */
   #isLeaving({ state, assignment }: Instance): boolean {
     return (
       state === 'draining' &&
@@ -137,7 +140,10 @@ export class FunctionBudget {
     return this.usable().filter((each) => each.state === 'idle' && !this.#deps.ledger.isChanging(each));
   }
 
-  /** The oldest blocks that cover the load. Without an active block, that is the one that serves meanwhile. */
+  /**
+   * Returns the oldest active blocks that cover the load. If no block is active, the first usable block counts
+   * instead.
+   */
   used(): ReadonlySet<Instance> {
     const need = this.need();
     const active = this.activeBlocks();
@@ -173,7 +179,7 @@ export class FunctionBudget {
     return { ...placement, term: this.#deps.term(), attempt: 1, atMs: this.#deps.clock.nowMs() };
   }
 
-  /** Expires the cached prediction, and the nodes that may be tried again. */
+  /** Expires the cached prediction, and stops avoiding the nodes that may be tried again. */
   expire(nowMs: number): void {
     if (this.needed > 0 || nowMs - (this.#typical?.atMs ?? nowMs) >= PREDICTION_MS) this.#typical = null;
     for (const [node, { untilMs }] of this.#unfit) if (untilMs <= nowMs) this.#unfit.delete(node);

@@ -16,7 +16,7 @@ import { type DomainCandidate, heldByDomain } from './candidates.ts';
 import { FunctionBudget, type FunctionScalerDependencies } from './function-budget.ts';
 import { isLost, scaleDown } from './scale-down.ts';
 
-/** After a release, the function lets the runs of its own tenant go first for this long. */
+/** After releasing a block, the function lets the runs of its own tenant go first for this long. */
 const DEFER_MS = 1_000;
 
 /** Whether other work waits for a CPU, or for a slot under a limit that the function counts against. */
@@ -60,7 +60,10 @@ export class FunctionScaler {
     this.#defersUntilMs = this.#deps.clock.monotonicMs() + DEFER_MS;
   }
 
-  /** Activates or adds one block, preferring one that already has a process. False if none would help or fit. */
+  /**
+   * Activates or adds one block, preferring one that already has a process. Returns false if no block would help or
+   * fit.
+   */
   grow(): boolean {
     const { policy } = this.budget;
     const hasGrown = policy.isReserved ? this.#growReserved(policy) : this.#growUnreserved(policy);
@@ -81,14 +84,17 @@ export class FunctionScaler {
     return { [Symbol.dispose]: () => void this.#holds-- };
   }
 
-  /** Avoids the node for a while, and drains the blocks there. */
+  /** Avoids the node for a while, and drains the function's blocks on that node. */
   leave(node: NodeId, reason: string): void {
     this.budget.avoid(node, reason);
     for (const block of this.budget.live())
       if (block.assignment.node === node) void this.#deps.ledger.update(block, { state: 'draining' });
   }
 
-  /** Places the minimum and, on each domain, as many processes as `model` has there. It places at least one. */
+  /**
+   * Places the function's minimum number of instances and, on each domain, as many processes as the `model` blocks
+   * have on that domain. At least one process is placed.
+   */
   placeLike(model: readonly Instance[]): void {
     const { ledger, nodes } = this.#deps;
     const { budget } = this;
@@ -99,7 +105,8 @@ export class FunctionScaler {
     const add = (candidate: DomainCandidate, wanted: number): void => {
       const { room, isExact } = budget.need();
       const processes = Math.min(wanted, room);
-      // An idle block counts against no limit and reserves no CPU, both of which the other version may be using up.
+      // Create idle blocks, which count against no limit and reserve no CPU. The replaced version may be using up
+      // both.
       if (isExact)
         for (let count = 0; count < processes; count++)
           void ledger.create({ ...budget.blockOn(candidate), state: 'idle' });
@@ -114,7 +121,10 @@ export class FunctionScaler {
     if (first) add(first.candidate, first.size);
   }
 
-  /** Scales down, and maintains the minimum. Returns false once the function needs no further review. */
+  /**
+   * Scales down, and maintains the minimum number of instances. Returns false once the function needs no further
+   * review.
+   */
   review(contention: Contention): boolean {
     const { stateStore, ledger, nodes, guarantees, clock } = this.#deps;
     const { id: taskId, name } = this.task;
@@ -147,7 +157,7 @@ export class FunctionScaler {
       });
       if (action === null) this.#resize(record);
       else if (action === 'remove') void ledger.remove(record);
-      // Only a single process is worth activating again under a limit.
+      // Under a limit, only a block of one process is worth reactivating, so a larger block is drained.
       else
         void ledger.update(record, {
           state: action === 'drain' || processesOf(record) > 1 ? 'draining' : 'releasing',
@@ -164,7 +174,9 @@ export class FunctionScaler {
     return isLimited && (demands.isOverQuota(spec) || demands.isOverLimit(spec, () => ledger.returning()));
   }
 
-  /** Calls are charged by the ways of their block, which the first benchmark changes. */
+  /**
+   * Updates a block's ways, which change with the function's first benchmark. Calls are charged by their block's ways.
+   */
   #resize(block: Instance): void {
     const { mode, ways } = this.budget.typicalCall();
     if (block.state !== 'active' || block.isAllocated || (block.spec.mode === 'INOP') === (mode === 'INOP'))
@@ -191,7 +203,7 @@ export class FunctionScaler {
       void ledger.create({ ...this.budget.blockOn(block.candidate), state: 'active', ...size });
       return true;
     }
-    // The maximum is reached, but part of it is on a node that cannot use it.
+    // The function has its maximum number of instances. Drain a block that its node cannot use, to make room.
     const surplus =
       block.candidate.held < block.candidate.useful &&
       this.budget.candidates.surplus(this.budget.activeBlocks());
@@ -223,7 +235,7 @@ export class FunctionScaler {
     return false;
   }
 
-  /** Spreads over domains, so that a minimum survives the loss of a node. */
+  /** Adds one preloaded process. These are spread over domains, so that the minimum survives the loss of a node. */
   #addPreloaded({ isLimited, isReserved }: Policy): void {
     const { ledger } = this.#deps;
     if (this.budget.need().room <= 0) {

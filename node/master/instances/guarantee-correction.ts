@@ -1,21 +1,21 @@
 /**
  * Corrects the predicted ways of one guarantee by the CPU time of its calls, as PARTIES does (Chen, Delimitrou and
- * Martínez, ASPLOS 2019). Missing the target adds a way. Enough slack gives one back, and that step is undone if the
- * target is then missed. Pure.
+ * Martínez, ASPLOS 2019). Missing the target adds a way. If calls are well within the target, one way is returned to
+ * the pool. That removal is undone if the target is then missed. Pure.
  */
 
-/** Calls per decision. */
+/** The number of calls that each decision is based on. */
 export const WINDOW = 32;
 /** These order statistics of a window bound its median with a confidence of 98 %. */
 const [LOW, MIDDLE, HIGH] = [9, 16, 22];
-/** A way is given back while less than this share of the allowed slowdown is used. */
+/** A way is returned to the pool while calls use less than this share of the allowed slowdown. */
 const SPARE_SHARE = 0.5;
 /**
  * This many added ways must together save `MIN_GAIN`. Otherwise something other than cache causes the missed target.
  */
 const MAX_FUTILE_GAINS = 3;
 const MIN_GAIN = 0.01;
-/** After a step that was undone, no way is given back for this long. */
+/** After the removal of a way was undone, no way is removed for this long. */
 const HOLD_MS = 600_000;
 
 /** The conditions that all calls of a window share. */
@@ -26,7 +26,10 @@ export interface Conditions {
   readonly predictedSlowdown: number;
   /** The benchmark's time with the whole cache; null unless it was timed at this input size. */
   readonly benchmarkMs: number | null;
-  /** False while the guarantee has fewer ways than it requested. `canGiveBack` is also false at the minimum. */
+  /**
+   * False while the guarantee has fewer ways than it requested. `canGiveBack` is then false too, and also at the
+   * minimum number of ways.
+   */
   readonly canGain: boolean;
   readonly canGiveBack: boolean;
 }
@@ -44,7 +47,9 @@ export class WayCorrection {
     | null = null;
   #holdsUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** Call it when the prediction changes, because it is then no longer known that fewer ways are enough. */
+  /**
+   * Discards a negative correction. Call it when the prediction changes, because fewer ways may no longer be enough.
+   */
   distrust(): void {
     this.offset = Math.max(0, this.offset);
     this.#lastStep = null;

@@ -12,7 +12,7 @@ import { predictedSize } from '../functions/input-size.ts';
 import type { Propose } from '../propose.ts';
 
 export const BATCH_MS = 30_000;
-/** Sizes that are rarely repeated say little, and would evict the times of runs from their table. */
+/** The minimum number of times per input size. Rare sizes say little, and would evict run times from the table. */
 const MIN_TIMES = 3;
 const SIZES_PER_TASK = 4;
 const COLLECTED_SIZES = 32;
@@ -26,7 +26,7 @@ export interface CallEvidenceDependencies {
 
 export class CallEvidence {
   readonly #deps: CallEvidenceDependencies;
-  /** By task and input size. */
+  /** The collected times, by task and input size. */
   readonly #times = new Map<string, Map<number, RunTime[]>>();
   #dueAtMs: number;
 
@@ -36,7 +36,7 @@ export class CallEvidence {
   }
 
   /**
-   * Only a benchmarked function has a prediction to check.
+   * Collects the call times of a function, but only if it was benchmarked and so has a prediction to check.
    * @param isSerial whether one process computes at a time, so that a call has the function's ways to itself
    */
   add(from: NodeId, { taskId, domain, samples }: FunctionUse, isSerial: boolean): void {
@@ -64,7 +64,7 @@ export class CallEvidence {
     }
   }
 
-  /** Proposes one entry if a batch is due. Tasks that do not fit come first in the next batch. */
+  /** Proposes one log entry if a batch is due. Tasks that do not fit into this batch come first in the next batch. */
   commit(): void {
     const { propose, clock } = this.#deps;
     if (clock.monotonicMs() < this.#dueAtMs) return;
@@ -76,7 +76,7 @@ export class CallEvidence {
         .filter(([, times]) => times.length >= MIN_TIMES)
         .sort(([, a], [, b]) => b.length - a.length)
         .slice(0, SIZES_PER_TASK);
-      // A quiet function takes several batches to collect enough.
+      // A rarely called function takes several batches to collect enough times.
       const isCollecting = frequent.length === 0 && sizes.size < COLLECTED_SIZES;
       if (!isCollecting || this.#deps.stateStore.profiles(taskId).length === 0) this.#times.delete(taskId);
       series.push(...frequent.map(([inputSize, times]) => ({ taskId, inputSize, times })));

@@ -1,26 +1,29 @@
 /**
  * Estimates how many processes of a function compute at once on one domain, each with its own working set. Nodes
  * report only the mean CPUs of each period, which hides a burst of short calls. The variance between periods reveals
- * it. Pure.
+ * such bursts. Pure.
  */
 import { TICK_MS } from '../../invoke/policy.ts';
 
-/** Older reports fade over this time. */
+/** The weight of older reports decays over this time. */
 const MEMORY_MS = 60_000;
-/** Standard deviations above the mean, so that few calls find more processes computing. */
+/** The safety margin, in standard deviations above the mean, so that the estimate is rarely exceeded. */
 const MARGIN = 2;
 /** The weight of the latest sample in the mean CPU time of a call. */
 const SAMPLE_WEIGHT = 0.2;
 
 export class ComputeLoad {
-  /** Fading sums over periods, including those without a report. */
+  /** Exponentially decaying sums over the reporting periods, including periods without a report. */
   #periods = 0;
   #sum = 0;
   #squares = 0;
   #callMs: number | null = null;
   #atMs: number | null = null;
 
-  /** @param callsMs the CPU times of sampled calls */
+  /**
+   * Records a node's report for one period.
+   * @param callsMs the CPU times of sampled calls
+   */
   add(cpus: number, callsMs: readonly number[], nowMs: number): void {
     const periods = Math.max(1, Math.round((nowMs - (this.#atMs ?? nowMs)) / TICK_MS));
     const fade = Math.exp(-TICK_MS / MEMORY_MS);
@@ -32,13 +35,13 @@ export class ComputeLoad {
     for (const ms of callsMs) this.#callMs = ms + (1 - SAMPLE_WEIGHT) * ((this.#callMs ?? ms) - ms);
   }
 
-  /** The processes that compute while a call does, including its own. */
+  /** The estimated number of processes that compute during a call, including the call's own process. */
   get computing(): number {
     if (this.#sum === 0) return 1;
     const mean = this.#sum / this.#periods;
     const between = Math.max(0, this.#squares / this.#periods - mean ** 2);
     const variance = between / smoothing((this.#callMs || TICK_MS) / TICK_MS);
-    // Calls see busy moments more often than idle ones, which adds the variance over the mean.
+    // Calls see busy moments more often than idle ones. The term variance / mean corrects for that bias.
     return Math.max(1, Math.round(mean + variance / mean + MARGIN * Math.sqrt(variance)));
   }
 }

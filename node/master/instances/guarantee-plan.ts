@@ -6,7 +6,9 @@ import { type Conditions, WayCorrection } from './guarantee-correction.ts';
 import { ComputeLoad } from './guarantee-load.ts';
 import { RecentPeak, slowdownWith } from './guarantee-sizing.ts';
 
-/** A guarantee stays sized for a peak of load or input size for one to two times this. */
+/**
+ * After a peak of load or input size, a guarantee stays sized for the peak for between one and two of these periods.
+ */
 export const PEAK_MS = 60_000;
 
 export interface Forecast {
@@ -22,23 +24,23 @@ export class GuaranteePlan {
   reviewedAtMs: number;
   changedAtMs: number;
   calledAtMs: number;
-  /** No record is created before this. */
+  /** No guarantee record is created before this time. */
   notBeforeMs = 0;
-  /** The ways that it waits for while it has no record. */
+  /** The number of ways that the guarantee waits for while it has no record. */
   unmetWays = 0;
-  /** Why it has no record, as last logged. */
+  /** Why the guarantee has no record, as last logged. */
   obstacle: string | null = null;
-  /** Whether it has fewer ways than its concurrent calls need. */
+  /** Whether the guarantee has fewer ways than the function's concurrent calls need. */
   isShort = false;
   readonly #load = new ComputeLoad();
   readonly #peakComputing = new RecentPeak(PEAK_MS);
   readonly #correction = new WayCorrection();
   #predictedWays = 0;
   #wantedWays = 0;
-  /** As `#wantedWays`, but not limited by the size of the cache. */
+  /** Like `#wantedWays`, but not limited by the size of the cache. */
   #neededWays = 0;
   #computing = 1;
-  /** Null while no call could be judged. */
+  /** The conditions under which calls are compared with the target; null while no comparison is possible. */
   #conditions: Conditions | null = null;
 
   constructor(nowMs: number) {
@@ -52,7 +54,10 @@ export class GuaranteePlan {
     return this.#load.computing === 1;
   }
 
-  /** @param processes the most that its blocks allow on the domain */
+  /**
+   * Returns the number of ways that the guarantee should have.
+   * @param processes the number of processes that the function's blocks allow on the domain
+   */
   wantedWays({ needed }: Forecast, domain: DomainOffer, processes: number, nowMs: number): number {
     this.#computing = Math.min(this.#peakComputing.at(nowMs) ?? 1, processes, domain.cpus);
     const predicted = Math.min(domain.ways, needed * this.#computing);
@@ -66,7 +71,7 @@ export class GuaranteePlan {
   /** Records the ways that were granted after `wantedWays`, as the basis for judging the next calls. */
   granted(ways: number, { curve, inputSize, maxSlowdown }: Forecast, domain: DomainOffer): void {
     this.isShort = ways < this.#neededWays;
-    // Calls that still have the ways being given back say nothing about that step.
+    // While a shrink is pending, calls still run with the old ways, so their times cannot be used to judge the shrink.
     this.#conditions = null;
     if (ways > this.#wantedWays) return;
     const isTimed = curve.mode === 'BENCHMARKED' && curve.isSimulated !== true;
@@ -79,7 +84,10 @@ export class GuaranteePlan {
     };
   }
 
-  /** @param samples with the input sizes that predictions use */
+  /**
+   * Records a node's report.
+   * @param samples the sampled calls, with the input sizes that predictions use
+   */
   observe(cpus: number, samples: readonly CallSample[], nowMs: number): void {
     this.#load.add(
       cpus,

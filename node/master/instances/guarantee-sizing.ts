@@ -10,7 +10,7 @@ import {
   waysOn,
 } from '../../scheduler/capacity/offers.ts';
 
-/** The ways for one process. Null if no partition of the domain is predicted to meet the target. */
+/** The number of ways that one process needs; null if no partition of the domain is predicted to meet the target. */
 export function neededWays(curve: Prediction, domain: DomainOffer, maxSlowdown: number): number | null {
   const { needed, expected } = chooseWays(curve, { maxSlowdown, reservedWays: domain.reservedWays });
   return expected > maxSlowdown ? null : waysOn(domain, needed);
@@ -21,7 +21,7 @@ export function slowdownWith({ slowdown }: Prediction, domain: DomainOffer, ways
   return (slowdown[Math.max(1, Math.floor(ways)) - 1] ?? 1) * reserveSlowdown(slowdown, domain.reservedWays);
 }
 
-/** The most ways for a guarantee that has `held` now. Best-effort runs give up all but their minimal masks. */
+/** The maximum ways for a guarantee that now has `held` ways. Best-effort runs give up all but their minimal masks. */
 export function exclusiveRoom(domain: DomainOffer, held: number): number {
   if (held === 0 && !hasFreeClosid(domain)) return 0;
   return held + Math.max(0, openWaysOf(domain) - bestEffortHolders(domain) * (domain.minWays ?? 1));
@@ -43,7 +43,7 @@ export class RecentPeak {
     this.#current = Math.max(value, this.#current ?? value);
   }
 
-  /** Null if nothing was added in that time. */
+  /** Returns the recent peak; null if no value was added in the last one to two periods. */
   at(nowMs: number): number | null {
     this.#advance(nowMs);
     return this.#previous === null ? this.#current : Math.max(this.#previous, this.#current ?? 0);

@@ -1,7 +1,8 @@
 /**
  * Exclusive cache ways for functions with a slowdown limit: one guarantee record on each LLC domain where the function
- * has a block. A record exists only while its ways are predicted to meet the target for one call at a time. It grows
- * for concurrent calls as far as the domain allows. A new master starts from the records, and learns the load again.
+ * has a block. A record exists only while its ways are predicted to meet the target for one call at a time. The
+ * guarantee grows for concurrent calls as far as the domain allows. A new master starts from the records, and learns
+ * the load again.
  */
 import { supports } from '../../../protocols/schema/features.ts';
 import {
@@ -26,13 +27,13 @@ import { type Forecast, GuaranteePlan, PEAK_MS } from './guarantee-plan.ts';
 import { exclusiveRoom, neededWays, RecentPeak } from './guarantee-sizing.ts';
 import type { InstanceLedger } from './ledger.ts';
 
-/** A guarantee without calls for this long gives way to a run that waits for its ways. */
+/** A guarantee that has had no calls for this long is withdrawn if a run waits for the guarantee's ways. */
 export const IDLE_MS = 10_000;
 /** A guarantee that was withdrawn is not created again for this long. */
 export const WITHDRAWN_MS = 10_000;
 /** A guarantee shrinks no sooner than this after its last change, or after an election. */
 export const SHRINK_AFTER_MS = 5_000;
-/** A plan that was not reviewed for this long has lost its blocks. */
+/** If a plan was not reviewed for this long, its function has no blocks left on the domain. */
 const STALE_MS = 2_000;
 
 export interface GuaranteesDependencies extends CallEvidenceDependencies {
@@ -59,9 +60,9 @@ interface Subject {
 export class Guarantees {
   readonly #deps: GuaranteesDependencies;
   readonly #evidence: CallEvidence;
-  /** By domain, then by task. */
+  /** The plans, by domain and then by task. */
   readonly #plans = new Map<string, Map<string, GuaranteePlan>>();
-  /** By task. */
+  /** The recent peak of the input size, by task. */
   readonly #sizes = new Map<string, RecentPeak>();
   #sweepAtMs = 0;
 
@@ -70,7 +71,10 @@ export class Guarantees {
     this.#evidence = new CallEvidence(dependencies);
   }
 
-  /** @param spec the typical call */
+  /**
+   * Creates, resizes or withdraws a function's guarantees.
+   * @param spec the function's typical call
+   */
   review(task: Task, spec: RunSpec): void {
     const { ledger, domains } = this.#deps;
     const records = ledger.ofTask(task.id);
@@ -85,21 +89,26 @@ export class Guarantees {
         (sum, each) => sum + (each.state === 'draining' ? 0 : processesOf(each)),
         0,
       );
-      // Changing one record changes the offers, so they are read again for each.
+      // Changing one record changes the offers, so the offers are read again for each domain.
       const domain = domains().find((each) => keyOf(each) === key);
       if (!hasTarget || processes === 0 || domain?.isPartitioned === false) this.#drain(record);
       else if (domain !== undefined) this.#maintain({ task, spec, domain, processes, record });
     }
   }
 
-  /** 0 if the function has no target, or its guarantee exists or fits on the domain; else 1. */
+  /**
+   * The placement cost of a domain: 0 if the function has no target, or if its guarantee exists or fits there; else 1.
+   */
   cost(task: Task, spec: RunSpec, domain: DomainOffer): number {
     if (this.#targetOf(task) === null || this.#recordOn(task, domain) !== undefined) return 0;
     const forecast = domain.isPartitioned === false ? null : this.#forecast(task, spec, domain);
     return forecast !== null && forecast.needed <= this.#availableWays(task, domain, 0) ? 0 : 1;
   }
 
-  /** How many processes may compute at once on the domain within the target. Without a guarantee there, its CPUs. */
+  /**
+   * How many processes may compute at once on the domain within the target. If no guarantee is possible on the domain,
+   * this is the domain's number of CPUs.
+   */
   coveredCpus(task: Task, spec: RunSpec, domain: DomainOffer): number {
     if (this.#targetOf(task) === null || domain.isPartitioned === false) return domain.cpus;
     const forecast = this.#forecast(task, spec, domain);
@@ -151,7 +160,7 @@ export class Guarantees {
     plan.obstacle = reason;
   }
 
-  /** Creates or resizes the record. Returns why there must be none, or null. */
+  /** Creates or resizes the guarantee record. Returns the reason if the function must have no record, or else null. */
   #resize(subject: Subject, plan: GuaranteePlan, nowMs: number): string | null {
     const { demands, scheduler } = this.#deps;
     const { task, spec, domain, processes, record } = subject;
@@ -214,7 +223,8 @@ export class Guarantees {
   }
 
   /**
-   * For the largest recent input size, else the largest benchmarked one. Null without a curve that meets the target.
+   * Predicts the ways for the largest recent input size, or else for the largest benchmarked size. Returns null if
+   * there is no curve that meets the target.
    */
   #forecast(task: Task, spec: RunSpec, domain: DomainOffer): Forecast | null {
     const { stateStore, planner, clock } = this.#deps;

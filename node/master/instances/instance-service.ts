@@ -105,7 +105,7 @@ export class InstanceService {
   #order(instance: Instance): ControlResponse {
     const { stateStore, dispatcher } = this.#deps;
     const { spec, assignment } = instance;
-    // An older node allocates exactly what the record says.
+    // An older node allocates exactly the ways in the instance record.
     const typical =
       supports(stateStore.featureLevel, 'budgets') &&
       this.#autoscaler.scalerOf(spec.taskId)?.budget.typicalCall();

@@ -1,6 +1,6 @@
 /**
- * The instance table as it will be once the master's proposals are applied. It keeps the scheduler's reservations in
- * step.
+ * The instance table as it will be once the master's proposals are applied. The ledger also keeps the scheduler's
+ * reservations in sync with that table.
  */
 import type { Command } from '../../../protocols/schema/command.ts';
 import { fenceOf, type Instance, isGuarantee, processesOf } from '../../../protocols/schema/instance.ts';
@@ -55,12 +55,12 @@ export class InstanceLedger {
     ];
   }
 
-  /** The blocks of all functions on the domain. */
+  /** The number of blocks that all functions have on the domain. */
   blocksOn(domain: Pick<DomainOffer, 'node' | 'domain'>): number {
     return this.#blocks.of(keyOf(domain));
   }
 
-  /** The blocks that their nodes have been asked to return, and that count against limits until they have. */
+  /** The blocks that are being released or drained. They count against limits until their nodes have returned them. */
   returning(): readonly Instance[] {
     return this.#deps.stateStore.instances
       .all()
@@ -72,7 +72,7 @@ export class InstanceLedger {
     return this.#proposed.has(spec.id);
   }
 
-  /** Each of these three resolves with whether the change was committed. */
+  /** `create`, `update` and `remove` each resolve with whether the change was committed. */
   create(fields: Omit<Instance, 'generation'>): Promise<boolean> {
     return this.update({ ...fields, generation: 0 }, {});
   }

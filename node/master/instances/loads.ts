@@ -4,7 +4,7 @@ import type { NodeId } from '../../consensus/types.ts';
 import { TICK_MS } from '../../invoke/policy.ts';
 import type { keyOf } from '../../scheduler/capacity/offers.ts';
 
-/** The report of a node that died counts for this long. */
+/** A node's last report stays valid for this long, even if the node has died. */
 const REPORT_LIFETIME_MS = 6 * TICK_MS;
 
 type Where = Parameters<typeof keyOf>[0];
@@ -32,7 +32,7 @@ export class Loads {
     for (const [node, { atMs }] of this.#uses) if (nowMs - atMs > REPORT_LIFETIME_MS) this.#uses.delete(node);
   }
 
-  /** The input size is the largest that a router has sampled. */
+  /** Returns a version's total load. Its input size is the largest that any router has sampled. */
   of(taskId: string): FunctionLoad {
     const loads = [...(this.#byTask.get(taskId)?.values() ?? [])];
     const sizes = loads.flatMap(({ inputSize }) => inputSize ?? []);
@@ -44,7 +44,7 @@ export class Loads {
     return this.#byTask.get(taskId)?.has(node) === true;
   }
 
-  /** The CPUs that direct calls use there. */
+  /** The CPUs that direct calls use on the domain. */
   cpusOn({ node, domain }: Where): number {
     const uses = this.#uses.get(node)?.uses ?? [];
     return uses.reduce((sum, use) => sum + (use.domain === domain ? use.cpus : 0), 0);

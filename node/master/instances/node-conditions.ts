@@ -4,11 +4,11 @@ import type { NodeId } from '../../consensus/types.ts';
 import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
 import type { Situation } from './scale-down.ts';
 
-/** Idle instances are not limited by capacity, so a mistyped minimum needs a bound of its own. */
+/** Idle instances are not limited by capacity, so this bound guards against a mistyped minimum number of instances. */
 const IDLE_PER_CPU = 8;
 
 export class NodeConditions {
-  /** The largest minimum that is honoured for one function. */
+  /** The largest minimum number of instances that is honoured for one function. */
   mostIdle = 0;
   #silentSinceMs = new Map<NodeId, number>();
   #takesRuns = new Map<NodeId, boolean>();

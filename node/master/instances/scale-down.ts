@@ -3,26 +3,26 @@ import type { InstanceState } from '../../../protocols/schema/instance.ts';
 
 /** Without contention a CPU reservation outlasts short pauses, so that sparse calls do not each cause commits. */
 const RELEASE_AFTER_MS = 5_000;
-/** While other work waits for its CPU or its slot under a limit, a busy block is released after this time. */
+/** While other work waits for a busy block's CPU or its slot under a limit, the block is released after this time. */
 const TIME_SLICE_MS = 3_000;
-/** Counted from when the node's gossip has become too old for placement. */
+/** A node's blocks count as lost this long after the node's gossip has become too old for placement. */
 const LOST_AFTER_MS = 5_000;
 
 export interface Situation {
   readonly state: InstanceState;
-  /** Its node is drained or stopping. */
+  /** Whether the block's node is drained or stopping. */
   readonly mustLeave: boolean;
-  /** How long its node has been unresponsive. */
+  /** How long the block's node has been unresponsive. */
   readonly silentMs: number;
-  /** How long the load has not needed it. */
+  /** How long the function's load has not needed the block. */
   readonly unusedMs: number;
   readonly activeMs: number;
-  /** Infinite for a block that the minimum retains. */
+  /** Infinite for a block that is retained for the function's minimum number of instances. */
   readonly idleTimeoutMs: number;
   readonly isAllocated: boolean;
-  /** Whether it must give up what it holds now: it exceeds a limit, or the function's rules have changed. */
+  /** Whether the block must be released now, because it exceeds a limit or the function's rules have changed. */
   readonly isExcess: boolean;
-  /** Whether runs or other functions wait for what it holds. */
+  /** Whether runs or other functions wait for the capacity that the block holds. */
   readonly isContended: boolean;
 }
 

@@ -14,9 +14,11 @@ import type { FunctionScaler } from './function-scaler.ts';
 const POLL_MS = 50;
 /** A node that has just started, or whose blocks are changing, can take the version within this time. */
 const PLACE_WAIT_MS = 1_000;
-/** Requests in a row that a node may leave unanswered. */
+/** The number of consecutive unanswered requests after which a node is given up. */
 const MAX_MISSES = 2;
-/** After the first process, the others get three times as long as it took, and at least this. */
+/**
+ * Once the first process has loaded, the remaining processes get three times its load time, but at least this long.
+ */
 const MIN_WARM_UP_MS = 10_000;
 /** Longer than a node's own time limits for fetching and loading, which normally end the wait. */
 const LIMIT_MS = 1_260_000;
@@ -24,11 +26,11 @@ const LIMIT_MS = 1_260_000;
 export type LoadResult =
   | { readonly type: 'loaded' }
   | { readonly type: 'failed'; readonly error: HandlerException; readonly output: string }
-  /** `no-node`: no node can start it. `unknown`: the attempt ended without an answer. */
+  /** `no-node` means that no node can start the version. `unknown` means that the attempt ended without a response. */
   | { readonly type: 'no-node' | 'unknown'; readonly reason: string };
 
 export interface LoadOptions {
-  /** Id of the version whose calls it takes over. Without one, a single loaded process suffices. */
+  /** Id of the version whose calls the new version takes over. If absent, a single loaded process suffices. */
   readonly replaces?: string | undefined;
   readonly signal: AbortSignal;
 }
@@ -81,7 +83,7 @@ export async function loadVersion(
   return hasLoaded ? { type: 'loaded' } : { type: 'unknown', reason: 'no node reported a result' };
 }
 
-/** The nodes of one load. A node that cannot start the version, or does not answer, is not tried again. */
+/** The nodes that load one version. A node that cannot start the version, or does not respond, is not tried again. */
 class LoadNodes {
   readonly #scaler: FunctionScaler;
   readonly #excluded = new Map<NodeId, string>();
@@ -92,7 +94,7 @@ class LoadNodes {
     this.#scaler = scaler;
   }
 
-  /** Returns the nodes that have blocks of the version, after creating those that it lacks. */
+  /** Creates any blocks that the version lacks, and returns the nodes that have its blocks. */
   place(replaced: FunctionScaler | undefined): readonly NodeId[] {
     const { budget } = this.#scaler;
     for (const [node, { reason }] of budget.unfit) this.#excluded.set(node, reason);
@@ -106,7 +108,10 @@ class LoadNodes {
     return current();
   }
 
-  /** @param status null if the node did not answer */
+  /**
+   * Records a node's response, and excludes a node that keeps failing to respond.
+   * @param status null if the node did not respond
+   */
   record(node: NodeId, status: PreloadStatus | null): PreloadStatus {
     const misses = status === null ? (this.#misses.get(node) ?? 0) + 1 : 0;
     this.#misses.set(node, misses);

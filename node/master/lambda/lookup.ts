@@ -20,14 +20,14 @@ export interface Target extends QualifiedName {
 
 export interface Found {
   readonly task: Version;
-  /** False: a published version was asked for, even if it is also the newest. */
+  /** False if the request named a published version, even if that version is also the newest. */
   readonly isLatest: boolean;
   readonly alias: Alias | null;
   /** The tags, URL and permissions of the alias, or else of the function. */
   readonly resource: LambdaResource;
 }
 
-/** A failure that Lambda has a more specific exception for than its code implies. */
+/** A failure for which Lambda has a more specific exception than the error code implies. */
 export interface NamedFailure extends ApiFailure {
   readonly exception: 'PreconditionFailedException' | 'PolicyLengthExceededException';
 }

@@ -1,4 +1,7 @@
-/** Changes to tags, URL configurations and permissions. Each takes what exists and returns what to store. Pure. */
+/**
+ * Changes to tags, URL configurations and permissions. Each function takes the current resource and returns the
+ * resource to store. Pure.
+ */
 import { hash } from 'node:crypto';
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
@@ -66,7 +69,10 @@ export const removeStatement =
       : notFound(`the policy of ${titleOf(resource)} has no statement ${id}`);
   };
 
-/** The URL configuration. Without one, the URL that fsched's own settings give the function or alias. */
+/**
+ * The URL that was configured through Lambda's API, or else the URL from fsched's own settings; null if there is
+ * neither.
+ */
 export function urlOf({ task, alias, resource }: Found): UrlConfig | null {
   const access = alias?.url ?? task.settings?.url;
   if (resource.url !== null || access === undefined || access === 'none') return resource.url;
@@ -136,7 +142,7 @@ function withoutConfig(found: Found): Answer<never> {
 const usualLabel = ({ functionName, alias }: LambdaResource): string =>
   alias === null ? functionName : `${functionName}--${alias}`;
 
-/** Lambda's names are case-sensitive and can be longer than a host name label. */
+/** Derives a host name label for a Lambda name, which is case-sensitive and can be too long for a label. */
 function substituteLabel(resource: LambdaResource): string {
   const readable = usualLabel(resource)
     .toLowerCase()

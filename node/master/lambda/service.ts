@@ -93,7 +93,7 @@ export class LambdaService {
   publish: VersionWriter['publish'] = (target, wanted) =>
     this.#change(target, () => this.#versions.publish(target, wanted));
 
-  /** Deletes a published version, or without a qualifier the function with its versions and aliases. */
+  /** Deletes a published version. Without a qualifier, deletes the function with all its versions and aliases. */
   delete(target: Target): Promise<Answer<unknown>> {
     return this.#change(target, async () => {
       const found = this.find(target);
@@ -163,7 +163,7 @@ export class LambdaService {
   #isTaken(label: string, resource: ResourceKey): boolean {
     const { stateStore } = this.#deps;
     const { tenant, functionName } = resource;
-    // Another function keeps its name free for a URL of its own.
+    // The name of another function counts as taken, because that function may get a URL later.
     if (label !== functionName && stateStore.taskNamed(label, tenant)) return true;
     return !requireFreeHost(stateStore, { tenant, name: label }, [ownerOfUrl(resource)], '').ok;
   }

@@ -47,7 +47,7 @@ export interface VersionWriterDependencies {
   readonly stateStore: StateStore;
   readonly files: Pick<FileService, 'upload'>;
   readonly deploys: Pick<DeployService, 'deploy' | 'secretsOf'>;
-  /** With `force`, its unfinished runs are cancelled. */
+  /** Deletes a task. With `force`, the task's unfinished runs are cancelled. */
   readonly deleteTask: (taskId: string, force: boolean) => Promise<Answer<unknown>>;
   readonly propose: Propose;
   readonly clock: Clock;
@@ -114,7 +114,7 @@ export class VersionWriter {
     return written.ok ? this.#found(target, change.publish ? written.value : null) : written;
   }
 
-  /** Returns the existing version if $LATEST has not changed since it was published. */
+  /** Publishes $LATEST as a version. If $LATEST has not changed since it was last published, returns that version. */
   async publish(target: Target, { sha256, description, revisionId }: Publication): Promise<Answer<Found>> {
     const found = findAt(this.#deps.stateStore, target, revisionId);
     if (!found.ok) return found;
@@ -136,7 +136,8 @@ export class VersionWriter {
       .find(({ taskId, canary }) => taskId === task.id || canary?.taskId === task.id);
     if (user)
       return conflict(`the alias ${user.name} points to version ${task.version}; move or delete it first`);
-    // $LATEST outlives the version that was published from it. The copy also keeps the number from being used again.
+    // If the version is also $LATEST, copy it first, because $LATEST must survive the deletion. The copy also prevents
+    // reuse of the version number.
     if (stateStore.taskNamed(task.name, tenantOf(task))?.id === task.id) {
       const copied = await this.#write(task, { configuration: {} }, task.sha256);
       if (!copied.ok) return copied;
@@ -144,7 +145,10 @@ export class VersionWriter {
     return deleteTask(task.id, true);
   }
 
-  /** The newest version goes last, so that the name never falls back to older code, and a retry finds the function. */
+  /**
+   * Deletes all versions of a function. The newest version is deleted last, so that the name never falls back to older
+   * code, and a retry finds the function.
+   */
   async deleteAll({ tenant, name }: Target): Promise<Answer<unknown>> {
     const { stateStore, deleteTask } = this.#deps;
     const superseded = stateStore
@@ -199,7 +203,10 @@ export class VersionWriter {
     return succeed(deployed.value.task);
   }
 
-  /** @param published null: $LATEST */
+  /**
+   * Looks up the version to return to the client.
+   * @param published the published version; null selects $LATEST
+   */
   #found(target: Target, published: Task | null): Answer<Found> {
     const { stateStore } = this.#deps;
     const version = stateStore.versionsOf(target.name, target.tenant).find(({ id }) => id === published?.id);

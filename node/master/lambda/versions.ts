@@ -6,7 +6,7 @@ import { type Secret, secretVariable, variableOf } from '../../../protocols/sche
 import type { Task } from '../../../protocols/schema/task.ts';
 
 const MIB = 1024 ** 2;
-/** Lambda's responses always have a role, and fsched's own deployments have none. */
+/** A placeholder, because Lambda's responses always have a role and fsched's own deployments have none. */
 const NO_ROLE = 'arn:aws:iam::000000000000:role/none';
 
 /** A version that fsched itself deployed may lack the optional fields. */
@@ -14,7 +14,7 @@ export interface Configuration {
   readonly role: string;
   readonly description: string;
   readonly runtime?: string | undefined;
-  /** For an image: what replaces its CMD. */
+  /** For an image, the handler replaces the image's CMD. */
   readonly handler: string | undefined;
   readonly image?: string | undefined;
   readonly timeoutSeconds?: number | undefined;
@@ -22,7 +22,10 @@ export interface Configuration {
   readonly variables: Readonly<Record<string, string>>;
 }
 
-/** @param secrets the version's opened secrets. Those that were not set through Lambda's API stay hidden. */
+/**
+ * Returns the Lambda configuration of a version.
+ * @param secrets the version's decrypted secrets. Secrets that were not set through Lambda's API stay hidden.
+ */
 export function configurationOf(task: Task, secrets: readonly Secret[]): Configuration {
   const { lambda, settings, needs, deployment, environment = [] } = task;
   const sealed = secrets.flatMap(({ name, value }) => {
@@ -67,7 +70,7 @@ export const settingsOf = ({
 export const secretsOf = ({ variables = {} }: Partial<Configuration>): readonly Secret[] =>
   Object.entries(variables).map(([name, value]) => secretVariable(name, value));
 
-/** New variables replace all that `configurationOf` shows. */
+/** Returns the variables and secrets to remove, because new variables replace all that `configurationOf` shows. */
 export function removalsOf({ environment = [], lambda }: Task, { variables }: Partial<Configuration>) {
   if (variables === undefined) return { environment: {}, secrets: [] };
   const removed = (lambda?.variables ?? []).filter((name) => !Object.hasOwn(variables, name));
@@ -94,9 +97,10 @@ export function lambdaMetadataOf(
 }
 
 /**
- * The Lambda metadata that a version inherits when fsched derives it from `base`. It counts as published, and replaces
- * no other version.
- * @param kept the secrets that stay. Lambda's API must not show a secret that replaces one of its variables.
+ * Returns the Lambda metadata that a version inherits when fsched derives it from another version. The new version
+ * counts as published, and replaces no other version.
+ * @param kept the secrets that the new version inherits unchanged. Only these stay visible as Lambda variables,
+ * because Lambda's API must not show a secret that fsched has replaced.
  */
 export function inheritedLambdaMetadata(
   { lambda }: Task,
@@ -114,7 +118,9 @@ export function inheritedLambdaMetadata(
 export const hasSourceHandler = ({ deployment }: Task): boolean =>
   deployment?.handler?.runtime === 'python' || deployment?.handler?.runtime === 'node';
 
-/** Points a version at MODULE.FUNCTION without looking for it in the code. Null if `wanted` has another form. */
+/**
+ * Sets a version's handler to MODULE.FUNCTION without checking the code. Returns null if `wanted` has another form.
+ */
 export function withUncheckedHandler(task: Task, wanted: string): Task | null {
   const [, module, name] = /^((?:[\w-]+[./])*[\w-]+)\.(\w+)$/.exec(wanted) ?? [];
   const { deployment } = task;

@@ -1,7 +1,7 @@
 /**
  * Uses idle capacity to profile input sizes that occurred in runs and are far from every measured size. It runs one
  * simulation at a time, which takes one way and one CPU. The simulation is cancelled as soon as a run is queued or its
- * node stops taking runs. A new master cancels any that its predecessor left.
+ * node stops taking runs. A new master cancels any simulation that its predecessor left.
  */
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Cancel, Logger, Random } from '../../lib/ports.ts';

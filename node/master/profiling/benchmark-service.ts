@@ -89,7 +89,7 @@ const CALIBRATION_NOTE = 'two runs that calibrate the cost of a simulated miss';
 
 interface Curve {
   readonly points: readonly ProfilePoint[];
-  /** The points with more ways than the cache has; null unless a single execution yielded the whole curve. */
+  /** The profile points for more ways than the cache has; null unless a single execution yielded the whole curve. */
   readonly beyond: readonly ProfilePoint[] | null;
   /** The details of the last execution. */
   readonly last: Pick<Reading, 'processes' | 'reuse' | 'calls'>;
@@ -104,7 +104,7 @@ export class BenchmarkService {
     this.#deps = dependencies;
   }
 
-  /** Aborting `signal` cancels the run in progress. Only a complete curve becomes a profile. */
+  /** Runs a benchmark. Aborting `signal` cancels the run in progress. Only a complete curve becomes a profile. */
   async benchmark(original: BenchmarkRequest, signal: AbortSignal): Promise<Answer<Profile>> {
     const { stateStore, statusCache } = this.#deps;
     const task = findVisibleTask(stateStore, original);
@@ -177,7 +177,7 @@ export class BenchmarkService {
     if (job.signal.aborted) return fail({ kind: 'request', ...DISCONNECTED });
     const note = half?.ok === false ? `half the input size was not measured: ${half.error.message}` : null;
     const committed = await this.#commitProfile(job, curve.value, note);
-    // The requested profile is stored, so a failure of the extra measurements is ignored.
+    // The requested profile is already stored, so a failure of the extra measurements is ignored.
     if (committed.ok && smaller?.ok && half?.ok) await this.#commitHalfProfile(smaller.value, half.value);
     // Calibration must time the same part of the program that was simulated.
     const warmCalls = curve.value.last.calls !== undefined;
@@ -198,7 +198,7 @@ export class BenchmarkService {
 
   /**
    * The simulator counts misses but not their cost. Where ways are enforced, one run with a single way and one with
-   * all ways measure that cost, and form a small profile of their own. They are skipped if the cache is busy.
+   * all ways measure that cost, and form a small profile of their own. Both runs are skipped if the cache is busy.
    */
   async #calibrate({ note: _, ...simulated }: BenchmarkJob): Promise<void> {
     const { request, domain } = simulated;
@@ -263,8 +263,8 @@ export class BenchmarkService {
   }
 
   /**
-   * The next way count to measure, or null when done. With a limit on executions, the model first picks the counts
-   * that say most about a run's need, and the remaining executions refine the curve.
+   * The next way count to measure, or null when done. With a limit on executions, the model first picks the way counts
+   * that best show how many ways a run needs, and the remaining executions refine the curve.
    */
   #next(job: BenchmarkJob, points: readonly ProfilePoint[]): number | null {
     const { request, profiler } = job;
@@ -280,12 +280,16 @@ export class BenchmarkService {
     return guided ?? nextWays(points, geometry.ways, { deterministic, maxExecutions: request.executions });
   }
 
-  /** @param measure null for the baseline run, without a profiler */
+  /**
+   * Executes one run of the benchmark.
+   * @param measure null for the baseline run, which has no profiler
+   */
   async #measure(job: BenchmarkJob, measure: Measure | null): Promise<Outcome<Reading, Failure>> {
     const { request, domain, signal } = job;
     const simulates = TRAITS[job.profiler].simulates;
     if (signal.aborted) return fail({ kind: 'request', ...DISCONNECTED });
-    // The run would wait for as long as the node is drained, although other nodes could measure it.
+    // Fail if the node is drained. The run would otherwise wait until the drain ends, although other nodes could take
+    // it.
     const isClosed = this.#deps
       .domains()
       .some((each) => each.node === domain.node && each.takesRuns === false);

@@ -1,4 +1,4 @@
-/** A new version takes the profiles of an earlier one that is the same program with other settings. */
+/** Copies profiles to a new version from an earlier version that is the same program with different settings. */
 import { isDeepStrictEqual } from 'node:util';
 import { configOf, SETTINGS } from '../../../protocols/schema/function-config.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -32,7 +32,7 @@ export const PROGRAM_PARTS = Object.keys(PARTS);
 export const changedParts = (one: Draft, other: Draft): ProgramPart[] =>
   Object.entries(PARTS).flatMap(([part, read]) => (isDeepStrictEqual(read(one), read(other)) ? [] : [part]));
 
-/** An earlier version that has profiles. They carry over if nothing has changed. */
+/** An earlier version that has profiles. The profiles carry over if `changed` is empty. */
 export interface ProfileSource {
   readonly taskId: string;
   readonly version: number;
@@ -40,8 +40,10 @@ export interface ProfileSource {
 }
 
 /**
- * The newest version with profiles that is the same program, else the newest version if it has profiles, else null.
- * @param hasSameCode whether a file with another hash has the same code. It is slow, so only the newest is compared.
+ * Returns the newest version that has profiles and is the same program as the draft. Otherwise returns the newest
+ * version if it has profiles, or else null.
+ * @param hasSameCode whether a file with another hash has the same code. This check is slow, so it is made only for
+ * the newest version.
  */
 export async function findProfileSource(
   stateStore: Versions,
@@ -66,8 +68,8 @@ export interface CarryOver extends Omit<ProfileSource, 'taskId'> {
 }
 
 /**
- * Returns null if there was nothing to copy, or if the task already has profiles. If the master fails before the copy,
- * repeating the deployment completes it.
+ * Copies the source's profiles to the task. Returns null if there was nothing to copy, or if the task already has
+ * profiles. If the master fails before the copy, repeating the deployment makes the copy.
  */
 export async function carryProfiles(
   { stateStore, propose }: { readonly stateStore: Versions; readonly propose: Propose },

@@ -7,7 +7,7 @@ export function describeCensus({ count, mostly, share }: ProcessCensus): string 
   return `${count} processes were measured and added up; most of it (${percent} %) is ${mostly}; to exclude a wrapper, name the interpreter directly in the command`;
 }
 
-/** Null if a warm call of the handler was measured. */
+/** Returns a note if the profile includes start-up or a cold call; null if a warm call of the handler was measured. */
 export function describeColdCalls(calls: number | undefined): string | null {
   if (calls === undefined)
     return "the profile includes the runtime's start-up; excluding it needs a Python or Node handler, and resctrl or the one-pass valgrind tool (see fsched doctor)";

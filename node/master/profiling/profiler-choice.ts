@@ -10,12 +10,12 @@ import { splitCommand } from '../../worker/command.ts';
 
 export interface ProfilerChoice {
   readonly profiler: ProfilerName;
-  /** Why a better profiler was not used; null if this is the best one or was requested by name. */
+  /** Why a better profiler was not used; null if the chosen profiler is the best or was requested by name. */
   readonly note: string | null;
   readonly domain: DomainOffer;
 }
 
-/** Longer programs are simulated only on request, because each point would take minutes. */
+/** Programs that run longer than this are simulated only on request, because each point would take minutes. */
 export const MAX_AUTO_SIMULATION_S = 5;
 
 /** JIT runtimes. A simulation of a short run would mostly measure their compiler, at a hundredth of the speed. */
@@ -59,7 +59,7 @@ export function chooseProfiler(
   return noNode();
 }
 
-/** Null if the simulator can profile the function. */
+/** Why the simulator cannot profile the function; null if it can. */
 export function whyNotSimulated(task: Pick<Task, 'deployment'>): string | null {
   const rest = 'so only a node with resctrl can profile its cache use';
   if (task.deployment?.image) return `the simulator cannot start inside an image, ${rest}`;
@@ -68,7 +68,7 @@ export function whyNotSimulated(task: Pick<Task, 'deployment'>): string | null {
     : null;
 }
 
-/** `chooseProfiler` for a function that cannot be simulated, for this reason. */
+/** Like `chooseProfiler`, for a function that cannot be simulated. `reason` says why it cannot. */
 export function chooseHardwareProfiler(
   reason: string,
   wanted: ProfilerName | 'auto',

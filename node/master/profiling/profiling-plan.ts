@@ -30,7 +30,7 @@ export function nextToProfile(
   return { taskId, command, inputSize, timeLimitMs };
 }
 
-/** Whether the run was short, and a benchmark, which passes only the input size, would reproduce it. */
+/** Whether the run was short and a benchmark would reproduce it. A benchmark passes only the input size. */
 function isRepeatable({ spec, state, result }: Run): boolean {
   if (state !== 'succeeded' || spec.purpose !== 'run' || result === null) return false;
   const isQuick = result.executionTimeNs <= MAX_AUTO_SIMULATION_S * 1e9;

@@ -18,7 +18,7 @@ export type Failure = { readonly kind: 'request' | 'instrument'; readonly log?: 
 export interface Reading extends Pick<Measurement, 'seconds' | 'processes' | 'reuse' | 'calls'> {
   /** The memory traffic in bytes per second; null if unknown. */
   readonly bandwidth: number | null;
-  /** Null if the run measured only one way count. */
+  /** The times for all way counts; null if the run measured only one way count. */
   readonly curve: readonly ProfilePoint[] | null;
   /** The memory pages that the program used; null if unknown, or if it ran under a profiler. */
   readonly pages: number | null;
@@ -55,7 +55,10 @@ export function evaluateRun(
   return fail({ kind: 'instrument', code: 'UNPROCESSABLE', message });
 }
 
-/** @param baselineSeconds the duration of the run without a profiler */
+/**
+ * Extracts the reading from a run's result.
+ * @param baselineSeconds the duration of the run without a profiler
+ */
 function readingOf(result: RunResult, measure: Measure | null, baselineSeconds: number): Reading | null {
   const { executionTimeNs, measurement } = result;
   if (measure === null)
@@ -68,7 +71,7 @@ function readingOf(result: RunResult, measure: Measure | null, baselineSeconds: 
     };
   if (measurement === null) return null;
   const { curve = null, ...rest } = measurement;
-  // The plain run of a handler is mostly start-up, during which no miss was counted.
+  // A handler's baseline run is mostly start-up, during which no misses were counted, so use the shorter duration.
   const duration = rest.calls === undefined ? baselineSeconds : Math.min(baselineSeconds, rest.seconds);
   return {
     ...rest,
@@ -101,6 +104,6 @@ function bandwidthOf(
   return misses === undefined ? null : trafficOf(misses, baselineSeconds);
 }
 
-/** Null for a program that takes no time. */
+/** The memory traffic in bytes per second; null if the baseline duration is 0. */
 const trafficOf = (misses: number, baselineSeconds: number): number | null =>
   baselineSeconds === 0 ? null : (misses * LINE_BYTES) / baselineSeconds;

@@ -1,5 +1,6 @@
 /**
- * Turns the cache prediction of a function into advice: whether to set a slowdown limit, and what that takes. Pure.
+ * Turns the cache prediction of a function into advice: whether to set a slowdown limit, and how many ways the limit
+ * needs. Pure.
  */
 
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
@@ -18,14 +19,14 @@ export interface Recommendation {
   readonly message: string;
   /** The CLI command that sets the limit. Null unless cache matters and the function lacks this limit. */
   readonly command: string | null;
-  /** The recommended limit, and the ways that it takes for one call at a time. Null unless cache matters. */
+  /** The recommended limit, and the ways that it needs for one call at a time. Null unless cache matters. */
   readonly maxSlowdown: number | null;
   readonly ways: number | null;
   /** Whether any of the evidence is simulated. */
   readonly simulated: boolean;
   /** Whether any node enforces partitions. */
   readonly enforced: boolean;
-  /** The limits of the evidence, as sentences. */
+  /** The limitations of the evidence, as sentences. */
   readonly notes: readonly string[];
 }
 
@@ -34,7 +35,7 @@ type Plan = Pick<WayPlan, 'mode' | 'choice' | 'prediction' | 'evidence' | 'geome
 export interface RecommendationInput {
   readonly task: Pick<Task, 'name' | 'deployment' | 'settings'>;
   readonly inputSize: number;
-  /** Null: the function's own limit, else the default. */
+  /** The slowdown limit to evaluate. Null selects the function's own limit, or else the default. */
   readonly maxSlowdown: number | null;
   readonly profiles: readonly Profile[];
   readonly enforced: boolean;
@@ -120,6 +121,6 @@ const isHandler = ({ deployment }: Pick<Task, 'deployment'>): boolean => deploym
 const percent = (slowdown: number): string =>
   `${Number((Math.max(0, slowdown - 1) * 100).toFixed(slowdown < 1.1 ? 1 : 0))} %`;
 
-/** The command is meant to be pasted into a shell, and another user may have chosen the name. */
+/** Quotes a name, because the command is meant to be pasted into a shell and another user may have chosen the name. */
 const quoted = (name: string): string =>
   /^\w[\w.-]*$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;

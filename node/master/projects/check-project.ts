@@ -41,7 +41,7 @@ function checkHosts(request: ProjectRequest, stateStore: StateStore): Answer<voi
       return refuse(
         `the ${duplicate.kind} ${duplicate.name} and the ${owner.kind} ${owner.name} need the same host name; rename one`,
       );
-    // A new version without a URL gives its name up, unless Lambda's API configured one.
+    // A new version without a URL gives up the function's host name, unless Lambda's API configured a URL.
     const isReplaced =
       functions.some((each) => each.name === name) && !stateStore.lambdaResources.at(tenant, name);
     const allowed: HostOwner[] = isReplaced ? [owner, { kind: 'function', name }] : [owner];
@@ -80,7 +80,10 @@ function inconsistencyOf(
   return problem === null ? null : refuse(problem);
 }
 
-/** A project never takes over what belongs to another project, or schedules and routes that were made by hand. */
+/**
+ * Returns a conflict if the project would take over something that belongs to another project, or a schedule or route
+ * set that was created outside any project. Otherwise returns null.
+ */
 function conflictOf(request: ProjectRequest, stateStore: StateStore): Answer<never> | null {
   const { tenant, name, functions, schedules, http } = request;
   const previous = stateStore.projects.named(request);

@@ -15,8 +15,9 @@ export interface EntryContext {
 }
 
 /**
+ * Builds the log entry that deploys the project.
  * @param functions the version of each function, new or not
- * @param tasks the rows of the new ones
+ * @param tasks the task rows of the new versions
  */
 export function projectEntry(
   request: ProjectRequest,
@@ -70,7 +71,10 @@ const isSame = (stored: Schedule, wanted: Omit<ProjectSchedule, 'paused'>): bool
     (key) => stored[key] === wanted[key],
   );
 
-/** Null if the function has no alias, or all of the alias's traffic already goes to this version. */
+/**
+ * Returns the function's alias, moved to this version. Returns null if the function has no alias, or if all of the
+ * alias's traffic already goes to this version.
+ */
 function movedAlias(
   { tenant, functions }: ProjectRequest,
   { name: functionName, taskId }: Project['functions'][number],

@@ -1,6 +1,7 @@
 /**
- * Deploys a project. Every function is built and loaded while nothing of it is visible. One log entry then commits the
- * versions, aliases, schedules and routes, so that any failure before it, including the master's, changes nothing.
+ * Deploys a project. Every function is built and loaded before any change is visible. One log entry then commits the
+ * versions, aliases, schedules and routes, so a failure before that entry changes nothing, even if the master itself
+ * fails.
  */
 import pMap from 'p-map';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -20,7 +21,7 @@ import { projectEntry } from './project-entry.ts';
 import type { DeployedProject, ProjectRequest, ProjectView } from './types.ts';
 
 const PREPARED_AT_ONCE = 4;
-/** Below the limit of a log entry. */
+/** This stays below the size limit of a log entry. */
 const MAX_ENTRY_BYTES = 1_000_000;
 
 export interface ProjectServiceDependencies extends ClusterState {
@@ -73,7 +74,10 @@ export class ProjectService {
     return outcome.ok ? succeed(view) : unavailable(outcome.error);
   }
 
-  /** After a failure nothing more is started, but what has started is awaited, so that it can be discarded. */
+  /**
+   * Prepares every function. After a failure no further preparation starts, but those in progress are awaited so that
+   * their versions can be discarded.
+   */
   async #prepare(
     request: ProjectRequest,
     uncommitted: AsyncDisposableStack,
@@ -94,8 +98,8 @@ export class ProjectService {
         });
         return [];
       },
-      // Later functions find a finished build on its verified, staged version. Without verification, they must join
-      // the build while it runs.
+      // With verification, later functions reuse a finished build from the staged version that it was made for.
+      // Without verification they can share a build only while it runs, so all functions are prepared at once.
       { concurrency: verify === false ? Infinity : PREPARED_AT_ONCE, stopOnError: false },
     );
     const [failure] = failures;
@@ -109,7 +113,7 @@ export class ProjectService {
   ): Promise<Answer<Project>> {
     const { stateStore, clock, random, propose } = this.#deps;
     const nowMs = clock.nowMs();
-    // The builds may have taken minutes.
+    // Check the project again, because the builds may have taken minutes.
     const valid = checkProject(request, stateStore, nowMs);
     const callable = valid.ok ? checkCalls(request, prepared, stateStore) : valid;
     if (!callable.ok) return callable;
@@ -130,7 +134,7 @@ export class ProjectService {
   }
 }
 
-/** Whether each function can take the requests and scheduled events that lead to it. */
+/** Whether each function can take the requests and scheduled events that are routed to it. */
 function checkCalls(
   { http, schedules }: ProjectRequest,
   prepared: readonly Prepared[],
@@ -152,7 +156,10 @@ function checkCalls(
   return succeed(undefined);
 }
 
-/** A function that leaves the project is not deleted, because it has history and may have callers elsewhere. */
+/**
+ * Returns a warning for each function that has left the project. Such a function is not deleted, because it has
+ * history and may have other callers.
+ */
 function leftBehind(
   previous: Project | undefined,
   { tenant, functions }: ProjectRequest,

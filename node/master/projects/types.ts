@@ -16,7 +16,7 @@ export interface ProjectSchedule
   readonly paused: boolean;
 }
 
-/** The whole project: what an earlier deployment had and this one lacks is removed, except for functions. */
+/** The whole project. Anything that only an earlier deployment had is removed, except for functions. */
 export interface ProjectRequest extends Pick<DeployRequest, 'tenant' | 'upgrade' | 'verify'> {
   readonly name: string;
   readonly functions: readonly ProjectFunction[];
@@ -30,14 +30,14 @@ export interface ProjectRequest extends Pick<DeployRequest, 'tenant' | 'upgrade'
 
 export interface DeployedProject {
   readonly project: Project;
-  /** In the order of the request. */
+  /** The deployed functions, in the order of the request. */
   readonly functions: readonly Deployed[];
   readonly warnings: readonly string[];
 }
 
 export interface ProjectView {
   readonly project: Project;
-  /** The version is null if it has been deleted. */
+  /** `version` is null if the deployed version has been deleted. */
   readonly functions: readonly { readonly name: string; readonly version: number | null }[];
   readonly schedules: readonly string[];
 }

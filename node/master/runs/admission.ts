@@ -3,8 +3,8 @@ import { lineageOf } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../state/state-store.ts';
 
 /**
- * A tenant may fill this share of the queue space that others leave, so the next tenant always finds space (dynamic
- * thresholds; Choudhury and Hahne, 1998).
+ * A tenant may fill this share of the queue space that other tenants leave free, so the next tenant always finds space
+ * (dynamic thresholds; Choudhury and Hahne, 1998).
  */
 const QUEUE_SHARE = 0.75;
 
@@ -42,7 +42,7 @@ export class Admission {
     return Math.max(0, Math.min(free, share, ...quotas));
   }
 
-  /** Why no more runs of the tenant may wait; null if one may. */
+  /** Why no more runs of the tenant may wait; null if another run may wait. */
   refusal(tenant: string): string | null {
     const { stateStore, queued, queuedWithin } = this.#deps;
     const lineage = lineageOf(tenant);

@@ -13,7 +13,7 @@ export interface BlockedRunsDependencies {
   readonly stateStore: Pick<StateStore, 'run'>;
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
-  /** Any other reason for the run to wait; null if there is none. It is polled. */
+  /** Returns any other reason for the run to wait, or null. This callback is polled. */
   readonly blockReason: (run: Run) => string | null;
   /** Called when the run waits only for capacity. */
   readonly onReady: (run: Run) => void;
@@ -79,7 +79,7 @@ export class BlockedRuns {
       this.#drop(id);
       return false;
     }
-    // The check above may have ended the run, and nothing would remove its entry afterwards.
+    // The check above may have ended the run, and nothing would remove the run's entry afterwards.
     if (this.#deps.stateStore.run(id)?.state !== 'queued') return true;
     if (!this.#blocked.has(id)) this.#count(run, 1);
     this.#blocked.set(id, run);
@@ -150,12 +150,15 @@ export class BlockedRuns {
     if (run?.state === 'queued' && this.#blocked.has(runId) && !this.block(run)) this.#deps.onReady(run);
   }
 
-  /** Whether a parent is unfinished. Also cancels the run, and returns true, if a required parent did not succeed. */
+  /**
+   * Whether the run has an unfinished parent run. Also cancels the run, and returns true, if a required parent did not
+   * succeed.
+   */
   #waitsForParents(run: Run): boolean {
     const { after, id } = run.spec;
     if (after === undefined) return false;
-    // Feature level 1 can evict a parent. Its success then counts only if this master saw it, or if the run has
-    // started before.
+    // At feature level 1, a finished parent can be evicted. The parent then counts as successful only if this master
+    // saw it succeed, or if the waiting run has started before.
     const unconfirmed =
       after.succeeded && run.attempts === 0 ? [...(this.#parentsOf.get(id) ?? runsBefore(after))] : [];
     const expired = unconfirmed.find((each) => this.#deps.stateStore.run(each) === undefined);

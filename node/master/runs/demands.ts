@@ -1,4 +1,6 @@
-/** Placement for demands that are not runs, such as instances. They never queue: the caller retries. */
+/**
+ * Placement for demands that are not runs, such as instances. Such demands are never queued, so the caller must retry.
+ */
 import { MAX_WAYS } from '../../../protocols/schema/fields.ts';
 import { type Instance, processesOf } from '../../../protocols/schema/instance.ts';
 import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -29,7 +31,7 @@ export interface DemandsDependencies {
 }
 
 export class Demands {
-  /** Whether a demand that comes before the queued runs found no free capacity. */
+  /** Whether a demand with priority over the queued runs found no free capacity. */
   lacksCapacity = false;
   readonly #deps: DemandsDependencies;
   readonly #nodes = new Map<string, NodeId>();
@@ -43,7 +45,10 @@ export class Demands {
     return this.#deps.queue.size > 0;
   }
 
-  /** Registers a hook that runs before queued runs are placed. It may place demands, but must not call `placeRuns`. */
+  /**
+   * Registers a hook that runs before queued runs are placed. The hook may place demands, but must not call
+   * `placeRuns`.
+   */
   beforeRuns(claim: () => void): Cancel {
     this.#claim = claim;
     return () => {
@@ -65,13 +70,15 @@ export class Demands {
     this.#deps.shares.arrive(tenant);
   }
 
-  /** Negative if the first tenant comes first by fair share. */
+  /** Compares two tenants by fair share. The result is negative if the first tenant has priority. */
   compare(one: string, other: string): number {
     const { shares } = this.#deps;
     return shares.order()(shares.pathOf(one), shares.pathOf(other));
   }
 
-  /** Compares with the tenant of the next queued run; negative if no run is ready. */
+  /**
+   * Compares a tenant by fair share with the tenant of the next queued run. The result is negative if no run is ready.
+   */
   compareWithQueue(tenant: string): number {
     const [next] = this.#deps.queue.queue();
     return next === undefined ? -1 : this.compare(tenant, tenantOf(next.spec));
@@ -81,17 +88,19 @@ export class Demands {
     return this.#deps.shares.isOverQuota(tenantOf(owner));
   }
 
-  /** Call it once the way-time so far is charged to the tenant's account, so that it does not count twice. */
+  /** Restarts a demand's way-time. Call it after charging the tenant's account, so that no time is counted twice. */
   charged(demand: Demand): void {
     this.#deps.shares.restart(demand.id);
   }
 
-  /** Why the limits of its tenant and function allow no further process, as a clause; null if they do. */
+  /**
+   * Why the limits of the demand's tenant or function allow no further process, as a clause; null if they allow one.
+   */
   limitReached(demand: Demand): string | null {
     return this.#deps.shares.obstacle({ ...demand, ways: 1 }) ?? this.#deps.limits.obstacle(demand);
   }
 
-  /** Whether a limit that was lowered is still exceeded once these blocks have been returned. */
+  /** Whether a lowered limit would still be exceeded after the `returning` blocks have been returned. */
   isOverLimit(demand: Demand, returning: () => readonly Instance[]): boolean {
     const { shares, limits } = this.#deps;
     const returned = (counts: (spec: Demand) => boolean): number =>
@@ -108,12 +117,12 @@ export class Demands {
       .some(({ tenant, room }) => room < 0 && returned((spec) => isWithin(tenantOf(spec), tenant)) < -room);
   }
 
-  /** Whether a limit that stops the first demand also counts the second. */
+  /** Whether `holder` counts against a limit that currently blocks `waiting`. */
   sharesReachedLimit(waiting: Demand, holder: Demand): boolean {
     const { shares, limits } = this.#deps;
     const key = limits.limited(waiting);
     if (key !== null && limits.isFull(key) && limits.limited(holder) === key) return true;
-    // A reservation takes all its ways, and not just one.
+    // A demand that reserves CPUs needs all its ways. Any other demand needs only one way.
     const needed = waiting.needs?.cpus === undefined ? 1 : waiting.ways;
     return (
       shares.obstacle({ ...waiting, ways: needed }) !== null &&
@@ -134,8 +143,8 @@ export class Demands {
   }
 
   /**
-   * The domains that can run the demand, regardless of free capacity. Nodes that it should avoid are included only if
-   * no other is left.
+   * The domains that can run the demand, regardless of free capacity. Nodes that the demand should avoid are included
+   * only if no other node is suitable.
    */
   suitable(demand: Demand, domains: readonly DomainOffer[]): readonly DomainOffer[] {
     const { scheduler } = this.#deps;
@@ -171,9 +180,10 @@ export class Demands {
   }
 
   /**
-   * Counts a demand for fair share and the plugins, replacing its earlier reservation.
-   * @param state `pending` also holds its ways and CPU; with `committed`, the replicated state accounts for them
-   * @param runs how many runs it counts as against concurrency limits
+   * Counts a demand for fair share and the scheduler plugins, replacing the demand's earlier reservation.
+   * @param state `pending` also holds the demand's ways and CPU; with `committed`, the replicated state accounts for
+   * them
+   * @param runs how many runs the demand counts as against concurrency limits
    */
   reserve(demand: Demand, placement: Placement, state: 'pending' | 'committed', runs = 1): void {
     const { scheduler, shares, pending, changed } = this.#deps;
@@ -198,7 +208,7 @@ export class Demands {
     this.#nodes.set(demand.id, node);
   }
 
-  /** Ignores an unknown id. */
+  /** Releases a demand's reservation. An unknown id is ignored. */
   unreserve(id: string): void {
     const { scheduler, shares, pending, changed } = this.#deps;
     const node = this.#nodes.get(id);

@@ -1,6 +1,6 @@
 /**
  * Sends assigned runs to their workers. A dispatch is fenced by (term, attempt) and is idempotent. A node that refuses
- * a dispatch or is unreachable is put in backoff, so that queued runs do not use up their attempts on it.
+ * a dispatch or is unreachable is put in backoff, so that queued runs do not use up their attempts on that node.
  */
 
 import type { CacheGeometry } from '../../../predictor/types.ts';
@@ -36,7 +36,10 @@ const MAX_BACKOFF_MS = 30_000;
 /** The limit on unacknowledged dispatches per node, so that an unresponsive node stops receiving runs. */
 const MAX_UNACKNOWLEDGED = 64;
 
-/** Refusals caused by the node alone: it is stopping, or has less capacity than it reported. They cost no attempt. */
+/**
+ * Refusals caused by the node alone: it is stopping, or has less capacity than it reported. They do not use up one of
+ * the run's attempts.
+ */
 const NODE_CODES: readonly string[] = ['STOPPING', 'FULL', 'DISK_FULL'];
 
 /** Identifies an attempt of a run and the term of the master that assigned it. */
@@ -50,11 +53,11 @@ export interface DispatcherDependencies {
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly propose: Propose;
   readonly secretService: Pick<SecretService, 'open'>;
-  /** The run's predicted slowdown with 1, 2, … ways of a cache; null if it should get no spare ways. */
+  /** The run's predicted slowdown with 1, 2, … ways of a cache; null if the run should get no spare ways. */
   readonly slowdowns: (run: RunSpec, ways: number, cache: CacheGeometry) => readonly number[] | null;
   /** The fraction of its time that a run stalls on memory even with the whole cache. */
   readonly memoryStallShare: (run: RunSpec, cache: CacheGeometry) => number;
-  /** The curve for the cache class of a block's function. Absent or null: there is none. */
+  /** Returns the curve by which a node chooses the cache class of a block's function; null if there is no curve. */
   readonly callCurve?: (block: RunSpec, cache: CacheGeometry) => CallCurve | null;
   /** This master's term. Workers reject requests from earlier terms. */
   readonly term: () => number;
@@ -74,7 +77,8 @@ const failureOf = (response: Awaited<ReturnType<Mesh['call']>>): string | null =
 };
 
 /**
- * A run without a curve is never confined to less than this fraction of the cache. It shares the whole cache instead.
+ * A run without a curve is never confined to less than this fraction of the cache. If its share would be smaller, it
+ * shares the whole cache instead.
  */
 const MIN_UNPROFILED_SHARE = 1 / 4;
 
@@ -87,7 +91,7 @@ function wantedWays(spec: RunSpec, { choice }: Assignment, llc: DomainCapacity |
 export class Dispatcher {
   readonly #deps: DispatcherDependencies;
   readonly #sent = new Map<string, { readonly attempt: number; acknowledged: boolean }>();
-  /** The nodes in backoff: when it ends (monotonic time), and the number of consecutive failures. */
+  /** The nodes in backoff: when the backoff ends (monotonic time), and the number of consecutive failures. */
   readonly #nodeBackoff = new Map<NodeId, { readonly untilMs: number; readonly failures: number }>();
   readonly #unacknowledged = new Map<NodeId, number>();
 
@@ -166,7 +170,7 @@ export class Dispatcher {
     const prepared = this.buildDispatch(spec, assignment);
     if (!prepared.ok) {
       const { code, message } = prepared.error;
-      // The key may arrive later, and reconciliation retries a dispatch that was never sent.
+      // The cluster key may arrive later, and reconciliation then retries the dispatch, because it was never sent.
       if (code === 'NO_KEY') return this.#deps.logger.warn({ run: spec.id }, message);
       return code === 'INVALID' ? this.fail(run, message) : this.requeue(run, message);
     }
@@ -197,7 +201,7 @@ export class Dispatcher {
       : response.value.type === 'refused'
         ? `its node refused it (${response.value.message})`
         : `its node answered ${response.value.type}`;
-    // A slow run ahead in its lane is not the node's fault.
+    // A slower run ahead of this run in the lane is not the node's fault.
     if (response.ok && response.value.type === 'refused' && response.value.code === 'LANE_BUSY')
       return this.requeue(run, why, { excused: true });
     this.#backOff(assignment.node, response.ok ? REFUSED_BACKOFF_MS : UNREACHABLE_BACKOFF_MS);
@@ -229,7 +233,7 @@ export class Dispatcher {
     const llc = notice?.domains.find(({ id }) => id === domain);
     if (stateStore.instances.get(spec.id) !== undefined)
       return (llc && this.#deps.callCurve?.(spec, llc)) ?? {};
-    // A node refuses exclusive ways beyond those that are free, even if it enforces none.
+    // A node refuses exclusive ways beyond those that are free, even if it does not enforce partitions.
     const isOnlyCounted = notice?.enforcement === 'unenforced' && isGuaranteedRun(spec);
     const sharing = {
       ...(isOnlyCounted

@@ -9,7 +9,7 @@ import { asUnavailable } from '../../store/history/lookup.ts';
 import type { RunHistory } from '../../store/history/run-history.ts';
 
 export interface KeyScope {
-  /** The tenant that is hashed into the key; null stores the key as it was sent. */
+  /** The tenant that is hashed into the key. If null, the key is stored as the client sent it. */
   readonly namespace: string | null;
   /** Whether the request could have created a run of this tenant. */
   readonly owns: (tenant: string) => boolean;

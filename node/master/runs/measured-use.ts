@@ -1,7 +1,7 @@
 /**
  * The measured resource use of handlers, for placing their durable runs. A run of a handler that mostly waits reserves
- * its measured CPU instead of a whole one. Runs in progress follow the latest measurement in both directions, so the
- * first runs of a burst free capacity for the queued ones. Nothing here is in the log: a new master starts from
+ * its measured CPU instead of a whole one. Runs in progress follow the latest measurement, whether it rises or falls,
+ * so the first runs of a burst free capacity for the queued ones. Nothing here is in the log: a new master starts from
  * `Assignment.cpus`.
  */
 import { supports } from '../../../protocols/schema/features.ts';
@@ -16,9 +16,12 @@ import { reservedCpus, roundCpus } from '../../state/cpus.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { usesResidentProcess } from './cpu-share.ts';
 
-/** The floor per run. It covers starting the run, and bounds the runs per CPU if they all begin to compute. */
+/**
+ * The minimum CPU reservation per run. It covers starting the run, and bounds the number of runs per CPU in case they
+ * all begin to compute.
+ */
 export const MIN_CPUS = 0.02;
-/** A handler with a larger share keeps its whole reservation. */
+/** A handler whose measured CPU share exceeds this keeps its whole reservation. */
 const MAX_SHARE = 0.5;
 const ASSUMED_MEMORY_BYTES = 64 * 2 ** 20;
 /** A measurement expires, because the next burst may have different events. */
@@ -26,7 +29,7 @@ export const USE_LIFETIME_MS = 10_000;
 const CALL_LOAD_LIFETIME_MS = 2_000;
 
 interface Estimate {
-  /** As measured, or more while the handler's processes are still multiplying. */
+  /** The measured CPU share of a run, or a higher value while the node is still adding processes for the handler. */
   readonly cpuShare: number;
   readonly memoryBytes: number;
 }
@@ -41,13 +44,13 @@ interface Group {
 export interface MeasuredUseDependencies {
   readonly stateStore: Pick<StateStore, 'task' | 'featureLevel'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** A measurement has changed, which affects queued runs and the offers of these nodes. */
+  /** Called when a measurement has changed, which affects queued runs and the offers of these nodes. */
   readonly changed: (nodes: readonly NodeId[]) => void;
 }
 
 export class MeasuredUse implements Measurements {
   readonly #deps: MeasuredUseDependencies;
-  /** By task, then by domain. */
+  /** The latest measurements, by task and then by domain. */
   readonly #reports = new Map<string, Map<string, Estimate & { readonly atMs: number }>>();
   /** By task: the largest values of any domain. */
   readonly #estimates = new Map<string, Estimate>();
@@ -80,7 +83,7 @@ export class MeasuredUse implements Measurements {
     else this.#callLoads.delete(from);
   }
 
-  /** Call it periodically. */
+  /** Drops expired measurements. Call it periodically. */
   expire(): void {
     const nowMs = this.#deps.clock.monotonicMs();
     for (const [node, { atMs }] of this.#callLoads)
@@ -133,7 +136,7 @@ export class MeasuredUse implements Measurements {
     return corrections;
   }
 
-  /** Follows a placed run that is not in a lane, replacing its earlier placement. */
+  /** Tracks a placed run that is not in a lane, replacing the run's earlier placement. */
   hold(demand: Demand, placement: Placement): void {
     this.release(demand.id);
     if (!this.#isEligible(demand)) return;
@@ -146,7 +149,7 @@ export class MeasuredUse implements Measurements {
     this.#held.set(demand.id, { node, key });
   }
 
-  /** Ignores an unknown id. */
+  /** Stops tracking a run. An unknown id is ignored. */
   release(runId: string): void {
     const held = this.#held.get(runId);
     if (held === undefined) return;
@@ -157,7 +160,10 @@ export class MeasuredUse implements Measurements {
     if (groups?.size === 0) this.#groups.delete(held.node);
   }
 
-  /** Nodes measure only resident processes. An explicit reservation or a guarantee is never reduced. */
+  /**
+   * Whether a run's reservation may follow the measurements. Nodes measure only resident processes, and an explicit
+   * reservation or a guarantee is never reduced.
+   */
   #isEligible(demand: Demand): boolean {
     if (demand.needs?.cpus !== undefined || !isBestEffort(demand)) return false;
     const task = this.#deps.stateStore.task(demand.taskId);

@@ -1,4 +1,6 @@
-/** Feature gating and the idempotency comparison of run options, derived from their declarations. */
+/**
+ * Checks run options against the feature level, and compares them for idempotency. Both use the options' declarations.
+ */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { supports } from '../../../protocols/schema/features.ts';
@@ -33,8 +35,8 @@ export const afterDigestOf = ({ after }: RunOptions, featureLevel: number): Pick
   after?.others && supports(featureLevel, 'runOptions') ? { afterDigest: digestOf(after.others) } : {};
 
 /**
- * Restores the parent ids that a finished run dropped, if the request has the same ones. Without a digest, any ids
- * match.
+ * Restores the parent ids that a finished run dropped, if the repeated request has the same ids. If the run has no
+ * digest of the ids, any ids match.
  */
 function restoreAfter(spec: RunSpec, others: readonly string[] | undefined): RunOptions {
   if (spec.after?.others?.length !== 0 || others === undefined) return spec;
@@ -42,7 +44,7 @@ function restoreAfter(spec: RunSpec, others: readonly string[] | undefined): Run
   return isSame ? { ...spec, after: { ...spec.after, others } } : spec;
 }
 
-/** Whether a repeated request agrees with its run, by REST field. */
+/** For each REST field, whether a repeated request has the same option as the existing run. */
 export function comparedOptions(spec: RunSpec, request: RunOptions): Readonly<Record<string, boolean>> {
   const stored = restoreAfter(spec, request.after?.others);
   const results = RUN_OPTION_KEYS.map(

@@ -24,7 +24,7 @@ function inline(bytes: Uint8Array, truncated: boolean): Output {
   }
 }
 
-/** Output that is too large to inline is stored at a quorum before this resolves. */
+/** Prepares captured output for the run record. Output that is too large to inline is first stored at a quorum. */
 export async function storeOutput(
   captured: CapturedOutput,
   blobStore: WritableBlobStore,

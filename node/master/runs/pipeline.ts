@@ -1,10 +1,11 @@
 /**
- * Pipelined dispatch. When a short run finds no free CPU, it is assigned to a lane: the reservation of an
- * equivalent run, which the worker passes from one run to the next without waiting for a commit. A lane holds its CPU,
- * memory and ways once, from the proposal of its first run until its last run has left it in the log.
+ * Pipelined dispatch. When a short run finds no free CPU, it is assigned to a lane: the reservation of another run
+ * with the same task and needs. The worker passes that reservation from one run to the next without waiting for a
+ * commit. A lane holds its CPU, memory and ways once, from the proposal of its first run until the log shows that its
+ * last run has left the lane.
  *
- * Lanes are filled in queue order. A run that cannot join closes every lane whose capacity it could use, so those
- * drain and the normal planner decides again. That preserves fair share and priorities.
+ * Lanes are filled in queue order. A run that cannot join a lane closes every lane whose capacity it could use, so
+ * those lanes drain and the normal planner decides again. That preserves fair share and priorities.
  */
 import { supports } from '../../../protocols/schema/features.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
@@ -21,23 +22,29 @@ import type { Placement } from '../../state/allocated-ways.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { Demands } from './demands.ts';
 
-/** The expected work in one lane. A function is pipelined if two of its runs fit. */
+/** The expected duration of the work in one lane. A function is pipelined if two of its runs fit into this time. */
 const BACKLOG_MS = 100;
 const MAX_DEPTH = 16;
-/** A worker acknowledges a run only when its turn comes, so this stays well below the dispatch credit. */
+/**
+ * A worker acknowledges a run only when the run's turn comes, so this stays well below the dispatcher's limit on
+ * unacknowledged runs.
+ */
 const MAX_WAITING_PER_NODE = 48;
 /** A lane in which nothing has finished for this long gets no more runs. */
 const STALLED_MS = 250;
-/** The expected duration rises to a slow run at once, and falls by at most this factor per run. */
+/** The expected duration rises at once to that of a slow run, and falls by at most this factor per run. */
 const DECAY = 0.8;
-/** A plain program's duration often depends on its input. From this estimate, it qualifies after 14 short runs. */
+/**
+ * The initial estimate for a plain program. It is high because such a program's duration often depends on its input.
+ * Starting from this estimate, a program qualifies for lanes after 14 short runs.
+ */
 const UNKNOWN_PROGRAM_MS = 1000;
 
 interface Lane {
   readonly demand: Demand;
   readonly placement: Placement;
   readonly shape: string;
-  /** Includes runs whose assignment is only proposed. */
+  /** The lane's runs, including runs whose assignment is only proposed. */
   readonly runs: Set<string>;
   readonly committed: Set<string>;
   readonly openedAtMs: number;
@@ -60,16 +67,16 @@ export class Pipeline {
   readonly #lanes = new Map<string, Lane>();
   readonly #laneOfRun = new Map<string, Lane>();
   readonly #waiting = new Tally<NodeId>();
-  /** By task. */
+  /** The expected duration of a run, by task. */
   readonly #expectedMs = new Map<string, number>();
-  /** The lanes that no queued run had a claim to in the last `fill`. */
+  /** The lanes that still accept runs: in the last `fill`, no queued run had a claim to their capacity. */
   #open: readonly Lane[] = [];
 
   constructor(dependencies: PipelineDependencies) {
     this.#deps = dependencies;
   }
 
-  /** Learns from a finished attempt, before it is released. */
+  /** Updates the expected duration from a finished attempt. Call it before the attempt is released. */
   observe({ spec, result }: Run): void {
     const lane = this.#laneOfRun.get(spec.id);
     if (lane !== undefined) {
@@ -79,7 +86,7 @@ export class Pipeline {
     const task = this.#deps.stateStore.task(spec.taskId);
     if (result === null || spec.purpose !== 'run' || task === undefined) return;
     const isHandler = task.deployment?.handler != null;
-    // Each run unpacks its archive, which is not part of the execution time.
+    // Such a run unpacks its archive first, and the execution time does not include the unpacking.
     if (!isHandler && task.deployment === undefined && task.entry !== undefined) return;
     const decayedMs = DECAY * (this.#expectedMs.get(spec.taskId) ?? (isHandler ? 0 : UNKNOWN_PROGRAM_MS));
     this.#expectedMs.set(spec.taskId, Math.max(decayedMs, result.executionTimeNs / 1e6));
@@ -89,7 +96,7 @@ export class Pipeline {
     this.#expectedMs.delete(taskId);
   }
 
-  /** Makes a new placement a lane if other runs may follow this one. */
+  /** Opens a lane at a new placement if other runs could follow this run. Returns the placement to use. */
   open(run: Run, placement: Placement): Placement {
     return this.#depth(run) > 1 ? { ...placement, lane: this.#deps.random.id() } : placement;
   }
@@ -97,7 +104,7 @@ export class Pipeline {
   /** Yields the queued runs that join a lane. Call it after planning, and `hold` each run before taking the next. */
   *fill(queue: Queue<Run>): Generator<{ readonly run: Run; readonly placement: Placement }, void> {
     const { scheduler, demands, clock } = this.#deps;
-    // An instance that comes before the queue needs a free CPU now and then.
+    // An instance with priority over the queued runs needs a free CPU, so old lanes are closed while one is waiting.
     const oldestMs = demands.lacksCapacity ? clock.monotonicMs() - BACKLOG_MS : Number.NEGATIVE_INFINITY;
     this.#open = [...this.#lanes.values()].filter(({ openedAtMs }) => openedAtMs >= oldestMs);
     const entries = queue[Symbol.iterator]();
@@ -172,7 +179,10 @@ export class Pipeline {
     this.#deps.demands.unreserve(lane.demand.id);
   }
 
-  /** The tables count a lane while it has a committed run. Otherwise it must be held as pending. */
+  /**
+   * Reserves a lane's capacity. The replicated state counts a lane that has a committed run. Any other lane must be
+   * held as pending.
+   */
   #reserve(lane: Lane): void {
     const { demand, placement, runs, committed } = lane;
     this.#waiting.hold(demand.id, placement.node, runs.size - 1);
@@ -182,8 +192,8 @@ export class Pipeline {
   }
 
   /**
-   * How many such runs a lane may hold. Runs with deadlines, preferences or speculation get no lane, because those
-   * options assume that a placed run starts at once.
+   * How many runs like this one a lane may hold. Runs with deadlines, preferences or speculation get no lane, because
+   * those options assume that a placed run starts at once.
    */
   #depth({ spec, attempts }: Run): number {
     const expectedMs = this.#expectedMs.get(spec.taskId);
@@ -193,7 +203,7 @@ export class Pipeline {
     if ((startByMs ?? finishByMs ?? prefers ?? spread ?? race ?? rivalOf) !== undefined) return 0;
     // A guarantee is sized and recorded for each placement.
     if (spec.choice && !isBestEffort(spec)) return 0;
-    // Several such runs share a CPU, which hides their commits as well.
+    // Runs with a measured, reduced reservation share a CPU, which already hides the latency of their commits.
     if (this.#deps.measured.needOf(spec) !== null) return 0;
     // File transfers are not part of the execution time.
     if (inputs?.length || outputs?.length) return 0;
@@ -201,6 +211,6 @@ export class Pipeline {
   }
 }
 
-/** Equal for runs that can use each other's reservation. */
+/** Returns a key that is equal for runs that can use each other's reservation. */
 const shapeOf = (spec: Demand): string =>
   `${spec.taskId} ${minimumWays(spec)} ${spec.sensitive} ${spec.yields} ${constraintKey(spec)}`;

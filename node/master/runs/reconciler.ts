@@ -1,7 +1,7 @@
 /**
  * Periodically compares the attempts that workers hold with the run table. It requeues attempts that a worker lacks,
- * cancels attempts that it should not have, and sends those that an earlier master never dispatched. Every step is
- * fenced, so acting on a stale response is harmless.
+ * cancels attempts that a worker should not have, and sends attempts that an earlier master never dispatched. Every
+ * step is fenced, so acting on a stale response is harmless.
  */
 
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
@@ -117,7 +117,8 @@ export class Reconciler {
       // After a loss of leadership, the state may contain a later master's runs, which the response does not cover.
       if (!this.#stop) return;
       const isFromEarlierMaster = this.#deps.dispatcher.acknowledged(run) === null;
-      // The earlier master may never have sent it. If the node restarted since, the run may have crashed it.
+      // The earlier master may never have sent the run. But if the node has restarted since, the run may have crashed
+      // the node.
       if (isFromEarlierMaster && run.state === 'assigned' && !predatesBoot(run))
         await this.#deps.dispatcher.send(run);
       else if (isFromEarlierMaster || acknowledged.has(keyOf(run))) gone.push(run);
@@ -150,7 +151,10 @@ export class Reconciler {
     );
   }
 
-  /** @param diedAtMs when the node crashed; null if it did not, or if it was shutting down */
+  /**
+   * Requeues runs that a node has lost.
+   * @param diedAtMs when the node crashed; null if it did not, or if it was shutting down
+   */
   async #requeueAll(
     node: NodeId,
     placed: readonly Run[],

@@ -41,7 +41,10 @@ const RETRY: ControlResponse = { type: 'not-master', master: null };
 
 /** A report stores at most one blob each for standard output and standard error. */
 const MAX_BLOBS_PER_REPORT = 2;
-/** A run stays in memory with all its attempts until it finishes, so less of their output is inline. */
+/**
+ * The inline output limit for a retried attempt. It is low because a run stays in memory with all its attempts until
+ * it finishes.
+ */
 const RETRIED_INLINE_BYTES = 1024;
 
 /** The blobs that the reports of an unfinished attempt have stored. */
@@ -59,7 +62,7 @@ interface StoredBlobs {
  */
 export class ReportHandler {
   readonly #deps: ReportHandlerDependencies;
-  /** The runs whose start notice is being handled. `#reporting` is the same for final reports. */
+  /** The runs whose start notice is being handled. `#reporting` has the runs whose final report is being handled. */
   readonly #starting = new Set<string>();
   readonly #reporting = new Set<string>();
   readonly #stored = new Map<string, StoredBlobs>();
@@ -194,8 +197,8 @@ export class ReportHandler {
   }
 
   /**
-   * Drops the entries of finished attempts. It runs when the map has doubled, because thousands of runs may report at
-   * once.
+   * Drops the entries of finished attempts. It runs only when the map has doubled in size, because thousands of runs
+   * may report at once.
    */
   #sweep(): void {
     for (const [id, { from, fence }] of this.#stored)
@@ -226,8 +229,8 @@ const clampTime = (earliest: number, reported: number, latest: number): number =
 
 /**
  * A run's timestamps come from up to three clocks: the master that placed it, its node, and the master that records
- * its end. This shifts the node's timestamps together into the range of the other two, which keeps both their order
- * and the durations.
+ * its end. This shifts the node's timestamps together into the range between the two masters' timestamps, which keeps
+ * both their order and the durations.
  */
 function alignTimestamps(
   { preparedAtMs, startedAtMs, executionTimeNs }: RunResult,

@@ -1,4 +1,6 @@
-/** Retention at feature level 1, for all tenants together. From level 2 on, `archive/archiver.ts` applies it. */
+/**
+ * Retention at feature level 1, for all tenants together. From level 2 on, `archive/archiver.ts` applies retention.
+ */
 
 import { supports } from '../../../protocols/schema/features.ts';
 import { isTerminal, MAX_KEPT_RUNS } from '../../../protocols/schema/run.ts';

@@ -26,7 +26,10 @@ export type Compare = (spec: RunSpec) => string | null;
 export const firstDifference = (same: Readonly<Record<string, boolean>>): string | null =>
   Object.entries(same).find(([, isSame]) => !isSame)?.[0] ?? null;
 
-/** @param task the version that the run used; undefined if it was deleted, and its settings with it */
+/**
+ * Compares a repeated request's input with that of the existing run.
+ * @param task the version that the run used; undefined if the version and its settings were deleted
+ */
 export function comparedInput(
   spec: RunSpec,
   task: Task | undefined,

@@ -120,7 +120,7 @@ export class RunService {
     return await this.#admit({ ...spec, ...(request.race && { race: true }) }, task, request, changed);
   }
 
-  /** Like `run`, but a function that was never benchmarked also runs, with an equal share of a domain. */
+  /** Like `run`, but a function that was never benchmarked also runs, with an equal share of a domain's ways. */
   submit(request: SubmitRequest): Promise<Answer<Run>> {
     return this.#submit(request, (admit) => admit());
   }
@@ -209,7 +209,7 @@ export class RunService {
     return poolIfFractional(this.#spec(task, call, { idempotencyKey: null }, this.#plan(task, call, null)));
   }
 
-  /** One measurement of a benchmark. */
+  /** Submits one measurement run of a benchmark. */
   async measure(
     request: ExecuteRequest & Pick<RunSpec, 'command' | 'inputSize'>,
     plan: MeasurePlan,
@@ -275,8 +275,8 @@ export class RunService {
   }
 
   /**
-   * Concurrent requests with the same idempotency key both get here. The state machine accepts the first, and the
-   * second receives that run.
+   * Admits a run. Concurrent requests with the same idempotency key can both reach this method. The state machine
+   * accepts the first request, and the second request receives the first one's run.
    */
   async #admit(
     spec: RunSpec,
@@ -304,7 +304,7 @@ function qualifierOf(task: Task, reference: string, featureLevel: number): Pick<
   return isQualified ? { qualifier: reference.slice(task.name.length + 1) } : {};
 }
 
-/** The tenant's quota of ways, including its parents' quotas. No run is sized larger. */
+/** The tenant's quota of ways, including its parents' quotas. No run gets more ways than this. */
 const maxWays = ({ tenants }: Pick<StateStore, 'tenants'>, tenant: string): number =>
   Math.max(1, ...[Math.min(...lineageOf(tenant).map((name) => tenants.get(name)?.limits.ways ?? MAX_WAYS))]);
 

@@ -40,7 +40,7 @@ export class RunTraces {
     switch (command.type) {
       case 'run-create': {
         const { spec } = command;
-        // A repeated request creates no run with this id.
+        // A repeated request returns the existing run, so no run has this id.
         if (stateStore.run(spec.id) === undefined) return;
         this.#emitChildSpan(spec, { name: 'commit', fromMs: spec.createdAtMs, toMs: clock.nowMs() });
         return;

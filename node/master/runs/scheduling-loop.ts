@@ -49,7 +49,7 @@ const EXAMINED_RUNS = 16;
 
 /** Why a run has not been placed yet. */
 export interface WaitReason {
-  /** The number of runs of the same tenant that are ahead of it. */
+  /** The number of runs of the same tenant that are ahead of this run. */
   readonly ahead: number;
   /** The reason, as a clause. */
   readonly why: string;
@@ -59,7 +59,7 @@ export interface WaitReason {
 
 export interface SchedulingLoopDependencies extends SchedulingStateDependencies {
   readonly term: () => number;
-  /** Why no new run is accepted now; null if it is. */
+  /** Why no new run is accepted now; null if runs are accepted. */
   readonly backpressure?: () => string | null;
 }
 
@@ -138,7 +138,7 @@ export class SchedulingLoop {
     return { ...this.#state.shares.of(tenant), queued: this.#state.queuedWithin(tenant) };
   }
 
-  /** Why a run is waiting; null if it is not. */
+  /** Why a run is waiting; null if the run is not waiting. */
   waitOf(run: Run): WaitReason | null {
     const { spec } = run;
     const other = this.#state.blocked.reasonFor(run);
@@ -203,7 +203,7 @@ export class SchedulingLoop {
   /** Commits a new run only if it can start now on a node other than `except`. */
   async startElsewhere(candidate: Run, except: NodeId): Promise<boolean> {
     const assignment = this.#placeNow(candidate);
-    // Undo the plan: soft filters fall back to that node when no other takes runs.
+    // Undo the planned placement. Soft filters fall back to the excluded node when no other node takes runs.
     if (assignment?.node === except) this.#state.invalidate(except);
     if (assignment === null || assignment.node === except) return false;
     const { spec } = candidate;
@@ -214,13 +214,13 @@ export class SchedulingLoop {
     return outcome.ok && outcome.value.ok;
   }
 
-  /** Releases a run that ended through a command for another run. */
+  /** Releases the capacity of a run that was ended by a command for another run. */
   retire(run: Run): void {
     this.#state.track(run);
     this.#state.forget(run.spec.id);
   }
 
-  /** Stops an attempt on its node. Its ways stay allocated until the node confirms. */
+  /** Stops an attempt on its node. The attempt's ways stay allocated until the node confirms. */
   abort({ spec, assignment }: Pick<Run, 'spec' | 'assignment'>): void {
     if (assignment === null) return;
     this.#state.offers.cancelled({ spec, assignment });
@@ -229,7 +229,7 @@ export class SchedulingLoop {
 
   /**
    * Places the queued runs that fit. It is cheap if the queue is empty or nothing has changed. Starving large runs are
-   * considered only on the periodic pass, and while a domain is reserved for one.
+   * considered only on the periodic pass, and while a domain is reserved for such a run.
    */
   pump(considersStarving = this.#state.reservedDomains.size > 0): void {
     if (!this.#running || this.#state.isSettled) return;
@@ -255,7 +255,7 @@ export class SchedulingLoop {
     this.#dequeueRate.record();
   }
 
-  /** Places a new run on the capacity that queued runs neither take nor have reserved. */
+  /** Places a new run, using only capacity that queued runs can neither use now nor have reserved. */
   #placeNow(candidate: Run): Assignment | null {
     this.pump();
     if ((this.#state.shares.obstacle(candidate.spec) ?? this.#state.limits.obstacle(candidate.spec)) !== null)
@@ -266,7 +266,10 @@ export class SchedulingLoop {
     return lane && this.#fenced(candidate, lane);
   }
 
-  /** Handles what expires with time: node heartbeats, backoffs, and the period in which runs may overtake another. */
+  /**
+   * Handles what expires with time: node heartbeats, backoffs, and the period in which runs may overtake a waiting
+   * run.
+   */
   #tick(): void {
     this.#state.offers.markUnresponsive();
     this.measured.expire();

@@ -63,7 +63,7 @@ export class SchedulingState {
   readonly scheduler: Scheduler;
   readonly pipeline: Pipeline;
   readonly nameOf = (node: NodeId): string => this.#deps.stateStore.member(node)?.name ?? node;
-  /** The domains that the last plan reserved for starving runs, and that are draining. */
+  /** The domains that the last plan reserved for starving runs. They take no other runs, so that they empty. */
   readonly reservedDomains = new Set<string>();
   /** The runs in the queue that need exclusive ways, oldest first. */
   readonly exclusive = new Map<string, Run>();
@@ -159,7 +159,7 @@ export class SchedulingState {
   }
 
   /**
-   * Brings the queue and the reservations in line with a run's committed state, unless a proposal for it is pending.
+   * Brings the queue and the reservations in line with a run's committed state, unless the run has a pending proposal.
    */
   track(run: Run): void {
     const { spec, assignment } = run;

@@ -1,6 +1,6 @@
 /**
  * Speculative execution. A run that takes much longer than usual, as on a faulty or overloaded node, gets a second
- * attempt on another node; `state/speculation.ts` decides between the two. Runs must opt in, because a program may
+ * attempt on another node; `state/speculation.ts` decides which attempt wins. Runs must opt in, because a program may
  * have side effects. Queued runs come first: a speculative attempt uses only spare capacity.
  */
 
@@ -97,7 +97,7 @@ export class Speculation {
       const { spec, assignment } = run;
       if (spec.race !== true || run.rival !== undefined || !isPlaced(run) || assignment === null) return [];
       const elapsedMs = nowMs - assignment.atMs;
-      // A run that is suspected of crashing nodes must not run on two at once.
+      // A run that is suspected of crashing nodes must not run on two nodes at once.
       if (elapsedMs < MIN_ELAPSED_MS || run.deaths !== undefined) return [];
       const seconds = usualSeconds(
         spec,
@@ -114,7 +114,7 @@ export class Speculation {
     const { secretService, scheduler, clock, random, logger } = this.#deps;
     const { race: _race, retry: _retry, ...spec } = run.spec;
     const id = random.id();
-    // Secrets are bound to a run id, so they must be sealed again for the new one.
+    // Secrets are bound to a run id, so they must be sealed again for the id of the speculative attempt.
     const opened = secretService.open(`run ${spec.id}`, spec.secrets);
     const sealed = opened.ok ? await secretService.seal(`run ${id}`, opened.value) : opened;
     if (!sealed.ok || this.#stop === null || run.assignment === null) return;

@@ -2,7 +2,7 @@
 import { extname } from 'node:path';
 import { shebangOf } from '../../runtimes/shebang.ts';
 
-/** By file extension, in lower case. */
+/** The interpreter for each file extension, in lower case. */
 const INTERPRETERS: Readonly<Record<string, string>> = {
   '.py': 'python3',
   '.js': 'node',
@@ -20,7 +20,7 @@ const INTERPRETERS: Readonly<Record<string, string>> = {
 /** Each node reports which of these interpreters it lacks. */
 export const COMMON_INTERPRETERS: readonly string[] = [...new Set(Object.values(INTERPRETERS))];
 
-/** The function name that an upload gets when it gives none: the file name without its extension. */
+/** The default function name of an upload: the file name without its extension. */
 export function functionNameOf(fileName: string): string {
   const extension = /\.tar\.gz$/i.exec(fileName)?.[0] ?? extname(fileName);
   return extension === fileName || extension === '' ? fileName : fileName.slice(0, -extension.length);

@@ -1,15 +1,15 @@
-/** Which slowdown limit applies to a function, and what it lacks to be guaranteed. Pure. */
+/** Which slowdown limit applies to a function, and what is missing to guarantee that limit. Pure. */
 import { seesCache } from '../../../predictor/types.ts';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 
-/** The limit of a run: its own, else its function's. Null for best effort. */
+/** The slowdown limit of a run: its own limit, or else its function's. Null means best effort. */
 export const slowdownLimit = (
   { settings }: Pick<Task, 'settings'>,
   { maxSlowdown }: { readonly maxSlowdown: number | null },
 ): number | null => maxSlowdown ?? settings?.maxSlowdown ?? null;
 
-/** Warnings for a deployment. There are none without a limit. */
+/** Returns deployment warnings about what is missing to guarantee the function's slowdown limit, if it has one. */
 export function missingForGuarantee(
   { name, settings }: Pick<Task, 'name' | 'settings'>,
   profiles: readonly Pick<Profile, 'profiler'>[],

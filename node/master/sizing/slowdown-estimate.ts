@@ -20,7 +20,8 @@ export interface SlowdownEstimate {
 type Curve = Pick<Prediction, 'slowdown' | 'quantiles' | 'calibration'>;
 
 /**
- * Returns null unless this is a successful ordinary run whose share of the cache and whose curve are known.
+ * Estimates a run's duration alone. Returns null unless the run is a successful ordinary run whose share of the cache
+ * and whose curve are known.
  * @param predictionOn the run's curve on a cache; undefined if there is none
  */
 export function estimateSlowdown(

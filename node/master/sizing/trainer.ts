@@ -46,7 +46,7 @@ export interface TrainerDependencies {
   readonly logger: Logger;
 }
 
-/** One task to train on, and one to validate with. */
+/** Training needs at least one task to train on, and one task to validate with. */
 const MIN_TASKS = 2;
 const TOO_FEW =
   'there is only one task to train on, and none to validate with; benchmark another function first';
@@ -123,7 +123,8 @@ export class Trainer {
     const { version, name } = host.info();
     const { current } = stateStore.models;
     if (version === null) return `the predictor in use (${name}) has no weights that could be trained`;
-    // With any other version, the candidate would be compared with a model that the cluster does not use.
+    // If the master had any other model version, the candidate would be compared with a model that the cluster does
+    // not use.
     if (version === current) return null;
     return `the master uses version ${version} of the model and does not have version ${current} yet; try again later`;
   }

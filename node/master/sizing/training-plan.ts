@@ -41,7 +41,10 @@ export function cachePoints(profiles: readonly Profile[], runTimes: readonly Run
   return sizes.some((size) => size > 1) ? sizes.reduce((sum, size) => sum + size, 0) : 0;
 }
 
-/** @param last the amount of data at the last training; null if there was none */
+/**
+ * Whether the model is due for training.
+ * @param last the amount of data at the last training; null if there was none
+ */
 export function isTimeToTrain(
   now: LearnedFrom,
   last: LearnedFrom | null,

@@ -34,7 +34,7 @@ export interface WayRequest {
   /** Null means the task's usual command. */
   readonly command: string | null;
   readonly inputSize: number;
-  /** A guessed size selects no curve, so it gets no prediction. */
+  /** Set if the input size was guessed. A guessed size selects no curve, so the run gets no prediction. */
   readonly isGuessed?: true;
   /** The allowed slowdown relative to the full cache; null means best effort with the default target. */
   readonly maxSlowdown: number | null;
@@ -43,7 +43,7 @@ export interface WayRequest {
 export interface WayPlan {
   readonly mode: Mode;
   readonly ways: number;
-  /** Null without a cache curve. */
+  /** The choice of ways from the cache curve; null if there is no curve. */
   readonly choice: WayChoice | null;
   /** A one-sentence explanation for users. */
   readonly why: string;
@@ -82,7 +82,8 @@ interface Forecast {
   readonly evidence: Evidence;
   readonly prediction: Prediction;
   /**
-   * The prediction from cache-aware profilers alone, since only they can show insensitivity. Null if there is none.
+   * The prediction from cache-aware profilers alone, since only they can show that a task is insensitive to cache.
+   * Null if there is none.
    */
   readonly cacheAware: Prediction | null;
   /** Derived from `cacheAware`. All callers get the same object, so that they can cache results by its identity. */
@@ -100,7 +101,7 @@ const ONLY_TIMED =
 
 export class WayPlanner {
   readonly #deps: WayPlannerDependencies;
-  /** The start of each task's latest drift, so that a drift is logged only once. */
+  /** The start time of each task's latest drift, so that a drift is logged only once. */
   readonly #loggedDrifts = new Map<string, number>();
   readonly #forecasts: TtlCache<Forecast>;
   readonly #capacity: ClusterCapacity;
@@ -130,7 +131,7 @@ export class WayPlanner {
     };
     const choice = cacheAware === null ? null : chooseWays(cacheAware, options);
     const isGuaranteed = request.maxSlowdown !== null && choice !== null;
-    // The pool cannot guarantee even one way.
+    // A guaranteed run always gets a partition, because the shared pool cannot guarantee even one way.
     const sensitive =
       isGuaranteed ||
       choice?.ways !== 1 ||
@@ -153,7 +154,10 @@ export class WayPlanner {
     };
   }
 
-  /** An equal share. A run that limits its slowdown gets at least what the largest benchmarked size needs. */
+  /**
+   * Plans a run whose input size was guessed. The run gets an equal share of the ways. With a slowdown limit, it gets
+   * at least the ways that the largest benchmarked size needs.
+   */
   #planGuessed(task: Task, { command, maxSlowdown }: WayRequest): WayPlan {
     const sizes = this.#deps.stateStore.profiles(task.id).map(({ inputSize }) => inputSize);
     const largest = this.plan(task, { command, maxSlowdown, inputSize: Math.max(0, ...sizes) });
@@ -188,7 +192,10 @@ export class WayPlanner {
     return slowdown.slice(ways).some((more) => more < own - MIN_GAIN) ? slowdown : null;
   }
 
-  /** Null if the task has no cache-aware measurement, or if the input size was guessed. */
+  /**
+   * Predicts a run's behavior on a cache. Returns null if the task has no cache-aware measurement, or if the input
+   * size was guessed.
+   */
   expected(
     spec: Pick<RunSpec, 'taskId' | 'command' | 'inputSize' | 'sizeGuess'>,
     cache: CacheGeometry,
@@ -200,7 +207,8 @@ export class WayPlanner {
   }
 
   /**
-   * The curve for the direct calls that a block serves. It is predicted on each call, so it follows later benchmarks.
+   * The curve for the direct calls that a block serves. The curve is predicted whenever it is requested, so it follows
+   * later benchmarks.
    */
   callCurve(block: RunSpec, cache: CacheGeometry): CallCurve | null {
     const { taskId, command } = block;
@@ -210,7 +218,10 @@ export class WayPlanner {
     return known && callCurveOf(known);
   }
 
-  /** As `expected`. A result records only the last-level cache, so the L2 comes from the run's domain. */
+  /**
+   * Like `expected`, for the cache on which a run executed. A result records only the last-level cache, so the L2
+   * comes from the run's domain.
+   */
   expectedWhereRun({ spec, assignment }: Run, llc: CacheGeometry): Expected | null {
     if (spec.choice === null && this.#deps.stateStore.profiles(spec.taskId).length === 0)
       return this.expected(spec, llc);
@@ -220,7 +231,7 @@ export class WayPlanner {
     return this.expected(spec, { ...offer, ...llc });
   }
 
-  /** The cached forecast is invalidated by a new benchmark or a new model. */
+  /** Returns the cached forecast, or computes it. A new benchmark or a new model invalidates the cached forecast. */
   #forecast(
     task: Task,
     { command, inputSize: requestedSize }: Pick<WayRequest, 'command' | 'inputSize'>,
@@ -283,7 +294,7 @@ function modeOf(prediction: Prediction, wasBenchmarked: boolean): Mode {
   return prediction.mode === 'BENCHMARKED' && !wasBenchmarked ? 'ASSISTED' : prediction.mode;
 }
 
-/** Only timings with the same command count, because another command is another program. */
+/** Returns the task's run times for this command only, because a different command is a different program. */
 function runTimesOf(
   stateStore: StateStore,
   task: Task,

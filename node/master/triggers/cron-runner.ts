@@ -1,8 +1,8 @@
 /**
  * Creates the runs of schedules when they are due. Each due time gets one run, even across a change of master: one log
  * entry both creates the run and advances the schedule, and the run's idempotency key identifies the due time. A
- * temporary failure, such as a full queue, is retried until the next time is due. A permanent one, such as a deleted
- * function, skips the time and records the reason in the schedule.
+ * temporary failure, such as a full queue, is retried until the next time is due. A permanent failure, such as a
+ * deleted function, skips the due time and records the reason in the schedule.
  */
 import type { ApiFailure } from '../../../protocols/schema/outcome.ts';
 import { isTerminal } from '../../../protocols/schema/run.ts';
@@ -14,7 +14,7 @@ import type { Propose } from '../propose.ts';
 import type { RunService } from '../runs/run-service.ts';
 import { dueStep } from './due-times.ts';
 
-/** Cron expressions have a resolution of one minute, and their runs are created within a second of it. */
+/** Cron expressions have a resolution of one minute, and a run is created within a second of its due time. */
 const PERIOD_MS = 1_000;
 /** The number of runs that are proposed together, and so share a commit. */
 const BATCH_SIZE = 32;
@@ -120,7 +120,7 @@ export class CronRunner {
       : null;
   }
 
-  /** Returns null once the run is created. */
+  /** Creates the run for a due time. Returns null on success, or else the failure. */
   async #run(schedule: Schedule, dueAtMs: number): Promise<ApiFailure | null> {
     const { tenant } = schedule;
     const parameters = schedule.eventBridge ? scheduledEvent(schedule, dueAtMs) : schedule.parameters;

@@ -4,12 +4,18 @@ import { type CronExpression, parseCron } from '../../lib/cron.ts';
 
 /** A run that is this late still counts as on time, to allow for an election or a briefly full queue. */
 const ON_TIME_MS = 60_000;
-/** With `missed: all`, older due times are not caught up, except for the latest one. */
+/**
+ * With `missed: all`, due times older than this are not caught up, unless such a time is the schedule's latest due
+ * time.
+ */
 const CATCH_UP_MS = 86_400_000;
 
 const expressions = new WeakMap<Schedule, CronExpression | null>();
 
-/** Null for an expression that an earlier release accepted and this one rejects. */
+/**
+ * Parses a schedule's expression. Returns null if an earlier release accepted the expression and this release rejects
+ * it.
+ */
 function expressionOf(schedule: Schedule): CronExpression | null {
   let expression = expressions.get(schedule);
   if (expression === undefined) {
@@ -40,7 +46,7 @@ export interface DueStep {
   readonly isMissed: boolean;
 }
 
-/** The next due time to handle, which also settles all earlier ones; null if nothing is due. */
+/** The next due time to handle, or null if nothing is due. Handling it also marks all earlier due times as handled. */
 export function dueStep(state: ScheduleState, nowMs: number): DueStep | null {
   const { missed } = state.schedule;
   const expression = expressionOf(state.schedule);

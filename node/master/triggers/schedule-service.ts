@@ -27,9 +27,9 @@ import { nextDue } from './due-times.ts';
 export const MAX_SCHEDULES = 1_000;
 
 export interface ScheduleView extends ScheduleState {
-  /** Null while it is paused, or when no time is left. */
+  /** The next due time; null while the schedule is paused, or if it will never be due again. */
   readonly nextAtMs: number | null;
-  /** Null if the schedule has had no run, or if that run is no longer in memory. */
+  /** The state of the last run; null if the schedule has had no run, or if that run is no longer in memory. */
   readonly lastRunState: RunState | null;
   /** Why the run that is due has not been created yet. Always null on a node that is not master. */
   readonly trouble: string | null;
@@ -74,7 +74,7 @@ export class ScheduleService {
     const created = resolveSchedule(stateStore, name);
     if (created.ok) return this.#sameOrConflict(created.value, request);
     if (outcome.value.ok) return created;
-    // Below `tenantNames` the table rejects a name that any tenant uses.
+    // Below the feature level of `tenantNames`, the state machine rejects a name that any tenant uses.
     const gate = requireFeature('tenantNames', this.#deps);
     const remedy = gate.ok ? 'try again' : gate.error.message;
     return fail({ code: 'CONFLICT', message: `the schedule name ${request.name} is taken: ${remedy}` });
@@ -91,7 +91,7 @@ export class ScheduleService {
     return state ? succeed(this.#view(state)) : unknownName('schedule', name);
   }
 
-  /** Runs that the schedule has already created continue. */
+  /** Deletes a schedule. Runs that it has already created continue. */
   async delete(name: QualifiedName): Promise<Answer<ScheduleView>> {
     const found = resolveSchedule(this.#deps.stateStore, name);
     if (!found.ok) return found;

@@ -25,7 +25,10 @@ const PERIOD_MS = 1_000;
 const MAX_CONCURRENT = 8;
 const RETRY: BackOffRange = { firstMs: 5_000, longestMs: 3_600_000 };
 const GIVE_UP_MS = 86_400_000;
-/** Stored as the reason of each dropped event, which keeps the webhook disabled under later masters. Do not reword. */
+/**
+ * Stored as the reason of each dropped event. Do not reword it: later masters recognize a disabled webhook by this
+ * text.
+ */
 const GONE = 'disabled after the response 410 Gone; delete the webhook and add it again';
 
 /** Posts JSON. Never rejects. */
@@ -63,7 +66,7 @@ export class WebhookSender {
   /** Why the latest delivery failed, by webhook. */
   readonly #lastErrors = new Map<string, string>();
   readonly #busy = new Set<string>();
-  /** Webhooks that answered 410, including those for which that is not committed yet. */
+  /** Webhooks that responded with 410 Gone, including those whose response is not committed yet. */
   readonly #gone = new Set<string>();
   readonly #throttle: WebhookThrottle;
   #stop: Cancel | null = null;

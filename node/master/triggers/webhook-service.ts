@@ -39,10 +39,13 @@ export class WebhookService {
     this.#deps = dependencies;
   }
 
-  /** @param createdBy the display name of the caller */
+  /**
+   * Creates a webhook.
+   * @param createdBy the display name of the caller
+   */
   async create({ secret, ...wanted }: WebhookRequest, createdBy: string): Promise<Answer<WebhookView>> {
     const { random, secretService, clock, propose } = this.#deps;
-    // A function name belongs to one tenant, so a webhook that names one is never cluster-wide.
+    // A function name belongs to one tenant, so a webhook that names a function is never cluster-wide.
     const request = wanted.functionName === null ? wanted : { ...wanted, tenant: tenantOf(wanted) };
     const refusal = this.#checkState(request);
     if (refusal !== null) return refusal;
@@ -86,7 +89,7 @@ export class WebhookService {
       return fail({ code: 'CONFLICT', message });
     }
     if (request.tenant === undefined) return null;
-    // An older member would ignore the tenant and, as master, send it every tenant's runs.
+    // An older member would ignore the tenant and, as master, send the webhook the runs of every tenant.
     const gate = requireFeature('tenantNames', this.#deps);
     return gate.ok ? null : gate;
   }
@@ -100,7 +103,7 @@ const taken = (name: string): Answer<never> =>
     message: `webhook ${name} already exists: delete it first, or choose another name`,
   });
 
-/** Oldest first. */
+/** Lists the webhooks, oldest first. */
 export const viewWebhooks = (
   { webhooks }: Pick<StateStore, 'webhooks'>,
   webhookSender: Pick<WebhookSender, 'lastErrorOf'> | null,

@@ -1,16 +1,19 @@
-/** Pauses a webhook whose endpoint asks for fewer requests. Held in memory, so a new master tries once more. */
+/**
+ * Pauses a webhook whose endpoint asks for fewer requests. Pauses are held in memory only, so a new master sends again
+ * at once.
+ */
 
 import type { Clock } from '../../lib/ports.ts';
 import type { PostFailure } from '../../net/http-post.ts';
 
-/** Standard Webhooks recommends throttling after these. */
+/** Standard Webhooks recommends throttling after these HTTP statuses. */
 const OVERLOADED: ReadonlySet<unknown> = new Set([429, 502, 504]);
 const DEFAULT_PAUSE_MS = 5_000;
 const MAX_PAUSE_MS = 86_400_000;
 
 export class WebhookThrottle {
   readonly #clock: Clock;
-  /** By webhook id, on the monotonic clock. */
+  /** When each paused webhook resumes (monotonic time), by webhook id. */
   readonly #resumeAtMs = new Map<string, number>();
 
   constructor(clock: Clock) {

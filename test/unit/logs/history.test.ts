@@ -19,7 +19,7 @@ import { stateWithTask } from '../state/fixtures.ts';
 const [f, g] = [handlerTask('f'), handlerTask('g')];
 const HOUR_MS = 3_600_000;
 
-/** No timer fires, so the disk is written only by `restart`, and `time.ms` moves only by hand. */
+/** No timer fires, so the disk is written only by `restart`, and `time.ms` moves only when the test sets it. */
 async function setUp(t: TestContext) {
   const root = await mkdtemp(join(tmpdir(), 'fsched-logs-'));
   t.after(() => rm(root, { recursive: true }));

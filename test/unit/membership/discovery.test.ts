@@ -55,7 +55,7 @@ describe('discovery', () => {
   });
 });
 
-/** The result of joining through candidates that fail with these codes. */
+/** Returns the result of joining through candidates that fail with these codes. */
 async function joining(answers: readonly [Partial<Candidate>, JoinFailure['code']][]) {
   const clock = new FakeClock();
   const asked: string[] = [];

@@ -1,11 +1,11 @@
 /**
  * Consumes the queue of one trigger while this node is master. A message is acknowledged last: after its run has
- * finished and the broker has confirmed the reply. The broker therefore holds all unfinished work. After a crash it
- * delivers the message again, the idempotency key finds the existing run, and the next master sends the reply.
+ * finished and the broker has confirmed the reply. The broker therefore holds all unfinished work. After a crash the
+ * broker delivers the message again, the idempotency key finds the existing run, and the next master sends the reply.
  *
- * A quorum queue drops a message after too many deliveries, and each session that ends requeues its messages. No
- * session therefore starts while a message could not be finished in it. A stall does not end the current session,
- * whose prefetch limit already stops deliveries: cancelling it would delete an auto-delete queue.
+ * A quorum queue drops a message after too many deliveries, and each session that ends requeues its messages. A new
+ * session therefore starts only when messages can be finished. A stall does not end the current session, because
+ * cancelling the session would delete an auto-delete queue. The prefetch limit already stops further deliveries.
  */
 import { once, setMaxListeners } from 'node:events';
 import type { Trigger } from '../../../../protocols/schema/trigger.ts';
@@ -53,7 +53,7 @@ export class QueueConsumer {
   readonly #unfinished = new Set<Job>();
   /** Jobs whose delivery belongs to the current session and is not settled. */
   readonly #held = new Set<Job>();
-  /** Jobs whose message went back to the queue, oldest first. Its redelivery continues the job. */
+  /** Jobs whose message went back to the queue, oldest first. A job continues when its message is redelivered. */
   #requeued: { readonly fingerprint: string; readonly job: Job }[] = [];
   readonly #totals = { succeeded: 0, deadLettered: 0, lastFailure: null as string | null };
   #broker: Broker | null = null;
@@ -88,7 +88,7 @@ export class QueueConsumer {
     return { state: cause === null ? 'connecting' : 'disconnected', error: cause, ...counts };
   }
 
-  /** Why no session may start, as an error or as text. Null if one may. */
+  /** Why no broker session may start now, as an error or as text; null if a session may start. */
   #stall(): unknown {
     const { tenant, functionName: name } = this.#trigger.settings;
     const target = resolveFunction(this.#deps.stateStore, { tenant, name });
@@ -112,7 +112,7 @@ export class QueueConsumer {
     }
   }
 
-  /** Rejects with the reason why the session ended. */
+  /** Consumes messages for one broker session. Rejects with the reason why the session ended. */
   async #consume(signal: AbortSignal): Promise<never> {
     const { connectBroker, clock } = this.#deps;
     this.#broker ??= await connectBroker(this.#trigger.settings, () => this.#credentials(), signal);
@@ -161,7 +161,7 @@ export class QueueConsumer {
 
   async #run(job: Job): Promise<void> {
     this.#unfinished.add(job);
-    // It rejects when the consumer stops, and the broker then delivers the message again.
+    // `job.run` rejects when the consumer stops, and the broker then delivers the message again.
     await job.run(this.#stopping.signal).catch(() => {});
     this.#unfinished.delete(job);
     this.#settle(job);

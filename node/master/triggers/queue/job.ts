@@ -24,7 +24,10 @@ export class Job {
   delivery: Delivery;
   /** The error after which the current step is being retried, or null. */
   stall: unknown = null;
-  /** Null until only settling the delivery remains. `failure` is why the message was dead-lettered. */
+  /**
+   * The job's outcome, which is set once only settling the delivery remains. `failure` says why the message was
+   * dead-lettered.
+   */
   outcome: { readonly failure: string | null } | null = null;
 
   constructor(delivery: Delivery, trigger: Trigger, dependencies: JobDependencies) {
@@ -33,7 +36,7 @@ export class Job {
     this.#deps = dependencies;
   }
 
-  /** Rejects only when `signal` aborts. */
+  /** Runs the job, retrying any step that fails. Rejects only when `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { delivery: message } = this;
     const { deadLetterQueue } = this.#trigger.settings;
@@ -52,7 +55,10 @@ export class Job {
     this.outcome = { failure };
   }
 
-  /** Returns false if the job has not finished, or if the delivery's session has ended. */
+  /**
+   * Settles the delivery with the broker. Returns false if the job has not finished, or the delivery's session has
+   * ended.
+   */
   settle(): boolean {
     if (this.outcome === null) return false;
     const rejects = this.outcome.failure !== null && this.#trigger.settings.deadLetterQueue === null;

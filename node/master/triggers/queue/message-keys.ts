@@ -7,12 +7,12 @@ const PREFIX = '✉';
 
 const hashOf = (...fields: unknown[]) => createHash('sha256').update(JSON.stringify(fields));
 
-/** Equal for two deliveries of one message. */
+/** Returns a fingerprint that is equal for all deliveries of one message. */
 export const fingerprintOf = ({ id, replyTo, correlationId, failures, body }: Message): string =>
   hashOf(id, replyTo, correlationId, failures).update(body).digest('hex');
 
 /**
- * The same on every master and in every release.
+ * Returns the idempotency key of a message's run. The key is the same on every master and in every release.
  * @param id the message's id, or a random one if it has none
  * @param repeat counts the runs of a dead letter that comes back with an unchanged number of failures
  */

@@ -13,18 +13,21 @@ import { runKey } from './message-keys.ts';
 export interface MessageDependencies {
   readonly runs: Pick<RunService, 'submit'>;
   readonly watch: { finished(runId: string, signal: AbortSignal): Promise<Answer<Run>> };
-  /** Null if no reachable node has it. */
+  /** Reads a run's output. Returns null if no reachable node has the output. */
   readonly readOutput: (output: Output) => Promise<Uint8Array | null>;
 }
 
 export interface MessageResult {
-  /** JSON; null if no reply is to be sent. */
+  /** The reply as JSON text; null if no reply is to be sent. */
   readonly reply: string | null;
   /** Why the message is to be dead-lettered. */
   readonly failure: string | null;
 }
 
-/** Any other refusal, such as a full queue or a missing function, is not the message's fault. */
+/**
+ * The refusals that mean that the message is invalid. Any other refusal, such as a full queue or a missing function,
+ * is not the message's fault.
+ */
 const INVALID: ReadonlySet<ApiFailure['code']> = new Set([
   'BAD_REQUEST',
   'TOO_LARGE',
@@ -61,8 +64,8 @@ export async function startRun(
       secrets: [],
       idempotencyKey: runKey(trigger.id, id, message, repeat),
     });
-    // RabbitMQ 4 restarts its count whenever a client publishes a dead letter again, so the key may be that of an
-    // earlier return, possibly with a body that has been corrected since.
+    // RabbitMQ 4 resets a message's failure count whenever a client republishes a dead letter. The key may therefore
+    // belong to an earlier return of the message, whose body may have been corrected since.
     const isSpent = submitted.ok
       ? hadFailed(submitted.value, atMs)
       : submitted.error.code === 'CONFLICT' && repeat === 0;
@@ -116,7 +119,7 @@ function rejection({ replyTo }: Message, { code, message }: ApiFailure): Message
   return { reply: replyTo === null ? null : reply, failure: error };
 }
 
-/** Null if the output cannot be read at the moment. */
+/** Builds the reply for a finished run. Returns null if the run's output cannot be read at the moment. */
 async function replyOf(
   { spec, state, error, result }: Run,
   read: MessageDependencies['readOutput'],

@@ -23,7 +23,7 @@ export interface TriggerRequest {
 
 export interface TriggerView {
   readonly trigger: Trigger;
-  /** Null on a node that is not master. */
+  /** The consumer's status; null on a node that is not master. */
   readonly status: ConsumerStatus | null;
 }
 
@@ -57,7 +57,9 @@ export class TriggerService {
     this.#consumers.clear();
   }
 
-  /** Every tenant can read health warnings, so this names no trigger or broker. */
+  /**
+   * A health warning about failing triggers, or null. It names no trigger or broker, because every tenant can read it.
+   */
   get healthWarning(): string | null {
     const count = [...this.#consumers.values()].filter(({ status }) => status.error !== null).length;
     if (count === 0) return null;
@@ -68,7 +70,7 @@ export class TriggerService {
     return { trigger, status: this.#consumers.get(trigger.id)?.status ?? null };
   }
 
-  /** Repeating a request replaces the credentials of its trigger. */
+  /** Creates a trigger. Repeating the request replaces the trigger's credentials. */
   async create({ settings, credentials, createdBy }: TriggerRequest): Promise<Answer<TriggerView>> {
     const { stateStore, secretService, propose, random, clock } = this.#deps;
     const valid = this.#validate(settings);

@@ -1,4 +1,6 @@
-/** What needs a tenant to exist, the limits on tenants, and what an interrupted deletion leaves behind. */
+/**
+ * Tests the operations that need an existing tenant, the limits on tenants, and cleanup after an interrupted deletion.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RegistryLoginService } from '../../../../node/master/access/registry-login-service.ts';

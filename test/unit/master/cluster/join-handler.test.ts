@@ -26,7 +26,7 @@ const TOKEN = 'the join token of a cluster';
 const nonce = new Uint8Array(32);
 const NOW_MS = new FakeClock().nowMs();
 
-/** The token proof that a joining node presents to `answerer` when it requests this row. */
+/** The token proof that a joining node presents to `answerer` when it requests this row of the member table. */
 function proofFor(answerer: string, member: NewMember, token = TOKEN): ShownProof {
   const credential = joinCredential(token);
   const parties = { dialler: member.id, answerer, ...purposeOf({ type: 'join', member }) };

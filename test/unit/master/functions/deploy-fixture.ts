@@ -50,7 +50,7 @@ export function setUp(t: TestContext) {
     },
     blobStore: { open: async () => null, path: () => null, ingest: () => assert.fail() },
   };
-  /** The outcome of loading, by the function's variable LOAD. */
+  /** The result of loading a version, selected by the function's environment variable LOAD. */
   const loads: Record<string, LoadResult> = {
     failed: {
       type: 'failed',
@@ -115,7 +115,7 @@ export function setUp(t: TestContext) {
     return `${answer.value.task.version} ${answer.value.build}`;
   }
 
-  /** Finishes the next build run with this product, or fails it. */
+  /** Finishes the next build run with this product as its output. A null product fails the run. */
   async function build(product: string | null) {
     const { spec: own } = await eventually('a build', () => stateStore.activeRuns()[0]);
     const files = product === null ? [] : [{ name: own.outputs?.[0] ?? '', sha256: hash(product), size: 1 }];

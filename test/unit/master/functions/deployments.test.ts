@@ -115,7 +115,7 @@ test('a slowdown limit needs feature level 4, and is stored with the version', a
   assert.equal(stateStore.taskNamed('f', 'default')?.settings?.maxSlowdown, 1.1);
 });
 
-/** Deploys and benchmarks version 1, and returns what each change would then do to its profile. */
+/** Deploys and benchmarks version 1. Returns a function that deploys a change and reports the profile carry-over. */
 async function afterBenchmark(t: TestContext) {
   const { complete, apply, stateStore, answers } = setUp(t);
   await complete('');

@@ -99,7 +99,7 @@ describe('the versions that a function accepts', () => {
       [true, false, false],
     );
     assert.deepEqual([fits('>=3.12', both, 'p3.13.1'), fits('>=3.12', both, 'p3.11.2')], [true, false]);
-    // A version without a requirement stays on the default.
+    // A version without a requirement uses the node's default interpreter.
     assert.deepEqual(
       [fits(null, both, 'p3.11.2'), fits(null, both, 'p3.13.1'), fits(null, old, 'p3.11.2')],
       [true, false, true],

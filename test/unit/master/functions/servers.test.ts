@@ -1,4 +1,4 @@
-/** What a deployment, an update and a benchmark decide for a web server. */
+/** Tests deploying, updating and benchmarking a function that is a web server. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { requirementOf } from '../../../../node/lib/interpreter-choice.ts';

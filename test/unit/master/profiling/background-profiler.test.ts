@@ -149,7 +149,7 @@ describe('choosing a size for background profiling', () => {
     assert.equal(next([done()], by('wallclock')), null);
     assert.equal(next([done()], by('resctrl')), 1000);
     assert.equal(next([done()], by('cachegrind', 'python2')), null);
-    // Cachegrind would measure the JIT compiler, so it is used only if it was requested before.
+    // Cachegrind would measure the JIT compiler, so it is used only if an earlier benchmark requested it.
     assert.equal(next([done({ command: 'node' })], by('resctrl', 'node')), null);
     assert.equal(next([done({ command: 'node' })], by('cachegrind', 'node')), 1000);
   });

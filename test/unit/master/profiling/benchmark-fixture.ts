@@ -60,7 +60,10 @@ export class Bench {
   readonly state = stateWithTask();
   domains: readonly DomainOffer[] = [DOMAIN];
   execute: (measure: Measure | null, inputSize: number) => RunOutcome | 'never' = () => ({});
-  /** A predictor without prior knowledge: any way count that no measured point decides may be too few. */
+  /**
+   * A predictor without prior knowledge: it assumes that a way count may be too small unless a measured point shows
+   * otherwise.
+   */
   predict = ([known]: readonly MeasuredCurve[], { ways }: CacheGeometry): Prediction => {
     const full = known?.points.at(-1)?.seconds[0] ?? 1;
     const slow = known?.points.filter(({ seconds }) => (seconds[0] ?? 0) > 1.05 * full) ?? [];

@@ -133,7 +133,7 @@ describe('half the input size', () => {
       bench.sizes.length = 0;
       assert.ok((await bench.benchmark({ inputSize: 700 })).ok);
       assert.equal(bench.sizes.includes(350), isHalved, profiler);
-      // The same holds if another benchmark stores that profile during the measurement.
+      // The half-size profile is also skipped if another benchmark stores it during the measurement.
       const raced = setUp();
       raced.execute = (measure, inputSize) => {
         if (inputSize === 350) raced.state.apply({ type: 'profile-put', profile: known });

@@ -7,7 +7,7 @@ import { handlerTask } from '../../../builders/handler-task.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
 
-/** The input size that has a curve, which needs two ways. */
+/** The input size that has a cache curve. A run of this size needs two ways. */
 const PROFILED_SIZE = 77;
 
 /** One node and a handler with a known duration. At 30 ms a lane holds three runs. */
@@ -172,7 +172,7 @@ test('tenants share lanes by weight, and are not charged for waiting in them', a
   }
   const { runs, wayMs } = stateStore.tenants.account('heavy') ?? assert.fail();
   assert.ok(runs >= 70 && runs <= 80, `${runs} of 100 runs`);
-  // Each turn takes 30 ms, and 1 ms more in `end`.
+  // Each run holds the lane for 30 ms, plus the 1 ms by which `end` advances the clock.
   assert.equal(Math.round(wayMs / runs / 4), 31);
 });
 

@@ -11,7 +11,7 @@ import { NODE_A, NODE_B, setUp } from './scheduling-fixture.ts';
 
 const MiB = 2 ** 20;
 
-/** 1.74 times slower until 24 MiB fit. */
+/** The function is 1.74 times slower unless it has 24 MiB of cache. */
 const expected: SchedulingLoopDependencies['expected'] = (_demand, { ways, wayBytes }) => ({
   predictedCurve: {
     slowdown: Array.from({ length: ways }, (_, i) => ((i + 1) * wayBytes < 24 * MiB ? 1.74 : 1)),
@@ -129,7 +129,7 @@ describe('best-effort runs', () => {
 });
 
 describe('a virtual machine', () => {
-  /** Three runs took 1 s alone, and three took `together` seconds beside another. */
+  /** Three runs took 1 s alone, and three took `together` seconds beside another run. */
   async function observed(together: readonly number[]) {
     const fixture = cluster(VM);
     for (const [neighbours, times] of [[1, 1, 1], together].entries()) {

@@ -26,7 +26,8 @@ class MeasuredPredictor extends CurveFitPredictor {
 }
 
 /**
- * A block that was placed before any benchmark. `curve` returns the wanted ways and first slowdown of its dispatch.
+ * A block that was placed before any benchmark. `curve` returns the wanted ways and the one-way slowdown in the
+ * block's dispatch.
  */
 function blockWith(changes: Partial<RunSpec>) {
   const { stateStore, apply, statusCache, clock, scheduler } = setUp();

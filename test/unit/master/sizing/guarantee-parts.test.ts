@@ -19,7 +19,9 @@ import { profileOf } from '../../../builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { enforcing, samples } from './guarantees-fixture.ts';
 
-/** A first window of 125 ms makes 100 ms the reference, 150 ms the limit and anything below 125 ms slack. */
+/**
+ * A first window of 125 ms sets the reference to 100 ms and the limit to 150 ms. Below 125 ms, a way can be removed.
+ */
 const CONDITIONS: Conditions = {
   ...{ inputSize: 1, ways: 4, maxSlowdown: 1.5, predictedSlowdown: 1.25 },
   ...{ benchmarkMs: null, canGain: true, canGiveBack: true },
@@ -139,7 +141,8 @@ test('the load estimate adds a margin for the variance between periods, which sh
     return load.computing;
   };
   assert.deepEqual([estimate([0], []), estimate([0.2], []), estimate([20], [])], [1, 1, 20]);
-  // The mean is 20 and the variance 100, of which calls of 1, 2 and 1/4 periods show 2/3, 5/6 and 11/48.
+  // The mean is 20 and the observed variance is 100. Calls that last 1, 2 and 1/4 periods reveal 2/3, 5/6 and 11/48 of
+  // the true variance.
   assert.deepEqual(
     [[], [2 * TICK_MS], [TICK_MS / 4]].map((callsMs) => estimate([10, 30], callsMs)),
     [52, 48, 84],

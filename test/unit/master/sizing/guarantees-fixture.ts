@@ -22,7 +22,7 @@ export const enforcing = (node = NODE_A, cpus = 4): CapacityNotice => ({
   featureLevel: SUPPORTED_LEVEL,
 });
 
-/** Twice as slow with fewer than `needed` ways. */
+/** A curve that is twice as slow with fewer than `needed` ways. */
 const cliffAt = (needed: number, ways: number): number[] =>
   Array.from({ length: ways }, (_, at) => (at + 1 < needed ? 2 : 1));
 
@@ -89,7 +89,7 @@ export function guaranteed(nodes = [enforcing()], curveOf = cliffAt) {
     await settled();
   };
   const records = ({ id }: Task) => stateStore.instances.ofTask(id).filter(isGuarantee);
-  /** The ways of its active guarantees. */
+  /** The ways of each of the task's active guarantees. */
   const ways = (task: Task) =>
     records(task).flatMap((each) => (each.state === 'active' ? each.assignment.ways : []));
   /** Removes the draining records, as if their nodes had confirmed. */

@@ -203,7 +203,7 @@ for (const [what, changes] of [
     assert.ok(!scheduler.waitOf(blocked.value)?.why.includes(HELD_BY_CALLS));
   });
 
-/** Feeds windows of calls whose CPU time depends on the ways, and returns the ways after each. */
+/** Feeds windows of calls whose CPU time depends on the ways, and returns the guarantee's ways after each window. */
 async function corrected(windows: readonly ((ways: number) => number)[], cache = {}) {
   const { deploy, ways, report, pass } = guaranteed();
   const task = await deploy('f');

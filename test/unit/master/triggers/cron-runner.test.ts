@@ -105,7 +105,7 @@ describe('due times', () => {
       for (let turn = 0; turn < 5; turn++) await settled();
       assert.equal(runs().length, isCommitted ? 1 : 0);
       state.mayCommit = true;
-      // That holds even if the run has expired by then.
+      // The due time gets no second run, even if the first run has expired by then.
       if (isCommitted) {
         apply({ ...finish('run1') });
         apply({ type: 'runs-forget', endedBeforeMs: clock.nowMs(), keep: 0 });

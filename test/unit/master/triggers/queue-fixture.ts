@@ -50,11 +50,11 @@ export async function setUp(level = 3, settings: Partial<TriggerSettings> = {}) 
     disconnect: () => {},
     closed: AbortSignal.abort(),
     sessions: 0,
-    /** What checks and new sessions fail with. */
+    /** The error with which queue checks and new sessions fail. */
     fault: null as Error | null,
     blocked: null as string | null,
     hasKey: true,
-    /** Replaces the outcome of proposals. */
+    /** If set, every proposal returns this outcome. */
     proposal: null as Awaited<ReturnType<Propose>> | null,
     connections: [] as { credentials: () => Credentials; signal: AbortSignal }[],
   };
