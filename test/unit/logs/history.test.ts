@@ -72,7 +72,7 @@ async function setUp(t: TestContext) {
   return rig;
 }
 
-test('entries are selected by time, text and request, from memory and after a restart', async (t) => {
+test('the log history selects entries by time, text and request id, in memory and after a restart', async (t) => {
   const rig = await setUp(t);
   rig.state.ms -= 2 * HOUR_MS;
   const startMs = rig.state.ms;
@@ -92,7 +92,7 @@ test('entries are selected by time, text and request, from memory and after a re
   }
 });
 
-test('a cursor survives a torn write and a clock that steps back', async (t) => {
+test('a log cursor stays valid after an incomplete write and after the clock is set back', async (t) => {
   const rig = await setUp(t);
   rig.print(f, 'before');
   const { position = 0 } = await rig.read(f);
@@ -105,7 +105,7 @@ test('a cursor survives a torn write and a clock that steps back', async (t) => 
   assert.deepEqual(await rig.texts(f, { after: position }), ['after']);
 });
 
-test("a flood displaces its own oldest entries, within its tenant's limit", async (t) => {
+test("a function that floods the log displaces its own oldest entries, within its tenant's limit", async (t) => {
   const rig = await setUp(t);
   rig.print(g, 'kept');
   for (let index = 0; index < 300; index++) rig.print(f, `${index} `.padEnd(10_000, 'x'));
@@ -124,7 +124,7 @@ test("a flood displaces its own oldest entries, within its tenant's limit", asyn
   assert.deepEqual(await rig.reasons(f), [['unread', null]]);
 });
 
-test('old entries expire', async (t) => {
+test('old log entries expire', async (t) => {
   const rig = await setUp(t);
   rig.print(f, 'old');
   await rig.restart();
@@ -135,7 +135,7 @@ test('old entries expire', async (t) => {
 });
 
 for (const fault of ['reserve', 'failing writes'])
-  test(`with ${fault}, entries queue up, the rest is counted, and writing resumes`, async (t) => {
+  test(`the log writer queues entries, counts the overflow and resumes after a disk fault (${fault})`, async (t) => {
     const rig = await setUp(t);
     rig.retention.keepLogsBytes = 1024 ** 3;
     if (fault === 'reserve') rig.state.hasRoom = false;
@@ -154,7 +154,7 @@ for (const fault of ['reserve', 'failing writes'])
   });
 
 for (const when of ['up', 'down'])
-  test(`a namesake of a function that was deleted while the node was ${when} gets nothing`, async (t) => {
+  test(`a new function sees no logs of a same-named one deleted while the node was ${when}`, async (t) => {
     const rig = await setUp(t);
     const namesake = { ...f, id: 'later' };
     rig.print(f, 'secret');
@@ -174,7 +174,7 @@ for (const when of ['up', 'down'])
     assert.deepEqual(await readdir(rig.directory), []);
   });
 
-test('logs outlast their version, and the replay of the log after a restart', async (t) => {
+test('logs survive the deletion of their version, and the Raft log replay after a restart', async (t) => {
   const rig = await setUp(t);
   const next = { ...f, id: 'next' };
   rig.print(f, 'of version 1');
@@ -187,7 +187,7 @@ test('logs outlast their version, and the replay of the log after a restart', as
   assert.deepEqual(await rig.texts(next), ['of version 1']);
 });
 
-test('statistics add up across restarts, in the recent window and in a range', async (t) => {
+test('call statistics add up across restarts, both in the recent window and in a time range', async (t) => {
   const rig = await setUp(t);
   const nowMs = rig.state.ms;
   for (const [atMs, latencyMs] of [

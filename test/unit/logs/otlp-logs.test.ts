@@ -6,7 +6,7 @@ import { eventually } from '../../support/eventually.ts';
 import { startLogCollector } from '../../support/log-collector.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
-test('what overflows the queue or is refused by the collector is counted', async () => {
+test('the OTLP exporter counts records that overflow its queue or that the collector refuses', async () => {
   await using collector = await startLogCollector(400);
   const options = { endpoint: collector.url, resource: {} };
   await using logs = new OtlpLogs(options, { clock: systemClock, logger: silentLogger });

@@ -9,7 +9,7 @@ const entry = (sequence: number): LogEntry => ({
 });
 const member = (name: string) => ({ id: name, name });
 
-test('pages over nodes that stop at different points have every entry once, in order', () => {
+test('log pages contain every entry once and in order, even if nodes stop at different points', () => {
   const all = Array.from({ length: 7000 }, (_, index) => entry(index + 1));
   const nodes = [
     { name: 'a', limit: 2000, entries: all.filter(({ sequence }) => sequence % 3 !== 0) },
@@ -39,7 +39,7 @@ test('pages over nodes that stop at different points have every entry once, in o
   );
 });
 
-test("an older node's entries are filtered for it, and an unreachable node keeps its position", () => {
+test("merging logs filters an older node's entries, and keeps an unreachable node's cursor", () => {
   const parts = [{ member: member('old'), log: { entries: [entry(1), entry(2), entry(3)] } }];
   const { entries, cursor, gaps } = combineLogs(parts, { search: 'LINE 2' }, parseCursor('down-9'));
   assert.deepEqual([entries.map(({ text }) => text), cursor], [['line 2'], 'down-9.old-3']);
@@ -47,7 +47,7 @@ test("an older node's entries are filtered for it, and an unreachable node keeps
   assert.deepEqual(combineLogs(parts, {}, new Map()).gaps, []);
 });
 
-test('a time is an age, or a date that exists', () => {
+test('a log time range accepts ages and valid dates, and rejects anything else', () => {
   assert.deepEqual(rangeOf({ since: '30d', until: '2025-01-31 22:00+01:00' }, Date.UTC(2025, 1, 1)), {
     since: '2025-01-02T00:00:00.000Z',
     until: '2025-01-31T21:00:00.000Z',

@@ -57,7 +57,7 @@ test('an upload needs the feature level and a quorum, and concurrent uploads sha
   assert.deepEqual(await Promise.all([upload('small'), upload('small')]), ['ok', 'TOO_LARGE']);
 });
 
-test('an expired upload is retained for its run, and outputs and values survive a snapshot', async () => {
+test('an expired upload is retained for its run, and outputs and return values survive a snapshot', async () => {
   const { upload, files, stateStore, apply, clock } = setUp();
   const retained = (from: StateStore) =>
     [...from.blobs()]
@@ -85,7 +85,7 @@ test('an expired upload is retained for its run, and outputs and values survive 
   assert.deepEqual([retained(copy), copy.fingerprint()], ['234a', stateStore.fingerprint()]);
 });
 
-test('outputs are accepted only as declared and at a quorum; a lasting failure ends the run', async () => {
+test("a run's outputs must be declared and stored at a quorum, and a lasting failure ends the run", async () => {
   const { intake, cluster, clock } = setUp();
   const run = createRun(spec('r', { outputs: ['out'] }), assignment());
   const take = async (changes = {}) => {
@@ -103,7 +103,7 @@ test('outputs are accepted only as declared and at a quorum; a lasting failure e
   assert.equal(await take(), 'fail');
 });
 
-test('outputs wait for a bucket however long it is down', async () => {
+test("the transfer of a run's outputs is retried for as long as the bucket is down", async () => {
   const { intake, cluster, clock, apply } = setUp(4);
   const bucket = { url: 's3://files', endpoint: null, region: null, namespace: 'a' };
   assert.ok(apply({ type: 'blob-storage-set', storage: beginMigration(DEFAULT_STORAGE, bucket) }).ok);

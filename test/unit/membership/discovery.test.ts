@@ -46,7 +46,7 @@ describe('discovery', () => {
     ]);
   });
 
-  test('an invalid DNS target is rejected with the correct syntax', async () => {
+  test('an invalid DNS target is rejected with an error that shows the correct syntax', async () => {
     for (const text of ['dns:a b', 'dns:a:0', 'dns:a:70000', 'dns:_fsched._tcp.a:8300', 'dns:'])
       assert.match(await checkJoin(text).then((read) => (read.ok ? '' : read.error)), /^write /, text);
     // A host may itself be named "dns" or "mdns".
@@ -86,7 +86,7 @@ async function joining(answers: readonly [Partial<Candidate>, JoinFailure['code'
 }
 
 describe('joining through discovered candidates', () => {
-  test('all candidates are tried, even after this node itself or another cluster on the LAN', async () => {
+  test('a joining node tries every candidate, even after reaching itself or another cluster on the LAN', async () => {
     const stranger = { mayBeForeign: true };
     const { asked, goesOn } = await joining([
       [{}, 'SELF'],

@@ -31,7 +31,7 @@ function setUp({ own = null, ready = true }: { own?: string | null; ready?: bool
 const live = { key: joinKey(TOKEN), refusal: null };
 
 describe('join token lookup', () => {
-  test('accepts the tokens in the replicated state while they are valid', () => {
+  test('a node accepts the join tokens in the replicated state while they are valid', () => {
     const { authenticator, put, clock, apply } = setUp();
     put(TOKEN, { expiresAtMs: clock.nowMs() + 10 });
     assert.deepEqual(authenticator.known(ID, STRANGER), live);
@@ -48,7 +48,7 @@ describe('join token lookup', () => {
     assert.deepEqual(authenticator.known(one, STRANGER), { key: joinKey('a token for one'), refusal: null });
   });
 
-  test('rejects a token as soon as its revocation is applied', () => {
+  test('a node rejects a join token as soon as its revocation is applied', () => {
     const { authenticator, put, apply } = setUp();
     put(TOKEN);
     apply({ type: 'token-revoke', id: ID, atMs: 2 });
@@ -67,7 +67,7 @@ describe('join token lookup', () => {
     );
   });
 
-  test("accepts the node's own token only until the log contains tokens", () => {
+  test('a node accepts its own join token only until the log contains join tokens', () => {
     const { authenticator, put, stateStore } = setUp({ own: TOKEN });
     assert.equal(authenticator.credential?.bearer.id, ID);
     assert.deepEqual(authenticator.known(ID, STRANGER), live);
@@ -77,7 +77,7 @@ describe('join token lookup', () => {
     assert.equal(setUp({ own: null }).authenticator.credential, null);
   });
 
-  test('a node stops using its own token when it is revoked, but not when it expires', () => {
+  test('a node stops using its own token when the token is revoked, but not when the token expires', () => {
     const { authenticator, put, apply, clock } = setUp({ own: TOKEN });
     assert.equal(authenticator.credential?.bearer.id, ID, 'before it could be committed');
     put(TOKEN, { expiresAtMs: clock.nowMs() + 10 });

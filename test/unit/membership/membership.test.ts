@@ -185,7 +185,7 @@ describe('startup', () => {
     assert.equal(again.membership.clusterId, 'new-cluster');
   });
 
-  test('with --join it never founds one, and adopts the cluster that admits it', async () => {
+  test('with --join a node never founds a cluster, and adopts the cluster that admits it', async () => {
     const { membership, world } = setUp({ join: ['host:8300'], world: { joinAnswer: admitted('theirs') } });
     assert.ok((await membership.start()).ok);
     assert.equal(world.bootstraps, 0);
@@ -194,7 +194,7 @@ describe('startup', () => {
     assert.deepEqual(world.gate, { clusterId: 'theirs', members: [OTHER] });
   });
 
-  test('an admitted node that receives no log joins again and trusts the new responder', async () => {
+  test('an admitted node that receives no log joins again and trusts the member that responds', async () => {
     const { membership, world, clock, apply } = setUp({
       join: ['host:8300'],
       world: { joinAnswer: admitted('theirs') },
@@ -295,7 +295,7 @@ describe('startup', () => {
     assert.deepEqual(world.joins, []);
   });
 
-  test('a founder without tasks follows a later --join; one with tasks refuses to', async () => {
+  test('a founding node obeys a later --join only if it has no tasks', async () => {
     const identity = {
       clusterId: 'mine',
       founder: true,
@@ -352,7 +352,7 @@ describe('incoming join requests and invitations', () => {
     });
   });
 
-  test('a join is refused for another node, for a voter that lost its log, and without a master', async () => {
+  test('a join is refused if sent for another node, by a voter that lost its log, or without a master', async () => {
     const code = (answer: JoinResponse): string => (answer.type === 'refused' ? answer.code : answer.type);
     const { membership, world } = setUp({ world: inCluster });
     await membership.start();
@@ -364,7 +364,7 @@ describe('incoming join requests and invitations', () => {
     assert.equal(code(await setUp().membership.handleJoin(NEW, joinRequest(NEW), PROOF)), 'NO_CLUSTER');
   });
 
-  test('an unused founder accepts an invitation, and requests to join if no log follows', async () => {
+  test('an unused founding node accepts an invitation, and requests to join if it receives no log', async () => {
     const { membership, world, clock } = setUp({ world: inCluster });
     await membership.start();
     const answer = await membership.handleJoin(OTHER_ID, INVITATION, null);
@@ -458,7 +458,7 @@ describe('as a member', () => {
     );
   });
 
-  test('a vouched voter is admitted before its row arrives', async () => {
+  test("the mesh admits a voter that Raft vouches for before the voter's member row arrives", async () => {
     const { membership, world } = setUp({ world: joined });
     await membership.start();
     world.status = { ...world.status, vouched: [THIRD, 'garbage'] };
@@ -485,7 +485,7 @@ describe('as a member', () => {
     );
   });
 
-  test('a new address is announced to the master, an old one is not', async () => {
+  test('a node announces its address to the master only if the members table has a different one', async () => {
     const { membership, world, apply, clock } = setUp({ world: joined });
     await membership.start();
     apply({ type: 'member-put', member: member(SELF) });

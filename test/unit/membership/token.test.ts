@@ -14,7 +14,7 @@ async function inScratch(work: (file: string) => Promise<void>): Promise<void> {
   }
 }
 
-test('a founder generates a 256-bit token that only its owner can read, and reuses it', () =>
+test('a founding node generates a 256-bit token in a file that only its owner can read, and reuses it', () =>
   inScratch(async (file) => {
     const made = await loadToken(file, true);
     assert.ok(made.ok && made.value.length === 64);

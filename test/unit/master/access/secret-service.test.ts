@@ -110,7 +110,7 @@ async function setUp() {
 }
 
 describe('the first secret', () => {
-  test('the first secret creates a key that a majority stores before use, and workers never receive it', async () => {
+  test('the first secret creates a cluster key that a majority stores before use and no worker gets', async () => {
     await using cluster = await setUp();
     const { secretService, upload, holders, stateStore, opened, until, keySync } = cluster;
     assert.deepEqual(await secretService.seal(OWNER, []), succeed([]));
@@ -130,7 +130,7 @@ describe('the first secret', () => {
     assert.equal((await keySync('w').keep(new Uint8Array(32))).type, 'refused');
   });
 
-  test('sealing fails without a majority, and the retry reuses the same key', async () => {
+  test('sealing a secret fails without a majority, and the retry reuses the same key', async () => {
     await using cluster = await setUp();
     const { secretService, down, ids, stateStore, ring } = cluster;
     down.add(ids.b).add(ids.c);
@@ -171,7 +171,7 @@ describe('a member without the key', () => {
     await until('the health warning has cleared', () => keySync('c').healthWarning === null);
   });
 
-  test('a master without the key creates a new one, and reseals old secrets once it has the old key', async () => {
+  test('a master without the key creates a new key, and reseals old secrets once it gets the old key', async () => {
     await using cluster = await setUp();
     const { upload, ids, down, ring, keySync, masterOf, until, current, opened, apply, stateStore } = cluster;
     down.add(ids.c);
@@ -267,7 +267,7 @@ describe('when a member is removed', () => {
   });
 });
 
-test('a secret that was copied to another task fails to open, and the error names it', async () => {
+test('a secret that was copied to another task fails to open, and the error names the secret', async () => {
   await using cluster = await setUp();
   const { upload, secretService, stateStore } = cluster;
   await upload();

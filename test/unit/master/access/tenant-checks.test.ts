@@ -32,7 +32,7 @@ function setUp(level = 4) {
   return { stateStore, apply, lost, common, tenants: new TenantService({ ...common, scheduler }) };
 }
 
-test('a token and registry credentials need their tenant, which has a limit of registries', async () => {
+test('tokens and registry credentials need an existing tenant, and registries per tenant are limited', async () => {
   const { common, tenants } = setUp();
   await tenants.put('red', PLAIN);
   const tokens = new TokenService(common);
@@ -50,7 +50,7 @@ test('a token and registry credentials need their tenant, which has a limit of r
   );
 });
 
-test('the number of tenants is limited, and a retention needs its feature', async () => {
+test("the number of tenants is limited, and a tenant's retention setting needs its feature level", async () => {
   const { tenants, lost, common } = setUp(1);
   const retention = { retention: { maxRuns: 5 } as never };
   assert.equal(codeOf(await tenants.put('red', { ...PLAIN, ...retention })), 'CONFLICT');
@@ -84,7 +84,7 @@ async function withBelongings(tenant: string) {
   return { ...world, left };
 }
 
-test('what an interrupted deletion leaves is removed by its retry, or before the name is used again', async () => {
+test('leftovers of an interrupted tenant deletion are removed on retry, or before the name is reused', async () => {
   for (const next of ['delete', 'put']) {
     const { tenants, lost, left, stateStore } = await withBelongings('red');
     const proceed = async () =>

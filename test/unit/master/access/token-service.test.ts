@@ -67,7 +67,7 @@ test('rotation revokes a token and issues one with the same rights and a full li
   );
 });
 
-test('revoking a token is idempotent, and an unknown token is not found', async () => {
+test('revoking a token is idempotent, and revoking an unknown token fails as not found', async () => {
   const { service } = setUp();
   const { token } = unwrap(await service.create(API, 'root'));
   for (let time = 0; time < 2; time++) assert.equal(unwrap(await service.revoke(token.id)).state, 'revoked');
@@ -111,7 +111,7 @@ test('an access key is refused below its feature level', async () => {
   assert.deepEqual(stateStore.tokens.apiTokens(), []);
 });
 
-test('only a new key with the operate scope manages functions, and rotation does not promote an old one', async () => {
+test('only a new access key with operate scope manages functions, and a rotated old key does not', async () => {
   const { service, stateStore } = setUp();
   const raise = (level: number) => stateStore.applyDecoded({ type: 'feature-level', level, members: [] }, 0);
   const issue = async (scope: 'submit' | 'operate' | 'admin') =>

@@ -45,13 +45,13 @@ function copy(from: StateStore, to: StateStore): void {
   restoration.finish();
 }
 
-test('a founder proposes its own level without waiting for gossip', () => {
+test('a founding node proposes its own feature level without waiting for gossip', () => {
   const { raiser, stateStore } = setUp();
   raiser.start();
   assert.equal(stateStore.featureLevel, SUPPORTED_LEVEL);
 });
 
-test('the level rises only when every member has recently advertised it', async () => {
+test('the feature level rises only when every member has recently advertised it', async () => {
   const { raiser, stateStore, proposed, receive, pass } = setUp('a', 'b', 'c');
   raiser.start();
   receive('b', 2);
@@ -69,7 +69,7 @@ test('the level rises only when every member has recently advertised it', async 
   assert.deepEqual([stateStore.featureLevel, proposed.length], [2, 1]);
 });
 
-test('raising the feature level is stale if it overlooks a member or would lower the level', () => {
+test('a feature level change is rejected as stale if it omits a member or would lower the level', () => {
   const { stateStore, raise } = setUp('a', 'b');
   const before = stateStore.fingerprint();
   assert.deepEqual(raise(2, ['a']), { ok: false, code: 'STALE' });
@@ -79,7 +79,7 @@ test('raising the feature level is stale if it overlooks a member or would lower
   assert.deepEqual([raise(1).ok, stateStore.featureLevel], [false, 2]);
 });
 
-test('a snapshot holds the level only above level 1', () => {
+test('a snapshot records the feature level only if the level is above 1', () => {
   const { stateStore, raise } = setUp('a');
   assert.ok([...stateStore.snapshot()].flatMap(decodeRows).every(({ type }) => type !== 'feature-level'));
   raise(2);
@@ -90,7 +90,7 @@ test('a snapshot holds the level only above level 1', () => {
   assert.equal(restored.featureLevel, 1);
 });
 
-test('a rejection names the members to upgrade, and a committed level needs no gossip', () => {
+test('a refused feature names the members to upgrade, and a committed feature level needs no gossip', () => {
   const cluster = setUp('a', 'b', 'c');
   cluster.receive('a', 2);
   cluster.receive('b');
@@ -101,7 +101,7 @@ test('a rejection names the members to upgrade, and a committed level needs no g
   assert.ok(requireFeature('functions', cluster).ok);
 });
 
-test('the guard records the level, isolates outdated peers and stops an outdated node', () => {
+test('the level guard records the feature level, isolates outdated peers and stops an outdated node', () => {
   const { stateStore, statusCache, receive, raise } = setUp('a', 'b');
   const recorded: number[] = [];
   const errors: Error[] = [];

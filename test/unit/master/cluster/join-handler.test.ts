@@ -55,14 +55,14 @@ function setUp(token: Partial<Parameters<typeof joinTokenOf>[1]> = {}) {
   return { stateStore, apply, joinHandler, send, clock, propose };
 }
 
-test('a member can change its own name and addresses, and the founder can add itself', async () => {
+test('a member can change its own name and addresses, and the founding node can add itself', async () => {
   const { send, stateStore } = setUp();
   assert.equal(await send(FRIEND, { type: 'admit', member: row(FRIEND, { name: 'new' }) }), 'ok');
   assert.equal(stateStore.member(FRIEND)?.name, 'new');
   assert.equal(await send(MASTER, { type: 'admit', member: row(MASTER) }), 'ok');
 });
 
-test('a member can neither change the row of another nor admit a node without a token proof', async () => {
+test("a member can neither change another member's row nor admit a node without a token proof", async () => {
   const { send, stateStore } = setUp();
   const before = stateStore.fingerprint();
   for (const id of [FRIEND, MASTER, STRANGER]) {
@@ -235,7 +235,7 @@ test('a removed member cannot rejoin with an old proof or an old token', async (
   assert.equal(await send(FRIEND, joinRequest(FRIEND, row(STRANGER), next)), 'ok');
 });
 
-test('a rotation during a join invalidates the old token, and the new one works at once', async () => {
+test('a token rotation during a join invalidates the old token, and the new token works at once', async () => {
   const { send, apply } = setUp();
   const [begun, next] = [joinRequest(FRIEND, row(STRANGER)), 'the next join token'];
   apply({ type: 'join-token-put', token: joinTokenOf(next), replaces: tokenId(TOKEN) });
@@ -306,7 +306,7 @@ test('a full cluster refuses new members but accepts updates of existing ones', 
   assert.equal(await send(FRIEND, { type: 'admit', member: row(FRIEND, { name: 'new' }) }), 'ok');
 });
 
-test('the founding token is committed only to a log without join tokens, with its lifetime', async () => {
+test('the founding token is committed with its lifetime, and only if the log has no join tokens', async () => {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const ownToken = { id: tokenId(TOKEN), key: joinKey(TOKEN) };
@@ -327,7 +327,7 @@ test('the founding token is committed only to a log without join tokens, with it
   assert.equal(stateStore.tokens.join(ownToken.id)?.expiresAtMs, null);
 });
 
-test('removing the founder, or a member that predates tokens, revokes the founding token', async () => {
+test('removing the founding node, or a member that predates tokens, revokes the founding token', async () => {
   const { apply, send, stateStore } = setUp();
   assert.equal(stateStore.member(FRIEND)?.joinedBy, null);
   apply({ type: 'member-remove', id: FRIEND, atMs: 9 });
@@ -335,7 +335,7 @@ test('removing the founder, or a member that predates tokens, revokes the foundi
   assert.equal(await send(LIAR, joinRequest(LIAR, row(STRANGER))), 'REVOKED');
 });
 
-test('a node below the feature level is refused, even if the raise overtakes its admission', async () => {
+test('a node below the feature level is refused, even if the level rises during its admission', async () => {
   const { stateStore, apply, send, joinHandler, clock } = setUp();
   const request = joinRequest(FRIEND, row(STRANGER));
   const propose = async (command: Command) => {

@@ -71,7 +71,7 @@ test('an alias change keeps the fields that it omits, and always creates a new r
   );
 });
 
-test('of concurrent alias changes with the same revision only one succeeds, while unconditional ones all apply', async () => {
+test('only one concurrent alias change per revision succeeds, but unconditional changes all apply', async () => {
   const { stateStore, put, service } = setUp();
   const race = (ifRevision: string | null) =>
     Promise.all([1, 2].map((version) => put({ version, ifRevision })));
@@ -112,7 +112,7 @@ test('invalid aliases are refused and store nothing', async () => {
   assert.equal(await setUp(3).put({ version: 1 }), 'CONFLICT');
 });
 
-test('the state machine checks the level, the versions and the number of aliases itself', () => {
+test("the state machine itself checks an alias's feature level, its versions and the alias limit", () => {
   const { apply } = setUp();
   const put = (alias = aliasOf('f', 'f1'), to = apply) => {
     const result = to({ type: 'alias-put', alias, replaces: null });
@@ -126,7 +126,7 @@ test('the state machine checks the level, the versions and the number of aliases
   assert.equal(put(), 'FULL');
 });
 
-test('not even force deletes a version that an alias needs, and no run is cancelled for it', async () => {
+test('a forced deletion refuses a version that an alias points to, and cancels none of its runs', async () => {
   const { apply, put, remove, stateStore } = setUp();
   await put({ version: 1, canary: { version: 2, weight: 0 } });
   apply({ type: 'run-create', spec: spec('r', { taskId: 'f1' }), assignment: null });
@@ -164,7 +164,7 @@ test('aliases survive a snapshot, and keep their tenant from being deleted', asy
   assert.deepEqual(apply({ type: 'tenant-delete', name: 'acme' }), { ok: false, code: 'IN_USE' });
 });
 
-test('versions are loaded before they get calls, but a slow one delays the move by at most 5 s', async () => {
+test('an alias move preloads its versions, but waits at most 5 s for a slow version', async () => {
   const { stateStore, put, create, loads, clock } = setUp();
   create('slow');
   await put({ version: 1 });
@@ -178,7 +178,7 @@ test('versions are loaded before they get calls, but a slow one delays the move 
   assert.deepEqual(loads, ['f1 -', 'f2 -', 'slow f1']);
 });
 
-test('an alias gets no host name that a route set, a configured URL or another alias has', async () => {
+test('an alias cannot take the host name of a route set, a configured URL or another alias', async () => {
   const { apply, create, put } = setUp();
   create('other', { name: 'f--a' });
   apply({ type: 'routes-put', routeSet: aRouteSet({ name: 'f--routes' }) });

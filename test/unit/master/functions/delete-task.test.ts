@@ -36,7 +36,7 @@ function setUp(runs: number) {
   return { stateStore, apply, start, state, remove };
 }
 
-test('a task without runs is deleted, and a second deletion is not found', async () => {
+test('a task without runs is deleted, and a second deletion fails as not found', async () => {
   const { remove, stateStore } = setUp(0);
   assert.equal(await remove(false), 0);
   assert.equal(stateStore.task(TASK.id), undefined);

@@ -16,7 +16,7 @@ test('dependencies are installed once per tenant, lock and platform', async (t) 
   assert.deepEqual(stateStore.files.all(), []);
 });
 
-test('the previous version stays live during a build and after its failure', async (t) => {
+test('the previous version stays live during a build and after the build fails', async (t) => {
   const { deploy, build, stateStore } = setUp(t);
   await deploy('');
   const [live, before] = [stateStore.taskNamed('f'), stateStore.tasks()];
@@ -36,7 +36,7 @@ test('warnings about a dependency declaration come with every deployment, even w
   for (const { warnings } of answers) assert.match(warnings.join(), /poetry\.lock/);
 });
 
-test('formats that older nodes ignore need feature level 4', async (t) => {
+test('dependency formats that older nodes ignore need feature level 4', async (t) => {
   const { complete, apply } = setUp(t);
   const files = { Pipfile: 'packages.numpy = "*"' };
   assert.deepEqual(await complete('', { files }), ['CONFLICT']);
@@ -44,7 +44,7 @@ test('formats that older nodes ignore need feature level 4', async (t) => {
   assert.deepEqual(await complete('', { files }), ['1 installed', 'resolve', 'install']);
 });
 
-test('a function that only lacks the AWS SDK is deployed with a warning if it cannot be provided', async (t) => {
+test('a function whose only dependency is the AWS SDK deploys with a warning if the SDK build fails', async (t) => {
   const { deploy, build, apply, answers } = setUp(t);
   const files = { 'lib.py': 'import boto3' };
   assert.equal(await deploy('', { files }), '1 none');
@@ -72,7 +72,7 @@ test('a new master discards the staged tasks of the old one', async (t) => {
   assert.deepEqual(stateStore.tasks(), [TASK]);
 });
 
-test('a new platform gets its own environment from the same lock, and runs wait only if they must', async (t) => {
+test('a new platform gets an environment from the same lock, and runs wait only if no node has one', async (t) => {
   const { complete, build, stateStore, clock, platforms, functions } = setUp(t);
   functions.start();
   await complete('numpy');

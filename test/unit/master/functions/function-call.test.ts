@@ -45,7 +45,7 @@ test("a handler's event may have an input_size of its own", () => {
   assert.equal(call(sized, { parameters: '{"n":1,"input_size":224}' }).inputSize, 1);
 });
 
-test('a size without a source is marked as a guess and keeps its released value', () => {
+test('an input size without a source is marked as a guess, and has the same value as in earlier releases', () => {
   const guessed = call({}, { parameters: '{"size":100000}' });
   assert.deepEqual([guessed.inputSize, guessed.sizeGuess], [15, { field: 'size' }]);
   assert.deepEqual(call({}, { parameters: '{"seed":99999,"rows":5}' }).sizeGuess, { field: 'rows' });
@@ -55,7 +55,7 @@ test('a size without a source is marked as a guess and keeps its released value'
   assert.equal(call({}, { parameters: '{"input_size":7}' }).sizeGuess, undefined);
 });
 
-test('an empty event has size 0 only while the handler has no other sizes', () => {
+test('an empty event has size 0 only while the handler has no profiles at other sizes', () => {
   const state = stateWithTask();
   assert.equal(call(HANDLER, { parameters: '{}' }, state).sizeGuess, undefined);
   state.apply({ type: 'profile-put', profile: profileOf({ taskId: TASK.id, inputSize: 1000 }) });
@@ -73,7 +73,7 @@ test('with an unsized profile no size is guessed, and the event stays as it is',
   assert.equal(call(HANDLER, { parameters: '{"input_size":7}' }, state).inputSize, 7);
 });
 
-test('an unsized profile predicts every call, until a stated size has profiles of its own', () => {
+test('an unsized profile predicts every call, except calls with a size once sized profiles exist', () => {
   const [unsized, sized] = [{ inputSize: 0, unsized: true } as const, { inputSize: 1000 }];
   const sizes = (...profiles: (typeof sized)[]) => [null, 0, 7].map((size) => predictedSize(profiles, size));
   assert.deepEqual(sizes(), [null, 0, 7]);
@@ -84,7 +84,7 @@ test('an unsized profile predicts every call, until a stated size has profiles o
   assert.deepEqual(profilesFor([unsized, sized], 7).profiles, [sized]);
 });
 
-test('times at a guessed size are no evidence for the model, but remain for speculative execution', () => {
+test('run times at a guessed size are hidden from the model, but are used for speculative execution', () => {
   const { stateStore, apply } = stateWithTask();
   for (const each of [spec('real'), spec('guessed', { sizeGuess: { field: null } })]) {
     apply({ type: 'run-create', spec: each, assignment: assignment() });

@@ -11,7 +11,7 @@ async function inspect(files: Record<string, string | Buffer>, overrides = {}) {
   return outcome.value;
 }
 
-test('fsched.json is read as editors save it, and the request overrides it', async () => {
+test('fsched.json is accepted in the forms that editors save, and the request overrides its settings', async () => {
   const config = '\ufeff{"name": "größe",\r\n"size_from": "a", "environment": {"A": "1", "B": "1"}}\r\n';
   for (const saved of [config, Buffer.from(config, 'utf16le')]) {
     const { fields } = await inspect(
@@ -26,7 +26,7 @@ test('fsched.json is read as editors save it, and the request overrides it', asy
   }
 });
 
-test('an error in fsched.json names its cause', async () => {
+test('an error message about fsched.json names the cause', async () => {
   for (const [saved, cause] of [
     ['{"sizeFrom": "a"}', /sizeFrom.*size_from/],
     ['{"time_limit_seconds": "5m"}', /time_limit_seconds/],
@@ -73,7 +73,7 @@ test("a #! line selects the interpreter, unless dependencies are built for the n
   }
 });
 
-test('dependencies are found in an archive of an enclosing folder', async () => {
+test('dependencies are found when the archive wraps the code in a top-level folder', async () => {
   const { declared } = await inspect({ 'f/app.py': APP['app.py'], 'f/requirements.txt': 'numpy' });
   assert.equal(declared?.source, 'f/requirements.txt');
 });

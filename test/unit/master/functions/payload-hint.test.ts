@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { payloadWarnings } from '../../../../node/master/functions/payload-hint.ts';
 
-test('a URL gets a warning if its handler reads only format 1.0 and no format was chosen', async () => {
+test('a function URL gets a warning if its handler reads only payload format 1.0 and no format is set', async () => {
   const url = { url: 'public' } as const;
   for (const [settings, source, count] of [
     [url, 'return event["httpMethod"]', 1],

@@ -59,7 +59,7 @@ describe('the versions that a function accepts', () => {
       );
   });
 
-  test('version requirements apply to plain programs and to Node', async () => {
+  test('interpreter version requirements apply to plain programs and to Node', async () => {
     assert.equal(
       await versionsOf({ 'run.py': 'print(1)', '.python-version': '3.12' }, { entry: 'run.py' }),
       '==3.12.*',

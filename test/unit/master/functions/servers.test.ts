@@ -23,7 +23,7 @@ async function inspect(files: Record<string, string>, config: FunctionConfig) {
   return outcome.value;
 }
 
-test('the command selects the dependencies of a server', async () => {
+test("a web server's command decides which runtime's dependencies are installed", async () => {
   const files = { ...BOTH, 'pkg/main.py': '', 'server.js': '', api: '\x7fELF\x02' };
   for (const [config, runtime] of [
     [{ serve: 'uvicorn pkg.main:app --port $PORT' }, 'python'],
@@ -36,12 +36,12 @@ test('the command selects the dependencies of a server', async () => {
     assert.equal((await inspect(files, config)).declared?.runtime, runtime, config.serve);
 });
 
-test('a server without dependencies still gets its interpreter', async () => {
+test('a web server without dependencies still gets its interpreter', async () => {
   const { handler } = await inspect({ 'index.html': '' }, { serve: 'python -m http.server $PORT' });
   assert.deepEqual(requirementOf({ handler, dependencies: null }), { runtime: 'python', versions: '' });
 });
 
-test('settings that do not fit a server are refused, unless a flag replaces those of fsched.json', async () => {
+test('settings that do not suit a web server are refused, unless a flag overrides them in fsched.json', async () => {
   const app = { 'app.py': 'def handler(event): pass' };
   await assert.rejects(inspect(app, { serve: 'x', handler: 'app.handler' }), /"handler"/);
   await assert.rejects(inspect(app, { port: 3000 }), /--serve/);
@@ -58,7 +58,7 @@ test('settings that do not fit a server are refused, unless a flag replaces thos
   assert.equal(await runtimeWith({ serve: 'x', port: 3000 }, { handler: 'app.handler' }), 'python');
 });
 
-test('the default concurrency follows the kind of function through updates, and an explicit one stays', async () => {
+test('updating the kind of a function changes its default concurrency, but not an explicit one', async () => {
   const after = async (config: FunctionConfig, changes: SettingsPatch) => {
     const { fields, handler } = await inspect({ 'app.py': 'def handler(event): pass' }, config);
     const task = { ...fields, deployment: { handler, dependencies: null } } as Task;
@@ -75,7 +75,7 @@ test('the default concurrency follows the kind of function through updates, and 
   assert.deepEqual(await after({ min_instances: 1 }, { serve: 'x' }), ['x', undefined, 80]);
 });
 
-test('a server is measured, and never simulated', () => {
+test('a web server is profiled with resctrl or wallclock, and is never simulated', () => {
   const domains = [{ node: 'a', ways: 8, freeWays: 8, cpus: 1, freeCpus: 1 } as DomainOffer];
   const choose = (wanted: 'auto' | 'cachegrind', ...available: string[]) => {
     const choice = chooseHardwareProfiler('a server', wanted, domains, () => available);

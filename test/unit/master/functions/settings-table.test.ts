@@ -9,7 +9,7 @@ import {
 } from '../../../../protocols/schema/function-config.ts';
 import { FunctionSettings } from '../../../../protocols/schema/function-settings.ts';
 
-test('settings are stored in their released form, and read back as they were written', () => {
+test('function settings are stored in the released format, and read back as they were written', () => {
   const config = {
     size_from: 'n',
     time_limit_seconds: 2.007,
@@ -40,7 +40,7 @@ test('settings are stored in their released form, and read back as they were wri
   assert.deepEqual(configOf(parts), config);
 });
 
-test('each setting requires its feature', () => {
+test('each function setting requires the feature level that introduced it', () => {
   assert.deepEqual(featuresOf({}), ['functions']);
   assert.deepEqual(featuresOf(toSettings({ concurrency: 2, url: 'public', max_slowdown: 1.1 })), [
     'functions',

@@ -47,7 +47,7 @@ test('a version that fails to load goes live only if it replaces no working vers
   }
 });
 
-test('verification is skipped on request, and with a warning until all members are upgraded', async (t) => {
+test('verification is skipped on request, or with a warning while some members are not upgraded', async (t) => {
   const { deploy, answers, apply } = setUp(t);
   const config = { environment: { LOAD: 'failed' } };
   await deploy('', { config });
@@ -101,7 +101,7 @@ test('an update can change a handler into a plain program and back', async (t) =
   assert.deepEqual([live().deployment?.handler?.file, live().settings], ['app.py', {}]);
 });
 
-test('concurrent updates and a deploy lose nothing', async (t) => {
+test('concurrent updates all apply, and an update that a deployment overtakes fails as a conflict', async (t) => {
   const { deploy, update, live, functions, requestOf } = atLevel4(t);
   await deploy('');
   const names = [...'ABCDEFGH'];
@@ -115,7 +115,7 @@ test('concurrent updates and a deploy lose nothing', async (t) => {
   assert.equal(committed.ok || committed.error.code, 'CONFLICT');
 });
 
-test('an update keeps, replaces and removes secrets individually, and keeping one needs permission', async (t) => {
+test('an update keeps, replaces or removes each secret, and keeping a secret needs permission', async (t) => {
   const { deploy, update, live, functions } = atLevel4(t);
   const [p, q] = [secretVariable('P', 'one'), secretVariable('Q', '')];
   const file = { name: 'key', value: Uint8Array.of(1) };

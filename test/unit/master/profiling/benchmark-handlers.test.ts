@@ -41,12 +41,12 @@ test('a handler is simulated and calibrated on warm calls, with the real way siz
   );
 });
 
-test('a simulation that included start-up has a note and is calibrated with start-up', async () => {
+test('a simulation that included start-up gets a note, and its calibration includes start-up too', async () => {
   const { profile, warm } = await benchmarkHandler(3);
   assert.deepEqual([profile.note !== null, warm], [true, [true, false, false]]);
 });
 
-test('below feature level 3 no new field reaches the log', async () => {
+test('below feature level 3, a handler benchmark writes none of the newer fields to the log', async () => {
   const { profile, measures } = await benchmarkHandler(2);
   assert.deepEqual(measures[0], { profiler: 'cachegrind', ways: 20, wayBytes: MIB, wantsCurve: true });
   assert.equal(profile.hierarchy, undefined);
@@ -62,7 +62,7 @@ async function fromEvent(bench: Bench, parameters: string) {
     .map((each) => [each.profiler, each.inputSize, each.unsized]);
 }
 
-test('an event alone gives an unsized profile and its calibration, and no half size', async () => {
+test('a benchmark with only an event stores a calibrated unsized profile, and skips the half size', async () => {
   for (const event of ['{"rows":1000}', '{}', '[1]'])
     assert.deepEqual(await fromEvent(withHandler(4), event), [
       ['cachegrind', 0, true],
@@ -71,7 +71,7 @@ test('an event alone gives an unsized profile and its calibration, and no half s
   assert.deepEqual((await fromEvent(withHandler(4), '{"input_size":8}'))[0], ['cachegrind', 8, undefined]);
 });
 
-test('a size is still required of a plain program, of a handler with a size source, and below level 4', async () => {
+test('a benchmark needs a size for a plain program, for a handler with a size source, and below level 4', async () => {
   const plain = withHandler(4, { deployment: { handler: null, dependencies: null } });
   assert.equal(await fromEvent(plain, '{"rows":1}'), 'BAD_REQUEST');
   assert.equal(await fromEvent(withHandler(4, { settings: { sizeFrom: 'n' } }), '{"rows":1}'), 'BAD_REQUEST');

@@ -95,7 +95,7 @@ describe('half the input size', () => {
     assert.deepEqual(half, { ...answer.value, inputSize: 350 });
   });
 
-  test('half the size is skipped with a limit of one execution, or if the curve took several', async () => {
+  test('the half-size run is skipped if executions are limited to one, or the curve needed several', async () => {
     const one = setUp();
     assert.ok((await one.benchmark({ executions: 1 })).ok);
     assert.deepEqual(one.sizes, [5, 5]);
@@ -107,7 +107,7 @@ describe('half the input size', () => {
     assert.deepEqual(new Set(several.sizes), new Set([5]));
   });
 
-  test('half the size is skipped if the command also contains the size', async () => {
+  test('the half-size run is skipped if the command also contains the size', async () => {
     for (const [command, isHalved] of [
       ['./task --size=700', false],
       ['./task 700', false],
@@ -119,7 +119,7 @@ describe('half the input size', () => {
     }
   });
 
-  test('half the size is skipped if it has a profile from an equal or better profiler', async () => {
+  test('the half-size run is skipped if that size has a profile from an equal or better profiler', async () => {
     for (const [profiler, isHalved] of [
       ['resctrl', false],
       ['cachegrind', false],
@@ -147,7 +147,7 @@ describe('half the input size', () => {
     }
   });
 
-  test('a failure at half the size becomes a note in the requested profile', async () => {
+  test('a failed half-size run becomes a note in the requested profile', async () => {
     const bench = setUp();
     bench.execute = (measure, inputSize) =>
       inputSize === 350 ? { state: 'failed', error: 'an even number is needed' } : withCurve(measure);

@@ -61,7 +61,7 @@ describe('a benchmark', () => {
     assert.deepEqual(bench.state.stateStore.profiles(TASK.id), [answer.value]);
   });
 
-  test('a benchmark needs one execution if that yields the whole curve', async () => {
+  test('a benchmark executes the task only once if one execution yields the whole curve', async () => {
     const bench = new Bench({ a: CACHEGRIND });
     bench.execute = withCurve;
     for (const inputSize of [1, 0]) {
@@ -141,7 +141,7 @@ describe('the auto profiler', () => {
     assert.equal(answer.value.ways, 16);
   };
 
-  test('auto picks the best profiler, and then the least busy domain that has it', async () => {
+  test('the auto profiler picks the best profiler, and then the least busy domain that has it', async () => {
     const bench = new Bench({ a: ['wallclock'], b: CACHEGRIND });
     const busy = { ...DOMAIN, node: 'b', domain: 1, freeWays: 3 };
     bench.domains = [DOMAIN, busy, { ...DOMAIN, node: 'b', domain: 2, freeWays: 9 }];
@@ -158,7 +158,7 @@ describe('the auto profiler', () => {
     assert.equal(bench.plans[0]?.pinnedTo?.node, 'a');
   });
 
-  test('auto times a JIT runtime instead of simulating it, and notes why', async () => {
+  test('the auto profiler only times a JIT runtime instead of simulating it, and notes why', async () => {
     for (const command of ['node', '/usr/bin/node --test', 'env java -jar', 'pypy3.10'])
       await wallclock(new Bench(), { command }, /compiles while it runs/);
     for (const command of ['python3', './node-like', 'sh -c node']) {
@@ -169,14 +169,14 @@ describe('the auto profiler', () => {
     assert.ok(named.ok && named.value.profiler === 'cachegrind');
   });
 
-  test('auto times a program that valgrind cannot run, and notes why', async () => {
+  test('the auto profiler only times a program that valgrind cannot run, and notes why', async () => {
     const bench = new Bench();
     bench.execute = (measure) =>
       measure?.profiler === 'cachegrind' ? { state: 'failed', error: 'Illegal instruction.' } : {};
     await wallclock(bench, {}, /cachegrind.*Illegal instruction/);
   });
 
-  test('auto accepts resctrl results only if the partition was enforced, and otherwise falls back', async () => {
+  test('the auto profiler falls back from resctrl if the partition was not enforced', async () => {
     const profilers = { a: ['resctrl', ...CACHEGRIND] };
     const held = new Bench(profilers);
     held.execute = () => ({ enforcement: 'enforced' });
@@ -194,7 +194,7 @@ describe('the auto profiler', () => {
     assert.match(message(named), /resctrl did not enforce the partition/);
   });
 
-  test('auto times a program that would take too long to simulate, and notes why', async () => {
+  test('the auto profiler only times a program that would take too long to simulate, and notes why', async () => {
     const bench = new Bench();
     bench.execute = () => ({ seconds: 7 });
     await wallclock(bench, {}, /\b7\.0 s\b/);
@@ -235,7 +235,7 @@ describe('a failed benchmark', () => {
     }
   });
 
-  test('a client that disconnects cancels the current benchmark run, and no other starts', async () => {
+  test('a client that disconnects cancels the current benchmark run, and no further run starts', async () => {
     const bench = new Bench();
     const client = new AbortController();
     bench.execute = (measure) => {

@@ -39,7 +39,7 @@ function advice(
   });
 }
 
-test('a steep curve is answered with a command and the ways that its limit needs', () => {
+test('the recommendation for a steep curve gives a command and the ways that the slowdown limit needs', () => {
   const { verdict, command, ways, maxSlowdown } = advice(STEEP);
   assert.deepEqual(
     [verdict, command, ways, maxSlowdown],
@@ -51,19 +51,19 @@ test('a steep curve is answered with a command and the ways that its limit needs
   );
 });
 
-test("the function's own limit is used, and not recommended again", () => {
+test("the recommendation uses the function's own slowdown limit, and does not suggest setting it again", () => {
   const { command, ways, maxSlowdown } = advice(STEEP, { task: { ...TASK, settings: { maxSlowdown: 1.4 } } });
   assert.deepEqual([command, ways, maxSlowdown], [null, 2, 1.4]);
 });
 
-test('a limit that the system reserve makes impossible is replaced by one that can be kept', () => {
+test('the recommendation raises a slowdown limit that the system reserve makes impossible to meet', () => {
   const slowdown = [2.2, 1.8, 1.4, 1];
   const { maxSlowdown } = advice(slowdown, { reservedWays: 1 });
   assert.ok(maxSlowdown !== null && maxSlowdown > 1.05);
   assert.equal(advice(slowdown, { reservedWays: 1, maxSlowdown }).maxSlowdown, maxSlowdown);
 });
 
-test('cache does not matter only for a flat curve of warm calls', () => {
+test('the verdict is cache-does-not-matter for a flat curve, provided that a handler was measured warm', () => {
   const { verdict, command, ways } = advice(FLAT);
   assert.deepEqual([verdict, command, ways], ['cache-does-not-matter', null, null]);
   const profiles = [profileOf({ taskId: 't', profiler: 'cachegrind', inputSize: 5 })];
@@ -71,7 +71,7 @@ test('cache does not matter only for a flat curve of warm calls', () => {
   assert.equal(advice(FLAT, { profiles, task: { name: 'plain' } }).verdict, 'cache-does-not-matter');
 });
 
-test('run times alone cannot tell, nor can an uncalibrated curve near the limit', () => {
+test('the verdict is cannot-tell for wallclock times alone, and for an uncalibrated curve near the limit', () => {
   assert.equal(advice([], { profiler: 'wallclock' }).verdict, 'cannot-tell');
   assert.equal(
     advice([1.04, 1, 1, 1], { calibration: { price: 1, aim: 0.5, runs: 0 } }).verdict,
@@ -80,7 +80,7 @@ test('run times alone cannot tell, nor can an uncalibrated curve near the limit'
   assert.equal(advice([1.04, 1, 1, 1], { profiler: 'resctrl' }).verdict, 'cache-does-not-matter');
 });
 
-test('a simulated curve and a cluster without resctrl are disclosed', () => {
+test('the recommendation says when the curve is simulated and when the cluster lacks resctrl', () => {
   const facts = (changes: Case) => {
     const { simulated, enforced, notes, message } = advice(STEEP, changes);
     return [simulated, notes.join().includes('valgrind'), enforced, message.includes('resctrl')];

@@ -25,7 +25,7 @@ function errorOf(level: number, hasFailed: boolean): string {
   return stateStore.run('r')?.error ?? '';
 }
 
-test('a retry that misses the start deadline reports the attempt that ran', () => {
+test('the error of a retry that misses its start deadline describes the earlier attempt', () => {
   assert.match(errorOf(3, true), /^attempt 1 .*75.*ValueError: no.*attempt 2.*logs r --attempt 1/);
   assert.match(errorOf(1, true), /attempt 2.*attempt 1 .*75$/);
   assert.doesNotMatch(errorOf(3, false), /attempt/);

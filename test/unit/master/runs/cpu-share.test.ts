@@ -10,7 +10,7 @@ import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
 
 const sized = (id: string, cpus: number) => withCpuShare(spec(id, { ways: 8, needs: { cpus } }), TASK, null);
 
-test('fractions fill the CPUs exactly, and a finished run frees only its fraction', async () => {
+test('runs with fractional CPUs fill the CPUs exactly, and a finished run frees only its fraction', async () => {
   const { scheduler, stateStore, apply, clock } = setUp({ nodes: [notice(NODE_A, 16, 2)] });
   await scheduler.admit(sized('large', 1.3));
   for (let n = 0; n < 9; n++) await scheduler.admit(sized(`r${n}`, 0.1));
@@ -20,7 +20,7 @@ test('fractions fill the CPUs exactly, and a finished run frees only its fractio
   assert.deepEqual([stateStore.placedCount, stateStore.queueLength], [8, 1]);
 });
 
-test('a whole CPU is not granted from a remainder, but a fraction is', async () => {
+test('a partly used CPU can take a fractional run, but not a run that needs a whole CPU', async () => {
   const { scheduler, stateStore, clock } = setUp({ nodes: [notice(NODE_A, 16, 1)] });
   for (const run of [sized('a', 0.5), spec('b', { createdAtMs: clock.nowMs() }), sized('c', 0.5)])
     await scheduler.admit(run);

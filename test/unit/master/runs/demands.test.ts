@@ -11,7 +11,7 @@ const instance = (id: string, changes: Partial<Demand> = {}): Demand => ({
   ...changes,
 });
 
-test('only a reservation holds ways, and releasing it starts a waiting run', async () => {
+test('a demand holds ways only once it is reserved, and releasing the reservation starts a waiting run', async () => {
   const { scheduler, stateStore, clock } = setUp();
   const placement = scheduler.demands.place(instance('i1')) ?? assert.fail();
   assert.deepEqual([placement, scheduler.freeWays()], [{ node: NODE_A, domain: 0, ways: 10 }, 16]);
@@ -24,7 +24,7 @@ test('only a reservation holds ways, and releasing it starts a waiting run', asy
   assert.equal(stateStore.run('r1')?.state, 'assigned');
 });
 
-test('a committed demand leaves counting its ways to the state store, and still counts for its tenant and the plugins', () => {
+test('a committed demand still counts for its tenant and the plugins, but the state store counts its ways', () => {
   const { scheduler, apply } = setUp();
   const { demands } = scheduler;
   apply({
@@ -43,7 +43,7 @@ test('a committed demand leaves counting its ways to the state store, and still 
   assert.deepEqual(fits(), [true, true]);
 });
 
-test('waiting runs come before a demand', async () => {
+test('waiting runs are placed before a demand', async () => {
   const { scheduler, stateStore, apply } = setUp();
   for (const id of ['r1', 'r2']) await scheduler.admit(spec(id, { ways: 10 }));
   apply(finish('r1'));
@@ -54,7 +54,7 @@ test('waiting runs come before a demand', async () => {
   );
 });
 
-test('feasibility and moves ignore capacity but not labels or size', async () => {
+test('the checks for feasibility and for moving a run respect labels and size, but ignore free capacity', async () => {
   const { scheduler, stateStore } = setUp({
     nodes: [notice(NODE_A), { ...notice(NODE_B), labels: ['gpu'] }],
   });

@@ -6,7 +6,7 @@ import { spec, stateWithTask } from '../../state/fixtures.ts';
 
 const DEFAULT = { namespace: null, owns: (tenant: string) => tenant === 'default' };
 
-test('keys keep the format of stored runs', () => {
+test('idempotency keys keep the format that stored runs already use', () => {
   const { stateStore } = stateWithTask();
   assert.equal(storedKey(stateStore, 'k', DEFAULT), 'k');
   assert.equal(
@@ -15,7 +15,7 @@ test('keys keep the format of stored runs', () => {
   );
 });
 
-test("a key held by another tenant's run gets a fallback that outlives that run", () => {
+test("an idempotency key that another tenant's run holds gets a fallback key, which outlives that run", () => {
   const { stateStore, apply } = stateWithTask();
   apply({
     type: 'run-create',

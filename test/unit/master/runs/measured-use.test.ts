@@ -36,7 +36,7 @@ function cluster(nodes = [node()], level = SUPPORTED_LEVEL) {
   return { ...world, submit, report, placed };
 }
 
-test('the first measurement starts the queued runs of a burst, down to the floor per run', async () => {
+test("a handler's first CPU measurement starts its queued runs, each with at least the minimum CPU", async () => {
   const { submit, report, placed } = cluster();
   await submit(110);
   assert.equal(placed().length, 2);
@@ -52,7 +52,7 @@ test('the first measurement starts the queued runs of a burst, down to the floor
   );
 });
 
-test('a backlog grows no faster than its node finds new processes worth starting', async () => {
+test("the minimum CPU per run that a node reports limits how many of a handler's runs are placed", async () => {
   const { submit, report, placed } = cluster();
   await submit(100);
   await report({ minRunCpus: 0.25 });
@@ -61,7 +61,7 @@ test('a backlog grows no faster than its node finds new processes worth starting
   assert.equal(placed().length, 20);
 });
 
-test('runs in progress count a whole CPU again once their handler computes', async () => {
+test('runs in progress reserve a whole CPU again once their handler is measured as CPU-bound', async () => {
   const { submit, report, placed, apply, clock, scheduler } = cluster();
   await report({ cpuShare: 0.25 });
   await submit(3);
@@ -78,7 +78,7 @@ test('runs in progress count a whole CPU again once their handler computes', asy
   assert.equal(scheduler.domains()[0]?.freeCpus, 2);
 });
 
-test('the largest share of any node counts, until it expires', async () => {
+test('placement uses the largest CPU share that any node measured, until that measurement expires', async () => {
   const { submit, report, placed, clock } = cluster([node(), node(NODE_B)]);
   await report({ cpuShare: 0.4 }, NODE_B);
   await report({ cpuShare: 0.1 });
@@ -91,7 +91,7 @@ test('the largest share of any node counts, until it expires', async () => {
   );
 });
 
-test('plain programs, explicit CPUs, files, guarantees and older clusters keep their reservation', async () => {
+test('measured CPU is ignored for plain programs, explicit CPUs, files, guarantees and older clusters', async () => {
   const cases = [
     { taskId: TASK.id },
     { needs: { cpus: 1 } },
@@ -106,7 +106,7 @@ test('plain programs, explicit CPUs, files, guarantees and older clusters keep t
   }
 });
 
-test('measured memory limits the runs, but never to fewer than the CPUs or at the cost of other runs', async () => {
+test("measured memory limits a handler's runs, but allows one per CPU and does not block other tasks", async () => {
   const { submit, report, placed, stateStore } = cluster();
   await report({ memoryBytes: 500 * MIB });
   await submit(20);
@@ -120,7 +120,7 @@ test('measured memory limits the runs, but never to fewer than the CPUs or at th
   assert.equal(full.placed().length, 2);
 });
 
-test('a short handler leaves its lanes once it is measured to wait', async () => {
+test('a short handler is no longer pipelined once measurements show that it mostly waits', async () => {
   const { submit, report, placed, apply } = cluster();
   await submit(1);
   apply(finish('r1', 1, 1, { executionTimeNs: 20e6 }));
@@ -136,7 +136,7 @@ test('a short handler leaves its lanes once it is measured to wait', async () =>
   );
 });
 
-test('runs prefer the node with less call load, but calls keep none of them off a CPU', async () => {
+test('runs prefer the node with less direct call load, but still use every CPU of a busy node', async () => {
   for (const [busy, idle] of [
     [NODE_A, NODE_B],
     [NODE_B, NODE_A],

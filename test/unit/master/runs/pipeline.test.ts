@@ -47,7 +47,7 @@ async function warmedUp({ cpus = 1, level = 3, runMs = 30 } = {}) {
   return { ...rig, specOf, submit, end, placed, addTenant };
 }
 
-test('short runs take free CPUs first, then share their reservations', async () => {
+test('short runs take free CPUs first, and then queue in lanes behind earlier runs', async () => {
   const { submit, end, placed, scheduler, dispatched, stateStore } = await warmedUp({ cpus: 2 });
   const free = () => scheduler.domains().flatMap(({ freeCpus, freeWays }) => [freeCpus, freeWays]);
   await submit('abcdefg');
@@ -86,7 +86,7 @@ test('a lane stays reserved while its only run is still being committed', async 
   assert.equal(placed(), 'b');
 });
 
-test('long runs, deadlines, larger needs and clusters below level 3 are not pipelined', async () => {
+test('pipelining skips long runs, runs with deadlines or larger needs, and clusters below level 3', async () => {
   const cases = [
     [{ runMs: 60 }, {}],
     [{ level: 2 }, {}],
@@ -101,7 +101,7 @@ test('long runs, deadlines, larger needs and clusters below level 3 are not pipe
   }
 });
 
-test('a lane drains for a run of higher priority, unless that run could not use it', async () => {
+test("a lane drains for a run of higher priority, unless that run could not use the lane's capacity", async () => {
   const { submit, end, placed } = await warmedUp();
   await submit('y', { taskId: TASK.id, priority: 9, requires: ['absent'] });
   await submit('abcd');
@@ -113,7 +113,7 @@ test('a lane drains for a run of higher priority, unless that run could not use 
   assert.equal(placed(), 'x');
 });
 
-test('a lane drains for an instance that comes before the queue', async () => {
+test('a lane drains for an instance that has priority over the queued runs', async () => {
   const { submit, end, scheduler, specOf, clock } = await warmedUp();
   await submit('abcdefg');
   let wasOffered = false;
@@ -176,7 +176,7 @@ test('tenants share lanes by weight, and are not charged for waiting in them', a
   assert.equal(Math.round(wayMs / runs / 4), 31);
 });
 
-test('a run that joins a lane has a placement reason and the choice for that cache', async () => {
+test("a run that joins a lane records a placement reason and the choice of ways for the lane's cache", async () => {
   const { submit, stateStore } = await warmedUp();
   const choice = {
     needed: 4,

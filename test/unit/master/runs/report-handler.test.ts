@@ -57,7 +57,7 @@ function handlerWith(replicate: ReportHandlerDependencies['replicate'], mayMove 
   return { handler, stateStore, apply, proposed, ingested };
 }
 
-test('a successful speculative attempt finishes the run, and a failed one does not affect it', async () => {
+test('a successful speculative attempt finishes the run, and a failed one leaves the run unchanged', async () => {
   const { handler, stateStore, apply } = handlerWith(async () => succeed(undefined));
   const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
   for (const [id, state] of [
@@ -242,7 +242,7 @@ test('only the assigned node can report on an attempt', async () => {
   assert.equal(stateStore.run(runId)?.state, 'succeeded');
 });
 
-test('the number of co-running runs is stored with the result', async () => {
+test("a run's result stores the number of runs that executed alongside it", async () => {
   const { handler, stateStore } = handlerWith(async () => succeed(undefined));
   await handler.report(WORKER, {
     ...largeReport(1),

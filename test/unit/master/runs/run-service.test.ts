@@ -188,7 +188,7 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
     assert.equal(await run('once'), 'CONFLICT', 'that one had parameters');
   });
 
-  test('a repeated submission returns the same run for its version, and conflicts for another version', async () => {
+  test('a repeated submission returns the same run, but conflicts if it names another version', async () => {
     const { apply, service } = setUp();
     apply({ type: 'task-create', task: { ...TASK, id: 'task-2' } });
     const submit = async (functionName: string) => {
@@ -364,7 +364,7 @@ test("a function's slowdown limit is the default of its runs, also when a reques
   assert.deepEqual(await submit(1.5, 'b'), [1.5, undefined]);
 });
 
-test("each run draws an alias's weight, and a retry finds its run wherever the alias points by then", async () => {
+test('each run of an alias draws a version by weight, and a retry finds its run after an alias move', async () => {
   const { apply, service, random } = setUp();
   apply({ type: 'feature-level', level: 4, members: [] });
   for (const id of ['v2', 'v3']) apply({ type: 'task-create', task: { ...TASK, id } });

@@ -143,12 +143,12 @@ describe('a virtual machine', () => {
     return fixture;
   }
 
-  test('a virtual machine uses both CPUs unless measured times clearly favour waiting', async () => {
+  test('placement on a VM uses both CPUs unless measured times clearly favour waiting', async () => {
     for (const together of [[], [2, 2, 2], [5, 5], [5, 1, 5]])
       assert.equal((await observed(together)).running().length, 2, `${together}`);
   });
 
-  test('a virtual machine delays only the runs that slow each other, and only until the evidence expires', async () => {
+  test('placement on a VM delays only runs that slow each other, and only until the evidence expires', async () => {
     const { running, admit, end, clock, reportAll, scheduler } = await observed([3, 3, 3]);
     assert.equal(running().length, 1);
     const other = await admit({ ...PROFILED, inputSize: 7 });
@@ -164,7 +164,7 @@ describe('a virtual machine', () => {
 });
 
 describe('guaranteed runs', () => {
-  test('guaranteed runs allow for the system reserve, unlike best-effort runs', async () => {
+  test('sizing accounts for the system reserve for guaranteed runs, but not for best-effort runs', async () => {
     const falling: typeof expected = (_demand, { ways }) => ({
       predictedCurve: {
         slowdown: Array.from({ length: ways }, (_, i) => 1.01 ** (ways - 1 - i)),
@@ -196,7 +196,7 @@ describe('guaranteed runs', () => {
     assert.equal((await admit(guaranteed(4))).state, 'queued', 'four small ways are not enough');
   });
 
-  test('guaranteed runs wait for a free CLOSID, each of which serves one partition per domain', async () => {
+  test('guaranteed runs wait for a free CLOSID, and each CLOSID serves one partition per domain', async () => {
     const { admit, end, running, orders } = cluster(
       server(NODE_A, 8, [{ partitions: 2 }, { partitions: 2 }]),
     );
@@ -218,7 +218,7 @@ describe('guaranteed runs', () => {
   });
 });
 
-test('a starving guarantee holds back later guarantees, but no best-effort run', async () => {
+test('a starving guaranteed run holds back later guaranteed runs, but no best-effort run', async () => {
   const { admit, end, stateStore, clock } = cluster(server(NODE_A, 4, [{}]));
   await admit(guaranteed(12));
   await admit({ ...guaranteed(12), createdAtMs: clock.nowMs() - 60_000 });

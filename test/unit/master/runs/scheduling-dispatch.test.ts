@@ -184,7 +184,7 @@ describe('the secrets of a run', () => {
     reconciler.stop();
   });
 
-  test('a damaged secret ends the run with an error that names it', async () => {
+  test('a damaged secret ends the run with an error that names the secret', async () => {
     const damaged = { code: 'DAMAGED', message: 'the secret A is damaged: submit it again' } as const;
     const { scheduler, stateStore, clock, dispatchedSecrets } = withSecrets(() => fail(damaged));
     await scheduler.admit(spec('r', { secrets: ownSecrets }));

@@ -81,7 +81,7 @@ describe('admission', () => {
     assert.deepEqual(dispatched(), [`a@${NODE_A}`, `b@${NODE_A}`]);
   });
 
-  test('a resctrl measurement starts once its domain is empty, and then has it to itself', async () => {
+  test('a resctrl measurement starts once its domain is empty, and then has the domain to itself', async () => {
     const { scheduler, stateStore, apply, clock, reportAll } = setUp();
     const measure = { profiler: 'resctrl', ways: 2, wayBytes: 1 } as const;
     const pinnedTo = { node: NODE_A, domain: 0 };
@@ -125,7 +125,7 @@ describe('admission', () => {
   });
 });
 
-test('a queued run starts with the ways that it needs, even if it would have been given more', async () => {
+test('a queued run starts once the ways that it needs are free, even if it would normally get more', async () => {
   const { scheduler, stateStore, apply, clock, calls } = setUp();
   const choice = { expectedSlowdown: 1, atMost: 1, maxSlowdown: 1.05, model: 'm', modelVersion: null };
   const wanting = (needed: number, ways: number) => ({ ways, choice: { ...choice, needed, ways } });

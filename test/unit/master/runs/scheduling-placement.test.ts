@@ -7,7 +7,7 @@ import { settled } from '../../../support/fake-clock.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
-test('a run waits for a node with the labels that it requires, and others pass', async () => {
+test('a run waits for a node with the labels that it requires, and other runs overtake it', async () => {
   const { scheduler, stateStore, reportAll, clock } = setUp({
     nodes: [notice(NODE_A), { ...notice(NODE_B), labels: ['ssd', 'gpu=a100'] }],
   });
@@ -49,7 +49,7 @@ describe('memory and CPUs that a run needs', () => {
     assert.deepEqual(states(bench, 'r2'), [NODE_A]);
   });
 
-  test('reserved CPUs also limit runs that request nothing', async () => {
+  test('CPUs that one run reserves are also unavailable to runs that request no CPUs', async () => {
     const bench = setUp({ nodes: [nodeWithMemory(NODE_A)] });
     await bench.scheduler.admit(spec('r1', { ways: 1, needs: { cpus: 3 } }));
     for (const id of ['r2', 'r3']) await bench.scheduler.admit(spec(id, { ways: 1 }));
@@ -117,12 +117,12 @@ describe('choosing among nodes with capacity', () => {
     return { ...bench, place, take };
   }
 
-  test('a run goes to the node with most of its preferred labels, but does not wait for one', async () => {
+  test('a run goes to the node with most of its preferred labels, but does not wait for such a node', async () => {
     assert.equal(await twoNodes().place(5, { prefers: ['a'], spread: true }), 'aaaab');
     assert.equal(await twoNodes().place(9, { prefers: ['a', 'b', 'ssd'] }), 'bbbbaaaa-');
   });
 
-  test('spread runs go to the node with the fewest of them, while other runs fill one node first', async () => {
+  test('runs marked as spread go to the node with the fewest such runs, but other runs fill one node', async () => {
     assert.match(await twoNodes().place(4, {}), /aaaa|bbbb/);
     assert.match(await twoNodes().place(6, { spread: true }), /^(ab|ba){3}$/);
     const { place, apply } = twoNodes();
@@ -202,7 +202,7 @@ describe('placement reasons', () => {
 describe('a node that reports a missing interpreter', () => {
   const ruby = { command: 'ruby -w', ways: 16 };
 
-  test('a node without an interpreter gets only other runs until it reports that interpreter', async () => {
+  test('a node gets no runs that need a missing interpreter until it reports that interpreter', async () => {
     const { place, scheduler, apply, statusCache, nodes, stateStore } = named(
       {},
       { missingInterpreters: ['ruby'] },
@@ -229,7 +229,7 @@ describe('a node that reports a missing interpreter', () => {
     assert.equal(scheduler.healthWarning, null);
   });
 
-  test('a run with no other node goes to one that lacks its interpreter, to fail rather than wait forever', async () => {
+  test("if no node has a run's interpreter, the run is still placed, so that it does not wait forever", async () => {
     const { place } = named({}, { missingInterpreters: ['ruby'] });
     assert.match(await place({ ...ruby, requires: ['b'] }), /^b had capacity/);
   });

@@ -94,7 +94,7 @@ describe('runs with parents', () => {
     assert.equal(stateStore.run('late')?.state, 'assigned', 'the parent has already finished');
   });
 
-  test('a run with several parents starts after the last, and is cancelled by the first failure', async () => {
+  test('a run with several parents starts after the last parent, and is cancelled if any parent fails', async () => {
     const nodes = nodeStatus;
     const { scheduler, stateStore, apply, clock } = setUp({ nodes });
     const afterAll = (others: string[], succeeded = true) => ({
@@ -145,7 +145,7 @@ describe('runs with parents', () => {
   });
 });
 
-test('the Retry-After of a full queue is the time for one hundredth of it to drain', async () => {
+test('the Retry-After of a full queue is the time for one hundredth of the queue to drain', async () => {
   const { scheduler, apply, clock, reportAll } = setUp({ queueLimit: 100 });
   const admit = (id: string) => scheduler.admit(spec(id, { ways: 16, createdAtMs: clock.nowMs() }));
   for (let index = 0; index <= 100; index += 1) await admit(`r${index}`);
@@ -192,7 +192,7 @@ describe("a function's concurrency limit", () => {
     assert.deepEqual(running(), ['b', 'urgent', 'free']);
   });
 
-  test('raising a concurrency limit starts queued runs at once, even through a newer version', async () => {
+  test('raising a concurrency limit starts queued runs at once, even if it is set on a newer version', async () => {
     const { apply, clock, admit, running } = bench();
     await admit('a', 'b');
     apply(limit(1));

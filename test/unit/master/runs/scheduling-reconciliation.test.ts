@@ -61,7 +61,7 @@ describe('reconciliation', () => {
     assert.equal(stateStore.run('b')?.state, 'running');
   });
 
-  test('an unknown attempt is cancelled, and a current one keeps running', async () => {
+  test('reconciliation cancels an unknown attempt, and leaves a current attempt running', async () => {
     const { scheduler, reconciler, answers, calls, stateStore } = setUp();
     answers.set(NODE_A, (request) =>
       request.type === 'held' ? held([attempt('r', 1), attempt('ghost', 3)]) : { type: 'ok' },

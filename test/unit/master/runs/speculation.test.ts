@@ -85,7 +85,7 @@ async function setUp(
 }
 
 describe('a speculative attempt', () => {
-  test('a speculative attempt starts on another node at three times the usual duration, and the loser is stopped', async () => {
+  test('a speculative attempt starts elsewhere at three times the usual duration, and the loser stops', async () => {
     const { stateStore, apply, pass, calls, cancelled } = await setUp();
     await pass(3 * SECONDS - 1);
     assert.equal(stateStore.run('r')?.rival, undefined);

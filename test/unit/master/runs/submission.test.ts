@@ -14,7 +14,7 @@ test('a function is named after its file, without the extension', () => {
   assert.equal(functionNameOf('.profile'), '.profile');
 });
 
-test('a command comes from the extension, from the #! line, or is the compiled program itself', () => {
+test('the start command comes from the file extension or the #! line, or is the compiled program itself', () => {
   const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
   assert.equal(commandFor('a.PY', bytes('')), 'python3');
   assert.equal(commandFor('a.bin', bytes('')), null);

@@ -72,7 +72,7 @@ function blockWith(changes: Partial<RunSpec>) {
 }
 const NONE = [undefined, undefined];
 
-test("a block's dispatch follows a later benchmark, also with a fraction of a CPU", () => {
+test("a block's dispatch carries the curve of a later benchmark, even if the block has a fractional CPU", () => {
   for (const changes of [{ yields: true }, { needs: { cpus: 0.1 }, sensitive: false, ways: 1 }] as const) {
     const { benchmark, curve } = blockWith(changes);
     assert.deepEqual(curve(), NONE);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { missingForGuarantee } from '../../../../node/master/sizing/guarantee-needs.ts';
 
-test('a deployment with a slowdown limit gets one warning without a curve, and one without resctrl', () => {
+test('a deployment with a slowdown limit warns once if there is no curve, and once if no node has resctrl', () => {
   const task = { name: 'f', settings: { maxSlowdown: 1.05 } };
   const count = (...inputs: Parameters<typeof missingForGuarantee>) => missingForGuarantee(...inputs).length;
   assert.equal(count({ name: 'f' }, [], []), 0);

@@ -30,7 +30,7 @@ const HOLD_MS = 600_000;
 
 type Step = number | 'distrust' | ({ ms: number; atMs?: number; calls?: number } & Partial<Conditions>);
 
-test('the correction moves one way for each window of calls, and undoes steps that fail', () => {
+test('the guarantee correction adds or removes one way per window of calls, and undoes steps that fail', () => {
   const cases: [steps: Step[], offsets: number[]][] = [
     [
       [150, 151, 124, { ms: 124, atMs: HOLD_MS }],
@@ -151,7 +151,7 @@ test('the load estimate adds a margin for the variance between periods, which sh
   assert.equal(estimate([20], [], 2), 49);
 });
 
-test('a peak lasts to the end of the next period', () => {
+test('a recent peak is remembered until the end of the next period', () => {
   const peak = new RecentPeak(100);
   for (const value of [7, 9, 8]) peak.add(value, 550);
   assert.deepEqual([peak.at(599), peak.at(600)], [9, 9]);
@@ -164,7 +164,7 @@ test('a peak lasts to the end of the next period', () => {
 const DOMAIN = { cpus: 3, ways: 16, minWays: 2, reservedWays: 0 } as DomainOffer;
 const CURVE: Prediction = { ...NOTHING_KNOWN, mode: 'ASSISTED', slowdown: [3, 2, 1.5, 1.25, 1] };
 
-test('a plan wants the ways of all processes that can compute at once, within the cache', () => {
+test('a guarantee plan requests ways for all processes that can compute at once, up to the cache size', () => {
   assert.deepEqual(
     [0.5, 2.9, 9].map((ways) => slowdownWith(CURVE, DOMAIN, ways)),
     [3, 2, 1],
@@ -186,7 +186,7 @@ test('a plan wants the ways of all processes that can compute at once, within th
   }
 });
 
-test('a plan judges calls against a timed benchmark, and only with the ways and size that it planned', () => {
+test('a guarantee plan compares calls with a timed benchmark only at the planned ways and input size', () => {
   const timed = { ...CURVE, mode: 'BENCHMARKED', fullCacheSeconds: 0.05 } as const;
   for (const [curve, granted, calls, expected] of [
     [timed, 4, samples(WINDOW, 100, {}), 5],
@@ -234,7 +234,7 @@ function collecting(featureLevel = 4) {
   return { add, commit };
 }
 
-test('evidence has the latest times of the four most frequent sizes, once a size has three', () => {
+test('an evidence batch has the latest call times of the four most frequent sizes with at least three calls', () => {
   const { add, commit } = collecting();
   add([...samples(2, 500, {}), ...samples(5, 0, {})]);
   for (const other of [{ node: 'b' }, { taskId: 'new' }, { domain: 7 }]) add(samples(5, 1, {}), other);
@@ -261,7 +261,7 @@ test('evidence has the latest times of the four most frequent sizes, once a size
   assert.equal(older.commit(), undefined);
 });
 
-test('evidence is bounded in the sizes of a function and in the series of a batch', () => {
+test('the evidence collector limits the input sizes per function and the series per batch', () => {
   const { add, commit } = collecting();
   const fill = () => add(Array.from({ length: 32 }, (_, at) => samples(1, 1, {}, at + 1)).flat());
   fill();

@@ -40,7 +40,7 @@ test('each partitioned domain with blocks gets one guarantee record, which holds
   );
 });
 
-test('a function needs a target and a curve, and its guarantee drains with its last block', async () => {
+test("a guarantee needs a slowdown target and a curve, and drains with the function's last block", async () => {
   const { deploy, benchmark, pass, ways, ledger, records, cost } = guaranteed();
   const bestEffort = await deploy('g', { changes: { settings: {} } });
   const task = await deploy('f', { size: null });
@@ -67,7 +67,7 @@ test('a target that the system reserve makes unreachable gets no guarantee', asy
   assert.deepEqual([ways(tight), cost(tight), ways(loose)], [[], [1], [13]]);
 });
 
-test('a guarantee reclaims ways from best-effort runs without a free CPU, but never overbooks them', async () => {
+test('a guarantee reclaims ways from best-effort runs even if no CPU is free, but never overbooks ways', async () => {
   const { deploy, ways, scheduler, cost } = guaranteed([enforcing(NODE_A, 2)]);
   for (const id of ['a', 'b']) await scheduler.admit(spec(id, { ways: 8, yields: true }));
   const tasks = [
@@ -84,7 +84,7 @@ test('there are no more guarantees than CLOSIDs', async () => {
   assert.deepEqual([await deploy('f'), await deploy('g'), await deploy('h')].map(ways), [[4], [4], []]);
 });
 
-test("a tenant's way limit caps growth, and a lowered limit or a spent quota withdraws the guarantee", async () => {
+test("a tenant's way limit caps a guarantee, and a lowered limit or spent quota ends the guarantee", async () => {
   const { deploy, ways, apply, report, pass, removeDrained } = guaranteed();
   const limit = (limits: object) =>
     apply({
@@ -109,7 +109,7 @@ test("a tenant's way limit caps growth, and a lowered limit or a spent quota wit
   assert.deepEqual(ways(task), []);
 });
 
-test('a guarantee follows peaks of the input size, and commits no change while they recur', async () => {
+test('a guarantee is sized for the peak input size, and commits no change while the peaks recur', async () => {
   const { deploy, ways, report, pass, commits } = guaranteed();
   const task = await deploy('f');
   const call = (size: number) => report(task, 0.01, samples(1, 5, { enforcement: 'emulated' }, size));
@@ -124,7 +124,7 @@ test('a guarantee follows peaks of the input size, and commits no change while t
   assert.deepEqual(ways(task), [2]);
 });
 
-test('the same mean CPU counts for one process if calls are serial, and for many if they come in bursts', () => {
+test('at equal mean CPU, a guarantee covers one process for serial calls and many for bursts of calls', () => {
   const computing = (cpusAt: (period: number) => number) => {
     const load = new ComputeLoad();
     for (let period = 0; period < 200; period++)
@@ -144,7 +144,7 @@ test('a domain covers as many computing processes as it has ways for, or all CPU
   assert.deepEqual([first, second, third].flatMap(covered), [1, 1, 8]);
 });
 
-test('ways for concurrent calls yield to a guarantee that would otherwise get nothing', async () => {
+test('a guarantee gives up its extra ways for concurrent calls if another guarantee would get no ways', async () => {
   const { deploy, ways, report, pass } = guaranteed();
   const busy = await deploy('f');
   report(busy, 4);
@@ -155,7 +155,7 @@ test('ways for concurrent calls yield to a guarantee that would otherwise get no
   assert.deepEqual([ways(busy), ways(late)], [[10], [6]]);
 });
 
-test('a new master keeps the ways until nodes have reported the load', async () => {
+test("a new master keeps a guarantee's ways until nodes have reported the load", async () => {
   const { deploy, ways, report, pass, elect } = guaranteed();
   const task = await deploy('f');
   report(task, 2);
@@ -167,7 +167,7 @@ test('a new master keeps the ways until nodes have reported the load', async () 
   assert.deepEqual(ways(task), [4]);
 });
 
-test('only an idle guarantee gives way to a run that waits for its ways', async () => {
+test('a guarantee is withdrawn for a run that needs its ways only if the guarantee is idle', async () => {
   const { deploy, ways, report, pass, scheduler, stateStore, removeDrained } = guaranteed();
   const task = await deploy('f', { size: 10 });
   await pass(2 * IDLE_MS);
@@ -185,7 +185,7 @@ for (const [what, changes] of [
   ['a guaranteed run', { ways: 10 }],
   ['a benchmark', { ways: 3, purpose: 'benchmark', measure: { profiler: 'resctrl', ways: 3, wayBytes: 1 } }],
 ] as const)
-  test(`${what} that a busy guarantee keeps out says so, and holds up no other run`, async () => {
+  test(`${what} that waits for a busy guarantee's ways reports why, and blocks no other run`, async () => {
     const { deploy, ways, report, pass, scheduler, stateStore, removeDrained } = guaranteed();
     const task = await deploy('f', { size: 10 });
     const blocked = await scheduler.admit(spec('blocked', changes));
@@ -218,26 +218,26 @@ async function corrected(windows: readonly ((ways: number) => number)[], cache =
 }
 const needing = (needed: number) => (ways: number) => (ways < needed ? 120 : 100);
 
-test('a guarantee with slack gives ways back, and undoes the step that misses the target', async () => {
+test('a guarantee returns unneeded ways to the pool, and takes a way back if it misses its target', async () => {
   assert.deepEqual(await corrected(Array(5).fill(needing(3))), [3, 2, 3, 3, 3]);
 });
 
-test('a guarantee that misses its target gains ways until it is met', async () => {
+test('a guarantee that misses its target gains ways until the target is met', async () => {
   const windows = [needing(4), needing(4), ...Array(4).fill(needing(6))];
   assert.deepEqual(await corrected(windows), [3, 4, 5, 6, 6, 6]);
 });
 
-test('added ways are returned if they do not speed up the calls', async () => {
+test('a guarantee returns added ways to the pool if they do not speed up the calls', async () => {
   const windows = [needing(4), needing(4), ...Array(6).fill(() => 150)];
   assert.deepEqual(await corrected(windows), [3, 4, 5, 6, 7, 4, 4, 4]);
 });
 
-test('emulated, shared and stale calls do not correct a guarantee', async () => {
+test('a guarantee is not corrected by calls that ran with emulated, shared or outdated ways', async () => {
   for (const cache of [{ enforcement: 'emulated' }, { enforcement: 'shared' }, { ways: 9 }])
     assert.deepEqual(await corrected(Array(2).fill(needing(1)), cache), [4, 4]);
 });
 
-test('calls reach the predictor in batches, and only enforced serial ones as evidence about ways', async () => {
+test('call times reach the predictor in batches, and only enforced serial calls inform the curve', async () => {
   const { deploy, report, pass, stateStore } = guaranteed();
   const task = await deploy('f');
   const batch = async (cpus: number, cpuMs: number, cache = {}) => {

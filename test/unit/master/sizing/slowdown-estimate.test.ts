@@ -47,7 +47,7 @@ describe('the slowdown estimate of a run', () => {
     assert.deepEqual(alone({ enforcement: 'unenforced', neighbours: 0 }, false), [12, 12, 12]);
   });
 
-  test('a simulated curve scales only the CPU time of a run', () => {
+  test('an estimate from a simulated curve scales only the CPU time of a run', () => {
     const usage = { userNs: 3e9, systemNs: 1e9, minorFaults: 1, peakMemoryBytes: 1 };
     const simulated = { ...CURVE, calibration: { price: 1, aim: 0.5, runs: 0 } };
     assert.equal(

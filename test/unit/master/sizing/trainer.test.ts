@@ -97,7 +97,7 @@ describe('when training is due', () => {
     assert.ok(!isTimeToTrain({ tasks: 4, points: 9 }, now, 300_000, rule));
   });
 
-  test('only distinct points of cache-aware curves with two way counts are training data', () => {
+  test('training counts only distinct points of cache-aware curves that have at least two way counts', () => {
     assert.equal(cachePoints([profile('t')], []), 2);
     assert.equal(cachePoints([profile('t', { profiler: 'wallclock' })], []), 0);
     assert.equal(cachePoints([profile('t', { points: [{ ways: 1, seconds: [1, 1, 1] }] })], []), 0);
@@ -239,7 +239,7 @@ describe('training', () => {
     assert.ok(!(await trainer.train()).ok);
   });
 
-  test('a method without weights is never trained', async () => {
+  test('a prediction method without weights is never trained', async () => {
     const { measure, pass, host, trainer } = setUp();
     host.info = () => ({ name: 'curve-fit', version: null, sha256: null, description: '' });
     measure(5);

@@ -126,7 +126,7 @@ test("a function that was only timed gets an equal share, regardless of the mode
   }
 });
 
-test('only a guarantee allows for the system reserve', () => {
+test('the way planner allows for the system reserve only when it sizes a guarantee', () => {
   const predictor = new FakePredictor();
   const slowdown = Array.from({ length: 16 }, (_, index) => 1.01 ** (15 - index));
   predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds: 1 };
@@ -188,7 +188,7 @@ describe('how many ways', () => {
     );
   });
 
-  test('only runs with enforced ways, at two way counts, give a task a prediction', async () => {
+  test('run times give a task a prediction only if they were measured at two counts of enforced ways', async () => {
     const { planner, ran } = setUp();
     for (const ways of [4, 8]) ran(1, 'unenforced', ways);
     assert.equal(planner.plan(TASK, wayRequest).mode, 'INOP');
@@ -250,7 +250,7 @@ describe('how many ways', () => {
     assert.equal(planner.plan(TASK, { ...wayRequest, command: 'pypy' }).evidence.drift, null);
   });
 
-  test('a repeated key returns an unpredicted run regardless of the slowdown limit', async () => {
+  test('a repeated idempotency key returns a run that has no prediction, whatever the slowdown limit', async () => {
     const { service, apply, request } = setUp();
     apply({ type: 'run-create', spec: spec('old', { idempotencyKey: 'k' }), assignment: null });
     const again = await service.run({ ...request, idempotencyKey: 'k', maxSlowdown: 7 });

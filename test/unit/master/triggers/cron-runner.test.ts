@@ -70,7 +70,7 @@ function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') 
   return { stateStore, apply, clock, state, newMaster, schedule, now, runs, pass, requests };
 }
 
-test('runs get the options of their schedule', async () => {
+test('scheduled runs get the options of their schedule', async () => {
   const { newMaster, pass, stateStore } = setUp({ options: { priority: 7 } }, '2025-01-31T12:04:59Z');
   const master = newMaster();
   await pass(2000);
@@ -137,21 +137,21 @@ describe('times that passed without a master', () => {
     return all;
   }
 
-  test('missed: once catches up only the latest due time', async () => {
+  test('the policy missed=once catches up only the latest due time', async () => {
     const { runs, pass } = await afterOutage('once');
     assert.deepEqual(runs(), ['15:00']);
     await pass(HOUR);
     assert.deepEqual(runs(), ['15:00', '16:00']);
   });
 
-  test('missed: all catches up every due time of the last day, oldest first', async () => {
+  test('the policy missed=all catches up every due time of the last day, oldest first', async () => {
     assert.deepEqual((await afterOutage('all')).runs(), ['13:00', '14:00', '15:00']);
     const { runs, pass } = await afterOutage('all', 50 * HOUR);
     await pass(MINUTE);
     assert.deepEqual([runs().length, runs()[0]], [24, '15:00']);
   });
 
-  test('missed: all catches up the latest due time even if it is older than a day', async () => {
+  test('the policy missed=all catches up the latest due time even if it is older than a day', async () => {
     const { clock, newMaster, pass, now } = setUp({ cron: '0 13 31 1 *', missed: 'all' });
     clock.advance(100 * HOUR);
     newMaster();
@@ -159,7 +159,7 @@ describe('times that passed without a master', () => {
     assert.equal(now()?.lastRun?.dueAtMs, Date.parse('2025-01-31T13:00Z'));
   });
 
-  test('missed: skip records a missed time without a run, but a recent time still runs', async () => {
+  test('the policy missed=skip records a missed time without a run, but a recent due time still runs', async () => {
     const { runs, now, pass } = await afterOutage('skip');
     assert.deepEqual(runs(), []);
     assert.match(now()?.lastSkipped?.reason ?? '', /no master/);
@@ -182,7 +182,7 @@ describe('times that passed without a master', () => {
 });
 
 describe('a scheduled run that cannot be created', () => {
-  test('overlap: skip creates no run while the previous one is unfinished', async () => {
+  test('the policy overlap=skip creates no run while the previous run is unfinished', async () => {
     const { newMaster, pass, runs, now, apply } = setUp({ overlap: 'skip' });
     newMaster();
     await pass(10 * MINUTE);
@@ -193,7 +193,7 @@ describe('a scheduled run that cannot be created', () => {
     assert.deepEqual(runs(), ['12:05', '12:15']);
   });
 
-  test('a due time whose function is gone is skipped with the reason, and the next one runs', async () => {
+  test('a due time is skipped with a reason if its function is gone, and the next due time runs', async () => {
     const { newMaster, pass, runs, now, state } = setUp();
     const master = newMaster();
     state.refusal = { code: 'NOT_FOUND', message: 'there is no function "sort"' };
@@ -231,7 +231,7 @@ test('an exception in one schedule affects neither other schedules nor the maste
   assert.match(master.lastErrorOf(schedule.id) ?? '', /its log has the cause/);
 });
 
-test("a run has its schedule's tenant and time limit, and an EventBridge event if it asks for one", async () => {
+test("a scheduled run has its schedule's tenant and time limit, and an EventBridge event if configured", async () => {
   for (const changes of [{}, { tenant: 'red', timeLimitMs: 5000, eventBridge: true } as const]) {
     const { newMaster, pass, requests } = setUp({ parameters: '{}', ...changes }, '2025-01-31T12:04:59Z');
     newMaster();
@@ -244,7 +244,7 @@ test("a run has its schedule's tenant and time limit, and an EventBridge event i
   }
 });
 
-test('a refusal is retried when it says so, and forgotten when its schedule is paused', async () => {
+test('a refused scheduled run is retried after Retry-After, and pausing its schedule clears the error', async () => {
   const { newMaster, pass, requests, state, apply, schedule } = setUp({}, '2025-01-31T12:04:59Z');
   const master = newMaster();
   state.refusal = { code: 'QUEUE_FULL', message: 'full', retryAfterSeconds: 3 };

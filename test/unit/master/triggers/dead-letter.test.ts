@@ -22,7 +22,7 @@ test('a dead letter has the bytes of its message, and the latest failure', () =>
   );
 });
 
-test('properties that the broker would act on move into headers', () => {
+test('a dead letter moves the message properties that the broker would act on into headers', () => {
   const queues = long(Buffer.from('S'), long(Buffer.from('audit')));
   const original = [Buffer.of(0x21, 0x10), long(header('CC', 'A', queues)), short('60000'), short('ada')];
   const moved = [
@@ -36,7 +36,7 @@ test('properties that the broker would act on move into headers', () => {
   );
 });
 
-test("in a full frame, fsched's headers are dropped before the message's own", () => {
+test("if a dead letter's frame is full, fsched's headers are dropped before the message's own headers", () => {
   const original = propertiesWith(AWKWARD_HEADERS);
   const within = (spare: number) => deadLetterProperties(original, FAILURE, original.length + spare);
   assert.deepEqual(within(COUNT.length), propertiesWith([...AWKWARD_HEADERS, COUNT]));

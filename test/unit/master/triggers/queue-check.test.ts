@@ -6,7 +6,7 @@ const problem = (code: number, message: string) =>
   problemOf('q', Object.assign(new Error(message), { code }));
 
 // The first two refusals are those of RabbitMQ 3.10.8.
-test('only a refusal of the stream offset shows that a queue is not a stream', () => {
+test('the queue check concludes that a queue is not a stream only if the broker refuses the stream offset', () => {
   assert.equal(
     problem(
       406,

@@ -10,7 +10,7 @@ import { REQUEST, SETTINGS, setUp } from './queue-fixture.ts';
 const codeOf = (answer: Answer<unknown>) => (answer.ok ? null : answer.error.code);
 const named = (name: string, more = {}) => ({ ...REQUEST, settings: { ...SETTINGS, name, ...more } });
 
-test('a trigger is stored only if its function, its queue, the key and the log are there', async () => {
+test('creating a trigger fails without its function, its queue, the cluster key or a successful commit', async () => {
   const { service, world, stateStore } = await setUp();
   const create = async (more = {}) => codeOf(await service.create(named('b', more)));
   assert.equal(await create({ functionName: 'none' }), 'NOT_FOUND');
@@ -83,7 +83,7 @@ test('a failed message goes to the dead-letter queue, or is rejected without one
   }
 });
 
-test('the status tells a blocked broker from a lost one, and reconnection backs off until a session lasts', async () => {
+test('a consumer reports a blocked and a lost broker differently, and backs off until a session lasts', async () => {
   const { world, status, clock, pass, deliver, apply, service } = await setUp();
   const state = () => `${status()?.state} ${status()?.error}`;
   await deliver({ nearsDeliveryLimit: true });
@@ -116,7 +116,7 @@ test('the status tells a blocked broker from a lost one, and reconnection backs 
   assert.equal(state(), 'disconnected reset');
 });
 
-test('a message that is interrupted twice keeps one run, and only twice the prefetch is remembered', async () => {
+test('a twice-interrupted message keeps one run, and a consumer remembers only 2 × prefetch messages', async () => {
   const { world, deliver, pass, runCount, events, apply, status } = await setUp(3, { prefetch: 2 });
   const interrupt = () => {
     world.disconnect();

@@ -29,7 +29,7 @@ test('a message is acknowledged only after its run has finished and its reply is
   assert.deepEqual(state(), [1, ['reply', 'acknowledge'], false]);
 });
 
-test('a redelivered message without an id keeps its run, and identical messages get their own', async () => {
+test('a redelivered message without an id keeps its run, and identical messages get separate runs', async () => {
   const { world, deliver, pass, runCount } = await setUp();
   await deliver();
   world.disconnect();
@@ -57,7 +57,7 @@ test("resealing a trigger's old credentials cannot undo their replacement", asyn
   assert.deepEqual(reseal(), { ok: false, code: 'STALE' });
 });
 
-test('a message id belongs to its trigger', async () => {
+test('messages with the same id share a run only within one trigger', async () => {
   const { service, deliver, pass, runCount } = await setUp();
   await deliver({ id: 'a' });
   await deliver({ id: 'a' });
@@ -95,7 +95,7 @@ test('a stalled trigger starts no session, and its message is finished once', as
   assert.deepEqual([runCount(), events], [1, ['reply', 'acknowledge']]);
 });
 
-test('no session starts while the function is missing', async () => {
+test('a trigger starts no broker session while its function is missing', async () => {
   const { apply, service, world, pass } = await setUp();
   assert.ok(apply({ type: 'task-delete', taskId: TASK.id }).ok);
   world.disconnect();
@@ -106,7 +106,7 @@ test('no session starts while the function is missing', async () => {
   assert.deepEqual([world.sessions, service.healthWarning], [2, null]);
 });
 
-test('a message whose deliveries are counted is not taken a third time until its run has finished', async () => {
+test("a trigger does not reconnect while an unfinished message is near the broker's delivery limit", async () => {
   for (const nearsDeliveryLimit of [false, true]) {
     const { apply, world, deliver, pass } = await setUp();
     await deliver();

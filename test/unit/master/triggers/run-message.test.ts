@@ -41,7 +41,7 @@ test("a run gets the message's body and trace, and the trigger's options", async
   assert.deepEqual([empty?.parameters, empty?.traceparent], [null, undefined]);
 });
 
-test('only a fault of the message rejects it', async () => {
+test('a message is rejected only if the message itself is at fault', async () => {
   const run = succeed(finishedRun());
   for (const [message, answers, outcome] of [
     [{ body: Buffer.alloc(MAX_PARAMETERS_BYTES, '1') }, [run], 'run'],
@@ -59,7 +59,7 @@ test('only a fault of the message rejects it', async () => {
   assert.notEqual((await start({}, [refused('CONFLICT')])).failure, 'm');
 });
 
-test('a returned dead letter gets a new run only if its run failed before it arrived', async () => {
+test('a returned dead letter gets a new run only if the earlier run failed before the letter arrived', async () => {
   for (const [state, atMs, submissions] of [
     ['failed', 11, 2],
     ['failed', 10, 1],

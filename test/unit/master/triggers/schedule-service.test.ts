@@ -55,7 +55,7 @@ test('a schedule reports its next due time, except while it is paused', async ()
   );
 });
 
-test('run options need feature level 3, and distinguish schedules', async () => {
+test('schedule run options need feature level 3, and a repeated request with other options conflicts', async () => {
   const { create, apply } = setUp();
   const withLabel = (label: string) => create({ options: { requires: [label] } });
   assert.equal(refusal(await withLabel('gpu'))?.code, 'CONFLICT');
@@ -110,7 +110,7 @@ test('the number of schedules is limited, and an unknown schedule is not found',
     assert.equal(refusal(answer)?.code, 'NOT_FOUND');
 });
 
-test("another tenant's name is a conflict below tenantNames, and free from then on", async () => {
+test('two tenants can use the same schedule name only from the tenantNames feature level on', async () => {
   const { create, apply } = setUp();
   apply({ type: 'task-create', task: { ...TASK, id: 'red', tenant: 'red' } });
   const { schedule } = unwrap(await create({ tenant: 'red' }));
@@ -121,7 +121,7 @@ test("another tenant's name is a conflict below tenantNames, and free from then 
   assert.equal(unwrap(await create({ tenant: 'red' })).schedule.id, schedule.id);
 });
 
-test('a time limit and a rate each wait for their feature, and parameters may fill their limit', async () => {
+test("a schedule's time limit and rate expression need feature level 4, and 16 KiB of parameters fit", async () => {
   const { create, apply } = setUp();
   const requests = [
     { name: 'a', timeLimitMs: 5000 },
@@ -133,7 +133,7 @@ test('a time limit and a rate each wait for their feature, and parameters may fi
   unwrap(await create({ parameters: JSON.stringify('x'.repeat(16 * 1024 - 2)) }));
 });
 
-test('a change that is not committed fails, and a view has the last run and the current error', async () => {
+test("an uncommitted schedule change fails, and a schedule's view shows its last run and current error", async () => {
   const { create, service, log, apply, stateStore } = setUp();
   const { schedule, nextAtMs, lastRunState } = unwrap(await create());
   log.mayCommit = false;

@@ -160,7 +160,7 @@ test('a webhook that is deleted during a backlog gets no further requests', asyn
   assert.equal(sent.length, before);
 });
 
-test('410 disables a webhook, also under the next master', async () => {
+test('a 410 response disables a webhook, also under the next master', async () => {
   const { newMaster, end, pass, state, sent, pendingCount } = setUp({ status: 410 });
   const first = newMaster();
   state.answer = 'it answered 410';
@@ -178,7 +178,7 @@ for (const [response, pauseMs] of [
   [{ status: 503, retryAfterMs: 120_000 }, 120_000],
   [{ status: 429 }, 5000],
 ] as const)
-  test(`${JSON.stringify(response)} pauses all events of a webhook`, async () => {
+  test(`the response ${JSON.stringify(response)} pauses all events of a webhook`, async () => {
     const { newMaster, end, pass, state, sent, pendingCount } = setUp(response);
     newMaster();
     state.answer = 'busy';
@@ -191,7 +191,7 @@ for (const [response, pauseMs] of [
     assert.deepEqual([sent.length, pendingCount()], [28, 0]);
   });
 
-test('retries come after 5, 10 and 20 s, and a success clears the error', async () => {
+test('a failed delivery is retried after 5, 10 and 20 s, and a success clears the error', async () => {
   const { newMaster, end, pass, state, sent } = setUp();
   const master = newMaster();
   state.answer = 'it answered 500';

@@ -45,7 +45,7 @@ test("a webhook's secret is stored sealed, and opens only for that webhook", asy
   assert.equal(open(KEY, 'webhook w2', sealed), null);
 });
 
-test('an unknown function, a duplicate name and too many webhooks are refused', async () => {
+test('creating a webhook fails for an unknown function, a duplicate name, or at the webhook limit', async () => {
   const { create, service, apply } = setUp();
   apply({ type: 'feature-level', level: 2, members: [] });
   assert.equal(codeOf(await create({ functionName: 'none' })), 'NOT_FOUND');
@@ -57,7 +57,7 @@ test('an unknown function, a duplicate name and too many webhooks are refused', 
   assert.equal(codeOf(await create()), 'CONFLICT', 'there are too many');
 });
 
-test('only cluster-wide webhooks can be created below tenantNames', async () => {
+test('only cluster-wide webhooks can be created below the tenantNames feature level', async () => {
   const { create, apply, stateStore } = setUp();
   const scoped = [
     { name: 'a', tenant: 'default' },
@@ -73,7 +73,7 @@ test('only cluster-wide webhooks can be created below tenantNames', async () => 
   );
 });
 
-test('a webhook needs its tenant, a function without a version, and a commit', async () => {
+test('creating a webhook needs an existing tenant, an unversioned function name and a successful commit', async () => {
   const proposals: Parameters<typeof setUp>[0] = [];
   const { create, apply, service, stateStore } = setUp(proposals);
   apply({ type: 'feature-level', level: 2, members: [] });

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { WebhookThrottle } from '../../../../node/master/triggers/webhook-throttle.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 
-test('a pause lasts for the longest request, and at most a day', () => {
+test('a webhook is paused for the longest Retry-After that it received, and for at most a day', () => {
   for (const [requestsMs, pauseMs] of [
     [[9000, 1000], 9000],
     [[1e12], 86_400_000],
