@@ -21,7 +21,7 @@ export function parseTarget(text: string): number | 'latest' {
   throw usage(`VERSION must be a version number or "latest", not ${JSON.stringify(text)}`);
 }
 
-/** The percent sign is required, because "4=1" could mean 1% or everything. */
+/** Parses VERSION=PERCENT%. The percent sign is required, because "4=1" could mean 1% or 100%. */
 export function parseCanary(text: string): { readonly version: number; readonly weight: number } {
   const [, version, percent] = /^([1-9]\d{0,8})=(\d+(?:\.\d+)?) ?%$/.exec(text) ?? [];
   if (percent === undefined || Number(percent) > 100)

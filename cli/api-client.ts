@@ -32,17 +32,17 @@ export interface ApiOptions {
   readonly token: (api: URL) => Promise<string | null>;
   /** A PEM file of trusted CA certificates. Null uses the default trust store. @default null */
   readonly caFile: string | null;
-  /** The tenant to act as. Null leaves the choice to the token. @default null */
+  /** The tenant to act as. If null, the token determines the tenant. @default null */
   readonly tenant: string | null;
   /** The trace context to send with each request, if any. */
   readonly traceparent: string | null;
-  /** Allows stale reads, and is called for the first response that may be seconds old. Default: no stale reads. */
+  /** Setting this callback allows stale reads. It is called once, with the age of the first stale response. */
   readonly onStaleResponse?: (seconds: number) => void;
   /** The response timeout. Null means no limit. @default null */
   readonly timeoutMs: number | null;
 }
 
-/** `code` is the API's error code, such as `NO_MASTER` or `NOT_FOUND`. */
+/** Maps an error response to an exit code. `code` is the API's error code, such as `NO_MASTER` or `NOT_FOUND`. */
 function exitCodeOf(status: number, code: unknown): ExitCode {
   if (code === 'NO_MASTER' || status === 503) return EXIT.NO_MASTER;
   if (status === 404) return EXIT.NOT_FOUND;
@@ -51,11 +51,11 @@ function exitCodeOf(status: number, code: unknown): ExitCode {
   return status < 500 ? EXIT.REFUSED : EXIT.NODE_FAILED;
 }
 
-/** Larger than any valid response, including run output. A server that is not a node could send without end. */
+/** Larger than any valid response, including run output. The limit stops a foreign server from sending forever. */
 const MAX_ANSWER_BYTES = 256 * 1024 ** 2;
 const MAX_REFUSAL_BYTES = 1024 ** 2;
 
-/** Returns null if the body exceeds `limit`. @throws the connection's error */
+/** Reads the body as text. Returns null if it exceeds `limit` bytes, and throws if the connection fails. */
 async function readText(response: IncomingMessage, limit: number): Promise<string | null> {
   const pieces: Buffer[] = [];
   let size = 0;
@@ -120,7 +120,7 @@ export class ApiClient {
     this.#allowsOld = this.#onOldAnswer !== null;
   }
 
-  /** The tenant chosen by flag, environment or cluster file; null leaves the choice to the token. */
+  /** The tenant chosen by flag, environment or cluster file. If null, the token determines the tenant. */
   get tenant(): string | null {
     return this.#tenant;
   }
@@ -184,7 +184,7 @@ export class ApiClient {
 
   async #refusal(response: IncomingMessage, status: number): Promise<CliError> {
     const body = (await readText(response, MAX_REFUSAL_BYTES).catch(() => null)) ?? '';
-    // The socket is still set only if a rejected upload is being sent. Abort that upload.
+    // If the response still has a socket, the rejected upload is still being sent. Abort that upload.
     (response.socket as Socket | null)?.destroy();
     return toFailure(status, body, this.url);
   }

@@ -26,7 +26,7 @@ export interface ApiFlags {
   readonly tenant?: string;
 }
 
-/** Adds `--api`, `--api-token-file`, `--ca-file`, `--timeout` and `--json`. `patient` means no default timeout. */
+/** Adds `--api`, `--api-token-file`, `--ca-file`, `--timeout` and `--json`. `patient` removes the default timeout. */
 export function withApiOptions(command: Command, { patient = false } = {}): Command {
   const timeout = new Option('--timeout <time>', 'request timeout, such as 500ms or 30s');
   return command
@@ -62,7 +62,7 @@ function noteAge(seconds: number): void {
   process.stderr.write(`(${age}: the cluster state may have changed)\n`);
 }
 
-/** @param onOldAnswer see `ApiOptions`; passing it allows stale reads */
+/** Creates a client from the flags. Passing `onStaleResponse` allows stale reads; see `ApiOptions`. */
 export function makeClient(
   flags: ApiFlags,
   onStaleResponse: ((seconds: number) => void) | null = flags.stale ? noteAge : null,
@@ -81,7 +81,10 @@ export function makeClient(
   });
 }
 
-/** An idempotency key lets the node resend the request after a failover without executing it twice. */
+/**
+ * Returns an idempotency key header, so that the node can resend the request after a failover without executing it
+ * twice.
+ */
 export const repeatable = (key: string = randomUUID()): Readonly<Record<string, string>> => ({
   'idempotency-key': key,
 });
@@ -90,7 +93,7 @@ const usage = (name: string, message: string): CliError => new CliError(EXIT.USA
 
 const warned = new Set<string>();
 
-/** Says once how an ambiguous value was understood. */
+/** If a size or duration is ambiguous, prints a one-time warning that says how it was interpreted. */
 export function warnIfAmbiguous(flag: string, kind: 'SIZE' | 'TIME', text: string, parsed: number): void {
   const ambiguity = findAmbiguity({ key: flag, value: kind }, text, parsed);
   if (ambiguity === null || warned.has(flag)) return;
@@ -98,7 +101,7 @@ export function warnIfAmbiguous(flag: string, kind: 'SIZE' | 'TIME', text: strin
   note(`warning: ${flag}: ${ambiguity.message}`);
 }
 
-/** @throws a usage error that names the flag */
+/** Parses a size in bytes, or throws a usage error that names the flag. */
 export function sizeBytes(flag: string, value: string): number {
   const parsed = parseSize(0, Number.MAX_SAFE_INTEGER)(value);
   if (!parsed.ok) throw usage(flag, parsed.error);
@@ -191,7 +194,7 @@ export interface SchedulingFlags extends NeedsFlags {
   readonly spread?: true;
 }
 
-/** The run options that schedules and triggers take too. */
+/** Adds the run options that also apply to schedules and triggers. */
 export const withRecurringOptions = (command: Command): Command =>
   withNeedsOptions(command)
     .option('--time-limit <time>', 'time limit of each attempt, such as 10m')
@@ -229,7 +232,7 @@ export const schedulingFieldsOf = (flags: SchedulingFlags): Partial<Submission> 
   finish_by: flagOf('--finish-by', flags.finishBy, deadline),
 });
 
-/** Splits at commas and white space. A single id is not sent as a list, because older nodes reject lists. */
+/** Splits run ids at commas and white space. A single id is returned as a string, because older nodes reject lists. */
 function runIds(flag: string, value: string): string | string[] {
   const [first, ...others] = value.match(/[^\s,]+/g) ?? [];
   if (first === undefined) throw usage(flag, 'expected at least one run id');
@@ -239,7 +242,7 @@ function runIds(flag: string, value: string): string | string[] {
 const exitOrTimeout = (value: string): number | 'timeout' =>
   value === 'timeout' ? value : wholeNumber('--retry-on', value);
 
-/** Returns seconds from now, or a timestamp unchanged for the node to validate. */
+/** Converts a duration to seconds from now. A timestamp is returned unchanged, for the node to validate. */
 const deadline = (flag: string, value: string): number | string =>
   /^\d{4}-/.test(value) ? value : durationSeconds(flag, value);
 

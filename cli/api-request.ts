@@ -18,7 +18,7 @@ export interface AnyRequest {
   readonly headers?: Headers;
   /** Error statuses that are returned like a success, for the caller to read. */
   readonly accepts?: readonly number[];
-  /** Aborting it closes the connection. */
+  /** Aborting this signal closes the connection. */
   readonly signal?: AbortSignal;
 }
 
@@ -37,7 +37,7 @@ export type RequestArgs<M extends Method, P extends PathOf<M>> =
 
 /** A body that is sent as it is. */
 export class Encoded {
-  /** A blob is streamed. */
+  /** The bytes of the body. A Blob is streamed. */
   readonly content: Blob | Buffer;
   readonly type: string;
   constructor(content: Blob | Buffer, type: string) {

@@ -46,8 +46,8 @@ function checkToken(what: string, token: string): string {
 }
 
 /**
- * The token of a local node, if it is readable. While that node is down, any user can listen on its port, so the token
- * is sent only to a listener that runs as the token's owner or as root.
+ * Returns the local node's token, if it is readable. While that node is down, any user can listen on its port, so the
+ * token is sent only to a listener that runs as the token's owner or as root.
  */
 async function localNodeToken(api: URL, environment: Environment): Promise<string | null> {
   const dataDir = environment.FSCHED_DATA_DIR || defaultDataDir(environment, readHost());
@@ -56,7 +56,8 @@ async function localNodeToken(api: URL, environment: Environment): Promise<strin
   const token = found?.isFile() ? orNull(() => readToken('', file)) : null;
   if (!found || token === null) return null;
   const port = Number(api.port) || (api.protocol === 'https:' ? 443 : 80);
-  // The user did not choose the default directory, and any other local port may belong to a different cluster.
+  // The default data directory was not chosen by the user, so use its token only for its own node's port. Another
+  // local port may belong to a different cluster.
   if (!environment.FSCHED_DATA_DIR && !(await nodeListensOn(dataDir, port))) return null;
   const listeners = await new SocketOwners().listenersOn(port).catch(() => null);
   const otherUser = listeners?.find((user) => user !== 0 && user !== found.uid);

@@ -13,7 +13,7 @@ const isFinished = (run: Run): boolean => run.finished_at !== null;
 
 export interface BenchmarkWatchOptions {
   readonly taskId: string;
-  /** Undefined: the size of the benchmark's first run. */
+  /** The input size to watch. If undefined, the size of the benchmark's first run is used. */
   readonly inputSize: number | undefined;
   /** Called with lines that replace the previous ones. */
   readonly draw: (lines: readonly string[]) => void;
@@ -25,7 +25,10 @@ export class BenchmarkWatch implements AsyncDisposable {
   readonly #over = new AbortController();
   #followed: Promise<void> = Promise.resolve();
 
-  /** Await it before the benchmark begins, or its first run counts as one of an earlier benchmark. */
+  /**
+   * Creates a watcher. Await this before starting the benchmark, or the first run is attributed to an earlier
+   * benchmark.
+   */
   static async begin(client: ApiClient, options: BenchmarkWatchOptions): Promise<BenchmarkWatch> {
     const watch = new BenchmarkWatch(client, options);
     watch.#followed = watch.#follow(new Set((await watch.#list()).map((run) => run.run_id)));
@@ -53,7 +56,7 @@ export class BenchmarkWatch implements AsyncDisposable {
     }
   }
 
-  /** Returns an empty list on errors, because the benchmark request itself reports them. */
+  /** Lists the task's runs. Returns an empty list on an error, because the benchmark request itself reports errors. */
   async #list(): Promise<readonly Run[]> {
     const { taskId } = this.#options;
     const runs = await listRuns(this.#client, taskId).catch(() => []);

@@ -7,7 +7,7 @@ import { readSmallFileSync } from '../node/os/small-file.ts';
 import { parseJson } from '../protocols/input/text.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 
-/** Paths are relative to clusters.json. */
+/** One entry of clusters.json. Its paths are relative to that file. */
 export interface KnownCluster {
   readonly api: string;
   readonly apiTokenFile?: string;
@@ -22,7 +22,7 @@ const NAME = /^[A-Za-z][\w-]*$/;
 const fileOf = ({ XDG_CONFIG_HOME: given = '' }: Environment): string =>
   join(isAbsolute(given) ? given : join(homeDirectory(), '.config'), 'fsched', 'clusters.json');
 
-/** Returns null if no cluster has this name. @throws CliError if the file is invalid */
+/** Looks up a cluster by name, and returns null if there is none. Throws `CliError` if clusters.json is invalid. */
 export function knownCluster(api: string, environment: Environment): KnownCluster | null {
   if (!NAME.test(api)) return null;
   const path = fileOf(environment);

@@ -11,8 +11,8 @@ import { note, noteLines, passOn, show } from './output.ts';
 const INTERRUPTIONS: readonly unknown[] = ['ECONNRESET', 'EPIPE'];
 
 /**
- * Returns false if the name is not that of a handler; nothing has executed then. Logs are fetched separately, because
- * a log tail in a response header exceeds the default buffer of common proxies.
+ * Calls a handler and prints the result. Returns false, without executing anything, if `name` is not a handler. Logs
+ * are fetched separately, because a log tail in a response header exceeds the default buffer of common proxies.
  */
 export async function callDirectly(
   client: ApiClient,

@@ -7,7 +7,10 @@ const PLAIN = /^[ -~…]*$/;
 
 let measure: typeof stringWidth | undefined;
 
-/** `string-width` is loaded only for other characters, because loading it takes longer than printing a table. */
+/**
+ * Returns the width in columns. `string-width` is loaded only for text that does not match `PLAIN`, because loading it
+ * takes longer than printing a table.
+ */
 export function displayWidth(text: string): number {
   if (PLAIN.test(text)) return text.length;
   measure ??= load().default;

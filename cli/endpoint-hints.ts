@@ -3,7 +3,7 @@
  * them.
  */
 
-/** The command that shows the same as GET on each path. */
+/** For each REST path, the CLI command that shows the same data as a GET request. */
 const COMMANDS: Readonly<Record<string, string>> = {
   arrays: 'array list',
   cluster: 'members',

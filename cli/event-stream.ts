@@ -24,7 +24,7 @@ export async function* followEvents(
   report: (clause: string) => void = note,
 ): AsyncGenerator<Event> {
   let lastId: string | null = null;
-  /** Failed or ended connections since the last event. */
+  /** The number of connections that have failed or ended since the last event. */
   let breaks = 0;
   let state: 'new' | 'connected' | 'broken' = 'new';
   while (!signal.aborted) {

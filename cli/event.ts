@@ -4,7 +4,7 @@ import { jsonMistake, readJson } from '../protocols/input/text.ts';
 import { MAX_PARAMETERS_BYTES } from '../protocols/schema/fields.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 
-/** The JSON text as it was written. @param label names the argument in errors */
+/** Reads an event, and returns its JSON text as written. `label` names the argument in error messages. */
 export async function readEvent(
   label: string,
   written: string,
@@ -28,7 +28,7 @@ async function readBounded(label: string, path: string, maxBytes: number): Promi
     for await (const chunk of path === '-' ? process.stdin : createReadStream(path)) {
       chunks.push(chunk);
       size += chunk.length;
-      // UTF-16 takes twice the bytes. The node applies the exact limit.
+      // Allow twice the limit, because a UTF-16 file takes twice the bytes. The node applies the exact limit.
       if (size > 2 * maxBytes)
         throw new Error(`an event is limited to ${maxBytes / 1024} KiB; pass larger data with --input`);
     }

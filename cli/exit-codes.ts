@@ -16,7 +16,7 @@ export const EXIT = {
   START_FAILED: 13,
   /** A bug in fsched itself. */
   INTERNAL: 70,
-  /** For the command given to `fsched profile`, as in a shell. */
+  /** 126 and 127 refer to the command given to `fsched profile`, and mean the same as in a shell. */
   CANNOT_EXECUTE: 126,
   COMMAND_NOT_FOUND: 127,
   INTERRUPTED: 130,

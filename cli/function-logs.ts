@@ -33,7 +33,10 @@ export function printLogEntry(entry: FunctionLog['entries'][number], json = fals
   process.stdout.write(`${json ? printableJson(JSON.stringify(entry)) : format(entry)}\n`);
 }
 
-/** Without a start, a text or a request id, it begins with the newest page. Otherwise it prints every match. */
+/**
+ * Prints a function's logs. With a start time, a search text or a request id, it prints every matching entry.
+ * Otherwise it begins with the newest page.
+ */
 export async function printFunctionLogs(
   client: ApiClient,
   name: string,

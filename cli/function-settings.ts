@@ -1,4 +1,4 @@
-/** The flags and the display of function settings, derived from their table. */
+/** The flags and the display of function settings, both derived from the `SETTINGS` table. */
 import { type Command, Option } from 'commander';
 import type { DeployRequest, Task } from '../client/index.ts';
 import { readNumber } from '../protocols/input/number.ts';

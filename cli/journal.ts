@@ -4,16 +4,21 @@ import type { Environment } from '../node/config/config.ts';
 import { orNull } from '../node/lib/or-null.ts';
 
 export const ERROR_PREFIX = '<3>';
-/** By pino's level. */
+/** Journal priority prefixes, keyed by pino's numeric log level. */
 const PREFIXES: Readonly<Record<string, string>> = { 60: '<2>', 50: ERROR_PREFIX, 40: '<4>', 20: '<7>' };
 
-/** The variable alone is not enough, because a process inherits it even if its standard error is redirected. */
+/**
+ * Whether standard error goes to the journal. JOURNAL_STREAM alone does not prove this, because a process inherits the
+ * variable even if its standard error is redirected.
+ */
 export function logsToJournal({ JOURNAL_STREAM }: Environment): boolean {
   const stream = orNull(() => fstatSync(2, { bigint: true }));
   return stream !== null && JOURNAL_STREAM === `${stream.dev}:${stream.ino}`;
 }
 
-/** Wraps a formatter of JSON log records so that each line starts with its priority. The journal strips it. */
+/**
+ * Wraps a formatter of JSON log records so that each line starts with its priority. The journal strips that prefix.
+ */
 export const withPriority =
   (format: (record: string) => string = String) =>
   (record: string): string => {
@@ -21,7 +26,9 @@ export const withPriority =
     return format(record).replace(/[^\n]+/g, (line) => prefix + line);
   };
 
-/** Converts journal messages to JSON lines. Those of systemd and of a failed start are plain text. */
+/**
+ * Converts journal messages to JSON lines. Messages from systemd and from a failed node startup arrive as plain text.
+ */
 export const journalToNdjson = (text: string): string =>
   text.replace(/[^\n]+/g, (line) =>
     line.startsWith('{') && orNull(() => JSON.parse(line)) !== null ? line : JSON.stringify({ msg: line }),

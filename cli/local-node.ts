@@ -1,5 +1,6 @@
 /**
- * Chooses the node that a diagnostic command examines: the one named, the user's running node, or the packaged one.
+ * Chooses the node that a diagnostic command examines: the node that the flags name, the user's running node, or the
+ * node of the installed system package.
  */
 import { existsSync } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
@@ -30,7 +31,7 @@ export async function localNodeConfig(
     note(`using ${packagedFile}; --config or --data-dir selects another node`);
     return config;
   }
-  // With options, an unprivileged user describes a node of their own.
+  // This user cannot read the packaged node's data, so any flags are taken to describe the user's own node.
   if (Object.keys(flags).length > 0) return configOf(flags, environment);
   throw new CliError(
     EXIT.FAILED,

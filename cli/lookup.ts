@@ -17,7 +17,9 @@ export async function nodeNames(client: ApiClient): Promise<(id: string) => stri
 /** The API's maximum page size. */
 const MAX_PAGE_SIZE = 1000;
 
-/** An empty prefix matches every id, so an unset shell variable would otherwise select the only object. */
+/**
+ * Rejects an empty id. As a prefix it matches every id, so an unset shell variable could select an object by accident.
+ */
 function refuseEmpty(what: string, wanted: string): void {
   if (wanted === '') throw new CliError(EXIT.USAGE, `the id is empty: specify one of the ${what}`);
 }
@@ -51,7 +53,7 @@ export async function ownTenant(client: ApiClient): Promise<string> {
   return client.tenant ?? (await client.get('/whoami')).tenant ?? DEFAULT_TENANT;
 }
 
-/** `unsupported` means that the server does not have the route. */
+/** Awaits a task lookup. Returns `missing` for an unknown task, and `unsupported` if the server lacks the route. */
 async function lookUp(request: Promise<Task>): Promise<Task | 'missing' | 'unsupported'> {
   try {
     return await request;
@@ -65,11 +67,14 @@ async function lookUp(request: Promise<Task>): Promise<Task | 'missing' | 'unsup
 const lookUpName = (client: ApiClient, name: string): ReturnType<typeof lookUp> =>
   lookUp(client.get('/functions/{name}', { path: { name } }));
 
-/** False while the master, or the contacted node, runs a release without per-tenant names. */
+/** Whether names are scoped per tenant. False while the master or the contacted node runs an older release. */
 export const hasTenantNames = async (client: ApiClient): Promise<boolean> =>
   (await lookUpName(client, '-')) !== 'unsupported';
 
-/** On the original routes, an older master drops the fields that it does not know and reports success. */
+/**
+ * Throws if the master runs an older release. On the original API's routes, such a master ignores unknown fields and
+ * reports success.
+ */
 export async function refuseOlderMaster(client: ApiClient, what: string): Promise<void> {
   if (!(await hasTenantNames(client)))
     throw new CliError(
@@ -80,7 +85,10 @@ export async function refuseOlderMaster(client: ApiClient, what: string): Promis
 
 const FULL_ID = /^[0-9a-f]{32}$/;
 
-/** URLs drop the segments `.` and `..`, and a long name with a version can exceed the route's limit. */
+/**
+ * Whether a name can be used in a URL path. URLs drop the segments `.` and `..`, and a long name with a version can
+ * exceed the route's length limit.
+ */
 const fitsInPath = (name: string): boolean => name !== '.' && name !== '..' && name.length <= MAX_NAME_BYTES;
 
 /**
@@ -120,7 +128,7 @@ export async function findTask(client: ApiClient, wanted: string): Promise<Task>
   );
 }
 
-/** @param tasks newest first */
+/** Finds a task by NAME or NAME@VERSION. `tasks` must be sorted newest first. */
 const matchName = (tasks: readonly Task[], wanted: string): Task | undefined =>
   tasks.find(({ name }) => name === wanted) ??
   tasks.find(({ name, version }) => `${name}@${version}` === wanted);
@@ -148,7 +156,7 @@ type RunsWanted = NonNullable<Paths['/runs']['get']['parameters']['query']> & { 
 export const pageOfRuns = (client: ApiClient, { limit, ...filter }: RunsWanted): Promise<RunList> =>
   firstOf('runs', limit, (page) => client.get('/runs', { query: { ...filter, ...page } }));
 
-/** Newest first. */
+/** Fetches up to `limit` tasks, newest first. */
 export const firstTasks = (client: ApiClient, limit = Number.POSITIVE_INFINITY): Promise<TaskList> =>
   firstOf('tasks', limit, (page) => client.get('/tasks', { query: page }));
 

@@ -36,7 +36,10 @@ export function note(clause: string): void {
   process.stderr.write(`fsched: ${printable(clause)}\n`);
 }
 
-/** For a message that ends in a log or a stack trace. Those lines are indented, so that they cannot pose as ours. */
+/**
+ * Prints a message that ends in a log or a stack trace. Those lines are indented, so that they cannot be mistaken for
+ * the CLI's own messages.
+ */
 export function noteLines(message: string): void {
   const [first = '', ...rest] = message.trimEnd().split(/\r?\n/);
   note(first);
@@ -45,7 +48,7 @@ export function noteLines(message: string): void {
 
 /**
  * Returns a function that writes a program's output: unchanged to a file or pipe, and without control characters
- * (except tabs and line breaks) to a terminal. If the function returns false, wait for `drain`.
+ * (except tabs and line breaks) to a terminal. If that function returns false, wait for `drain`.
  */
 export function passOn(stream: NodeJS.WriteStream): (piece: Uint8Array | string) => boolean {
   if (stream.isTTY !== true) return (piece) => stream.write(piece);
@@ -72,8 +75,8 @@ export function drawInPlace(): (lines: readonly string[]) => void {
 const PROGRESS_INTERVAL_MS = 10_000;
 
 /**
- * Shows the progress of a long operation. Without a terminal, it prints the first line periodically if that has
- * changed, so that the command does not appear to hang.
+ * Shows the progress of a long operation. Without a terminal, it periodically prints the first progress line if that
+ * line has changed, so that the command does not appear to hang.
  */
 export function drawProgress(everyMs = PROGRESS_INTERVAL_MS): (lines: readonly string[]) => void {
   if (process.stderr.isTTY === true) return drawInPlace();

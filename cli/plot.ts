@@ -9,7 +9,7 @@ import { TABLE_WIDTH } from './table.ts';
 
 const LABEL_WIDTH = 8;
 const INDENT = ' '.repeat(LABEL_WIDTH + 2);
-/** Leaves room for the axis and for the unit after the last count. */
+/** The maximum plot width. It leaves space for the y axis, and for the unit after the last x axis label. */
 const MAX_COLUMNS = TABLE_WIDTH - LABEL_WIDTH - 10;
 /** The minimum top of the slowdown axis, so that a flat curve looks flat. */
 const MIN_AXIS_TOP = 1.2;
@@ -141,7 +141,10 @@ export function drawSizes(
   ];
 }
 
-/** Plots a prediction's uncertainty band, expected curve, measured points and chosen ways. Empty without one. */
+/**
+ * Plots a prediction's uncertainty band, expected curve, measured points and chosen ways. Returns no lines if there is
+ * no prediction.
+ */
 export function drawExplanation(explained: Explanation): readonly string[] {
   const { slowdown, quantiles, max_slowdown: allowed, cache, needed } = explained;
   if (slowdown.length === 0) return [];

@@ -16,7 +16,10 @@ interface Options {
   readonly environment: Environment;
 }
 
-/** An attached command decides how to react to a signal and is still reported. Any other is killed. */
+/**
+ * Runs the command under the profiler. An attached command handles signals itself, and its profile is still reported.
+ * A command that is not attached is killed by a signal.
+ */
 export async function execute(
   tool: OnePassTool,
   argv: readonly string[],
@@ -28,7 +31,7 @@ export async function execute(
     interrupted = true;
     if (!attached) {
       child?.kill('SIGKILL');
-      // Its descendants may hold the pipe open.
+      // Close the pipe, because the child's descendants may hold it open.
       child?.stderr?.destroy();
     } else if (!KEYBOARD_SIGNALS.includes(signal)) child?.kill(signal);
   };

@@ -64,7 +64,7 @@ async function commandInvocation(
   return { attached: true, title, subject: { command: title, argv: operands }, runs };
 }
 
-/** Returns the name itself where valgrind can look it up, so that the program sees the usual `argv[0]`. */
+/** Locates a program. If valgrind can find it by name, the bare name is returned, so `argv[0]` is as usual. */
 async function findProgram(name: string, environment: Environment): Promise<string> {
   const directories = (environment.PATH ?? searchPathOf(environment))
     .split(delimiter)

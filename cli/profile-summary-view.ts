@@ -10,7 +10,7 @@ import { formatPairs, formatTable, type Pair } from './table.ts';
 /** A curve with more steps than this is described as a gradual slope. */
 const MAX_STEPS = 4;
 
-/** The first entry is for the requested input size. */
+/** Formats the profile summaries. The first summary is for the requested input size. */
 export function describeProfileSummaries(
   summaries: readonly ProfileSummary[],
   cache: CacheGeometry,

@@ -63,7 +63,7 @@ const rangeOf = (first: number, last: number): string => (first === last ? `${fi
 
 const timeOf = (point: Point): number => point.mean_seconds ?? 0;
 
-/** Standard deviation as a share of the mean; nothing for a single execution. */
+/** Formats the standard deviation as a percentage of the mean. Returns an empty string for a single execution. */
 function spreadOf({ mean_seconds: mean, spread_seconds: spread }: Point): string {
   return spread === null || !mean ? '' : `± ${((spread / mean) * 100).toFixed(1)} %`;
 }

@@ -96,7 +96,7 @@ const EXAMPLES = `Examples:
   fsched runs --state failed                 list failed runs
   fsched deploy --help                       show the options of a command`;
 
-/** @param first the first argument; if it names a command, only that command is loaded */
+/** Builds the command tree. If `first`, the first argument, names a command, only that command is loaded. */
 export async function makeProgram(environment: Environment, first = ''): Promise<Command> {
   const program = new Command('fsched')
     .description('Peer-to-peer Function-as-a-Service scheduler that partitions the last-level cache.')
@@ -112,11 +112,14 @@ export async function makeProgram(environment: Environment, first = ''): Promise
   const wanted = named !== undefined ? [named] : isVersion ? [] : COMMANDS;
   for (const { group, load } of wanted)
     (await load())(program.commandsGroup(`${group}:`), environment, makeProgram);
-  // Declared last, so that it joins the last group instead of getting its own.
+  // The help command is declared last, so that it appears under the last heading instead of under a new one.
   return program.helpCommand('help [command]', 'show the help of a command');
 }
 
-/** Omits `[options]`, which every command has, to leave room for the description. */
+/**
+ * Formats a command's usage. `[options]` applies to every command, so it is omitted to leave space for the
+ * description.
+ */
 function describeUsage(command: Command): string {
   const values = command.registeredArguments.map((value) =>
     value.required ? `<${value.name()}>` : `[${value.name()}]`,

@@ -10,7 +10,7 @@ import { firstTasks } from './lookup.ts';
 
 const timeOf = (text: string | null): number => (text === null ? Number.NaN : Date.parse(text));
 
-/** How long the run waited before its last attempt, in ms. */
+/** Returns how long a finished run waited before its last attempt, in ms. The list is empty for any other run. */
 export const waitOf = (run: Run): readonly number[] => {
   const waitedMs = timeOf(run.assigned_at) - timeOf(run.created_at);
   return pastOf(run).length === 0 ? [] : [Math.max(0, waitedMs)];

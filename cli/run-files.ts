@@ -25,7 +25,7 @@ export const withFileOptions = (command: Command): Command =>
     )
     .option('--output <path>', 'collect this file or directory after the run; repeatable', collect);
 
-/** Checks every option before it uploads anything. */
+/** Uploads the input files and returns the request fields for files. All options are validated before any upload. */
 export async function filesOf(
   client: ApiClient,
   flags: FileFlags,

@@ -7,7 +7,7 @@ import { formatTable } from './table.ts';
 
 const BAR_WIDTH = 50;
 
-/** Empty for a run that was never placed. */
+/** Returns the timeline's lines, or no lines for a run that was never placed. */
 export function describePhases(run: RunDetail): readonly string[] {
   const phases = phasesOf(run);
   const columns = (phases.at(-1)?.toMs ?? 0) === 0 ? 0 : BAR_WIDTH / (phases.at(-1)?.toMs ?? 1);

@@ -1,4 +1,4 @@
-/** Hands the user what a finished run produced besides its logs: the return value and the output files. */
+/** Delivers a finished run's return value and output files to the user. */
 import { Option } from 'commander';
 import type { Result } from '../client/index.ts';
 import { printableJson } from '../protocols/schema/text.ts';

@@ -50,13 +50,13 @@ export function noteEnd(result: Result, mode: string | null, nameOf: (node: stri
   else if (result.error !== null) note(result.error);
 }
 
-/** Older nodes omit the base64 fields. */
+/** Whether a stream has base64 content, which means that it is binary. Older nodes omit the base64 fields. */
 const isBinary = (base64: string | null | undefined): base64 is string => typeof base64 === 'string';
 
 const bytesOf = (text: string, base64: string | null): Uint8Array | string =>
   isBinary(base64) ? Buffer.from(base64, 'base64') : text;
 
-/** @param base64 as in `Result` */
+/** Prints a note if the stream is binary. `base64` is the stream's base64 field in `Result`. */
 export function noteBinary(stream: string, base64: string | null | undefined): void {
   if (isBinary(base64))
     note(`${stream} is binary, not UTF-8: redirect it to a file or pipe for the exact bytes`);
@@ -71,13 +71,13 @@ export function describeChoice(choice: NonNullable<Result['choice']>): string {
   return `${wanted} for ${max_slowdown.toFixed(2)}x: ${expected_slowdown.toFixed(2)}x expected, ${bound}, by ${by}`;
 }
 
-/** Empty if the occupancy was not measured. */
+/** Describes the peak cache occupancy. Returns an empty string if it was not measured. */
 function describeOccupancy({ cache_use: use }: Result): string {
   const peak = use?.occupancy_bytes?.peak;
   return peak === undefined ? '' : `peak cache occupancy ${formatBytes(peak)}`;
 }
 
-/** 0 after success, 7 after the time limit, 1 after any other end. */
+/** Returns exit code 0 if the run succeeded, 7 if it timed out, and 1 otherwise. */
 export function exitCodeOfRun(state: string): ExitCode {
   if (state === 'succeeded') return EXIT.OK;
   return state === 'timed_out' ? EXIT.TIMED_OUT : EXIT.FAILED;

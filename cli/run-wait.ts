@@ -9,7 +9,7 @@ import { CliError, EXIT } from './exit-codes.ts';
 
 const POLL = { firstMs: 50, longestMs: 400 };
 
-/** If the response to a submission is lost, the error names the key that finds the run. */
+/** Awaits a submission. If its response is lost, the error gives the idempotency key with which to find the run. */
 export async function recoverable<T>(submission: Promise<T>, headers: Headers): Promise<T> {
   try {
     return await submission;
@@ -36,7 +36,10 @@ export function failWithRun(id: string, cause: unknown): never {
   );
 }
 
-/** The run once it has finished, or as it is at `deadlineMs` of `performance.now()`. Outages are waited out. */
+/**
+ * Polls until the run finishes or `performance.now()` reaches `deadlineMs`, and returns the run. It retries during
+ * outages.
+ */
 export async function awaitRun(client: ApiClient, id: string, deadlineMs: number): Promise<RunDetail> {
   for (let polls = 0; ; polls += 1) {
     const isLast = performance.now() >= deadlineMs;

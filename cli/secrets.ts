@@ -47,7 +47,8 @@ const VARIABLE: SecretKind = {
   encode(content) {
     if (!isUtf8(content) || content.includes(0))
       throw new Error('a variable must be UTF-8 text; save the file as that, or use --secret');
-    // Editors and `echo` add these, and no password is meant to include them.
+    // Strip the byte order mark and the final line break. Editors and `echo` add them, but they are not part of a
+    // password.
     return content
       .toString()
       .replace(/^\ufeff/, '')
@@ -73,7 +74,7 @@ export async function readPassword(file: string): Promise<string> {
   try {
     return VARIABLE.encode(await readSecretFile(file));
   } catch (cause) {
-    // The name of a file that does not exist may be the password itself.
+    // Do not echo the name of a missing file, because the user may have typed the password itself.
     if ((cause as NodeJS.ErrnoException).code === 'ENOENT')
       throw new CliError(
         EXIT.USAGE,
@@ -118,7 +119,7 @@ async function readSecret({ flag, encode }: SecretKind, name: string, file: stri
   try {
     return encode(await readSecretFile(file));
   } catch (cause) {
-    // The name of a file that does not exist may be the secret itself.
+    // Do not echo the name of a missing file, because the user may have typed the secret itself.
     if (flag === VARIABLE.flag && (cause as NodeJS.ErrnoException).code === 'ENOENT')
       throw new CliError(
         EXIT.USAGE,

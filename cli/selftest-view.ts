@@ -65,7 +65,10 @@ function summary({
   ]);
 }
 
-/** A prediction from the latency curve has no uncertainty estimate, and a band of zero width would claim certainty. */
+/**
+ * Formats an interval. A prediction from the latency curve has no uncertainty estimate, so its zero-width range is not
+ * shown.
+ */
 function formatInterval(interval: Interval | null): string {
   if (interval === null) return 'not measured';
   const { median, low, high } = interval;

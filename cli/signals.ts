@@ -1,6 +1,6 @@
 /**
  * Handles interrupt signals. One Ctrl-C can arrive several times, because the terminal signals the whole process group
- * and npm and the launcher forward it too. Signals within `SAME_PRESS_MS` therefore count as one.
+ * and npm and the launcher forward it too. Signals within `SAME_PRESS_MS` therefore count as one key press.
  */
 import { EXIT, type ExitCode } from './exit-codes.ts';
 import { note } from './output.ts';
@@ -16,8 +16,8 @@ const exitCodeOf = (signal: NodeJS.Signals): ExitCode =>
 type OnSignal = (signal: NodeJS.Signals) => void;
 
 /**
- * Calls `first` on the first signal. The next one exits immediately, unless `hurry` returns true because it cut some
- * other wait short. Returns a function that removes the handlers.
+ * Calls `first` on the first signal. A second signal exits immediately, unless `hurry` returns true to say that it
+ * ended a wait instead. Returns a function that removes the handlers.
  */
 export function onInterrupt(
   first: OnSignal,

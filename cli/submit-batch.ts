@@ -1,4 +1,4 @@
-/** Writes the body of a request that carries parameters. */
+/** Serializes the body of a request that includes function parameters. */
 import type {
   ArrayRequest,
   BenchmarkRequest,

@@ -81,7 +81,7 @@ function formatLine<Row>(
 /** A name and its value. */
 export type Pair = readonly [name: string, value: string];
 
-/** `Name  value` lines, the values in one column and wrapped at words. */
+/** Formats `Name  value` lines. The values are aligned in one column and wrapped at spaces. */
 export function formatPairs(pairs: readonly Pair[]): readonly string[] {
   const width = Math.max(0, ...pairs.map(([name]) => displayWidth(name)));
   return pairs.flatMap(([name, value]) =>

@@ -1,7 +1,7 @@
 /**
  * Exits the daemon immediately on an uncaught exception or unhandled rejection. Continuing would mean voting, writing
  * and allocating from state that may be corrupt, so there is no orderly shutdown either. Exiting is safe: committed
- * data is on disk, programs die with the daemon, and the next start cleans up after them.
+ * data is on disk, programs die with the daemon, and the daemon cleans up after them when it next starts.
  */
 import type { Logger } from '../node/lib/ports.ts';
 import { EXIT } from './exit-codes.ts';

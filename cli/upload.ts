@@ -26,7 +26,9 @@ export async function uploadFile(client: ApiClient, path: string): Promise<Uploa
 const ELECTION_MS = 15_000;
 const PAUSE_MS = 1_000;
 
-/** Retries an upload during an election. A node cannot resend it to the next master, because it does not buffer it. */
+/**
+ * Retries an upload during an election. The node does not buffer uploads, so it cannot resend one to the next master.
+ */
 export async function throughElections<T>(send: () => Promise<T>): Promise<T> {
   const endMs = performance.now() + ELECTION_MS;
   for (;;) {
@@ -40,7 +42,10 @@ export async function throughElections<T>(send: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Checks the file first, because a file-backed Blob does not report why it cannot be read. */
+/**
+ * Throws unless the file is readable. This is checked first, because a file-backed Blob does not report why a read
+ * failed.
+ */
 export async function checkReadable(file: string): Promise<void> {
   const refuse = (cause: unknown): never => {
     throw CliError.because(EXIT.USAGE, 'cannot read the file', cause);

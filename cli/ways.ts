@@ -13,7 +13,10 @@ type DrawnRun = Domain['runs'][number];
 /** A node that is down shows no domains, because its last report is outdated. */
 const domainsOf = ({ alive, llc }: DrawnNode): readonly Domain[] => (alive ? llc : []);
 
-/** Letters for runs, without those in the legend. Upper case means enforced, and lower case only accounted. */
+/**
+ * Letters that identify runs. The legend's own letters are omitted. A run is drawn in upper case if its ways are
+ * enforced, and in lower case if they are only accounted for.
+ */
 const LETTERS = 'ABCDEFGHIJKLMNOPQTUVWXYZ';
 const FREE = '·';
 const RESERVE = 'R';

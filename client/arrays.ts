@@ -1,8 +1,8 @@
-/** Array operations that take several requests. A refusal is thrown, as the `cause` of an Error. */
+/** Array operations that take several requests. An API error response is thrown as the `cause` of an Error. */
 import type { ArrayResult, ArrayResultPage, ArrayStatus, Refusal } from './api.ts';
 import type { FschedClient } from './client.ts';
 
-/** Below the timeouts of common proxies. */
+/** The duration of one long poll, which is below the timeouts of common proxies. */
 const POLL_SECONDS = 25;
 const RETRY_MS = 1000;
 const MAX_TRIES = 30;

@@ -11,12 +11,12 @@ import type { Batch, BatchItem } from './batch.ts';
 import { layoutNotes, looksNumeric, readTable } from './batch-layout.ts';
 
 const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
-/** Postal codes, phone numbers and names such as 2024_01 are text. */
+/** Matches cells that look numeric but must stay text: postal codes, phone numbers and names such as 2024_01. */
 const IDENTIFIER = /^0\d|^\+|_/;
 
 type ColumnType = 'size' | 'number' | 'boolean' | 'text';
 
-/** @param evidence why the file is taken to be CSV */
+/** Converts CSV text to batch items. `evidence` says why the file is assumed to be CSV. */
 export function parseCsvBatch(text: string, evidence: 'option' | 'name' | 'content'): Outcome<Batch, string> {
   const table = readTable(text, evidence === 'option');
   if (!table.ok) return table;
@@ -93,14 +93,14 @@ function toJson(
   if (type === 'size') return readSize(cell, mark);
   if (cell === '') return succeed('null');
   if (type === 'boolean') return succeed(cell.toLowerCase());
-  // As written, so that long integers keep their digits.
+  // A number is copied as written, so that long integers keep their digits.
   const hasDecimalPoint = mark === '.' || (mark === null && delimiter === ',');
   if (JSON_NUMBER.test(cell) && (hasDecimalPoint || !isAmbiguousNumber(cell))) return succeed(cell);
   const number = readCellNumber(cell, mark);
   return number.ok ? succeed(String(number.value)) : number;
 }
 
-/** An input size as JSON text. `5.000` is never read as five. */
+/** Converts a cell to an input size, as JSON text. `5.000` is never read as five. */
 export function readSize(cell: string, mark: DecimalMark | null): Outcome<string, string> {
   const size = readCellNumber(
     cell,

@@ -1,4 +1,6 @@
-/** Recognises what a spreadsheet has around its data: titles above the header, and totals below the rows. Pure. */
+/**
+ * Recognises the rows that a spreadsheet puts around its data: titles above the header, and totals at the end. Pure.
+ */
 import { type CsvRow, type CsvTable, readCsv } from '../../protocols/input/csv.ts';
 import { readCellNumber } from '../../protocols/input/number.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
@@ -13,9 +15,10 @@ export const looksNumeric = (cell: string): boolean =>
   readCellNumber(cell, '.').ok || readCellNumber(cell, ',').ok;
 
 /**
- * Reads a table below any title rows.
+ * Reads a table, skipping any title rows above it.
  * @param text has `\n` as its line end
- * @param isDeclared the user said that the first row is the header, so it is unless the file is then malformed
+ * @param isDeclared whether the user declared the first row to be the header. That row is then used as the header,
+ * unless this makes the file malformed.
  */
 export function readTable(text: string, isDeclared: boolean): Outcome<CsvTable, string> {
   // A size column identifies the header.
@@ -27,7 +30,8 @@ export function readTable(text: string, isDeclared: boolean): Outcome<CsvTable, 
   const below = widerTableBelow(lines);
   if (below === null) return plain;
   const { headerLine, columns, rows } = below.table;
-  // A single column of values with unquoted commas looks similar, but has none of these signs.
+  // A single column of values with unquoted commas can look like a title above a table. A real table is set apart from
+  // its title, or has a numeric column.
   const isSetApart = /^$|[,;\t|]$/.test(lines[headerLine - 2] ?? '');
   const hasNumbers = columns.some((_, at) => rows.every(({ cells }) => looksNumeric(cells[at] ?? '')));
   if (below.titleWidth === 1 && (isSetApart || hasNumbers)) return succeed(below.table);
@@ -36,7 +40,10 @@ export function readTable(text: string, isDeclared: boolean): Outcome<CsvTable, 
     : fail(`${plain.error}. If the header is on line ${headerLine}, remove the title above it instead`);
 }
 
-/** The first table whose header has only names, and more of them than any line above has cells. */
+/**
+ * Finds the first line that has no numeric cells and is wider than every line above it. Returns the table that has
+ * this line as its header, or null.
+ */
 function widerTableBelow(
   lines: readonly string[],
 ): { readonly table: CsvTable; readonly titleWidth: number } | null {
@@ -72,7 +79,8 @@ export function layoutNotes(text: string, table: CsvTable): readonly string[] {
 }
 
 /**
- * Rows with a label such as "Total" beside a number, and a last row with a column's sum and a gap instead of a label.
+ * Returns the rows that look like totals. Such a row has a label such as "Total" beside a number, or it is the last
+ * row and has both an empty cell and the sum of a column.
  */
 function totalsOf({ rows }: CsvTable): readonly CsvRow[] {
   const isLabelled = ({ cells }: CsvRow): boolean =>

@@ -13,7 +13,7 @@ export type BatchFormat = (typeof BATCH_FORMATS)[number];
 
 const verbatim = (format: BatchFormat): string => `--batch-format ${format} passes values on as they are`;
 
-/** @param format detected if absent; with `json` and `jsonl`, values are not interpreted */
+/** Parses a batch file. The format is detected if absent. With `json` and `jsonl`, the values are used verbatim. */
 export function parseBatch(written: string, fileName: string, format?: BatchFormat): Outcome<Batch, string> {
   const text = written.replace(/\r*\n|\r/g, '\n');
   const lines = text
@@ -82,7 +82,7 @@ function parseDocument(text: string): Outcome<readonly BatchItem[], string> {
   );
 }
 
-/** Bare numbers are sizes, and request bodies are a mistake. */
+/** Treats a file of bare numbers as input sizes. Fails for numbers among other values, and for whole REST requests. */
 function interpret(items: readonly BatchItem[], format: BatchFormat): Outcome<Batch, string> {
   const numbers = items.filter(({ parameters }) => /^[-\d]/.test(parameters));
   if (numbers.length === items.length) return toSizes(items, format);
@@ -118,7 +118,10 @@ function toSizes(numbers: readonly BatchItem[], format: BatchFormat): Outcome<Ba
   return succeed({ items, notes: [`read as input sizes (${verbatim(format)})`] });
 }
 
-/** Returns a note instead of an error, because the function may really take its size from that field. */
+/**
+ * Returns a note about a field that looks like a misspelled `input_size`. This is not an error, because the function
+ * may really take its size from that field.
+ */
 function misspelledSize(items: readonly BatchItem[]): readonly string[] {
   for (const { line, parameters } of items) {
     const [, key] = /"(input[ _-]?size)"\s*:/i.exec(parameters) ?? [];

@@ -1,14 +1,14 @@
 /** A `--batch` file after parsing, whatever its format. */
 
 export interface BatchItem {
-  /** JSON text. */
+  /** The item's parameters as JSON text. */
   readonly parameters: string;
-  /** Counted from 1, as an editor shows it. */
+  /** The item's line number in the file, counted from 1. */
   readonly line: number;
 }
 
 export interface Batch {
   readonly items: readonly BatchItem[];
-  /** How the file was understood, where that is not obvious. */
+  /** Notes for the user about how the file was interpreted, where that is not obvious. */
   readonly notes: readonly string[];
 }

@@ -40,7 +40,7 @@ export async function printResults(wanted: string, flags: ResultFlags): Promise<
   throw new CliError(EXIT.FAILED, `the results of array ${array_id} are incomplete: ${counts}`);
 }
 
-/** Why a line lacks what was asked for; null if it is complete. */
+/** Returns why an item's output line lacks the requested result, or null if the line is complete. */
 function gapOf(result: ArrayResult, { state = 'succeeded', values }: ResultFlags): string | null {
   if (result.state !== state) return result.state.replace('_', ' ');
   if (result.expired) return 'expired';

@@ -1,4 +1,7 @@
-/** Requests of a long command: they outlast a failover, and the user can interrupt between them. */
+/**
+ * Sends the requests of a long-running command. Requests are retried across a failover, and the user can interrupt the
+ * command between two requests.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient } from '../api-command.ts';
@@ -12,11 +15,11 @@ const MAX_OUTAGE_MS = 60_000;
 export const hasExitCode = (error: unknown, ...codes: readonly ExitCode[]): error is CliError =>
   error instanceof CliError && codes.includes(error.exitCode);
 
-/** The request was answered, and had no effect. */
+/** Whether the node rejected the request, which therefore had no effect. */
 export const isRefusal = (error: unknown): error is CliError =>
   hasExitCode(error, EXIT.REFUSED, EXIT.NOT_FOUND, EXIT.FAILED);
 
-/** The master runs an older release, or the cluster is in a rolling upgrade. */
+/** Whether the error means that the master runs an older release, or that a rolling upgrade is in progress. */
 export const isUnsupported = (error: unknown): boolean =>
   isRefusal(error) &&
   (/^there is nothing at |^arrays need feature level/.test(error.message) ||
@@ -47,7 +50,9 @@ export class Session {
     return this.#isOutputClosed;
   }
 
-  /** From now on a closed pipe does not end the process, and the first signal lets the current request finish. */
+  /**
+   * Installs handlers so that a closed pipe does not end the process, and a first signal lets the current request end.
+   */
   protect(): this {
     process.stdout.removeAllListeners('error').on('error', (error: NodeJS.ErrnoException) => {
       this.#isOutputClosed = true;
@@ -64,7 +69,7 @@ export class Session {
     return this;
   }
 
-  /** @param request must be safe to repeat */
+  /** Sends `request`, retrying for up to a minute during an outage. The request must be safe to repeat. */
   async ask<T>(request: (client: ApiClient) => Promise<T>): Promise<T> {
     this.#isUnanswered = false;
     for (let deadlineMs: number | undefined; ; await sleep(RETRY_MS)) {
@@ -87,7 +92,7 @@ export class Session {
   }
 }
 
-/** Adds to the message of an error, and keeps its exit code and API code. */
+/** Appends `outcome` to the error's message, and keeps the error's exit code and API code. */
 export function withOutcome(error: unknown, outcome: string): unknown {
   if (error instanceof Error) error.message += `; ${outcome}`;
   return error;

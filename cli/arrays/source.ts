@@ -13,13 +13,13 @@ import { type BatchFormat, parseBatch } from './batch-text.ts';
 export interface Source {
   /** The parameters of each run as JSON text. */
   readonly items: readonly string[];
-  /** What the server can generate the items from. */
+  /** A range and a parameter template from which the server can generate the items itself. */
   readonly compact?: { readonly range: ArrayRequest['range']; readonly parameters: string };
   /** Names an item for the user, such as "line 3". */
   readonly label: (index: number) => string;
 }
 
-/** @param file `-` for standard input */
+/** Reads the items of a `--batch` file. A `file` of `-` means standard input. */
 export async function readBatch(file: string, format?: BatchFormat): Promise<Source> {
   const name = `--batch: ${file === '-' ? 'standard input' : file}`;
   const bytes = await (file === '-' ? buffer(process.stdin) : readFile(file)).catch((cause: unknown) => {
@@ -45,7 +45,11 @@ export async function readBatch(file: string, format?: BatchFormat): Promise<Sou
   return { items: items.map(({ parameters }) => parameters), label };
 }
 
-/** @param written FIRST-LAST[:STEP] @param parameters valid JSON */
+/**
+ * Expands an `--array` range into items.
+ * @param written FIRST-LAST[:STEP]
+ * @param parameters valid JSON
+ */
 export function readRange(written: string, parameters = '{}'): Source {
   const parts = /^(\w+)-(\w+)(?::(\w+))?$/.exec(written)?.slice(1) ?? [];
   const [first = Number.NaN, last = Number.NaN, step = 1] = parts.map((part) => {
@@ -70,10 +74,10 @@ export function readRange(written: string, parameters = '{}'): Source {
   };
 }
 
-/** Leaves room for secrets and options below the 1 MiB that a node, or a default proxy, accepts. */
+/** Nodes and default proxies accept 1 MiB per request. This limit on items leaves space for secrets and options. */
 const REQUEST_BYTES = 400_000;
 
-/** The leading texts that fit into one request; at least one. */
+/** Returns as many of the first items as fit into one request, and always at least one item. */
 export function fitRequest(texts: readonly string[]): readonly string[] {
   let bytes = 0;
   const end = texts.findIndex((text) => {

@@ -26,7 +26,7 @@ export async function findArray(session: Session, wanted: string): Promise<Array
   }
 }
 
-/** The status once the array has finished, or after `limitMs`. */
+/** Polls until the array has finished or `limitMs` has passed, and returns its latest status. */
 export async function awaitArray(
   session: Session,
   start: ArrayStatus,

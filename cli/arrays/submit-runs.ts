@@ -1,6 +1,4 @@
-/**
- * Submits items as separate runs, where no array is possible. If it stops early, it says which items were accepted.
- */
+/** Submits items as separate runs when an array cannot be used. After an early stop, it reports the accepted items. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Submission } from '../../client/index.ts';
 import { type ApiFlags, repeatable } from '../api-command.ts';
@@ -62,7 +60,7 @@ export async function submitRuns(
   }
 }
 
-/** Ascending indexes as spans, such as "line 1, line 3 to line 9". */
+/** Formats ascending indexes as ranges, such as "line 1, line 3 to line 9". */
 function describe(indexes: readonly number[], label: Source['label']): string {
   const parts = indexes.map((index, at) => {
     if (indexes[at - 1] !== index - 1) return `${at === 0 ? '' : ', '}${label(index)}`;

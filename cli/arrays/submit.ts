@@ -53,7 +53,7 @@ export async function submitArray(shared: Submission, source: Source, flags: Fla
   }
 }
 
-/** The array is already accepted, so a failure to read the alias is not an error. */
+/** Notes that an array ignores its alias's canary. The array is already accepted, so a failed lookup is ignored. */
 async function noteCanary({ client }: Session, reference: string): Promise<void> {
   const key = parseAlias(reference);
   if (key === null) return;
@@ -68,7 +68,7 @@ async function noteCanary({ client }: Session, reference: string): Promise<void>
 const withItems = (fields: object, items: readonly string[]): string =>
   `${JSON.stringify(fields).slice(0, -1)},"items":[${items.join()}]}`;
 
-/** Null if the cluster has no arrays. */
+/** Creates the array and uploads its items. Returns null if the cluster does not support arrays. */
 async function upload(
   session: Session,
   shared: Submission,
@@ -103,19 +103,20 @@ async function upload(
         `either all items were accepted or none: repeat the command with --idempotency-key ${key} to submit them exactly once`,
       );
     if (!isRefusal(error)) throw withOutcome(error, 'nothing was submitted');
-    // If this fails, the incomplete array expires.
+    // If the deletion fails, the incomplete array expires by itself.
     if (array?.state === 'uploading')
       await session.client
         .delete('/arrays/{array_id}', { path: { array_id: array.array_id } })
         .catch(() => null);
     const message = `${error.message.replace(/^item (\d+)/, (_, index) => label(Number(index)))}; nothing was submitted`;
-    // For compatibility, a refused run exits with status 1, and a refused request with the refusal's own status.
+    // For compatibility, the exit code is 1 if a run was refused. If the whole request was refused, that error's exit
+    // code is used.
     const isAboutRun = error.message.startsWith('item ') || error.exitCode === EXIT.NOT_FOUND;
     throw isAboutRun ? new CliError(EXIT.FAILED, message) : Object.assign(error, { message });
   }
 }
 
-/** Reports run ids in item order, and only of runs that exist, so that `--after` and `logs` can use them. */
+/** Reports run ids in item order. An id is reported only once its run exists, so `--after` and `logs` can use it. */
 async function followRuns(
   session: Session,
   { array_id: id, size }: ArrayStatus,

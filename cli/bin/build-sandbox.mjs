@@ -17,7 +17,10 @@ const ESM = {
   outExtension: { '.js': '.mjs' },
   banner: { js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);" },
 };
-/** For node/runtimes, which run on the function's Node. CommonJS starts sooner, without the ES module loader. */
+/**
+ * Build options for node/runtimes, which run on the function's Node. CommonJS starts faster, because it needs no ES
+ * module loader.
+ */
 const COMMONJS = { format: 'cjs', outExtension: { '.js': '.cjs' }, target: 'node20' };
 
 async function bundle(source, directory) {
@@ -30,7 +33,7 @@ async function bundle(source, directory) {
     platform: 'node',
     target: 'node24',
     mainFields: ['module', 'main'],
-    // Parsing the TypeScript compiler is part of a cold start.
+    // Minify this program, because parsing the TypeScript compiler adds to every cold start.
     minify: source.endsWith('tsc-program.ts'),
     legalComments: 'none',
     logLevel: 'warning',
@@ -41,7 +44,7 @@ async function bundle(source, directory) {
 
 const filesIn = (folder) => readdirSync(join(root, folder)).map((name) => join(root, folder, name));
 
-/** The files of each C program, by its name. */
+/** Returns the source files of each C bridge program, keyed by the program's name. */
 function bridges() {
   const lambda = filesIn('node/runtimes/provided');
   const shared = lambda.filter((path) => !['main.c', 'calls.c'].includes(basename(path)));

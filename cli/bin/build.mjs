@@ -36,7 +36,7 @@ const workers = ['node', 'predictor']
   .flatMap((room) => readdirSync(join(root, room), { recursive: true }).map((name) => join(root, room, name)))
   .filter((path) => path.endsWith('-worker.ts'));
 
-/** CommonJS packages inside an ES module still expect these three. */
+/** CommonJS packages that are bundled into an ES module still expect `require`, `__filename` and `__dirname`. */
 const banner = [
   "import { createRequire as __createRequire } from 'node:module';",
   "import { fileURLToPath as __toPath } from 'node:url';",
@@ -149,7 +149,8 @@ const pages = [...manual].map(([name, contents]) => ({ path: join(dist, 'man', n
 const ui = await buildUi(join(root, 'node/ui'), join(dist, 'ui'));
 const client = await buildClient(join(root, 'client'), join(dist, 'client'));
 
-// The native launcher is compiled for each architecture that has a compiler here. Others get its sources.
+// The native launcher is compiled for each architecture that has a compiler here. Its sources are shipped for all
+// other architectures.
 const launcher = join(root, 'node/launcher');
 const sources = [...SOURCES, ...HEADERS].map((name) => ({
   path: join(dist, 'launcher', name),

@@ -17,8 +17,8 @@ const say = (sentence) => process.stderr.write(`fsched: ${sentence}\n`);
 const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
 
 /**
- * Runs one step. Its output goes to standard error, because standard output belongs to the command.
- * A step with `skipNotice` is optional: it runs silently, and if it fails, that one line replaces its errors.
+ * Runs one step. Its output goes to standard error, because standard output belongs to the command. A step with
+ * `skipNotice` is optional: it runs silently, and if it fails, the notice is printed instead of its errors.
  */
 function step(what, file, args, skipNotice = null) {
   say(what);

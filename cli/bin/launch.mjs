@@ -11,13 +11,13 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 /** The oldest major version of Node that can run the bundle. The `node` npm dependency has the same major version. */
 const NEEDED_MAJOR = 24;
 
-/** Signals that are forwarded to the program: those for a graceful exit, and SIGUSR2, which toggles debug logs. */
+/** Signals that are forwarded to the program: the graceful exit signals, and SIGUSR2, which toggles debug logs. */
 const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'];
 
 const here = dirname(fileURLToPath(import.meta.url));
 export const packageRoot = dirname(dirname(here));
 export const bundle = join(packageRoot, 'dist', 'fsched.js');
-/** Only the packaged Node loads this file. */
+/** The path of a preload script that only the packaged Node loads. */
 const withLauncher = join(here, 'with-launcher.mjs');
 
 const major = (version) => Number(String(version).split('.')[0]);
@@ -41,8 +41,8 @@ export function findCarriedNode(from) {
 }
 
 /**
- * By default, glibc keeps a malloc arena per thread, whose free memory makes a node grow under load. The variable must
- * be set before the process starts.
+ * By default, glibc keeps one malloc arena per thread, and the free memory in them makes a node grow under load.
+ * MALLOC_ARENA_MAX limits the arenas, but must be set before the process starts.
  */
 const lean = (environment) => Object.assign({ MALLOC_ARENA_MAX: '2' }, environment);
 
@@ -54,7 +54,7 @@ function complain(sentence) {
 /**
  * Runs a command as if by exec: it shares the terminal, receives forwarded signals and determines the exit status.
  * Ctrl-C reaches it twice, from the terminal and from this process (which must forward signals for `kill` to work).
- * `cli/signals.ts` counts the two as one.
+ * `cli/signals.ts` counts both signals as one key press.
  */
 export function standInFor(file, args, options) {
   const child = spawn(file, args, Object.assign({ stdio: 'inherit' }, options));

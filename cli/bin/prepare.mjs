@@ -12,9 +12,12 @@ const isThisTree = (path) => path !== undefined && existsSync(path) && realpathS
 const isGlobal = env.npm_config_global === 'true' || env.npm_config_location === 'global';
 
 /**
+ * Replaces npm's temporary link at the global destination with an empty directory.
+ *
  * To prepare a git dependency, npm runs `npm install` in a temporary clone. That process inherits --global, so it
  * replaces the destination with a link to the clone, which is about to be deleted. It would also destroy dependencies
- * that are being unpacked there: `bundleDependencies` in package.json makes npm finish this package before them.
+ * that are being unpacked at the destination, so `bundleDependencies` in package.json makes npm finish this package
+ * first.
  */
 function restoreDestination() {
   const destination = join(env.npm_config_global_prefix, 'lib/node_modules', env.npm_package_name);
@@ -27,7 +30,8 @@ function restoreDestination() {
 
 if (isGlobal) restoreDestination();
 if (isGlobal || env.npm_command === 'link' || !isThisTree(env.npm_config_local_prefix)) {
-  // These describe the outer installation. The build needs all dependencies, in this tree.
+  // These variables describe the outer installation, so they are removed. The build needs all dependencies, installed
+  // in this tree.
   const outer = /^(NODE_ENV|npm_config_(global|location|local_prefix|omit|production|allow_scripts))$/i;
   const { status } = spawnSync(process.execPath, [join(packageRoot, 'cli/bin/dev.mjs'), '--prepare'], {
     env: Object.fromEntries(Object.entries(env).filter(([name]) => !outer.test(name))),

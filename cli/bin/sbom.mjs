@@ -33,7 +33,7 @@ const shipped = new Set(
     .map(([path, entry]) => `${entry.name || path.split('node_modules/').pop()}@${entry.version}`),
 );
 const bill = JSON.parse(stdout);
-// npm would use the directory's name.
+// Set the package name, because npm would use the directory's name.
 bill.metadata.component.name = name;
 bill.components = bill.components.filter((component) => shipped.has(idOf(component)));
 const kept = new Set([bill.metadata.component['bom-ref'], ...bill.components.map((each) => each['bom-ref'])]);

@@ -99,7 +99,10 @@ async function set(path: AliasPath, version: string | undefined, flags: SetFlags
   show(flags, await client.put(URL_ENDPOINT, { path, body: { ...body, ...start } }), announce);
 }
 
-/** A new alias starts at the newest version. An existing one never moves unless a version is given. */
+/**
+ * Returns the request fields that point a new alias at the newest version. An existing alias moves only if the user
+ * gives a version.
+ */
 async function startOfNew(client: ApiClient, path: AliasPath, body: AliasRequest): Promise<AliasRequest> {
   const { aliases } = await client.get('/aliases', { query: { function_name: path.name } });
   const existing = aliases.find(({ name }) => name === path.alias);

@@ -24,7 +24,7 @@ Examples:
   fsched backup cluster.backup
   fsched backup - | age -r KEY > cluster.backup.age`;
 
-/** Tells the server that this client can save a backup with records that it does not know. */
+/** This header tells the server that the client can save a backup even if it contains unknown record types. */
 const headers = { accept: 'application/octet-stream' };
 
 export function registerBackup(program: Command): void {
@@ -97,7 +97,7 @@ export const describeGaps = ({
     : []),
 ];
 
-/** Rejects a target that is not a regular file, such as a device, because it would be replaced. */
+/** Rejects a target that is not a regular file, such as a device, because writing the backup would replace it. */
 async function checkTarget(file: string): Promise<void> {
   const found = await stat(file).catch(() => null);
   if (found !== null && !found.isFile())

@@ -48,7 +48,7 @@ function commandFor(task: Task, given: string | undefined): string {
   );
 }
 
-/** Undefined: the node takes the size from the event or the input files. */
+/** Parses the SIZE argument. Returns undefined if the node should take the size from the event or the input files. */
 export function sizeOf(
   size: string | undefined,
   flags: FileFlags & { readonly event?: unknown },
@@ -147,7 +147,10 @@ async function benchmark(wanted: string, size: string | undefined, flags: Benchm
   }
 }
 
-/** A handler has one unsized profile, so each such event would replace that of the previous one. */
+/**
+ * Rejects several events without an input size. A handler has only one profile for such events, so each benchmark
+ * would overwrite the previous one.
+ */
 function refuseUnsizedRepeats({ name, deployment, settings }: Task, events: readonly string[]): void {
   if (!deployment?.handler || settings?.size_from !== undefined) return;
   if (events.filter((event) => JSON.parse(event)?.input_size === undefined).length > 1)
@@ -157,7 +160,10 @@ function refuseUnsizedRepeats({ name, deployment, settings }: Task, events: read
     );
 }
 
-/** Null if the master is too old to give one, or cannot be asked. The benchmark has succeeded either way. */
+/**
+ * Fetches the recommendation for a benchmarked size. Returns null if the master is too old or unreachable, because the
+ * benchmark has succeeded either way.
+ */
 async function recommendationFor(client: ApiClient, taskId: string, inputSize: number) {
   try {
     const query = { task_id: taskId, input_size: inputSize };

@@ -96,7 +96,7 @@ async function* cancelMany(session: Session, ids: readonly string[]): AsyncGener
       ));
 }
 
-/** The outcomes by id, except for ids of arrays. */
+/** Cancels runs in bulk, and returns their outcomes by id. Ids of arrays are omitted from the result. */
 async function cancelRuns(session: Session, ids: string[]): Promise<ReadonlyMap<string, RunOutcome>> {
   const outcomes = new Map<string, RunOutcome>();
   if (ids.length === 0) return outcomes;

@@ -60,7 +60,8 @@ const PLACES: Readonly<Record<string, string>> = { file: ':files', dir: ':dirs' 
 
 const listTasks = async (client: ApiClient): Promise<readonly Suggestion[]> => {
   const tenant = await ownTenant(client);
-  // The header keeps other tenants from filling the page. Sub-tenants are still listed.
+  // The tenant header keeps other tenants' tasks from filling the page. Tasks of sub-tenants are still returned, so
+  // they are filtered out below.
   const page = await client.get('/tasks', { headers: { 'fsched-tenant': tenant } });
   const tasks = page.tasks.filter((task) => tenantOf(task) === tenant);
   // All versions of a function share one name.
@@ -94,7 +95,9 @@ function apiFlagsOf(words: readonly string[]): ApiFlags {
   return command.opts<ApiFlags>();
 }
 
-/** Returns no suggestions on an error or timeout, because completion must not print errors. */
+/**
+ * Fetches suggestions from the cluster. Returns none on an error or timeout, because completion must not print errors.
+ */
 async function namesOf(value: string, words: readonly string[]): Promise<readonly Suggestion[]> {
   const list = NAMES[value];
   if (list === undefined) return [];

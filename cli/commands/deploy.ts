@@ -82,7 +82,7 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
     throw new CliError(EXIT.USAGE, `--watch deploys one function, but ${project} is a project`);
   const fields: DeployFields = {
     ...{ name: flags.name, upgrade: flags.upgrade },
-    // A master of an earlier release refuses the field.
+    // Send `verify` only when it is false, because a master of an earlier release rejects the field.
     ...(!flags.verify && { verify: false }),
     ...settings,
     ...(await readFunctionSecrets(flags)),

@@ -60,7 +60,7 @@ async function drain(wanted: string, flags: ApiFlags): Promise<void> {
   show(flags, member, () => [`${name} is drained: ${verdictOn(after, id)}`]);
 }
 
-/** A phrase that says why the member is not drained yet, or null if it is. */
+/** Returns a phrase that says why the member is not drained yet, or null if it is drained. */
 export function obstacleTo({ members, master, voters }: Cluster, id: string): string | null {
   const member = members.find((each) => each.id === id);
   if (member === undefined) return null;
@@ -80,7 +80,9 @@ export function verdictOn({ members, voters }: Cluster, id: string): string {
     : `stopping it loses the quorum, because only ${others} of ${voters.length} voters would remain`;
 }
 
-/** Polls the cluster until `isDone` or `limitMs`, and returns its state. It keeps polling during elections. */
+/**
+ * Polls the cluster until `isDone` is true or `limitMs` has passed, even during elections. Returns the cluster state.
+ */
 export async function pollCluster(
   client: ApiClient,
   limitMs: number,

@@ -58,7 +58,7 @@ async function inspect(target: string, flags: InspectFlags): Promise<void> {
   show(flags, await withBackends(answer.value.view), (view) => describeView(view));
 }
 
-/** The backend is the same on every node, so it is part of the output but not of the wire format. */
+/** Adds the backends to the output. They are the same on every node, so the wire format does not include them. */
 async function withBackends(view: unknown): Promise<unknown> {
   const { isValid } = await import('../../protocols/schema/check.ts');
   const { Inspection } = await import('../../protocols/schema/views.ts');
@@ -76,7 +76,7 @@ async function withBackends(view: unknown): Promise<unknown> {
   };
 }
 
-/** Uses a local node's peer key, which does not expire, if there is one. Otherwise a join token is needed. */
+/** Returns a local node's peer key, which does not expire. Without a local node, a join token is needed. */
 async function credentialOf({ tokenFile, dataDir }: InspectFlags): Promise<Credential> {
   if (tokenFile === undefined) {
     const { loadCredential } = await import('../../node/mesh/key-file.ts');

@@ -67,7 +67,7 @@ const MAX_MEMBERS = 3;
 
 const isHere = (target: string): boolean => isLoopback(target.replace(/:\d+$/, ''));
 
-/** Returns HOST:PORT of live members, the master first, preferring for each an address that no other has. */
+/** Returns one HOST:PORT per live member, the master first. An address that no other member shares is preferred. */
 function addressesOf(members: readonly Worker[]): readonly string[] {
   const up = members
     .filter(({ alive }) => alive)
@@ -84,7 +84,7 @@ function addressesOf(members: readonly Worker[]): readonly string[] {
     .map((address) => formatHostPort({ host: hostOf(address), port: portOf(address) }));
 }
 
-/** `printf` is a shell builtin, so the token does not appear in the process list. */
+/** Builds the join command. It uses the shell builtin `printf`, so the token does not appear in the process list. */
 function commandOf(token: string, through: readonly string[]): string {
   const [first = ''] = through;
   const wildcard = first.startsWith('[') ? '[::]' : '0.0.0.0';

@@ -12,7 +12,7 @@ import { passOn } from '../output.ts';
 import { exitCodeOfRun, noteBinary, noteTruncated } from '../run-result.ts';
 import { type RangeFlags, withRangeOptions } from '../time-range.ts';
 
-/** Long enough for the next master to be elected. */
+/** Together, these retries last long enough for the next master to be elected. */
 const REATTACH_TRIES = 20;
 const REATTACH_PAUSE_MS = 250;
 export const TRANSIENT_EXIT_CODES: ReadonlySet<number> = new Set([EXIT.UNREACHABLE, EXIT.NO_MASTER]);
@@ -73,7 +73,9 @@ async function followOutput(wanted: string, flags: LogsFlags): Promise<void> {
   if (run.finished_at !== null) process.exitCode = exitCodeOfRun(run.state);
 }
 
-/** If the node that serves the output dies while the run continues, this reconnects and skips what it has printed. */
+/**
+ * Prints a run's output. If the serving node dies while the run continues, it reconnects and skips what was printed.
+ */
 export async function copyOutput(
   client: ApiClient,
   id: string,

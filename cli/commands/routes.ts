@@ -70,7 +70,8 @@ async function set(name: string, file: string, flags: ApiFlags): Promise<void> {
   });
   const json = readJson(bytes);
   if (!json.ok) throw new CliError(EXIT.USAGE, `${file} ${json.error}`);
-  // The node validates the content. What `list --json` adds is dropped, so that its output can be edited and set.
+  // The node validates the content. The fields that `list --json` adds are dropped, so that its output can be edited
+  // and passed back in.
   const { name: _name, tenant: _tenant, url: _url, updated_at: _at, ...rest } = Object(json.value.value);
   const body = (Array.isArray(json.value.value) ? { routes: json.value.value } : rest) as RouteSetRequest;
   show(flags, await makeClient(flags).put('/routes/{name}', { path: { name }, body }), describe);

@@ -70,7 +70,10 @@ async function selftestCache(flags: Flags, environment: Environment): Promise<vo
   await file?.writeFile(`${JSON.stringify(json, null, 2)}\n`);
 }
 
-/** Opened before the test so that a bad path fails at once, and for appending so that a failed test erases nothing. */
+/**
+ * Opens the report file before the test, so that a bad path fails at once. Append mode keeps a failed test from
+ * erasing an earlier report.
+ */
 const openReport = (path: string): Promise<FileHandle> =>
   open(path, 'a').catch((cause: unknown) => {
     throw CliError.because(EXIT.USAGE, `--report ${path} cannot be written`, cause);

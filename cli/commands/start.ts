@@ -60,7 +60,7 @@ function toFlag(option: NodeOption): Option {
     : flag;
 }
 
-/** The configuration that a node with these flags would have here. */
+/** Loads the configuration that a node started with these flags would have on this host. */
 export const configOf = (
   flags: NodeFlags,
   environment: Environment,
@@ -128,7 +128,7 @@ interface Launched {
   readonly logger: DaemonLog;
 }
 
-/** An invalid configuration is ignored, but the certificate is reloaded in any case. */
+/** Reloads the configuration, unless it is invalid. The TLS certificate is reloaded in either case. */
 async function reload({ daemon, logger }: Launched, reading: Promise<NodeConfig>): Promise<void> {
   const [next] = await Promise.all([
     reading.catch((error: unknown) => {
@@ -145,7 +145,7 @@ async function reload({ daemon, logger }: Launched, reading: Promise<NodeConfig>
     logger.warn({ needRestart }, 'some configuration changes take effect only after a restart');
 }
 
-/** The daemon is most of the program, so only this command loads it. */
+/** Imports and starts the daemon. The daemon is most of the program, so only this command loads it. */
 async function launchDaemon(config: NodeConfig, environment: Environment): Promise<Launched> {
   const [{ default: pino }, { startDaemon }] = await Promise.all([
     import('pino'),

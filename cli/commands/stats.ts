@@ -86,7 +86,7 @@ function describe(stats: FunctionStats, range: RangeFlags, versions: readonly st
   ];
 }
 
-/** A node of an older version sends none of these fields. */
+/** Formats the cache statistics. The defaults are for nodes of an older release, which send none of these fields. */
 function cacheFacts({ cache = [], max_slowdown: limit = null, guarantee }: Partial<FunctionStats>): Pair[] {
   const facts = cache.map(
     (had, index): Pair => [index === 0 ? 'cache' : '', `${plural(had.calls, 'call')}: ${describeCache(had)}`],

@@ -33,7 +33,7 @@ async function showStatus(flags: ApiFlags): Promise<void> {
   }
 }
 
-/** Returns nothing for the brief response that an unauthenticated caller gets. */
+/** Describes the contacted node. Returns no rows for the brief health response that an unauthenticated caller gets. */
 const describeNode = (health: HealthAnswer): readonly Pair[] =>
   'id' in health
     ? [
@@ -65,7 +65,9 @@ function describeCluster(cluster: Cluster): readonly Pair[] {
   ];
 }
 
-/** A level 1 build reports no levels. */
+/**
+ * Describes the feature level, and which members hold back the next one. A level 1 build does not report its level.
+ */
 function describeLevel({ feature_level: level = BASE_LEVEL, members }: Cluster): string {
   const next = Math.max(level, ...members.map((member) => member.feature_level ?? level));
   const behind = members.filter((member) => !member.alive || (member.feature_level ?? level) < next);

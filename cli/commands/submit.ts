@@ -29,7 +29,10 @@ import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
 import { untilInterrupted } from '../signals.ts';
 import { writeSubmission } from '../submit-batch.ts';
 
-/** A run that finishes this soon takes one request. The id of any other is printed before the wait continues. */
+/**
+ * A run that finishes within this time needs only one request. For a longer run, the id is printed and the wait
+ * continues.
+ */
 const FIRST_WAIT_SECONDS = 1;
 
 const MORE = `

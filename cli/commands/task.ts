@@ -82,7 +82,7 @@ async function upload(file: string, flags: UploadFlags): Promise<void> {
   );
   const done = showProgress(() => `uploading ${basename(file)} (${formatBytes(content.size)})`);
   const send = () => client.post('/controller/task/new', { body: form });
-  // Do not retry an upload with secrets: each one creates a new task, and the first may have been committed.
+  // Do not retry an upload with secrets: each attempt creates a new task, and the first may have been committed.
   const answer = await (secrets === undefined ? throughElections(send) : send()).finally(done);
   for (const warning of answer.warnings ?? []) note(`warning: ${warning}`);
   show(flags, answer, ({ task_id: id }) => [id]);

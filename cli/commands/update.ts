@@ -61,14 +61,16 @@ interface UpdateFlags extends RollbackFlags, SecretFlags {
   readonly unsetSecret?: readonly string[];
 }
 
-/** Adds a null for each name. Undefined if there is nothing to set or remove. */
+/**
+ * Returns `given` plus a null value for each name to remove. Returns undefined if there is nothing to set or remove.
+ */
 function withRemovals<T extends object>(flag: string, given: T | undefined, names: readonly string[] = []) {
   const clash = names.find((name) => Object.hasOwn(given ?? {}, name));
   if (clash !== undefined) throw new CliError(EXIT.USAGE, `${flag}: ${clash} is both set and removed`);
   return names.length === 0 ? given : { ...given, ...Object.fromEntries(names.map((name) => [name, null])) };
 }
 
-/** A setting may be named by its flag or by its key in fsched.json. */
+/** Returns the key of a setting, which the user may name by its flag or by its key in fsched.json. */
 function keyOf(written: string): string {
   const name = written.replace(/^--/, '');
   const found = SETTINGS.find(([key, setting]) => key === name || flagNameOf(setting) === `--${name}`);
@@ -105,7 +107,7 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
 
 async function rollBack(name: string, written: string | undefined, flags: RollbackFlags): Promise<void> {
   const client = makeClient(flags);
-  // The request names the version, so that repeating it after a failover does not undo it.
+  // The request names the target version, so that repeating it after a failover does not undo the rollback.
   const version = written === undefined ? await versionBefore(client, name) : wholeNumber('version', written);
   const request = { path: { name }, body: { version, verify: flags.verify } };
   const send = (headers: Record<string, string>) =>

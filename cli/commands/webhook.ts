@@ -44,7 +44,10 @@ interface AddFlags extends ApiFlags {
   readonly function?: string;
 }
 
-/** An older master ignores the tenant, and would create or delete a cluster-wide webhook instead. */
+/**
+ * Creates a client, or throws if a tenant is selected and the master is too old. Such a master would ignore the tenant
+ * and create or delete a cluster-wide webhook.
+ */
 async function webhookClient(flags: ApiFlags): Promise<ApiClient> {
   const client = makeClient(flags);
   if (client.tenant === null || (await hasTenantNames(client))) return client;

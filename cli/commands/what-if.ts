@@ -14,7 +14,7 @@ import { show } from '../output.ts';
 import { domainsOf, pastOf, rulesOf, waitOf } from '../replay-input.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
 
-/** The table shows this many tenants. --json includes all of them. */
+/** The table shows at most this many tenants. --json includes all tenants. */
 const SHOWN_TENANTS = 8;
 
 const MORE = `

@@ -8,7 +8,7 @@ export interface Suggestion {
 
 export interface Expected {
   readonly words: readonly Suggestion[];
-  /** The name of the expected value, such as `run` or `file`, if it is not one of `words`. */
+  /** The name of the expected value, such as `run` or `file`, when the completions are not limited to `words`. */
   readonly value: string | null;
   /** The part of the last word before the value, such as `--node=`. */
   readonly prefix: string;
@@ -21,11 +21,14 @@ interface Position {
   readonly taken: number;
   /** The option whose value comes next, if any. */
   readonly option: Option | null;
-  /** After `--` nothing is an option. */
+  /** Whether `--` has been seen, after which no word is an option. */
   readonly isPlain: boolean;
 }
 
-/** @param words the words after `fsched`; the last one is being typed and may be empty */
+/**
+ * Returns what may complete the last word.
+ * @param words the words after `fsched`; the last one is being typed and may be empty
+ */
 export function expectedAt(program: Command, words: readonly string[]): Expected {
   const last = words.at(-1) ?? '';
   const { command, taken, option, isPlain } = words.slice(0, -1).reduce(step, {

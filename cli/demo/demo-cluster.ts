@@ -47,7 +47,7 @@ export class DemoCluster implements AsyncDisposable {
     return new DemoCluster(await mkdtemp(join(tmpdir(), 'fsched-demo-')), environment);
   }
 
-  /** The first node creates the join token, and the others join through it. */
+  /** Starts all nodes. The first node creates the join token, and the other nodes join through the first. */
   async start(): Promise<void> {
     const [first, ...others] = this.nodes;
     await first?.start();
@@ -62,7 +62,7 @@ export class DemoCluster implements AsyncDisposable {
     await node.start(['--join', through, '--token-file', this.tokenFile]);
   }
 
-  /** The first node creates this file. */
+  /** The path of the join token file, which the first node creates. */
   get tokenFile(): string {
     return join(this.#folder, FIRST, 'join-token');
   }
@@ -71,11 +71,11 @@ export class DemoCluster implements AsyncDisposable {
     return this.nodes.filter((node) => node.isUp);
   }
 
-  /** Waits until every node that is up names the same master of the same term, and that master is one of them. */
+  /** Waits until all running nodes report the same master and term, and that master is itself running. */
   async agreedMaster(): Promise<{ readonly master: DemoNode; readonly term: number }> {
     return waitFor('one master that every node agrees on', async () => {
       const responses = await Promise.all(this.up.map((node) => node.client(2000).get('/healthz')));
-      // Only unauthenticated callers get the brief form.
+      // Skip the brief health responses, which only unauthenticated callers get.
       const views = responses.filter((health) => 'master' in health);
       const [view] = views;
       if (

@@ -49,7 +49,7 @@ export class DemoNode {
     if (this.#ready === null) throw new Error(`${this.name} is not up`);
     return this.#ready;
   }
-  /** A null `timeoutMs` means no limit. */
+  /** Returns a REST client for this node. A null `timeoutMs` means no limit. */
   client(timeoutMs: number | null = 10_000): ApiClient {
     return new ApiClient({
       api: this.ready.rest,

@@ -146,7 +146,7 @@ async function showRun(
   }
 }
 
-/** Returns the state of the nodes' caches at the moment when the runs occupied the most of them. */
+/** Polls the cluster while the runs execute, and returns the snapshot with the highest cache occupancy. */
 async function busiestMoment(node: DemoNode, runs: Promise<unknown>): Promise<readonly DrawnNode[]> {
   const over = runs.then(() => true);
   let busiest: readonly DrawnNode[] = [];

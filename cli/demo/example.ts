@@ -8,7 +8,7 @@ export interface Example {
   readonly inputSize: number;
 }
 
-/** Three and a half ways of the demo's caches. */
+/** The size of the scanned array: three and a half ways of the demo's caches. */
 const ARRAY_BYTES = 450_000;
 const SCANS = 200;
 

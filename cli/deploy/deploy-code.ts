@@ -1,4 +1,4 @@
-/** One deployment of a path: upload, plan, confirmation and result. */
+/** Deploys a path once: uploads it, requests a plan, asks for confirmation and reports the result. */
 import { createInterface } from 'node:readline/promises';
 import type { Deployment, DeployPlan, DeployRequest } from '../../client/index.ts';
 import type { ApiClient } from '../api-client.ts';
@@ -16,8 +16,8 @@ export const describeDropped = ({ name, replaces, dropped }: DeployPlan): string
   `this deploy drops settings of ${name}@${replaces}: ${dropped.join(', ')}`;
 
 /**
- * Null if the node or the master is of a release that makes no plans, or a proxy gave up waiting. Any other cause of
- * these failures is reported by the deployment itself.
+ * Requests a deployment plan. Returns null if the node or the master is too old to make plans, or if a proxy timed
+ * out. If these errors have another cause, the deployment request reports it.
  */
 const tryPlan = (client: ApiClient, body: DeployRequest): Promise<DeployPlan | null> =>
   planDeployment(client, body)
@@ -45,7 +45,7 @@ export async function deployCode(
   if (plan !== null) await confirmDrops([plan], { report, asks });
   onStart?.();
   const deployed = await awaitDeployment((headers) => client.post('/functions', { body, headers }), report);
-  // The only warning of the plan that has been shown is the one about dropped settings.
+  // The plan's warning about dropped settings has already been shown, so do not repeat it.
   const shown = plan?.dropped.join(', ');
   const warnings = deployed.warnings.filter((warning) => !shown || !warning.endsWith(`: ${shown}`));
   for (const line of summarize({ ...deployed, warnings })) report(line);

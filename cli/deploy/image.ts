@@ -14,11 +14,14 @@ import { checkReadable, uploadFile } from '../upload.ts';
 
 const DECOMPRESSORS = { '1f8b': createGunzip, '28b5': createZstdDecompress };
 
-/** Any other value is a reference, even if a file has that name. */
+/** Whether `--image` names an archive file. Any other value is a registry reference, even if such a file exists. */
 export const isImageFile = (image: string): boolean =>
   /^\.{0,2}\/|\.(?:tar|tar\.gz|tgz|tar\.zst)$/.test(image);
 
-/** Uploads an archive, uncompressed, because nodes read single layers from it. A reference needs nothing. */
+/**
+ * Uploads an image archive uncompressed, because nodes read single layers from it. A registry reference needs no
+ * upload.
+ */
 export async function uploadImage(
   client: ApiClient,
   image: string,

@@ -8,7 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { ignoreRules } from '../../node/bundle/pack.ts';
 import { orNull } from '../../node/lib/or-null.ts';
 
-/** The steps of one save, or of a checkout, follow each other within this time. */
+/** The file writes of one editor save, or of one checkout, are assumed to be at most this far apart. */
 const QUIET_MS = 30;
 /** Network and container mounts send no events, so the files are also compared periodically. */
 const POLL = { minMs: 1000, maxShare: 0.05 };
@@ -93,7 +93,7 @@ export class SourceWatcher implements Disposable {
     }
     const hint = (): void => this.#event.abort();
     for (const [key, path] of directories) {
-      // Where the system has no watches left, polling finds the change.
+      // If the system has run out of file watches, polling detects the change instead.
       const watcher = this.#watchers.get(key) ?? orNull(() => watch(path, hint).on('error', hint));
       if (watcher !== null) this.#watchers.set(key, watcher);
     }

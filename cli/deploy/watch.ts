@@ -1,4 +1,4 @@
-/** `deploy --watch`: deploys on every save, follows the logs, and deletes the versions that it has outdated. */
+/** `deploy --watch`: deploys on every save, follows the logs, and deletes the older versions that it created. */
 import { stat } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Deployment } from '../../client/index.ts';
@@ -11,7 +11,7 @@ import { uploadCode } from './bundle.ts';
 import { type DeployFields, type DeployOptions, deployCode } from './deploy-code.ts';
 import { isScratch, SourceWatcher } from './source-watcher.ts';
 
-/** The live version, and two that may still have calls or be rolled back to. */
+/** Keep the live version and two earlier ones, which may still have calls in progress or be needed for a rollback. */
 const KEPT_VERSIONS = 3;
 const RETRY_MS = 2_000;
 const LOG_POLL_MS = 250;
@@ -20,11 +20,11 @@ const TRANSIENT: readonly ExitCode[] = [EXIT.UNREACHABLE, EXIT.NO_MASTER, EXIT.T
 
 const codeOf = (error: unknown): unknown => (error as { readonly code?: unknown }).code;
 
-/** Every failure that a node reports has a code. */
+/** Whether the user declined the deployment. Unlike a failure that a node reports, this error has no API code. */
 const isDeclined = (error: CliError): boolean =>
   error.exitCode === EXIT.FAILED && codeOf(error) === undefined;
 
-/** Whether no change to the files would get past this failure of the first deployment. */
+/** Whether this failure of the first deployment cannot be fixed by editing the files. */
 const isFatal = (error: CliError): boolean =>
   error.exitCode === EXIT.UNREACHABLE || ['UNAUTHORIZED', 'FORBIDDEN'].includes(String(codeOf(error)));
 
@@ -60,7 +60,7 @@ export async function watchAndDeploy(
         await delay(RETRY_MS);
         continue;
       }
-      // The upload would count against the tenant's quota for a day.
+      // Delete the unused upload, which would otherwise count against the tenant's quota for a day.
       if (sha256 !== undefined)
         await client.delete('/files/{sha256}', { path: { sha256 } }).catch(() => null);
     }
@@ -87,7 +87,9 @@ class OwnVersions {
     this.#ids = [...kept, ...all.slice(-KEPT_VERSIONS)];
   }
 
-  /** False if it has to be tried again: an alias or a run still uses the version. */
+  /**
+   * Deletes a version. Returns false if this must be retried later, as when an alias or a run still uses the version.
+   */
   async #delete(id: string): Promise<boolean> {
     try {
       await this.#client.delete('/tasks/{task_id}', { path: { task_id: id }, query: {} });
@@ -101,7 +103,9 @@ class OwnVersions {
   }
 }
 
-/** Prints the logs of the versions since the first that this command deployed. It outlasts failures of the node. */
+/**
+ * Prints the logs of the first version that this command deployed and of all later ones. It survives node failures.
+ */
 class LogFollower {
   readonly #client: ApiClient;
   readonly #json: boolean;

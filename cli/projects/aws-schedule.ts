@@ -1,4 +1,4 @@
-/** Translates EventBridge schedule expressions to the same times in fsched's syntax, or refuses them. */
+/** Translates EventBridge schedule expressions to fsched schedules that fire at the same times, or rejects them. */
 import { parseCron } from '../../node/lib/cron.ts';
 import { ProjectError } from './document.ts';
 

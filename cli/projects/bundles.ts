@@ -18,7 +18,10 @@ export interface ProjectFiles {
 
 const TOOL_FILES = ['.aws-sam', '.serverless', ...SAM_CONFIG_FILES];
 
-/** Checks that the code exists, and returns what of it cannot be deployed. @throws ProjectError */
+/**
+ * Checks that the code exists, and returns findings for the parts that cannot be deployed.
+ * @throws ProjectError
+ */
 export function inspectCode({ name, code }: PlannedFunction, root: string): readonly Finding[] {
   if (code.type === 'path') {
     const stats = statSync(resolve(root, code.path), { throwIfNoEntry: false });
@@ -30,7 +33,10 @@ export function inspectCode({ name, code }: PlannedFunction, root: string): read
   return code.layers.map((layer) => inspectLayer(layer, root));
 }
 
-/** @param scratch a directory for this code alone. @throws ProjectError */
+/**
+ * Prepares the file to upload for `code`. `scratch` must not be shared with other code.
+ * @throws ProjectError
+ */
 export async function bundleCode(
   code: Exclude<Code, { type: 'registry' }>,
   project: ProjectFiles,
@@ -60,11 +66,14 @@ export async function bundleCode(
 
 type Excludes = (path: string, isDirectory: boolean) => boolean;
 
-/** The project file is left out, so that editing one function's settings does not change the code of all. */
+/**
+ * Returns the filter for files to exclude from a bundle. The project file is excluded, so that editing one function's
+ * settings does not change every function's bundle.
+ */
 function exclusionsOf(source: string, patterns: readonly string[], { root, file }: ProjectFiles): Excludes {
   const projectFiles = new Set([file, ...TOOL_FILES].map((name) => relative(source, join(root, name))));
   const isExcluded = excludedBy(patterns);
-  // A later pattern may include a file of an excluded directory again.
+  // A later pattern may re-include a file inside an excluded directory.
   const mayInclude = patterns.some((pattern) => !pattern.startsWith('!'));
   return (path, isDirectory) =>
     projectFiles.has(path) ||

@@ -27,7 +27,7 @@ export interface ProjectFlags extends ApiFlags, AnswerFlags {
   readonly yes?: true;
 }
 
-/** @param fields from the command line. They override the file for every function. */
+/** Deploys a project file. `fields` come from the command line, and override the file for every function. */
 export async function deployProject(
   path: string,
   fields: DeployFields,

@@ -1,4 +1,4 @@
-/** Decides whether the argument of `deploy` is a project. It loads no parser, because every deploy asks. */
+/** Decides whether the argument of `deploy` is a project. Every deploy runs this check, so it imports no parser. */
 import { readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { readJson } from '../../protocols/input/text.ts';
@@ -6,7 +6,7 @@ import { CONFIG_FILE } from '../../protocols/schema/function-config.ts';
 
 const MAX_CONFIG_BYTES = 1024 ** 2;
 
-/** The project file that `path` stands for. A directory is a project only if its fsched.json has `functions`. */
+/** Returns the project file for `path`, or null. A directory is a project only if its fsched.json has `functions`. */
 export function projectFileOf(path: string): string | null {
   if (!isDirectory(path))
     return /\.(?:ya?ml|template)$|^(?:fsched|template|serverless)\.(?:.*\.)?json$/i.test(basename(path))
@@ -24,7 +24,10 @@ function isDirectory(path: string): boolean {
   }
 }
 
-/** A file that cannot be read is left to the deploy of a single function, which reports why. */
+/**
+ * Whether the file has a `functions` key. An unreadable file gives false, and the single-function deploy then reports
+ * the error.
+ */
 function hasFunctions(file: string): boolean {
   try {
     const stats = statSync(file);

@@ -34,7 +34,7 @@ export const isScalar = (data: Data): data is Scalar =>
   data !== undefined && (typeof data !== 'object' || data instanceof Spelling);
 export const isMapping = (data: Data): data is Mapping => data != null && !isScalar(data) && !isList(data);
 
-/** Never finds inherited properties, such as `constructor`. */
+/** Returns a field of a mapping, ignoring inherited properties such as `constructor`. */
 export const fieldOf = (data: Data, key: string): Data =>
   isMapping(data) && Object.hasOwn(data, key) ? data[key] : undefined;
 
@@ -49,7 +49,7 @@ export function textOf(scalar: Scalar): string {
 
 const MAX_TEXT_LENGTH = 1024 ** 2;
 
-/** Every substitution builds its text here, so that references to references cannot fill the memory. */
+/** Joins text, up to a length limit. Every substitution uses this, so that nested references cannot exhaust memory. */
 export function joinText(parts: readonly string[], separator = ''): string {
   if (parts.reduce((sum, part) => sum + part.length + separator.length, 0) > MAX_TEXT_LENGTH)
     throw new ProjectError(`the value expands to more than ${MAX_TEXT_LENGTH} characters`);

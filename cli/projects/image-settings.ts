@@ -1,8 +1,8 @@
-/** A Lambda function that is a container image, in SAM and in Serverless. */
+/** Reads the settings of a Lambda function that is packaged as a container image, for both SAM and Serverless. */
 import { defined } from './plan.ts';
 import type { Section } from './section.ts';
 
-/** @param unsupported the overrides of the image that fsched lacks */
+/** Returns the image settings. `unsupported` lists the image overrides that fsched rejects if they are set. */
 export function imageSettings(uri: Section, command: Section | null, unsupported: readonly Section[]) {
   unsupported.find((each) => each.isSet)?.refuse('it cannot be overridden; set it in the Dockerfile');
   const [handler, ...others] = command?.texts() ?? [];

@@ -18,7 +18,7 @@ export interface Scope {
   readonly reference: (name: string) => Data;
   /** The template's top-level section, such as Conditions. */
   readonly section: (name: string) => Data;
-  /** Resolves the file format's own variables, which come first. */
+  /** Resolves the file format's own variables, before any intrinsic function is evaluated. */
   readonly expand?: (data: Data) => Data;
 }
 

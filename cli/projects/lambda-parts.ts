@@ -24,7 +24,7 @@ export const EFFECTS = {
 
 const MAX_LABEL_LENGTH = 63;
 
-/** A name that can be part of a host name. A long one ends in a hash, so that it stays unique. */
+/** Builds a label that is valid in a host name. A long label ends in a hash, so that it stays unique. */
 export function labelOf(...parts: readonly string[]): string {
   const whole = parts.join('-');
   const label = whole
@@ -36,7 +36,9 @@ export function labelOf(...parts: readonly string[]): string {
   return `${label.slice(0, MAX_LABEL_LENGTH - hash.length - 1)}-${hash}`;
 }
 
-/** Later sections override earlier ones. A variable that contains a secret is sealed. */
+/**
+ * Reads environment variables. Later sections override earlier ones, and a variable containing a secret is encrypted.
+ */
 export function readVariables(
   sections: readonly Section[],
   region: string | undefined,
@@ -72,7 +74,7 @@ export function readLimits(
   return defined({
     memory_bytes: megabytes === undefined ? undefined : megabytes * 1024 ** 2,
     time_limit_seconds: sections.timeout.number(),
-    // Lambda's one limit covers both durable runs and direct calls.
+    // Lambda's reserved concurrency limits both durable runs and direct calls, so it maps to two settings.
     max_running: reserved,
     max_instances: reserved === undefined ? undefined : Math.min(reserved, 1000),
     min_instances: sections.provisioned.number(),
@@ -89,7 +91,7 @@ export function readCron(section: Section): string {
   }
 }
 
-/** The event of a schedule: JSON text, or the data itself. */
+/** Reads a schedule's event, which the file gives either as JSON text or as structured data. */
 export function readInput(section: Section): unknown {
   if (typeof section.value !== 'string') return section.json() ?? undefined;
   const json = parseJson(section.required());
@@ -114,7 +116,10 @@ const METHODS: readonly Route['method'][] = [
   'ANY',
 ];
 
-/** @param keys the format's names for origins, methods, headers, exposed headers, credentials and maximum age */
+/**
+ * Reads CORS settings.
+ * @param keys the format's names for origins, methods, headers, exposed headers, credentials and maximum age
+ */
 export function readCors(
   section: Section,
   keys: readonly [string, string, string, string, string, string],
@@ -132,7 +137,7 @@ export function readCors(
   return cors;
 }
 
-/** REST APIs write a header's value: in single quotes, and separated by commas. */
+/** Parses a CORS list. REST APIs write it as a header value: in single quotes, and separated by commas. */
 export const readCorsList = (section: Section): string[] | undefined =>
   section.texts()?.flatMap((text) =>
     text
@@ -141,7 +146,7 @@ export const readCorsList = (section: Section): string[] | undefined =>
       .split(/\s*,\s*/),
   );
 
-/** Joins the functions of a file, and all of its APIs under one host name. */
+/** Combines a file's functions into one plan, which serves all of the file's APIs under one host name. */
 export function assemble(name: string, units: readonly Unit[], reading: Reading): Plan {
   const planned = units.flatMap((unit) => unit.routes);
   const apis = planned.map((route) => route.api);

@@ -22,7 +22,7 @@ const NODE_MANIFEST = 'package.json';
 /** Generated files need a fixed time, or each deploy would create a version. */
 const GENERATED_AT = new Date('2000-01-01T00:00:00Z');
 
-/** What Lambda's runtimes search under /opt, and where that goes in the bundle. */
+/** The directories that Lambda's runtimes search under /opt, each with its destination in the bundle. */
 const SEARCHED = [
   ['python/lib/python3*/site-packages', '.'],
   ['python', '.'],
@@ -30,7 +30,7 @@ const SEARCHED = [
   ['nodejs/node_modules', 'node_modules'],
 ] as const;
 
-/** Replaces a link instead of writing through it. */
+/** Writes a generated file. An existing symbolic link at `path` is replaced instead of followed. */
 export function writeGenerated(path: string, text: string): void {
   mkdirSync(dirname(path), { recursive: true });
   rmSync(path, { force: true });
@@ -53,9 +53,9 @@ export function inspectLayer({ path, origin, isSource }: Layer, root: string): F
   };
 }
 
-/** @param staged a copy of the function's code */
+/** Copies the layers into `staged`, which is a copy of the function's code. */
 export function addLayers(layers: readonly Layer[], root: string, staged: string): void {
-  // Nothing is overwritten, and on Lambda a later layer replaces an earlier one's files.
+  // On Lambda, a later layer replaces an earlier layer's files. Copying never overwrites, so copy in reverse order.
   for (const [index, layer] of [...layers.entries()].reverse()) {
     const directory = resolve(root, layer.path);
     const packages = [directory, join(directory, 'nodejs')]
@@ -88,7 +88,7 @@ function copyMissing(source: string, target: string): void {
   });
 }
 
-/** One build installs the requirements of the function and of its layers. */
+/** Adds a layer's Python requirements to the function's, so that one build installs both. */
 function declareRequirements(layer: string, staged: string, name: string): void {
   const requirements = textAt(join(layer, PYTHON_MANIFEST));
   if (requirements === null) return;

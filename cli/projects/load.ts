@@ -14,7 +14,7 @@ export interface LoadOptions
   readonly asks: boolean;
 }
 
-/** @throws ProjectError */
+/** Loads a project file, and asks the user for missing values. Throws `ProjectError` if it cannot be deployed. */
 export async function loadProject(
   path: string,
   options: LoadOptions,

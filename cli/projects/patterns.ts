@@ -1,14 +1,23 @@
 /** The Serverless Framework's `package.patterns`. */
 import { posix } from 'node:path';
 
-/** The framework packs installed dependencies. Here they are installed from these files, so these always stay. */
+/**
+ * Dependency manifests are never excluded. The framework packs installed dependencies, but fsched installs them from
+ * these files.
+ */
 const MANIFEST =
   /^(?:package(?:-lock)?\.json|npm-shrinkwrap\.json|yarn\.lock|\.npmrc|tsconfig.*\.json|requirements.*\.txt|pyproject\.toml|(?:uv|poetry)\.lock)$/;
 
-/** The framework's wildcards match names that start with a dot, and Node's do not. */
+/**
+ * Replaces leading dots with a look-alike character. The framework's wildcards match names that start with a dot, but
+ * Node's do not.
+ */
 const undotted = (path: string): string => path.replace(/^(?:\.\/)+/, '').replace(/(^|[/{,])\./g, '$1\u2024');
 
-/** Returns whether a file is left out: the last pattern that matches it, or a directory above it, starts with `!`. */
+/**
+ * Returns a predicate for excluded files. A file is excluded if the last pattern that matches the file or one of its
+ * parent directories starts with `!`.
+ */
 export function excludedBy(patterns: readonly string[]): (file: string) => boolean {
   const rules = patterns.map((pattern) => ({
     excludes: pattern.startsWith('!'),

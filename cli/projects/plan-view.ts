@@ -1,11 +1,11 @@
-/** A plan as `--dry-run` shows it. The values of sealed variables never appear. */
+/** Formats a plan for `--dry-run`. The values of secret variables are never shown. */
 import { toCorsFields } from '../../protocols/schema/cors.ts';
 import { routeKeyOf } from '../../protocols/schema/route-set.ts';
 import { formatPairs, type Pair, wrap } from '../table.ts';
 import { defined, type Plan, type PlannedFunction, referenceTo } from './plan.ts';
 import type { Finding } from './reading.ts';
 
-/** The routes and schedules as REST takes them. */
+/** Returns the plan's routes and schedules as REST request fields. */
 export function eventFieldsOf({ http, schedules }: Plan) {
   const routes = http?.routes.map(({ functionName, preflight, ...route }) => ({
     ...route,
@@ -76,7 +76,7 @@ function pairsOf(planned: PlannedFunction, { http, schedules }: Plan): Pair[] {
   ];
 }
 
-/** Groups the places by their effect. */
+/** Formats the findings, grouping the file locations that have the same effect. */
 export const describeFindings = (findings: readonly Finding[]): readonly string[] =>
   [...Map.groupBy(findings, ({ effect }) => effect)].flatMap(([effect, places]) => [
     ...places.map(({ path }) => `  ${path}`),

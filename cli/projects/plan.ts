@@ -1,13 +1,13 @@
-/** What a project file asks for, independent of its format. */
+/** The deployment plan: what a project file specifies, independent of the file's format. */
 import type { Cors } from '../../protocols/schema/cors.ts';
 import type { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import type { Route, RouteSet } from '../../protocols/schema/route-set.ts';
 
 export interface Layer {
   readonly path: string;
-  /** True: it has sources that `sam build` would put in place. False: it has the layout of /opt. */
+  /** True if the layer holds sources that `sam build` would arrange. False if it is already laid out like /opt. */
   readonly isSource: boolean;
-  /** The place in the file that defines it. */
+  /** The location in the project file that defines the layer. */
   readonly origin: string;
 }
 
@@ -35,7 +35,7 @@ export interface PlannedFunction {
   readonly name: string;
   readonly code: Code;
   readonly config: FunctionConfig;
-  /** Variables that are sealed. */
+  /** Environment variables that are stored encrypted. */
   readonly secretEnvironment: Readonly<Record<string, string>>;
   /** The alias that is moved to the deployed version. */
   readonly alias?: string | undefined;
@@ -46,7 +46,7 @@ export interface PlannedSchedule {
   readonly functionName: string;
   readonly cron: string;
   readonly timezone: string;
-  /** Undefined: EventBridge's scheduled event. */
+  /** The event to send. If undefined, an event in EventBridge's scheduled event format is sent. */
   readonly event: unknown;
   readonly paused: boolean;
 }
@@ -77,7 +77,7 @@ export interface Unit {
   readonly schedules: readonly PlannedSchedule[];
 }
 
-/** Leaves out the undefined fields. */
+/** Returns a copy of the object without its undefined fields. */
 export const defined = <T extends object>(fields: T): { [K in keyof T]?: Exclude<T[K], undefined> } =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as never;
 

@@ -1,4 +1,4 @@
-/** The values that a project file cannot resolve: from flags, or from a person at a terminal. */
+/** Obtains the values that a project file cannot resolve, from flags or by prompting at the terminal. */
 import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
 import { readSmallFile } from '../../node/os/small-file.ts';

@@ -13,13 +13,13 @@ import { readServerless } from './serverless/read.ts';
 import { parseYaml } from './yaml.ts';
 
 export interface ProjectReading {
-  /** With questions, the plan has placeholders and may be incomplete or null. */
+  /** While `questions` is not empty, the plan has placeholders and may be incomplete or null. */
   readonly plan: Plan | null;
   readonly questions: readonly Question[];
   readonly findings: readonly Finding[];
 }
 
-/** @throws ProjectError */
+/** Reads a project file into a plan, with any open questions and findings. Throws `ProjectError` if it is invalid. */
 export function readProject(inputs: Inputs): ProjectReading {
   const bytes = inputs.read(inputs.file);
   if (bytes === null) throw new ProjectError(`there is no file ${inputs.file}`);
@@ -50,7 +50,7 @@ function readPlan(bytes: Uint8Array, reading: Reading): Plan {
   return readNative(json.value.value, reading);
 }
 
-/** The master checks the same, but only after the uploads, and never in a dry run. */
+/** Validates the plan locally. The master does the same checks, but only after the uploads, and never in a dry run. */
 function checkPlan({ name, functions, schedules, http }: Plan, file: string): void {
   if (functions.length === 0) throw new ProjectError(`${file} has no functions to deploy`);
   if (name === '') throw new ProjectError('the project needs a name with letters or digits; give --name');

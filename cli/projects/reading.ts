@@ -1,4 +1,4 @@
-/** What one pass over a project file collects besides the plan: the values it lacks, and what has no equivalent. */
+/** Collects the missing values and the unsupported settings that are found while a project file is read. */
 import { ProjectError } from './document.ts';
 import type { PlannedFunction } from './plan.ts';
 
@@ -26,7 +26,7 @@ export interface Inputs {
   /** The file's name in its directory. */
   readonly file: string;
   readonly directoryName: string;
-  /** Reads a file relative to that directory. Null: there is none. */
+  /** Reads a file relative to the project file's directory. Returns null if the file does not exist. */
   readonly read: (path: string) => Uint8Array | null;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly answers: ReadonlyMap<string, Answer>;
@@ -42,7 +42,7 @@ export interface Inputs {
 const MAX_STEPS = 1_000_000;
 const MAX_REFERENCE_DEPTH = 200;
 
-/** Ends the reading of a part that cannot go on without an answer. */
+/** Thrown to stop reading a part of the file that needs a value that the user has not given yet. */
 class Unanswered extends Error {}
 
 export class Reading {
@@ -76,8 +76,8 @@ export class Reading {
   }
 
   /**
-   * The user's value, or a placeholder, so that one pass finds every question. A plan with questions is never
-   * deployed.
+   * Returns the user's value for `key`. If there is none, records a question and returns a placeholder, so that one
+   * pass finds every question. A plan with open questions is never deployed.
    */
   ask(key: string, about: string, secret = false): string {
     if (secret) this.markSecret();
@@ -97,7 +97,7 @@ export class Reading {
     return text;
   }
 
-  /** Undefined if `read` needs an answer first. */
+  /** Returns the result of `read`, or undefined if `read` needs a value that the user has not given yet. */
   attempt<T>(read: () => T): T | undefined {
     try {
       return read();
@@ -125,7 +125,7 @@ export class Reading {
     return { value: read(), secret: this.#secretUses > before };
   }
 
-  /** Resolves one reference, within the limits on their number and depth. */
+  /** Resolves one reference, and enforces the limits on the number and nesting depth of references. */
   step<T>(resolve: () => T): T {
     if (++this.#steps > MAX_STEPS) throw new ProjectError(`references expand more than ${MAX_STEPS} times`);
     if (this.#depth >= MAX_REFERENCE_DEPTH)

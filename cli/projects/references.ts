@@ -4,7 +4,7 @@ import type { Reading } from './reading.ts';
 import type { Section } from './section.ts';
 
 export interface Stack {
-  /** Has Parameters and Resources. */
+  /** Returns the template section that contains Parameters and Resources. */
   readonly template: () => Section;
   readonly name: () => string;
   readonly region: () => string | undefined;
@@ -17,7 +17,7 @@ export interface Stack {
 /** The ARN that a function's own context reports. */
 export const functionArn = (name: string): string => `arn:aws:lambda:local:000000000000:function:${name}`;
 
-/** For these types, `Ref` gives the name that this property sets. */
+/** For each of these resource types, `Ref` returns the value of the listed property. */
 const NAME_PROPERTIES: Readonly<Record<string, string>> = {
   'AWS::DynamoDB::Table': 'TableName',
   'AWS::DynamoDB::GlobalTable': 'TableName',

@@ -15,7 +15,7 @@ import {
 } from './document.ts';
 import type { Reading } from './reading.ts';
 
-/** Resolves the reference that `data` itself is, but none further inside it. */
+/** Resolves `data` if it is itself a reference. References nested inside it stay unresolved. */
 export type Resolve = (data: Data) => Data;
 
 class PlacedError extends ProjectError {}
@@ -65,14 +65,14 @@ export class Section {
     return Object.keys(this.#mapping() ?? {}).map((key) => [key, this.get(key)]);
   }
 
-  /** A single value counts as a list of one. */
+  /** Returns the items of a list. A single value is treated as a list with one item. */
   items(): readonly Section[] {
     const { value } = this;
     if (!isList(value)) return value == null ? [] : [this];
     return value.map((item, index) => this.with(item, `${this.path}[${index}]`)).filter((item) => item.isSet);
   }
 
-  /** May contain the placeholder of an open question. */
+  /** Returns the value as text, which may contain a placeholder for a value that the user has not given yet. */
   text(): string | undefined {
     const { value } = this;
     if (value == null) return undefined;
@@ -81,7 +81,7 @@ export class Section {
       : this.refuse('expected text, not a list or a mapping');
   }
 
-  /** Text without placeholders. */
+  /** Returns the value as text, or throws `Unanswered` if it contains a placeholder. */
   settled(): string | undefined {
     const text = this.text();
     return text === undefined ? undefined : this.reading.settled(text);
@@ -120,7 +120,9 @@ export class Section {
     });
   }
 
-  /** For keys that change nothing here and nothing on AWS, such as descriptions. */
+  /**
+   * Marks keys as read without using them. This is for keys with no effect in fsched or on AWS, such as descriptions.
+   */
   skip(...keys: readonly string[]): void {
     for (const key of keys) this.get(key);
   }
@@ -129,7 +131,7 @@ export class Section {
     this.reading.report(this.path, effect);
   }
 
-  /** Lists the keys that were not read. @param effects what their absence means, by key */
+  /** Reports the keys that were not read. `effects` describes, for each key, the consequence of ignoring it. */
   reportRest(effects: Readonly<Record<string, string>> = {}): void {
     for (const [key, raw] of Object.entries(this.#mapping() ?? {}))
       if (raw != null && !this.#children.has(key))

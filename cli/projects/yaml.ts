@@ -33,7 +33,7 @@ export function parseYaml(bytes: Uint8Array, file: string, version: YamlVersion)
   return new Converter(version, placeOf).convert(document.contents, 0);
 }
 
-/** The parser's message does not name these causes. */
+/** Returns a hint about common causes of a syntax error that the parser's message does not mention. */
 function hintFor(source: string): string {
   if (/^```/m.test(source)) return '; remove the Markdown fence';
   return source.includes('\u00a0') ? '; replace non-breaking spaces with ordinary ones' : '';
@@ -42,7 +42,7 @@ function hintFor(source: string): string {
 const isEmpty = (node: YAML.ParsedNode | null): boolean =>
   !node || (YAML.isScalar(node) && node.source === '');
 
-/** Stops at the limits while parsing, before the recursive composer sees the document. */
+/** Yields the parser's tokens. It enforces the limits early, before the recursive composer sees the document. */
 function* tokensOf(source: string, file: string, lines: YAML.LineCounter): Generator<YAML.CST.Token> {
   const parser = new YAML.Parser(lines.addNewLine);
   lines.addNewLine(0);

@@ -15,11 +15,11 @@ const JOURNAL_LIMIT_MS = 15_000;
 export interface Started {
   readonly config: NodeConfig;
   readonly arguments: readonly string[];
-  /** The values of its environment variables that are secrets. */
+  /** The secret values in the node's environment variables. */
   readonly secrets: readonly string[];
 }
 
-/** @throws if this user cannot inspect the process, or if it is not "fsched start" */
+/** Reads how a node was started. Throws if this user cannot inspect the process, or if it is not "fsched start". */
 export async function startedAs(pid: number): Promise<Started> {
   const [line, variables, workingDirectory] = await Promise.all([
     readFile(`/proc/${pid}/cmdline`, 'utf8'),

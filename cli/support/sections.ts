@@ -51,7 +51,7 @@ export async function sectionsOf(subject: Subject): Promise<Sections> {
   };
 }
 
-/** The client allows stale reads, because there may be no master. */
+/** Creates a client for the node. The client allows stale reads, because there may be no master. */
 function clientOf(config: NodeConfig, advertisedUrl: string | null): ApiClient {
   const { rest, tlsCert, apiTokenFile, dataDir } = config;
   const own = `${tlsCert === null ? 'http' : 'https'}://${formatHostPort(rest)}`;

@@ -1,4 +1,4 @@
-/** The direct calls in `fsched top`. Pure. */
+/** Renders the direct call statistics in `fsched top`. Pure. */
 import type { CallOverview } from '../../client/index.ts';
 import {
   describeGuarantee,
@@ -40,7 +40,7 @@ const COLUMNS: readonly Column<FunctionCalls>[] = [
   ...CACHE.map((column) => ({ ...column, value: common(column.value) })),
 ];
 
-/** One line, and more for rejections and for nodes whose calls are missing. */
+/** Returns one summary line, plus extra lines for rejected calls and for nodes whose statistics are missing. */
 export function callSummary(overview: CallOverview | null, nowMs: number): readonly string[] {
   if (overview === null) return ['this node did not report calls'];
   const { total, unreachable } = overview;
@@ -52,7 +52,7 @@ export function callSummary(overview: CallOverview | null, nowMs: number): reado
   ];
 }
 
-/** At most `rows` lines between the titles and a blank line. */
+/** Returns the table of functions: a header, at most `rows` rows and a blank line. */
 export function callTable(overview: CallOverview | null, width: number, rows: number): readonly string[] {
   const functions = overview?.functions ?? [];
   if (functions.length === 0 || rows < 2) return [];
@@ -65,7 +65,7 @@ export function callTable(overview: CallOverview | null, width: number, rows: nu
   ];
 }
 
-/** Every function, its ways on each node, and whether its guarantee held. */
+/** Lists every function with its cache ways on each node, and whether its slowdown guarantee was met. */
 export function functionsText(overview: CallOverview | null, width: number): readonly string[] {
   const functions = overview?.functions ?? [];
   if (functions.length === 0) return ['no function has recent calls or instances'];

@@ -37,7 +37,7 @@ export interface Frame extends Listed {
 
 const MAX_RUN_ROWS = 20;
 const MAX_FUNCTION_ROWS = 20;
-/** The share of the screen's lines for functions. */
+/** The fraction of the screen's height that the function table may use. */
 const FUNCTIONS_SHARE = 0.2;
 const MAX_TENANT_ROWS = 3;
 /** The minimum height of the run list, including its header. */
@@ -155,7 +155,7 @@ const NODE_COLUMNS: readonly Column<Worker>[] = [
 ];
 const LEFT_WIDTH = 34;
 
-/** One line per node, or more if its caches do not fit on one. */
+/** Draws one line per node, or several lines if the node's caches do not fit on one. */
 function nodesOf(
   { picture }: Scene,
   { width, colour }: Size,
@@ -203,7 +203,7 @@ function barsOf(
   return lines.map(({ text }) => text);
 }
 
-/** Empty unless there are several tenants. */
+/** Draws the busiest tenants. Returns no lines unless there are several tenants. */
 function tenantsOf({ tenants }: Picture, { width }: Size): readonly string[] {
   if (tenants.length < 2) return [];
   const busiest = tenants.toSorted((left, right) => right.ways - left.ways || right.queued - left.queued);

@@ -8,18 +8,18 @@ export interface Picture {
   readonly runs: readonly Run[];
   /** The last known tenants. Only the master can report them. */
   readonly tenants: readonly Tenant[];
-  /** Null if the node did not report them, such as one of an older version. */
+  /** Direct call statistics. Null if the node did not report them, for example because it runs an older release. */
   readonly calls: CallOverview | null;
 }
 
-/** The limit for each group of runs. */
+/** The maximum number of runs to fetch for each group: running, queued and finished. */
 const MAX_RUNS = 200;
 /** A short timeout, so that an election does not delay the rest of the screen. */
 const TENANTS_WITHIN_MS = 1_000;
 
 /**
- * The first client allows stale reads, so that there is something to show without a master. The second is for requests
- * that need the master.
+ * Fetches the state to show. `staleClient` allows stale reads, so that there is something to show without a master.
+ * `masterClient` is for requests that need the master.
  */
 export async function readPicture(
   staleClient: ApiClient,

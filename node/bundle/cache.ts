@@ -1,7 +1,7 @@
 /**
  * Unpacks each bundle once per node and evicts the least recently used. Leased bundles are never evicted, so together
- * they can exceed the size limit until they are released. A hit is served from memory. Images keep their
- * layers and roots here too, through `obtain`.
+ * they can exceed the size limit until they are released. A hit is served from memory. The layers and root file
+ * systems of container images are cached here too, through `obtain`.
  */
 import { addAbortListener, setMaxListeners } from 'node:events';
 import { readdir, stat } from 'node:fs/promises';
@@ -37,21 +37,23 @@ export interface BundleCacheOptions {
 export interface BundleCacheDependencies {
   /** Fetches the blob if needed. Returns null if no node has it. */
   readonly blobPath: (sha256: string) => Promise<string | null>;
-  /** Returns why the disk must not be filled further, or null. */
+  /** Returns the reason why no more disk space may be used, or null if there is enough space. */
   readonly shortage: () => string | null;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 interface Slot extends CachedBundle {
-  /** Includes the callers that are waiting for `loading`, and the entries that have it as a part. */
+  /** The number of leases, including callers that wait for `loading` and entries that depend on this one. */
   leases: number;
-  /** Null once the bundle is unpacked. */
+  /** The unpacking in progress, or null once the bundle is unpacked. */
   loading: Promise<BundleFailure | null> | null;
   isDiscarded?: true;
 }
 
-/** A blob that has waited this long to be unpacked is requested again, because the node's cache may evict it. */
+/**
+ * If a blob has waited this long to be unpacked, it is requested again, because the blob cache may have evicted it.
+ */
 const REFETCH_AFTER_MS = 10_000;
 
 /** Each class of blob sizes has its own queue, so that a small bundle never waits behind a large one. */
@@ -61,7 +63,7 @@ const ABORTED: BundleFailure = { code: 'ABORTED', message: 'unpacking the bundle
 export class BundleCache implements Bundles, EntryCache {
   readonly #options: BundleCacheOptions;
   readonly #deps: BundleCacheDependencies;
-  /** Least recently used first. */
+  /** The cache entries by key, least recently used first. */
   readonly #slots = new Map<string, Slot>();
   readonly #queues = SIZE_CLASSES.map((maxBytes) => ({ maxBytes, queue: new Mutex() }));
   readonly #largestQueue = new Mutex();
@@ -88,7 +90,8 @@ export class BundleCache implements Bundles, EntryCache {
       const part = this.#slots.get(key);
       if (part !== undefined) part.leases++;
     }
-    // A root has its own links to the files of its layers, so it works without a part that is lost.
+    // Forget parts that are no longer cached. An image's root file system has its own links to the layers' files, so
+    // it still works without the layers.
     for (const { parts } of bundles)
       parts.splice(0, parts.length, ...parts.filter((key) => this.#slots.has(key)));
     this.#evict();
@@ -99,7 +102,7 @@ export class BundleCache implements Bundles, EntryCache {
     this.#stopping.abort();
     await Promise.all([...this.#slots.values()].map((slot) => slot.loading));
     await this.#removals;
-    // This saves the order of use. A record that cannot be written only costs another unpacking.
+    // Rewrite the records to persist the LRU order. If a write fails, that bundle only has to be unpacked again.
     for (const slot of this.#slots.values()) await writeRecord(slot).catch(() => undefined);
   }
 
@@ -123,7 +126,7 @@ export class BundleCache implements Bundles, EntryCache {
       isReleased = true;
       this.#release(slot);
     };
-    // Unpacking continues without callers: the next run of the function will need the bundle.
+    // Unpacking continues even if every caller aborts, because the function's next run will need the bundle.
     const failure = slot.loading && (await unlessAborted(slot.loading, signal, ABORTED));
     if (failure === null) return succeed({ directory: slot.directory, entries: slot.entries, release });
     release();
@@ -145,7 +148,7 @@ export class BundleCache implements Bundles, EntryCache {
     const slot: Slot = {
       ...{ key, directory, usedAtMs: this.#deps.clock.nowMs(), outlivesBoot: outlivesBoot === true },
       ...{ bytes: 0, entries: [], parts: [], leases: 0 },
-      // `fill` may evict before it first waits, and must not find its own slot idle.
+      // Mark the slot as loading now. `fill` may evict entries before its first await, and must not evict this slot.
       loading: Promise.resolve(null),
     };
     this.#slots.set(key, slot);
@@ -218,7 +221,9 @@ export class BundleCache implements Bundles, EntryCache {
     }
   }
 
-  /** Records that `slot` has grown to `bytes`, and makes room. Throws if there is none. */
+  /**
+   * Records that `slot` has grown to `bytes`, and evicts other entries to fit it. Throws if there is not enough space.
+   */
   async #reserve(slot: Slot, bytes: number): Promise<void> {
     const { maxBytes } = this.#options;
     if (bytes > maxBytes)
@@ -230,14 +235,16 @@ export class BundleCache implements Bundles, EntryCache {
     this.#evict();
     if (this.#deps.shortage() === null) return;
     this.#evict(0);
-    // A thread that is already writing must stop at once.
+    // Wait for pending removals only before writing begins. A thread that is already writing must be stopped at once
+    // if the disk is short of space.
     if (bytes === 0) await this.#removals;
     const shortage = this.#deps.shortage();
     if (shortage !== null) throw new Error(shortage);
   }
 
   #evict(maxBytes = this.#options.maxBytes): void {
-    // Dropping an entry can free its parts, so each round starts at the oldest.
+    // Evicting an entry can release the entries that it depends on, so each iteration searches from the oldest entry
+    // again.
     while (this.#bytes > maxBytes && !this.#stopping.signal.aborted) {
       const idle = this.#slots.values().find((slot) => slot.leases === 0 && slot.loading === null);
       if (idle === undefined) return;

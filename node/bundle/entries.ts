@@ -1,7 +1,7 @@
 /**
  * Turns an untrusted archive into entries that are safe to create, in order, in an empty directory. Each path occurs
  * once and after its parent, and no parent is a link. Symbolic links come last, so nothing is written through one.
- * Limits apply to the bytes that come out, whatever the headers claim.
+ * Size limits apply to the extracted bytes, whatever the headers claim.
  */
 import { dirname } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
@@ -30,7 +30,7 @@ export type ArchiveEntry =
   | { readonly kind: 'directory'; readonly path: string }
   | { readonly kind: 'symlink' | 'hardlink'; readonly path: string; readonly target: string };
 
-/** Yields the entries. Pass what it throws to `archiveFaultOf`. */
+/** Yields the archive's entries. Pass any error that this throws to `archiveFaultOf`. */
 export async function* readEntries(
   path: string,
   format: ArchiveFormat,
@@ -44,12 +44,12 @@ export async function* readEntries(
     const resolved = resolveLinks(link, tree.links);
     if (!resolved.ok) throw new ArchiveError(resolved.error);
     yield { kind: 'symlink', path: link, target };
-    // A consumer that only validates does no I/O, and would hold the event loop for all links.
+    // Yield to the event loop. A consumer that only validates does no I/O, and would block it until the last link.
     await setImmediate();
   }
 }
 
-/** `tar -c .` writes ./ before each name. */
+/** Strips trailing slashes, and the leading ./ that `tar -c .` writes before each name. */
 const normalized = (name: string): string => name.replace(/^(?:\.\/+)+/, '').replace(/(?<!\/)\/+$/, '');
 
 class Tree {
@@ -102,7 +102,7 @@ class Tree {
     yield { kind: 'hardlink', path, target };
   }
 
-  /** An archive may omit parent directories. */
+  /** Yields the directories of `path` that have no entry yet, because an archive may omit parent directories. */
   *#directories(path: string): Generator<ArchiveEntry> {
     if (path === '.' || this.#kinds.get(path) === 'directory') return;
     if (this.links.has(path))

@@ -20,7 +20,7 @@ import { pathProblem } from './paths.ts';
 export interface ExtractRequest {
   readonly blobPath: string;
   readonly fileName: string;
-  /** Must not exist. */
+  /** The destination directory, which must not exist yet. */
   readonly directory: string;
 }
 
@@ -28,7 +28,7 @@ export interface ExtractRequest {
 const BLOCK_BYTES = 4096;
 const APPLE_DOUBLE = '\x00\x05\x16\x07';
 
-/** Calls `onUsage` with each increase in disk usage. Pass what it throws to `archiveFaultOf`. */
+/** Extracts a bundle, and calls `onUsage` with each increase in disk usage. Pass any error to `archiveFaultOf`. */
 export async function extract(request: ExtractRequest, onUsage: (bytes: number) => void): Promise<void> {
   const { directory } = request;
   const macMetadata = ['__MACOSX'];
@@ -45,7 +45,7 @@ export async function extract(request: ExtractRequest, onUsage: (bytes: number) 
     if (entry.kind === 'directory') makeDirectory(path);
     else if (entry.kind === 'hardlink') linkSync(join(directory, entry.target), path);
     else if (entry.path.split('/')[0] !== '__MACOSX') symlinkSync(entry.target, path);
-    // Other links were validated with this one in place, so it cannot be removed.
+    // This link cannot be removed, because the other links were validated on the assumption that it exists.
     else throw new ArchiveError(`the link ${quoted(entry.path)} is in a metadata directory: leave it out`);
   }
   for (const path of macMetadata) rmSync(join(directory, path), { recursive: true, force: true });
@@ -70,7 +70,7 @@ function makeDirectory(path: string): void {
   chmodSync(path, 0o755);
 }
 
-/** Returns the first four bytes of the file. */
+/** Writes one file, and returns its first four bytes. */
 async function writeEntry(path: string, entry: FileEntry, onUsage: (bytes: number) => void): Promise<string> {
   const file = openSync(path, 'wx', 0o600);
   try {
@@ -83,10 +83,10 @@ async function writeEntry(path: string, entry: FileEntry, onUsage: (bytes: numbe
       writeFileSync(file, chunk);
     }
     onUsage(BLOCK_BYTES - (size % BLOCK_BYTES));
-    // Single files and archives from Windows have no mode.
+    // Single-file bundles and archives from Windows have no file modes, so also detect executables by content.
     const isExecutable = entry.isExecutable || magic === '\x7fELF' || magic.startsWith('#!');
-    // Runs of a non-root daemon share its user, and without a sandbox nothing else stops an accidental write.
-    // Otherwise the bit is kept, because copies that a function makes inherit the mode.
+    // A non-root daemon clears the owner's write bit. Its runs share its user, and without a sandbox nothing else
+    // stops an accidental write. A root daemon keeps the bit, because copies that a function makes inherit the mode.
     const ownerWrite = process.geteuid?.() === 0 ? 0o200 : 0;
     fchmodSync(file, (isExecutable ? 0o555 : 0o444) | ownerWrite);
     futimesSync(file, entry.mtime, entry.mtime);

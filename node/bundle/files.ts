@@ -6,7 +6,8 @@ import type { BundleFiles } from './types.ts';
 const NOT_FOUND: readonly unknown[] = ['ENOENT', 'ENOTDIR', 'ELOOP', 'ENAMETOOLONG', 'ERR_INVALID_ARG_VALUE'];
 
 /**
- * `paths` is sorted and includes links to files. `read` also follows links to directories, but never to the outside.
+ * Opens a bundle for reading. `paths` is sorted and includes links to files. `read` also follows links to directories,
+ * but never out of the bundle.
  */
 export async function openBundleFiles(directory: string): Promise<BundleFiles> {
   const root = await realpath(directory);

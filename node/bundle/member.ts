@@ -2,7 +2,7 @@
 
 export type ArchiveFormat = 'tar' | 'zip';
 
-/** Returns null for a file that is not an archive. */
+/** Returns the archive format that the file name indicates, or null if the file is not an archive. */
 export function formatOf(fileName: string): ArchiveFormat | null {
   if (/\.zip$/i.test(fileName)) return 'zip';
   return /\.(?:tar|tar\.gz|tgz)$/i.test(fileName) ? 'tar' : null;
@@ -14,7 +14,7 @@ export interface Member {
   readonly kind: 'file' | 'directory' | 'symlink' | 'hardlink' | 'special';
   readonly isExecutable: boolean;
   readonly mtime: Date;
-  /** Empty unless the member is a link. */
+  /** The link's target. Empty unless the member is a link. */
   readonly target: string;
   readonly content: AsyncIterable<Uint8Array>;
 }

@@ -52,7 +52,7 @@ export function ignoreRules(root: string): (path: string, isDirectory: boolean) 
       const match = rules?.test(names.slice(depth).join('/') + (isDirectory ? '/' : ''));
       if (match?.ignored) return true;
       if (!match?.unignored) continue;
-      // Record this for the outer ignore files, which would otherwise still exclude the directory's content.
+      // Record the re-included directory for the outer ignore files, which would otherwise still exclude its content.
       for (let outer = 0; isDirectory && outer < depth; outer++) {
         const literal = names
           .slice(outer)

@@ -50,8 +50,8 @@ const sparse = (name: string): ArchiveError =>
   );
 
 /**
- * Bounds the whole stream, because headers and padding can be a bomb too. Also follows the headers to find GNU sparse
- * members (type S): the decoder would report them as regular files, with the holes missing.
+ * Limits the size of the whole stream, because headers and padding can form a decompression bomb too. Also follows the
+ * headers to find GNU sparse members (type S): the decoder would report them as regular files, with the holes missing.
  */
 async function* inspected(chunks: AsyncIterable<Buffer>, limits: ArchiveLimits): AsyncGenerator<Uint8Array> {
   const header = Buffer.alloc(BLOCK_BYTES);
@@ -67,7 +67,8 @@ async function* inspected(chunks: AsyncIterable<Buffer>, limits: ArchiveLimits):
       const type = header.toString('latin1', 156, 157);
       if (type === 'S' && header.toString('latin1', 257, 262) === 'ustar')
         throw sparse(header.toString('utf8', 0, 100).replace(/\0.*/s, ''));
-      // The decoder would report these as regular files too. Their headers have no magic, but do have a checksum.
+      // The decoder would report volume headers (types M and V) as regular files too. They have no magic number, so
+      // they are recognized by their checksum field.
       if (/[MV]/.test(type) && /^[0-7]{6}\0 $/.test(header.toString('latin1', 148, 156)))
         throw new ArchiveError('the archive has a volume header: pack it without --label and --multi-volume');
       const size = /[1-6]/.test(type) ? 0 : Number.parseInt(header.toString('latin1', 124, 136), 8);

@@ -13,11 +13,12 @@ const KINDS = new Map<number, Member['kind']>([
   [0o040000, 'directory'],
   [0o120000, 'symlink'],
 ]);
-/** Stored and Deflate. */
+/** The supported compression methods: Stored and Deflate. */
 const METHODS: readonly number[] = [0, 8];
 /**
- * A zip does not name its code page. The default is 437, whose letters Western Windows (850) shares. Names in other
- * code pages come out of it with symbols, with long runs of accents or, for katakana, with every other letter an â.
+ * Matches a name that was probably decoded with the wrong code page. A zip does not name its code page, so the
+ * default, 437, is used. Western Windows (850) has the same letters. Names in other code pages decode to symbols, to
+ * long runs of accented letters or, for katakana, to an â as every other letter.
  */
 const MISREAD_NAME = /[^ -~À-ÖØ-öø-ÿªº°]|[^ -~]{4}|â.â/;
 
@@ -44,7 +45,10 @@ export async function* readZip(path: string): AsyncGenerator<Member> {
   }
 }
 
-/** macOS writes UTF-8 without setting the flag, and PowerShell separates names with backslashes. */
+/**
+ * Decodes an entry's name. macOS writes UTF-8 without setting the UTF-8 flag, and PowerShell separates path components
+ * with backslashes.
+ */
 function nameOf({ fileNameRaw, extraFields }: Entry): string {
   const name = getFileNameLowLevel(isUtf8(fileNameRaw) ? UTF8_FLAG : 0, fileNameRaw, extraFields, false);
   const isGuessed = !isUtf8(fileNameRaw) && name === getFileNameLowLevel(0, fileNameRaw, [], false);

@@ -15,7 +15,10 @@ const UNSUPPORTED = {
   RAR: '526172211a07',
 };
 
-/** Null if there is no signature, as in a V7 tar or a zip with a prefix. @throws ArchiveError for other formats */
+/**
+ * Returns the format that the file's first bytes indicate, or null if there is no signature (a V7 tar, or a zip with a
+ * prefix). Throws `ArchiveError` for an unsupported format.
+ */
 export async function readSignature(path: string): Promise<ArchiveFormat | 'gzip' | null> {
   await using file = await open(path);
   const { buffer } = await file.read(Buffer.alloc(USTAR_OFFSET + 5));

@@ -18,7 +18,10 @@ export interface BundleFiles {
 
 /** An unpacked bundle. The cache does not evict it before `release`. */
 export interface BundleLease {
-  /** Absolute and without symbolic links. The daemon owns the content, and any user who reaches it can read it. */
+  /**
+   * The bundle's absolute path, without symbolic links. The daemon owns the files, and any user who can reach the
+   * directory can read them.
+   */
   readonly directory: string;
   /** The names directly in `directory`. */
   readonly entries: readonly string[];
@@ -39,7 +42,9 @@ export interface Bundles {
 /** How to make an entry of the cache. */
 export interface CacheRecipe {
   readonly key: string;
-  /** Its users verify its content, so it is kept although a power loss may have damaged it. */
+  /**
+   * Keeps the entry across reboots. A power loss may have damaged the entry, so its consumers must verify the content.
+   */
   readonly outlivesBoot?: true;
   /** Creates `job.directory`. Never rejects. */
   fill(job: CacheJob): Promise<Outcome<void, BundleFailure>>;
@@ -49,7 +54,7 @@ export interface CacheJob {
   readonly directory: string;
   /** Aborts when the cache stops. */
   readonly signal: AbortSignal;
-  /** Records the size of the entry so far, and makes room. Throws if there is none. */
+  /** Records the entry's size so far, and evicts other entries to fit it. Throws if there is not enough space. */
   reserve(bytes: number): Promise<void>;
   /** Obtains another entry, which then stays cached as long as this one does. */
   use(recipe: CacheRecipe): Promise<Outcome<CachePart, BundleFailure>>;

@@ -33,10 +33,13 @@ export interface TarOptions {
 }
 
 const CHUNK_BYTES = 256 * 1024;
-/** For directories and links. The mtime of a directory changes whenever an excluded file is created in it. */
+/**
+ * The mtime recorded for directories and links. A directory's real mtime changes whenever an excluded file is created
+ * in it.
+ */
 const FIXED_MTIME = new Date('2000-01-01T00:00:00Z');
 
-/** @throws ArchiveError if the directory cannot be a bundle */
+/** Writes the directory to `targetFile` as a gzipped tar. Throws `ArchiveError` if it is not a valid bundle. */
 export async function writeTar(
   directory: string,
   targetFile: string,
@@ -135,7 +138,10 @@ function checkLinks(root: string, headers: readonly TarHeader[]): void {
   }
 }
 
-/** Each write to gzip is a round trip to the thread pool, and a small file would make three. */
+/**
+ * Merges small chunks. Each write to gzip is a round trip to the thread pool, and a small file would need three
+ * writes.
+ */
 async function* batched(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
   const batch: Uint8Array[] = [];
   let bytes = 0;

@@ -2,9 +2,9 @@
 import { isAmbiguousNumber, readNumber } from '../../protocols/input/number.ts';
 
 export interface Ambiguity {
-  /** The value as understood, and what to write instead. */
+  /** A message that says how the value was interpreted, and what to write instead. */
   readonly message: string;
-  /** The intended value may be far larger, so an option that deletes data refuses it. */
+  /** Whether the intended value may be far larger. An option that deletes data rejects such a value. */
   readonly isUnsafe: boolean;
 }
 
@@ -16,12 +16,13 @@ function describeDuration(ms: number): string {
   return `${Number((ms / factor).toFixed(2))} ${unit}${ms === factor ? '' : 's'}`;
 }
 
-/** Lowering such an option discards results, logs or files. */
+/** Whether lowering this option discards results, logs or files. */
 export const deletesData = (key: string): boolean => key.startsWith('keep') || key === 'outputLimitBytes';
 
 /**
- * @param option its key, which may name the unit, and its placeholder: TIME, SIZE or N
- * @param parsed what `text` was read as
+ * Checks whether `text` is an ambiguous value for an option.
+ * @param option the option's key, which may name the unit, and its placeholder: TIME, SIZE or N
+ * @param parsed the value that `text` was parsed to
  */
 export function findAmbiguity(
   { key, value: kind }: { readonly key: string; readonly value: string },

@@ -17,13 +17,15 @@ export interface NodeConfig {
   readonly listen: readonly string[];
   /** Multiaddrs that are advertised to other nodes. Empty means the listen addresses. @default [] */
   readonly announce: readonly string[];
-  /** @default 127.0.0.1:8200 */
+  /** The address on which the REST API listens. @default 127.0.0.1:8200 */
   readonly rest: { readonly host: string; readonly port: number };
-  /** The listener for function URLs; null: none. @default null */
+  /** The address on which function URLs are served. Null disables that listener. @default null */
   readonly functionUrls: NodeConfig['rest'] | null;
   /** Function URLs have the host name NAME.DOMAIN or NAME.TENANT.DOMAIN. @default localhost */
   readonly functionDomain: string;
-  /** Members to join through (HOST:PORT or multiaddr), or ways to discover them (see `Discovery`). @default [] */
+  /**
+   * Members to join through (HOST:PORT or multiaddr), or methods of discovering members (see `Discovery`). @default []
+   */
   readonly join: readonly string[];
   /** Whether the node advertises itself on the LAN by multicast DNS. @default false */
   readonly mdns: boolean;
@@ -46,12 +48,16 @@ export interface NodeConfig {
   /** Host names that REST accepts besides IP addresses and localhost, such as a reverse proxy's. @default [] */
   readonly allowedHost: readonly string[];
   /**
-   * Read timeout of a reverse proxy in ms. `auto`: nginx's default for HTTP/1.0 requests; null: none. @default auto
+   * The read timeout of a reverse proxy, in ms. `auto` assumes nginx's default for HTTP/1.0 requests, and null means
+   * no timeout. @default auto
    */
   readonly proxyTimeout: number | 'auto' | null;
   /** REST requests per second for each caller. Null means unlimited. @default 200 */
   readonly rateLimit: number | null;
-  /** Processes that serve direct calls beside the daemon. `auto` starts them only under load. @default auto */
+  /**
+   * The number of gateway processes, which serve direct calls alongside the daemon. `auto` starts them only under
+   * load. @default auto
+   */
   readonly gateways: number | 'auto';
   /** How LLC partitions are enforced. @default auto */
   readonly llc: 'auto' | 'resctrl' | 'emulated' | 'unenforced';
@@ -67,32 +73,34 @@ export interface NodeConfig {
   readonly voters: number;
   /** How long a voter may be unresponsive before another member replaces it, in ms. Null: never. @default 300000 */
   readonly replaceVoterAfter: number | null;
-  /** Largest task file, bytes. @default 268435456 */
+  /** The maximum size of a task file, in bytes. @default 268435456 */
   readonly maxUploadBytes: number;
   /** Largest input file, output file or dependency environment, in bytes. @default 4 GiB */
   readonly maxFileBytes: number;
   /** Disk space for unpacked code and dependencies, in bytes. @default 10 GiB */
   readonly bundleCacheBytes: number;
-  /** `quorum` or s3://BUCKET/PREFIX; null: whatever the cluster uses. @default null */
+  /** Where blobs are stored: `quorum` or s3://BUCKET/PREFIX. Null adopts the cluster's setting. @default null */
   readonly blobStore: string | null;
-  /** Null: the AWS SDK's default. @default AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL */
+  /** The S3 endpoint. Null uses the AWS SDK's default. @default AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL */
   readonly blobStoreEndpoint: string | null;
-  /** Null: the AWS profile's, or else us-east-1. @default AWS_REGION or AWS_DEFAULT_REGION */
+  /**
+   * The S3 region. Null uses the AWS profile's region, or else us-east-1. @default AWS_REGION or AWS_DEFAULT_REGION
+   */
   readonly blobStoreRegion: string | null;
   /** Disk space for cached blobs while the cluster uses a bucket, in bytes. @default 10 GiB */
   readonly blobCacheBytes: number;
   /** Whether this node builds the dependencies of functions. @default true */
   readonly builds: boolean;
   /**
-   * The network that builds can reach. `auto` uses the proxy, except in a cluster founded by an earlier release or
-   * without a sandbox. @default auto
+   * The network that builds can reach. `auto` uses the proxy, unless the node has no sandbox or the cluster was
+   * created by an earlier release. @default auto
    */
   readonly buildNetwork: 'auto' | 'proxy' | 'host';
   /** Time limit of each step of a dependency build. @default 900000 */
   readonly buildTimeLimitMs: number;
   /** The maximum number of queued runs. @default 1024 */
   readonly queueLimit: number;
-  /** Finished runs that are kept per tenant; null: DEFAULT_KEPT_RUNS. @default null */
+  /** The number of finished runs that are retained per tenant. Null means DEFAULT_KEPT_RUNS. @default null */
   readonly keepRuns: number | null;
   /** The maximum age of finished runs, in ms. Null means no age limit. @default null */
   readonly keepRunsFor: number | null;
@@ -104,7 +112,7 @@ export interface NodeConfig {
   readonly keepLogsBytes: number;
   /** The number of finished runs in memory. Older ones are archived on disk. @default 2000 */
   readonly runsInMemory: number;
-  /** The time limit of a run that sets none. @default 60000 */
+  /** The default time limit of a run, in ms. @default 60000 */
   readonly timeLimitMs: number;
   /** How long a stopping node waits for its runs, in ms. @default 30000 */
   readonly drainTimeout: number;
@@ -121,8 +129,8 @@ export interface NodeConfig {
   /** Whether functions that request network access get it. `sandboxNetwork` implies it. @default false */
   readonly allowNetwork: boolean;
   /**
-   * A run's memory limit in bytes. Without one (null), a run can exhaust the memory of the node and of other runs.
-   * @default 80 % of the machine's memory
+   * A run's memory limit in bytes. If null, a run can exhaust the memory that the node and other runs need. @default
+   * 80 % of the machine's memory
    */
   readonly memoryLimit: number | null;
   /** A run's CPU time limit, in CPUs. Only cgroups can enforce it. @default null */
@@ -150,7 +158,7 @@ export interface NodeConfig {
   readonly electionTimeoutMs: number;
   /** The number of log entries between snapshots. @default 10000 */
   readonly compactAfter: number;
-  /** @default info */
+  /** The minimum level of log lines to write. @default info */
   readonly logLevel: LogLevel;
   /** The collector for traces. Null disables tracing. @default OTEL_EXPORTER_OTLP_ENDPOINT */
   readonly otlpEndpoint: string | null;
@@ -191,7 +199,10 @@ function otlpEndpointOf(environment: Environment): string | null {
   return environment.OTEL_SDK_DISABLED === 'true' ? null : ofTraces || ofAll || null;
 }
 
-/** The output of functions can be sensitive, so the endpoint for all signals gets it only on request. */
+/**
+ * Returns the OTLP endpoint for function logs, or null. These logs can be sensitive, so the general OTLP endpoint is
+ * used only if OTEL_LOGS_EXPORTER is `otlp`.
+ */
 function otlpLogsEndpointOf(environment: Environment): string | null {
   const { OTEL_EXPORTER_OTLP_LOGS_ENDPOINT: ofLogs, OTEL_EXPORTER_OTLP_ENDPOINT: ofAll } = environment;
   const exporter = environment.OTEL_LOGS_EXPORTER;

@@ -37,7 +37,7 @@ export interface ConfigSources {
 
 interface Written {
   readonly value: unknown;
-  /** The digits of a JSON number, because `5.000` parses to 5. */
+  /** A JSON number as written in the file, because parsing turns `5.000` into 5. */
   readonly source?: string | null;
   /** The source as shown in errors: `--rest`, `FSCHED_REST` or `"rest" in FILE`. */
   readonly place: string;
@@ -46,7 +46,7 @@ interface Written {
 }
 
 export interface ExaminedConfig {
-  /** Invalid options have their default values here. */
+  /** The configuration, in which each invalid option is replaced by its default. */
   readonly config: NodeConfig;
   /** All errors, not only the first. */
   readonly faults: readonly ConfigError[];
@@ -54,7 +54,7 @@ export interface ExaminedConfig {
   readonly warnings: readonly string[];
 }
 
-/** @throws ConfigError: the first fault */
+/** Loads and validates the configuration. Throws a `ConfigError` for the first error. */
 export async function loadConfig(
   sources: ConfigSources,
   warn: (message: string) => void = () => {},
@@ -106,7 +106,10 @@ export async function examineConfig(sources: ConfigSources): Promise<ExaminedCon
   return { config: whole, faults, warnings };
 }
 
-/** Variables that belong to the CLI, or that a node sets for its programs, which may themselves start a node. */
+/**
+ * FSCHED_ variables that are not node options. They belong to the CLI, or a node sets them for its programs, and such
+ * a program may itself start a node.
+ */
 const OTHER_VARIABLES: readonly string[] = [
   'FSCHED_API',
   'FSCHED_API_TOKEN',

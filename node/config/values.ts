@@ -16,7 +16,7 @@ const shown = (value: unknown) => JSON.stringify(value) ?? String(value);
 /** Converts a value to trimmed text. */
 export const textOf = (value: unknown): string => (typeof value === 'string' ? value.trim() : shown(value));
 
-/** Rejects control characters, because they would corrupt terminal output and logs. */
+/** Parses free text. Control characters are rejected, because they would corrupt terminal output and logs. */
 export const parseText =
   (what: string, maxLength = 4096): ParseAnywhere<string> =>
   (value) =>
@@ -37,7 +37,10 @@ export const parseChoice =
 
 const TERM = new RegExp(`(${NUMBER_SOURCE})\\s*([a-z]*)\\s*`, 'gy');
 
-/** Adds up terms such as `1h30m`. Only times have several, each with a smaller unit. NaN for any other text. */
+/**
+ * Adds up terms such as `1h30m`. Only durations may have several terms, in order of decreasing unit. Returns NaN for
+ * any other text.
+ */
 function sumTerms(text: string, units: Readonly<Record<string, number>>): number {
   const terms = [...text.toLowerCase().matchAll(TERM)];
   if (terms.length === 0 || terms.map(([term]) => term).join('').length !== text.length) return Number.NaN;
@@ -73,7 +76,7 @@ function parseQuantity(
 const spelled = (names: string, factor: number): Readonly<Record<string, number>> =>
   Object.fromEntries(names.split(' ').map((name) => [name, factor]));
 
-/** Powers of 1024 whatever the spelling, as in cache geometries. */
+/** Size units are powers of 1024 however they are spelled, as in cache geometries. */
 const SIZE_UNITS = {
   '': 1,
   ...spelled('b byte bytes', 1),
@@ -92,7 +95,7 @@ const TIME_UNITS = {
   ...spelled('w week weeks', 7 * 86_400_000),
 };
 
-/** Bytes: `1048576`, `1024K`, `1MiB`. */
+/** Parses a size in bytes, such as `1048576`, `1024K` or `1MiB`. */
 export const parseSize = (min: number, max: number): ParseAnywhere<number> =>
   parseQuantity(SIZE_UNITS, min, max, 'a size in bytes such as 1048576, 512K or 256MiB');
 
@@ -105,7 +108,7 @@ export const parseOrNone =
     return parsed.ok ? parsed : fail(`${parsed.error}; none is also accepted`);
   };
 
-/** Bytes as `parseSize` reads them, or a share of the machine's memory such as 80%. */
+/** Parses a size as `parseSize` does, or a share of the machine's memory such as 80%. */
 export const parseMemory =
   (min: number, max: number): Parse<number> =>
   (value, { memoryBytes }) => {
@@ -129,18 +132,18 @@ export const parseReserve =
     return fail(`${size.error}; or a share of the disk of at most 90%`);
   };
 
-/** `on` or `off`; in a file also true or false. */
+/** Parses `on` or `off`. A configuration file may also use true or false. */
 export const parseSwitch: ParseAnywhere<boolean> = (value) => {
   if (value === true || value === 'on') return succeed(true);
   if (value === false || value === 'off') return succeed(false);
   return fail(`expected on or off, not ${shown(value)}`);
 };
 
-/** A number such as 2 or 1.5. */
+/** Parses a number that may have a fraction, such as 2 or 1.5. */
 export const parseAmount = (min: number, max: number): ParseAnywhere<number> =>
   parseQuantity({ '': 1 }, min, max, 'a number', (amount) => amount);
 
-/** Milliseconds: `500`, `500ms`, `60s`, `1h30m`, `1w`. */
+/** Parses a duration such as `500`, `500ms`, `60s`, `1h30m` or `1w` into milliseconds. */
 export const parseDuration = (min: number, max: number): ParseAnywhere<number> =>
   parseQuantity(TIME_UNITS, min, max, 'a duration such as 500ms, 60s, 5m or 60000 (milliseconds)');
 

@@ -42,17 +42,20 @@ export interface ReportedVoters {
 }
 
 /**
- * A demoted member may have campaigned a few times before it learned of its demotion, and so be ahead in term. Its
- * response may raise the term to at most this many terms after the demotion; otherwise it could never follow a leader
- * again. A leader's lease leaves no time for more campaigns. This also bounds the elections that such a member can
- * force.
+ * A demoted member may have campaigned a few times before it learned of its demotion, and so have a higher term. Its
+ * response may raise this node's term to at most this many terms after the demotion. Otherwise the member could never
+ * follow a leader again. A leader's lease leaves no time for more campaigns. This limit also bounds the number of
+ * elections that such a member can force.
  */
 const STRAGGLER_TERMS = 8;
 
-/** Limit on vouchers other than this node's own voters. A real chain of configurations has fewer. */
+/**
+ * Limit on the nodes, other than this node's own voters, whose reports of voters are stored. A real chain of
+ * configurations involves fewer nodes.
+ */
 const MAX_REPORTERS = 64;
 /**
- * Limit on the voters that one voucher can name, so that a malicious one cannot name thousands. It is far above the
+ * Limit on the voters that one report can name, so that a malicious node cannot name thousands. It is far above the
  * size of any real cluster (`--voters`).
  */
 const MAX_REPORTED_VOTERS = 16;
@@ -63,7 +66,9 @@ type LeaderMessage =
   | MessageOf<'install'>
   | MessageOf<'timeout-now'>;
 
-/** Why `message` must be dropped; null if it is admissible. Its term must be at least this node's. */
+/**
+ * Returns why `message` must be dropped, or null if it is admissible. The message's term must be at least this node's.
+ */
 export function violationOf(s: CoreState, from: NodeId, message: Message): ViolationKind | null {
   switch (message.type) {
     case 'vote-request':
@@ -121,7 +126,7 @@ function trusted(s: CoreState): Set<NodeId> {
   return ids;
 }
 
-/** The nodes that are trusted without a voucher. */
+/** The nodes that this node trusts directly, without a report from another node. */
 const ownIds = (s: CoreState): readonly NodeId[] =>
   isMember(s.configuration, s.id)
     ? ownVoters(s).voters
@@ -144,18 +149,26 @@ const isLater = (
   b: Pick<ReportedVoters, 'index' | 'term'>,
 ): boolean => a.term > b.term || (a.term === b.term && a.index > b.index);
 
-/** Whether a response from `from` may raise this node's term: it must be a voter or a recently demoted one. */
+/**
+ * Whether a response from `from` may raise this node's term. The sender must be a voter or a recently demoted voter.
+ */
 function mayRaiseTerm(s: CoreState, from: NodeId, term: number): boolean {
   if (isTrusted(s, from)) return true;
   const lostVoteIn = s.configurations.lostVoteIn(from);
   return lostVoteIn !== null && term <= lostVoteIn + STRAGGLER_TERMS;
 }
 
-/** Only members and trusted nodes are sent requests. Ignoring other responses keeps removed nodes from disrupting. */
+/**
+ * Whether this node may have sent `from` a request. Ignoring all other responses keeps removed nodes from disrupting
+ * the cluster.
+ */
 export const wasAsked = (s: CoreState, from: NodeId): boolean =>
   isMember(s.configuration, from) || isTrusted(s, from);
 
-/** Asks trusted nodes for a later configuration. Called when no leader is known, as it may be an unknown voter. */
+/**
+ * Asks trusted nodes for a later configuration. This is called when no leader is known, because the leader may be a
+ * voter that this node does not know yet.
+ */
 export function requestVoters(s: CoreState): void {
   const { index, term } = newest(s);
   for (const id of trusted(s)) {
@@ -172,8 +185,9 @@ export function onVotersRequest(s: CoreState, from: NodeId, message: MessageOf<'
 }
 
 /**
- * Claims are stored in memory only, by sender. A false claim lasts only while its sender is trusted, and cannot
- * replace another node's claim. `reviewReportedVoters` drops the claims of untrusted senders within the same step.
+ * Records a peer's claim about the current voters. Claims are stored in memory only, by sender. A false claim lasts
+ * only while its sender is trusted, and cannot replace another node's claim. `reviewReportedVoters` drops the claims
+ * of untrusted senders within the same step.
  */
 export function onVotersResponse(s: CoreState, from: NodeId, message: MessageOf<'voters-response'>): void {
   const { configurationIndex: index, configurationTerm, voters, term } = message;
@@ -189,7 +203,7 @@ export function onVotersResponse(s: CoreState, from: NodeId, message: MessageOf<
 
 /**
  * Drops claims that the log has superseded or whose sender is no longer trusted. Otherwise a removed voter, and every
- * node that it named, would stay trusted. Call after each change to the log or to `vouched`.
+ * node that it named, would stay trusted. Call after each change to the log or to `reportedBy`.
  */
 export function reviewReportedVoters(s: CoreState): void {
   if (s.reportedBy.size === 0 && s.reportedVoters.length === 0) return;
@@ -202,6 +216,9 @@ export function reviewReportedVoters(s: CoreState): void {
   if (!isSame) s.reportedVoters = [...all];
 }
 
-/** A configuration at or below the commit index is either in this node's log already or was never committed. */
+/**
+ * Whether a reported configuration may still be ahead of this node's log. A configuration at or below the commit index
+ * is either in the log already or was never committed.
+ */
 const isUnknownConfiguration = (s: CoreState, reported: ReportedVoters): boolean =>
   isLater(reported, newest(s)) && reported.index > s.commitIndex;

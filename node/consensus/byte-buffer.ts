@@ -19,7 +19,7 @@ export class ByteWriter {
     this.#bytes[this.#length++] = value;
   }
 
-  /** @param value from 0 to 2^53 - 1 */
+  /** Writes an integer from 0 to 2^53 - 1 as unsigned LEB128. */
   varint(value: number): void {
     this.#reserve(MAX_VARINT_BYTES);
     let rest = value;
@@ -95,7 +95,10 @@ export class ByteReader {
     return count;
   }
 
-  /** Returns a copy, so that a retained block does not keep its whole frame alive. `Buffer.slice` would not copy. */
+  /**
+   * Reads a length-prefixed block and copies it, so that a retained block does not keep its whole frame in memory.
+   * `Buffer.slice` would not copy.
+   */
   block(): Uint8Array {
     const length = this.count(Number.MAX_SAFE_INTEGER);
     this.#at += length;

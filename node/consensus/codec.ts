@@ -28,7 +28,7 @@ const MESSAGES: readonly (readonly [Message['type'], ...(readonly string[])])[] 
   ['voters-request', 'configurationIndex', 'configurationTerm'],
   ['voters-response', 'configurationIndex', 'configurationTerm', 'voters'],
   ['install', 'index'],
-  // Older builds know only the types above, and drop the following as malformed.
+  // Older builds know only the types above, and drop the following types as malformed.
   ['timeout-now'],
   ['transfer-vote-request', 'lastIndex', 'lastTerm'],
 ];

@@ -1,4 +1,4 @@
-/** Configurations and single-server changes of them (Ongaro's thesis, chapter 4). Pure. */
+/** Raft configurations, and changes to them by one server at a time (Ongaro's thesis, chapter 4). Pure. */
 import { MAX_MEMBERS } from '../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type {
@@ -67,7 +67,7 @@ export function applyChange(
  * one before it is in force again (thesis, section 4.1).
  */
 export class ConfigurationHistory {
-  /** Includes configurations whose entries have been compacted since startup. */
+  /** The configuration entries, oldest first, including those that have been compacted since startup. */
   readonly #steps: [ConfigurationEntry, ...ConfigurationEntry[]];
 
   constructor(entries: readonly Entry[], base = ORIGIN.configuration) {
@@ -99,7 +99,9 @@ export class ConfigurationHistory {
     return this.newest.index;
   }
 
-  /** The term in which `id` last ceased to be a voter; null if it still is one, or never was within this history. */
+  /**
+   * The term in which `id` last ceased to be a voter. Null if it is still a voter, or never was one in this history.
+   */
   lostVoteIn(id: NodeId): number | null {
     const last = this.#steps.findLastIndex(({ configuration }) => isVoter(configuration, id));
     return last < 0 ? null : (this.#steps[last + 1]?.term ?? null);

@@ -38,7 +38,7 @@ export interface CoreSeed {
   readonly entries: readonly Entry[];
   /** The last index that the state machine has already applied. @default the index of `base` */
   readonly appliedIndex?: number;
-  /** Null if the log is intact. @default null */
+  /** The record of entries lost to log damage, or null if the log is intact. @default null */
   readonly lost?: LostLog | null;
 }
 
@@ -63,25 +63,31 @@ export class CoreState {
   /** The last index returned in `Effects.committed`. */
   appliedIndex: number;
 
-  /** While this is set, the node neither votes nor campaigns. */
+  /** The record of entries lost to log damage. While it is set, the node neither votes nor campaigns. */
   lost: LostLog | null;
 
   role: CoreRole = 'follower';
   leader: NodeId | null = null;
-  /** Ticks since the start. */
+  /** Ticks since the core started. */
   now = 0;
   /** Ticks since the election timer was last set. */
   elapsed = 0;
-  /** When `elapsed` reaches it, a voter campaigns. */
+  /** The election timeout in ticks. A voter campaigns when `elapsed` reaches this value. */
   timeout = 0;
-  /** Campaigns since the connection to the leader broke, during which timeouts are shortened; otherwise null. */
+  /**
+   * The number of campaigns since the connection to the leader broke. Election timeouts are shortened while this is
+   * not null.
+   */
   fastElections: number | null = null;
 
   /** Election timeouts since the last message from a leader. */
   timeouts = 0;
-  /** Configurations later than this node's that trusted nodes have reported, by sender (`reviewReportedVoters`). */
+  /**
+   * The configurations that trusted nodes have reported, by sender. Only those later than this node's newest
+   * configuration are kept (`reviewReportedVoters`).
+   */
   readonly reportedBy = new Map<NodeId, ReportedVoters>();
-  /** All voters named in `vouched`. Replaced on each change, never mutated. */
+  /** All voters named in `reportedBy`. Replaced on each change, never mutated. */
   reportedVoters: readonly NodeId[] = [];
   introducers: readonly NodeId[] = [];
 
@@ -224,7 +230,7 @@ export class CoreState {
   }
 }
 
-/** Whether the message promises something that has to survive a crash of its sender. */
+/** Whether the message may be sent only after the state that it reports is on disk, and so survives a crash. */
 function needsDurability(message: Message): boolean {
   switch (message.type) {
     case 'vote-request':

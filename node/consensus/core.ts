@@ -46,7 +46,7 @@ import type { Checkpoint, ConsensusStatus, HardState, NodeId, PeerProgress } fro
 export class RaftCore {
   readonly #state: CoreState;
 
-  /** @throws ConsensusError CORRUPT when `seed` contradicts itself */
+  /** Throws `ConsensusError` CORRUPT if `seed` is inconsistent. */
   constructor(options: CoreOptions, seed: CoreSeed, dice: RandomSource) {
     this.#state = new CoreState(options, seed, dice);
     reviewLostLog(this.#state);

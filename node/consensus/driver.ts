@@ -47,12 +47,15 @@ export interface ConsensusLink {
 }
 
 export interface ConsensusDependencies<Result> {
-  /** Must be open. The caller closes it after `stop`. */
+  /** The log store, which must already be open. The caller closes it after `stop`. */
   readonly store: LogStore;
   readonly clock: Clock;
   readonly random: Random;
   readonly link: ConsensusLink;
-  /** Empty at `start`. It receives the snapshot, if any, and then the committed entries. */
+  /**
+   * The state machine, which must be empty at `start`. It receives the snapshot, if any, and then the committed
+   * entries.
+   */
   readonly machine: StateMachine<Result>;
   /** Fetches one chunk of another member's snapshot. */
   readonly fetchChunk: FetchChunk;
@@ -116,7 +119,9 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     return this.stop();
   }
 
-  /** @throws ConsensusError TOO_LARGE */
+  /**
+   * Resolves when `data` is committed and applied. Throws `ConsensusError` TOO_LARGE if it exceeds `maxEntryBytes`.
+   */
   async propose(data: Uint8Array): Promise<ProposalOutcome<Result>> {
     if (data.length > this.#plan.maxEntryBytes) {
       throw new ConsensusError(
@@ -200,7 +205,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     return () => this.#listeners.delete(listener);
   }
 
-  /** @throws ConsensusError NOT_EMPTY, LogStoreError */
+  /** Creates a single-node cluster. Throws `ConsensusError` NOT_EMPTY if the log has entries, or `LogStoreError`. */
   async bootstrap(): Promise<void> {
     const { core } = this.#assertRunning();
     if (core.log.lastIndex > 0) {
@@ -218,7 +223,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     });
   }
 
-  /** @throws LogStoreError */
+  /** Erases the log, term and vote. Throws `LogStoreError` if the disk fails. */
   async reset(): Promise<void> {
     this.#assertRunning();
     this.#introducers = [];
@@ -251,13 +256,14 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     );
   }
 
-  /** Serves a snapshot chunk to a member that needs entries which this log has compacted; see `FetchChunk`. */
+  /** Serves a snapshot chunk to a member that needs compacted entries. See `FetchChunk`. */
   async snapshotChunk(index: number | null, number: number): Promise<SnapshotChunk | null> {
     return this.#phase === 'running' ? this.#snapshotter.part(index, number) : null;
   }
 
   /**
-   * Reports a broken connection to a member. This is only a hint, which speeds up the election if it was the leader.
+   * Reports a broken connection to a member. This is only a hint. If the member was the leader, the election starts
+   * sooner.
    */
   peerLost(id: NodeId): void {
     this.#step({ type: 'peer-unreachable', peer: id });
@@ -299,8 +305,8 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     this.#running = running;
     running.replica.begin();
     if (this.#introducers.length > 0) running.replica.step({ type: 'introduce', by: this.#introducers });
-    // A late tick counts only once. A pause of this process says nothing about how long peers were silent, and the
-    // messages that they sent meanwhile are read before the next tick.
+    // Missed ticks are not made up. A pause of this process does not mean that peers were silent, and the messages
+    // that they sent during the pause are read before the next tick.
     this.#stopTicks = this.#deps.clock.every(this.#plan.tickMs, () => this.#step({ type: 'tick' }));
     this.#notify();
   }
@@ -406,7 +412,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     this.#changes.applied(index, term, undefined);
   }
 
-  /** Stops acknowledging anything, because memory and disk may now differ. */
+  /** Stops consensus after a fatal error. Nothing more is acknowledged, because memory and disk may now differ. */
   #fail(cause: unknown): void {
     if (this.#phase !== 'running') return;
     this.#phase = 'failed';

@@ -2,7 +2,7 @@
 
 interface PendingWrite {
   readonly sequence: number;
-  /** Tick at which it was issued. */
+  /** The tick at which the write was issued. */
   readonly since: number;
   /** The last index that this write makes durable. Lowered if those entries are truncated while it is pending. */
   index: number;
@@ -18,12 +18,15 @@ export class Durability {
     this.#index = index;
   }
 
-  /** The log is durable up to here. */
+  /** The last log index that is durable. */
   get index(): number {
     return this.#index;
   }
 
-  /** The write sequence that a message depending on all current state must wait for; 0 if everything is durable. */
+  /**
+   * The sequence number of the write after which all current state is durable, or 0 if it is already durable. Messages
+   * that depend on this state wait for that write.
+   */
   get barrier(): number {
     return this.#issued > this.#confirmed ? this.#issued : 0;
   }
@@ -40,9 +43,9 @@ export class Durability {
   }
 
   /**
-   * Records that entries from `index` on are being replaced. A pending write of them must not mark them durable: by
-   * the time it is confirmed, a later write may have replaced them or be about to. This holds even if entries with the
-   * same index and term have been appended again (the append ABA race).
+   * Records that entries from `index` on are being replaced. A pending write of the old entries must not mark those
+   * indexes durable, because a later write may overwrite them. This applies even if entries with the same index and
+   * term have been appended again (the append ABA race).
    */
   truncated(index: number): void {
     this.#index = Math.min(this.#index, index - 1);

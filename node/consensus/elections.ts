@@ -23,15 +23,15 @@ export function tickElection(s: CoreState): void {
   if (s.elapsed < s.timeout && !alone) return;
   // A node with a stalled disk could not lead.
   if (isStalled(s)) return;
-  // Skip this on the first timeout, because most elections do not need it.
+  // Ask for the voters only from the second timeout on, because most elections do not need this.
   if (s.timeouts++ > 0) requestVoters(s);
   startPreVote(s);
 }
 
 /**
- * A node that its newest configuration demotes or removes still campaigns until that entry is committed. It may be the
- * only node with the entry, and so the only electable one (thesis, section 4.2.2, figure 4.6). Its own vote does not
- * count in that case.
+ * Whether this node may start an election. A node that its newest configuration demotes or removes still campaigns
+ * until that entry is committed. It may be the only node with the entry, and so the only electable node (thesis,
+ * section 4.2.2, figure 4.6). Its own vote does not count in that case.
  */
 export function mayCampaign(s: CoreState): boolean {
   if (s.lost !== null) return false;
@@ -60,7 +60,7 @@ export function startElection(s: CoreState, request: VoteRequest = 'vote-request
   resetElectionTimer(s);
   s.votes = new Map();
   requestVotes(s, request === 'vote-request' ? { type: request, pre: false } : { type: request }, s.term);
-  // Like any vote, the candidate's own counts only once it is durable; see `countOwnVote`.
+  // Like any vote, the candidate's own vote counts only once it is durable; see `countOwnVote`.
   s.ownVoteAfter = s.durability.next;
 }
 
@@ -114,7 +114,7 @@ export function hasRecentLeader(s: CoreState, candidate: NodeId): boolean {
   return s.leader !== null && s.leader !== candidate && s.elapsed < s.options.electionTicks;
 }
 
-/** The request's term equals this node's, or may be higher in a pre-vote. */
+/** Handles a vote request. Its term equals this node's term, or may be higher in a pre-vote. */
 export function onVoteRequest(s: CoreState, from: NodeId, message: MessageOf<'vote-request'>): void {
   const { pre, term, lastIndex, lastTerm } = message;
   const free = s.votedFor === from || (s.votedFor === null && s.leader === null);
@@ -138,7 +138,8 @@ export function onVoteResponse(s: CoreState, from: NodeId, message: MessageOf<'v
 
 /**
  * Ends the leader's lease and schedules an early campaign, after the connection to the leader broke. The other voters
- * have probably lost it too, so campaigns are staggered, in an order that rotates with the term, to avoid split votes.
+ * have probably lost their connections too, so campaigns are staggered to avoid split votes. The order rotates with
+ * the term.
  */
 export function onLeaderUnreachable(s: CoreState): void {
   const others = s.configuration.voters.filter((id) => id !== s.leader).toSorted();

@@ -4,7 +4,7 @@ export type ConsensusErrorCode =
   | 'CORRUPT'
   /** A command is larger than `maxEntryBytes`. */
   | 'TOO_LARGE'
-  /** `bootstrap` on a log that isn't empty. */
+  /** `bootstrap` was called on a log that is not empty. */
   | 'NOT_EMPTY'
   /** Called in the wrong lifecycle phase, for example before `start`. */
   | 'MISUSE';

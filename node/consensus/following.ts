@@ -33,8 +33,8 @@ export function onAppend(s: CoreState, from: NodeId, message: MessageOf<'append'
 }
 
 /**
- * A leader's log contains every committed entry (Raft, figure 3). If an append conflicts with one, either its sender
- * is not a legitimate leader or this node was given false entries.
+ * Whether an append conflicts with a committed entry. A leader's log contains every committed entry (Raft, figure 3),
+ * so a conflict means that the sender is not a legitimate leader, or that this node was given false entries.
  */
 function contradictsCommit(s: CoreState, message: MessageOf<'append'>): boolean {
   const { previousIndex, previousTerm, entries } = message;
@@ -55,7 +55,8 @@ export function onInstall(s: CoreState, from: NodeId, { index }: MessageOf<'inst
 
 export function onHeartbeat(s: CoreState, from: NodeId, message: MessageOf<'heartbeat'>): void {
   onLeaderMessage(s, from);
-  // The leader caps this at our match index, so an index beyond our log refers to entries that we have since lost.
+  // The leader caps `commitIndex` at this node's match index. An index beyond the log therefore means that this node
+  // has since lost entries.
   if (message.commitIndex <= s.log.lastIndex) s.commitTo(message.commitIndex);
   s.send(from, { type: 'heartbeat-response' });
 }

@@ -8,7 +8,7 @@ export interface StoredLog {
   readonly hardState: HardState;
   /** The checkpoint that precedes `entries`; `ORIGIN` if the log was never compacted. */
   readonly base: Checkpoint;
-  /** Ascending, without gaps. */
+  /** The log entries in ascending order, without gaps. */
   readonly entries: readonly Entry[];
   /** The snapshot, taken at `base` or later; null if the log was never compacted. */
   readonly image: Snapshot | null;
@@ -23,17 +23,19 @@ export interface Snapshot {
 
 export interface LogWrite {
   readonly hardState: HardState;
-  /** Replaces all entries from the first one's index on. If empty, the log is unchanged. */
+  /**
+   * These entries replace the stored entries from the first one's index on. An empty list leaves the log unchanged.
+   */
   readonly entries: readonly Entry[];
 }
 
-/** A new start of the log; see `LogStore.begin`. */
+/** Describes a snapshot that replaces the beginning of the log; see `LogStore.begin`. */
 export interface LogStart {
   /** The snapshot, whose chunks are already written. It covers all entries up to its index. */
   readonly image: Snapshot;
   /** Entries up to and including this one are deleted. */
   readonly base: Checkpoint;
-  /** Written in the same atomic write; null leaves it unchanged. */
+  /** The hard state to store in the same atomic write. Null leaves it unchanged. */
   readonly hardState: HardState | null;
 }
 
@@ -49,7 +51,7 @@ export interface LogStore extends AsyncDisposable {
   write(write: LogWrite): Promise<void>;
   /**
    * Stores a chunk of the snapshot at `index`. Chunks are numbered from 0, and writing chunk 0 restarts the snapshot.
-   * It has no effect until `begin` activates it.
+   * The snapshot has no effect until `begin` activates it.
    */
   writeChunk(index: number, number: number, chunk: Uint8Array): Promise<void>;
   /**
@@ -57,15 +59,18 @@ export interface LogStore extends AsyncDisposable {
    * `base`. Otherwise the log has diverged or is too short, and all of it is deleted.
    */
   begin(beginning: LogStart): Promise<void>;
-  /** Null if the chunk does not exist. */
+  /** Reads a snapshot chunk. Returns null if the chunk does not exist. */
   readChunk(index: number, number: number): Promise<Uint8Array | null>;
   /** Atomically deletes the log, the snapshot and the hard state. Per-node values remain. */
   clear(): Promise<void>;
-  /** Makes builds below this feature level refuse to open the store, until `clear`. It never lowers the level. */
+  /**
+   * Makes builds below this feature level refuse to open the store, until `clear` is called. The level is never
+   * lowered.
+   */
   requireFeatureLevel(level: number): Promise<void>;
   /** Reads a per-node value; null if it is not set. */
   get(name: string): Promise<Uint8Array | null>;
-  /** Null deletes. */
+  /** Writes a per-node value. Null deletes the value. */
   put(name: string, value: Uint8Array | null): Promise<void>;
   close(): Promise<void>;
 }
@@ -73,7 +78,7 @@ export interface LogStore extends AsyncDisposable {
 export type LogStoreErrorCode =
   /** Another process has the directory open. */
   | 'LOCKED'
-  /** The directory holds something that isn't a log of this program (or of a later version of it). */
+  /** The directory does not hold an fsched log, or holds a log from a later version of fsched. */
   | 'FOREIGN'
   /** The contents are unreadable or inconsistent. */
   | 'DAMAGED'

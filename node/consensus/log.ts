@@ -17,7 +17,7 @@ export class RaftLog {
   #base: { readonly index: number; readonly term: number };
   readonly #entries: Entry[];
 
-  /** @throws ConsensusError CORRUPT if `entries` have gaps or decreasing terms */
+  /** Throws `ConsensusError` CORRUPT if `entries` have gaps or decreasing terms. */
   constructor(entries: readonly Entry[], base = { index: 0, term: 0 }) {
     this.#base = base;
     this.#entries = [];
@@ -37,7 +37,7 @@ export class RaftLog {
     return this.#entries.at(-1)?.term ?? this.#base.term;
   }
 
-  /** Null outside of the log. */
+  /** The term of the entry at `index`, or null if the index is outside the log. */
   termAt(index: number): number | null {
     if (index === this.#base.index) return this.#base.term;
     return this.#entries[index - this.#base.index - 1]?.term ?? null;
@@ -47,7 +47,7 @@ export class RaftLog {
     return this.#entries[index - this.#base.index - 1] ?? null;
   }
 
-  /** Entries from..to, both included. */
+  /** The entries with indexes from `from` to `to`, inclusive. */
   range(from: number, to: number): readonly Entry[] {
     return this.#entries.slice(from - this.#base.index - 1, to - this.#base.index);
   }

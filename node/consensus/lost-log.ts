@@ -1,7 +1,7 @@
 /**
  * A node whose log was damaged continues with what remains, and remembers how far the log had reached. The lost
  * entries may have counted toward a commit, so the node must neither lead nor vote for a candidate that lacks them
- * (Raft, section 5.4.1). It therefore abstains until leaders have replicated them to it again.
+ * (Raft, section 5.4.1). The node therefore abstains from elections until a leader has sent it those entries again.
  */
 import type { CoreState } from './core-state.ts';
 import type { NodeId } from './types.ts';
@@ -9,7 +9,7 @@ import type { NodeId } from './types.ts';
 export interface LostLog {
   /** The last term in which the node voted or acknowledged entries. */
   readonly term: number;
-  /** An upper bound on the indexes that it acknowledged in that term. */
+  /** An upper bound on the indexes that the node acknowledged in `term`. */
   readonly index: number;
   /** The nodes to trust if the remaining log names no voters. */
   readonly voters: readonly NodeId[];

@@ -6,7 +6,7 @@ import type { LostLog } from './lost-log.ts';
 
 const NAME = 'lost';
 
-/** @throws LogStoreError */
+/** Loads the record, or returns null if there is none. Throws `LogStoreError` if it cannot be read. */
 export async function loadLost(store: Pick<LogStore, 'get'>): Promise<LostLog | null> {
   const bytes = await store.get(NAME);
   if (bytes === null) return null;
@@ -16,6 +16,6 @@ export async function loadLost(store: Pick<LogStore, 'get'>): Promise<LostLog | 
   throw new LogStoreError('DAMAGED', message, { cause: new MalformedError(lost.error.message) });
 }
 
-/** Null deletes the record, when nothing is missing or the missing entries no longer matter. */
+/** Saves the record. Pass null to delete it once no entries are missing, or the missing entries no longer matter. */
 export const saveLost = (store: Pick<LogStore, 'put'>, lost: LostLog | null): Promise<void> =>
   store.put(NAME, lost && encodeLost(lost));

@@ -1,43 +1,42 @@
 /**
  * Plans the next configuration change that brings Raft's configuration in line with the member list. Pure; the caller
- * plans again after each step. An even number of voters tolerates no more failures than one voter fewer, so it is only
- * ever a transitional state.
+ * plans again after each step. An even number of voters is only a transitional state, because it tolerates no more
+ * failures than the odd number below it.
  */
 import { isMember, isVoter, quorum } from './configuration.ts';
 import type { Configuration, ConfigurationChange, ConsensusStatus, NodeId } from './types.ts';
 
 export interface PlannedMember {
   readonly id: NodeId;
-  /** Whether it responds to the leader. */
+  /** Whether the member responds to the leader. */
   readonly alive: boolean;
-  /** Whether it has nearly all committed entries. */
+  /** Whether the member has nearly all committed entries. */
   readonly caughtUp: boolean;
-  /** If false, it never becomes a voter, even when there are too few. */
+  /** If false, the member never becomes a voter, even when there are too few voters. */
   readonly mayVote: boolean;
-  /** Whether it has been unresponsive for long enough to be replaced as a voter. @default false */
+  /** Whether the member has been unresponsive for long enough to be replaced as a voter. @default false */
   readonly isGone?: boolean;
 }
 
 export interface MembershipView {
-  /** The leader, which plans. It is never demoted. */
+  /** The id of the leader, which makes the plan and is never demoted. */
   readonly self: NodeId;
   readonly configuration: Configuration;
-  /** An even number is rounded down to an odd one. */
+  /** The maximum number of voters. An even number is rounded down to an odd number. */
   readonly maxVoters: number;
   /** The desired members in join order. Earlier ones are promoted first. */
   readonly members: readonly PlannedMember[];
   /**
-   * Every configured node that responds to the leader, including those that are leaving. The order in which two voters
-   * leave can determine whether the second can leave at all.
-   * @default the members that are alive
+   * Every configured node that responds to the leader, including nodes that are leaving. When two voters leave, the
+   * wrong order can make the second removal impossible to commit. @default the members that are alive
    */
   readonly responsive?: readonly NodeId[];
 }
 
 /**
  * Describes `id` from a leader's `status`. Only responses to this leader count: a node that has never responded is
- * neither alive nor caught up, even if the log is so short that it barely lags. As a voter it would raise the quorum
- * without ever contributing to it.
+ * neither alive nor caught up, even if the log is so short that it barely lags. Promoting such a node would raise the
+ * quorum size without adding a vote.
  */
 export function memberToPlan(
   { id: self, progress }: ConsensusStatus,
@@ -55,12 +54,12 @@ export function planMembership(view: MembershipView): ConfigurationChange | null
   return planRemoval(view) ?? planAddition(view) ?? planVoters(view);
 }
 
-/** Nodes that are no longer members leave; the leader itself goes last. */
+/** Plans the removal of a node that is no longer a member. The leader itself is removed last. */
 function planRemoval(view: MembershipView): ConfigurationChange | null {
   const { voters, learners } = view.configuration;
   const wanted = new Set(view.members.map(({ id }) => id));
   const leaving = [...learners, ...voters].filter((id) => !wanted.has(id));
-  // Remove dead nodes first, because the live ones' votes may be needed to commit their removal.
+  // Remove dead nodes first, because committing those removals may need the votes of live nodes that are also leaving.
   leaving.sort(
     (a, b) =>
       Number(a === view.self) - Number(b === view.self) ||
@@ -76,8 +75,9 @@ function planAddition(view: MembershipView): ConfigurationChange | null {
 }
 
 /**
- * Counts only the voters that will stay, so one that cannot leave yet is replaced first. A voter that is gone is
- * demoted only if there is a replacement, because it may return and fewer voters would tolerate fewer failures.
+ * Plans a promotion or demotion. Departing voters are not counted, so a voter that cannot leave yet gets a replacement
+ * first. A long-unresponsive voter is demoted only if there is a replacement, because it may return, and fewer voters
+ * would tolerate fewer failures.
  */
 function planVoters(view: MembershipView): ConfigurationChange | null {
   const votes = (id: NodeId): boolean => isVoter(view.configuration, id);
@@ -99,7 +99,7 @@ function planVoters(view: MembershipView): ConfigurationChange | null {
 
 const largestOdd = (limit: number): number => Math.max(1, limit % 2 === 0 ? limit - 1 : limit);
 
-/** First the nodes that may not vote, then the dead ones, then the latest to join. Never the leader. */
+/** Orders voters for demotion: those that may not vote, then dead ones, then the newest. The leader is excluded. */
 function demotionOrder(view: MembershipView): PlannedMember[] {
   const others = view.members
     .filter(({ id }) => id !== view.self && isVoter(view.configuration, id))

@@ -11,7 +11,7 @@ export type Message = { readonly term: number } & MessageBody;
 export type MessageBody =
   | {
       readonly type: 'vote-request';
-      /** Asks only whether a vote would be given (Ongaro's thesis, section 9.6). */
+      /** True for a pre-vote, which only asks whether a vote would be granted (Ongaro's thesis, section 9.6). */
       readonly pre: boolean;
       readonly lastIndex: number;
       readonly lastTerm: number;
@@ -24,13 +24,15 @@ export type MessageBody =
       readonly commitIndex: number;
       readonly entries: readonly Entry[];
     }
-  /** The logs agree up to `matchIndex`, and the sender has it on disk. */
+  /** The logs agree up to `matchIndex`, and the sender has those entries on disk. */
   | { readonly type: 'append-accepted'; readonly matchIndex: number }
   | {
       readonly type: 'append-rejected';
       /** The `previousIndex` of the rejected append. */
       readonly previousIndex: number;
-      /** The last index whose term isn't above the append's previous term, and its term. */
+      /**
+       * The index and term of the follower's last entry whose term is at most the rejected append's `previousTerm`.
+       */
       readonly hintIndex: number;
       readonly hintTerm: number;
     }
@@ -39,7 +41,9 @@ export type MessageBody =
   | { readonly type: 'heartbeat-response' }
   /** The receiver needs a snapshot, because it lacks entries up to `index` that the leader has compacted. */
   | { readonly type: 'install'; readonly index: number }
-  /** Requests the voters of any configuration later than the sender's newest one, given here (`admission.ts`). */
+  /**
+   * Asks for the voters of a configuration later than the sender's newest, whose position is given (`admission.ts`).
+   */
   | {
       readonly type: 'voters-request';
       readonly configurationIndex: number;
@@ -74,7 +78,10 @@ export type Input =
   | { readonly type: 'persisted'; readonly sequence: number }
   /** The transport lost its connection to this peer. A hint: it may be wrong. */
   | { readonly type: 'peer-unreachable'; readonly peer: NodeId }
-  /** Names the nodes that admitted this one. It trusts them to name the voters until its log shows it as a member. */
+  /**
+   * Names the nodes that admitted this node. They are trusted to report the voters until the log shows this node as a
+   * member.
+   */
   | { readonly type: 'introduce'; readonly by: readonly NodeId[] };
 
 /** One atomic, synced write. */
@@ -108,7 +115,10 @@ export type Refusal =
   | { readonly code: 'BUSY' }
   | { readonly code: 'INVALID_CHANGE'; readonly reason: string };
 
-/** The first `accepted` of the commands (or the one change) were appended from `firstIndex` on in `term`. */
+/**
+ * The result of a proposal. The first `accepted` commands, or the configuration change, were appended in `term`,
+ * starting at `firstIndex`.
+ */
 export interface Proposed {
   readonly accepted: number;
   readonly firstIndex: number;
@@ -145,7 +155,7 @@ export interface Effects {
   readonly refused: DroppedMessage | null;
 }
 
-/** One write that leaves the disk as `first` and then `second` would. */
+/** Merges two writes into one that has the same effect as writing `first` and then `second`. */
 export function mergePersists(first: Persist | null, second: Persist): Persist {
   if (first === null) return second;
   const start = second.entries[0]?.index ?? Number.POSITIVE_INFINITY;

@@ -4,7 +4,7 @@ import type { SnapshotOptions } from './snapshotter.ts';
 import type { NodeId } from './types.ts';
 
 export interface ConsensusOptions {
-  /** This node. */
+  /** This node's id. */
   readonly id: NodeId;
   /** Interval between a leader's heartbeats. @default 100 */
   readonly heartbeatMs?: number;
@@ -20,11 +20,11 @@ export interface ConsensusOptions {
   readonly maxUncommittedBytes?: number;
   /** Limit on the size of one command. @default 1048576 */
   readonly maxEntryBytes?: number;
-  /** See `ImageOptions`. @default 10000 */
+  /** The number of entries between snapshots; see `SnapshotOptions`. @default 10000 */
   readonly snapshotEntries?: number;
-  /** @default 33554432 */
+  /** The total size of entries that triggers a snapshot; see `SnapshotOptions`. @default 33554432 */
   readonly snapshotBytes?: number;
-  /** @default 2000 */
+  /** The number of entries before a snapshot that stay in the log. @default 2000 */
   readonly trailingEntries?: number;
   /**
    * Called when the disk or a peer violates an invariant (`LogStoreError`, `ConsensusError`). Consensus has stopped

@@ -1,4 +1,4 @@
-/** Holds the caller of a leadership transfer until the outcome is known. */
+/** Keeps the promise of a leadership transfer pending until the outcome is known. */
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { StatusHead } from './status-view.ts';
 import type { Handover, NodeId, TransferFailure } from './types.ts';
@@ -12,12 +12,16 @@ export class PendingTransfers {
     this.#waiting = { to, term, settle };
   }
 
-  /** Fails the transfer if the broken connection was to its target. A normal election has to follow. */
+  /**
+   * Fails the transfer if `peer`, whose connection broke, is the transfer's target. A normal election has to follow.
+   */
   lost(peer: NodeId): void {
     if (this.#waiting?.to === peer) this.fail({ code: 'UNKNOWN' });
   }
 
-  /** Call after each step, with the core's current transfer target. */
+  /**
+   * Settles the transfer if its outcome is now known. Call after each step, with the core's current transfer target.
+   */
   follow({ role, term, leader }: StatusHead, successor: NodeId | null): void {
     if (this.#waiting === null) return;
     if (role === 'leader') {

@@ -7,20 +7,20 @@
 const RESPONSE_WAIT_TICKS = 1;
 
 export class Progress {
-  /** The logs agree durably up to here. */
+  /** The last index up to which the follower's durable log is known to match the leader's. */
   match = 0;
   /** The next entry to send. */
   next: number;
   state: 'probe' | 'replicate' = 'probe';
-  /** The highest commit index sent to it in an append. */
+  /** The highest commit index sent to the follower in an append. */
   sentCommit = 0;
-  /** The tick of its last response or, before the first, the tick at which tracking began. */
+  /** The tick of the follower's last response. Before any response, the tick at which tracking began. */
   heardAt: number;
-  /** Whether it has ever responded to this leader. */
+  /** Whether the follower has ever responded to this leader. */
   hasResponded = false;
-  /** The latest ReadIndex round (`reads.ts`) that it responded to. */
+  /** The latest ReadIndex round (`reads.ts`) that the follower responded to. */
   answeredRound = 0;
-  /** Whether it has yet to respond to the latest heartbeat. */
+  /** Whether the follower has yet to respond to the latest heartbeat. */
   awaitsHeartbeat = false;
   /** Whether a probe is in flight. */
   #probing = false;
@@ -61,7 +61,7 @@ export class Progress {
     }
   }
 
-  /** @returns whether the match index advanced */
+  /** Records that the follower accepted entries up to `index`. Returns whether the match index advanced. */
   accepted(index: number): boolean {
     const hasAdvanced = index > this.match;
     this.match = Math.max(this.match, index);

@@ -14,7 +14,9 @@ export class ProposalLedger<Result> {
     this.#waiting.set(index, { term, settle });
   }
 
-  /** Settles the proposal at `index`, if any. An entry from a different term means that ours was overwritten. */
+  /**
+   * Settles the proposal at `index`, if any. An entry from a different term means that the proposal was overwritten.
+   */
   applied(index: number, term: number, result: Result): void {
     const proposal = this.#waiting.get(index);
     if (proposal === undefined) return;
@@ -40,12 +42,12 @@ export class PendingCommands<Result> {
   readonly #appended = new ProposalLedger<Result>();
   #queue: QueuedCommand<Result>[] = [];
 
-  /** @returns whether it is the first in the queue */
+  /** Queues a command, and returns whether it is the first in the queue. */
   enqueue(data: Uint8Array, settle: Settle<Result>): boolean {
     return this.#queue.push({ data, settle }) === 1;
   }
 
-  /** Passes the queued commands to `propose`. They fail as STOPPED unless it calls `answered` synchronously. */
+  /** Passes the queued commands to `propose`. They fail as STOPPED unless `propose` calls `answered` synchronously. */
   flush(propose: (commands: readonly Uint8Array[], answered: (proposed: Proposed) => void) => void): void {
     const queue = this.#queue.splice(0);
     if (queue.length === 0) return;

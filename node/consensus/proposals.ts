@@ -1,4 +1,4 @@
-/** What a leader accepts into its log. */
+/** Decides which commands and configuration changes a leader appends to its log. */
 import { applyChange } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
 import { entryBytes } from './log.ts';
@@ -13,14 +13,17 @@ function refuse(s: CoreState, refusal: Refusal): void {
 
 const notLeader = (s: CoreState): Refusal => ({ code: 'NOT_LEADER', leader: s.leader });
 
-/** Appends commands in order up to the limit on uncommitted bytes. If nothing is uncommitted, one always fits. */
+/**
+ * Appends commands in order, up to the limit on uncommitted bytes. If nothing is uncommitted, the first command is
+ * accepted whatever its size.
+ */
 export function propose(s: CoreState, commands: readonly Uint8Array[]): void {
   if (s.role !== 'leader') {
     refuse(s, notLeader(s));
     return;
   }
   if (s.transfer !== null) {
-    // The caller retries and finds the new leader, or this one if the transfer fails.
+    // The caller retries and reaches the new leader, or this node again if the transfer fails.
     refuse(s, { code: 'NOT_LEADER', leader: s.transfer.to });
     return;
   }

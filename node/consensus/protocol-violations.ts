@@ -5,8 +5,8 @@
 import type { NodeId } from './types.ts';
 
 /**
- * `says` completes "NAME …". Correct members can briefly cause the violations with severity `warn`, while a new leader
- * or a membership change propagates.
+ * The kinds of violation. `says` is the message text that follows the peer's name. A correct member can briefly cause
+ * a `warn` violation while news of a new leader or a membership change spreads.
  */
 export const VIOLATIONS = {
   'not-a-voter': { severity: 'warn', says: 'acts as a voter, but this node does not know it as one' },
@@ -25,7 +25,7 @@ export const VIOLATIONS = {
     says: 'contradicts what is committed here: one of the two received false entries or lost data from its disk',
   },
   'acknowledges-too-much': { severity: 'error', says: 'acknowledges log entries that it was never sent' },
-  /** A long-delayed rejection can look the same. */
+  /** This is only a warning, because a long-delayed append rejection looks the same as lost entries. */
   'lost-entries': {
     severity: 'warn',
     says: 'has lost log entries that it had acknowledged, which are being resent: check its disk',
@@ -43,13 +43,13 @@ export interface DroppedMessage {
 export interface PeerViolation extends DroppedMessage {
   /** Frames dropped for this reason since startup. */
   readonly count: number;
-  /** Monotonic time. */
+  /** When the violation last occurred, in monotonic time. */
   readonly lastAtMs: number;
 }
 
 /** Minimum interval between reports of the same violation, because a peer can send many per second. */
 const REPORT_INTERVAL_MS = 60_000;
-/** Limit on tracked (peer, objection) pairs. The number of members is bounded, and so is this. */
+/** Limit on the tracked (peer, violation) pairs. The number of members is bounded, so the number of pairs is too. */
 const MAX_RECORDS = 1024;
 
 interface ViolationRecord extends PeerViolation {

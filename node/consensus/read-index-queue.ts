@@ -7,16 +7,16 @@ export type SettleRead = (outcome: Outcome<void, ProposalFailure>) => void;
 export class ReadIndexQueue {
   /** Reads covered by the round in progress. */
   #inRound: readonly SettleRead[] = [];
-  /** Reads that arrived after that round began. They share the next one. */
+  /** Reads that arrived after the current round began. They share the next round. */
   #waiting: SettleRead[] = [];
 
-  /** @returns whether the caller must schedule a round, which all reads from the same event loop turn share */
+  /** Queues a read. Returns whether the caller must schedule a round. Reads from one event loop turn share a round. */
   enqueue(settle: SettleRead): boolean {
     this.#waiting.push(settle);
     return this.#inRound.length === 0 && this.#waiting.length === 1;
   }
 
-  /** @returns whether to start the round: some read is waiting, and no other round is in progress */
+  /** Returns whether to start a round, which is the case if a read is waiting and no round is in progress. */
   begin(): boolean {
     if (this.#inRound.length > 0) return false;
     this.#inRound = this.#waiting;

@@ -12,7 +12,7 @@ import type { NodeId } from './types.ts';
 /** No log reaches this length. An index above it encodes a round number. */
 const ROUNDS = 2 ** 52;
 
-/** Starts a new round. Any response to it must have been sent after this call. */
+/** Starts a new round. Any response to that round is known to have been sent after this call. */
 export function beginRound(s: CoreState): void {
   s.round++;
   probeRound(s);
@@ -24,7 +24,7 @@ export function probeRound(s: CoreState): void {
   if (s.confirmedRound === s.round) return;
   for (const [id, { answeredRound }] of s.progress) {
     if (answeredRound === s.round || !isVoter(s.configuration, id)) continue;
-    // Only this leader creates entries of this term, and it has none at this index.
+    // No log can match this probe: only this leader creates entries of this term, and it has no entry at this index.
     s.send(id, {
       type: 'append',
       previousIndex: ROUNDS + s.round,
@@ -35,7 +35,7 @@ export function probeRound(s: CoreState): void {
   }
 }
 
-/** @returns whether the rejected append was a ReadIndex probe */
+/** Handles an append rejection that may be a response to a ReadIndex probe. Returns whether it was. */
 export function onRoundResponse(s: CoreState, from: NodeId, previousIndex: number): boolean {
   const progress = s.progress.get(from);
   if (previousIndex <= ROUNDS || progress === undefined) return false;
@@ -45,7 +45,10 @@ export function onRoundResponse(s: CoreState, from: NodeId, previousIndex: numbe
   return true;
 }
 
-/** Before an entry of this term is committed, the state may lack what an earlier leader acknowledged. */
+/**
+ * Confirms the round if a quorum has responded. An entry of this term must be committed first, because until then the
+ * state may lack writes that an earlier leader acknowledged.
+ */
 function countRound(s: CoreState): void {
   if (s.log.termAt(s.commitIndex) !== s.term) return;
   const answered = s.configuration.voters.filter(

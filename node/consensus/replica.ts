@@ -17,7 +17,9 @@ import type { DroppedMessage } from './protocol-violations.ts';
 import type { Entry, NodeId } from './types.ts';
 
 export interface ReplicaPorts {
-  /** Begins one atomic, synced write; `written` is called when it is on disk. Never called while one is in flight. */
+  /**
+   * Begins one atomic, synced write; `written` is called when it is on disk. At most one write is in flight at a time.
+   */
   write(persist: Persist): void;
   send(to: NodeId, message: Message): void;
   apply(entry: Entry): void;

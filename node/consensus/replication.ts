@@ -7,8 +7,9 @@ import { becomeFollower } from './roles.ts';
 import type { NodeId } from './types.ts';
 
 /**
- * Sends the entries that `to` lacks, as far as its window allows; with `evenEmpty`, even if it lacks none. While a
- * response is imminent only full appends are sent, because a message costs both sides more than its entries do.
+ * Sends the entries that `to` lacks, as far as its window allows. With `evenEmpty`, an append is sent even if there
+ * are no entries. While a response is imminent, only full appends are sent, because the overhead of a message exceeds
+ * the cost of its entries on both sides.
  */
 export function sendAppends(s: CoreState, to: NodeId, evenEmpty: boolean): void {
   const progress = s.progress.get(to);
@@ -84,7 +85,7 @@ export function advanceCommit(s: CoreState): void {
 export function onAppendAccepted(s: CoreState, from: NodeId, message: MessageOf<'append-accepted'>): void {
   const progress = s.progress.get(from);
   if (s.role !== 'leader' || progress === undefined) return;
-  // A follower can't hold more of this leader's log than there is.
+  // A follower cannot have acknowledged more entries than the leader's log contains.
   if (message.matchIndex > s.log.lastIndex) {
     s.recordViolation(from, 'acknowledges-too-much');
     return;
@@ -103,7 +104,8 @@ export function onAppendRejected(s: CoreState, from: NodeId, message: MessageOf<
   const progress = s.progress.get(from);
   if (s.role !== 'leader' || progress === undefined) return;
   progress.heard(s.now);
-  // Both sides skip whole terms: the follower's hint, then the leader's last entry of no later term.
+  // Both sides skip whole terms. The follower sent a hint, and the leader now finds its own last entry whose term is
+  // at most the hint's term.
   const agreed = s.log.lastNotAbove(message.hintIndex, message.hintTerm);
   const verdict = progress.rejected(message.previousIndex, agreed.index);
   if (verdict === 'retry') sendAppends(s, from, true);

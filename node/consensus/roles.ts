@@ -52,11 +52,11 @@ export function becomeLeader(s: CoreState): void {
   s.uncommittedBytes = 0;
   s.progress = new Map();
   trackMembers(s);
-  // Raft, section 8: entries of earlier terms are committed only through one of this term.
+  // Raft, section 8: append a no-op, because entries of earlier terms commit only together with an entry of this term.
   s.append([{ kind: 'noop', term: s.term, index: s.log.lastIndex + 1 }]);
 }
 
-/** Leaders: brings `progress` in line with the configuration. */
+/** Leader only: adds and removes `progress` entries to match the configuration. */
 export function trackMembers(s: CoreState): void {
   const { voters, learners } = s.configuration;
   const others = [...voters, ...learners].filter((id) => id !== s.id);
@@ -72,7 +72,7 @@ export function trackMembers(s: CoreState): void {
 export const isActive = (s: CoreState, progress: Progress): boolean =>
   s.now - progress.heardAt < s.options.electionTicks;
 
-/** Leaders: whether a majority of voters was heard within the last election timeout (thesis, section 6.2). */
+/** Leader only: whether a majority of voters responded within the last election timeout (thesis, section 6.2). */
 export function hasActiveQuorum(s: CoreState): boolean {
   let active = isVoter(s.configuration, s.id) ? 1 : 0;
   for (const [id, progress] of s.progress) {

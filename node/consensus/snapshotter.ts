@@ -26,7 +26,10 @@ export type FetchChunk = (
 export interface SnapshotOptions {
   /** Take a snapshot once this many entries have been applied since the last one. */
   readonly snapshotEntries: number;
-  /** Or once this many bytes have. In both cases, the entries must total at least half of the last snapshot's size. */
+  /**
+   * Also take a snapshot once this many bytes have been applied. For either limit, the applied entries must total at
+   * least half of the last snapshot's size.
+   */
   readonly snapshotBytes: number;
   /** How many entries before the snapshot's index stay in the log. */
   readonly trailingEntries: number;
@@ -99,7 +102,10 @@ export class Snapshotter {
     return this.#track(this.#create(core, at, this.#deps.machine.snapshot(), this.#abort.signal));
   }
 
-  /** Downloads a snapshot that covers `behind.index` into the store, without activating it; null if it cannot now. */
+  /**
+   * Downloads a snapshot that covers `behind.index` into the store, without activating it. Returns null if no snapshot
+   * can be downloaded right now.
+   */
   async download({ leader, index }: Behind): Promise<Snapshot | null> {
     if (this.#work !== null) return null;
     const { clock, logger } = this.#deps;

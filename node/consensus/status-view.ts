@@ -11,7 +11,7 @@ export interface StatusHead {
   readonly vouched: readonly NodeId[];
 }
 
-/** Configurations are never changed in place, so the same object is the same configuration. */
+/** Compares two statuses. Configurations are immutable, so they are compared by identity. */
 export const sameHead = (a: StatusHead, b: StatusHead): boolean =>
   a.role === b.role &&
   a.term === b.term &&

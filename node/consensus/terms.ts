@@ -11,19 +11,18 @@
 import { ConsensusError } from './errors.ts';
 import type { StoredLog } from './log-store.ts';
 
-/** About a trillion terms are always allowed, because the clock may never have been set. */
+/** Terms up to this one (about a trillion) are always allowed, because the clock may never have been set. */
 const ALWAYS_PLAUSIBLE_TERM = 2 ** 40;
-/** The bound cannot have admitted a term above this with any realistic clock. */
+/** No realistic clock allows a term above this one, so a higher stored term was never checked against the bound. */
 const IMPLAUSIBLE_TERM = 2 ** 50;
 
 export const isPlausibleTerm = (term: number, nowMs: number): boolean =>
   term <= Math.max(nowMs, ALWAYS_PLAUSIBLE_TERM);
 
 /**
- * Older builds accepted any term. Every peer would reject a node that has stored an absurd one, so it reverts to a
- * term that all nodes accept, and discards its vote in the absurd term. It cannot vote twice in a real term, because
- * all terms reached through elections are lower.
- *
+ * Repairs a stored term that is implausibly high, which older builds accepted. Every peer would reject a node with
+ * such a term, so the node reverts to a term that all nodes accept and discards its vote. The node cannot vote twice
+ * in a real term, because all terms reached through elections are lower.
  * @throws ConsensusError CORRUPT if the log contains entries with such a term
  */
 export function withPlausibleTerm(stored: StoredLog): StoredLog {

@@ -16,7 +16,7 @@ import type { ConsensusStatus, NodeId } from './types.ts';
 /** The leader's state for a transfer in progress. */
 export interface Transfer {
   readonly to: NodeId;
-  /** Tick at which it began. */
+  /** The tick at which the transfer began. */
   readonly since: number;
   /** Whether `to` was told to campaign. */
   readonly sentTimeoutNow: boolean;

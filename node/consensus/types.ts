@@ -33,7 +33,7 @@ export type ConfigurationChange =
 
 interface EntryHead {
   readonly term: number;
-  /** From 1, without gaps. */
+  /** The entry's position in the log. Indexes start at 1 and have no gaps. */
   readonly index: number;
 }
 export type Entry =
@@ -62,12 +62,12 @@ export type Role = 'follower' | 'candidate' | 'leader';
 
 /** What a leader knows of one other node. */
 export interface PeerProgress {
-  /** The highest index that it acknowledged in this term; 0 if none. */
+  /** The highest index that the peer acknowledged in this term; 0 if none. */
   readonly matchIndex: number;
   readonly nextIndex: number;
-  /** Whether it has responded to this leader within the last election timeout. */
+  /** Whether the peer has responded to this leader within the last election timeout. */
   readonly active: boolean;
-  /** Whether it has every entry that was committed two heartbeats ago. */
+  /** Whether the peer has every entry that was committed two heartbeats ago. */
   readonly caughtUp: boolean;
 }
 
@@ -75,9 +75,11 @@ export interface ConsensusStatus {
   readonly id: NodeId;
   readonly role: Role;
   readonly term: number;
-  /** The leader of this term, where it is known and (as far as this node can tell) alive. */
+  /** The leader of this term. Null if it is unknown, or if this node believes it to be down. */
   readonly leader: NodeId | null;
-  /** True on a leader once an entry of its own term is committed and applied: only then may it serve. */
+  /**
+   * True on a leader once an entry of its own term is committed and applied. Only then may the leader serve requests.
+   */
   readonly ready: boolean;
   readonly commitIndex: number;
   readonly appliedIndex: number;
@@ -85,11 +87,14 @@ export interface ConsensusStatus {
   readonly configuration: Configuration;
   /** Voters that other nodes report from a configuration that is not yet in this node's log (`admission.ts`). */
   readonly vouched: readonly NodeId[];
-  /** Each other member's progress on the leader; empty on other nodes. */
+  /** On the leader, the replication progress of each other member. Empty on other nodes. */
   readonly progress: ReadonlyMap<NodeId, PeerProgress>;
 }
 
-/** What the log is applied to. `apply` is pure: the same entries give the same state and results on every node. */
+/**
+ * The state machine that the log is applied to. `apply` must be deterministic: the same entries give the same state
+ * and results on every node.
+ */
 export interface StateMachine<Result> {
   apply(data: Uint8Array, index: number): Result;
   /** Serializes the state as of this call. Chunks are produced lazily, while entries continue to be applied. */
@@ -144,7 +149,10 @@ export interface Consensus<Result> extends AsyncDisposable {
    * every write that was acknowledged before the call.
    */
   confirmLeadership(): Promise<Outcome<void, ProposalFailure>>;
-  /** One membership step; refused while another is under way or before the first commit of this term. */
+  /**
+   * Proposes one membership change. It is refused while another is in progress, or before the first commit of this
+   * term.
+   */
   changeConfiguration(change: ConfigurationChange): Promise<Outcome<Committed<undefined>, ProposalFailure>>;
   /**
    * Transfers leadership without waiting for an election timeout. Proposals are refused meanwhile.
@@ -158,13 +166,16 @@ export interface Consensus<Result> extends AsyncDisposable {
   onChange(listener: (status: ConsensusStatus) => void): Cancel;
   /** Serves a snapshot chunk to a member that needs compacted entries; null if the chunk does not exist. */
   snapshotChunk(index: number | null, number: number): Promise<SnapshotChunk | null>;
-  /** Makes this node a cluster of one: writes the first configuration. Only on an empty log. */
+  /** Creates a single-node cluster by writing the first configuration. The log must be empty. */
   bootstrap(): Promise<void>;
-  /** Names the nodes that admitted this one. It trusts them to name the voters until its log shows it as a member. */
+  /**
+   * Names the nodes that admitted this node. They are trusted to report the voters until the log shows this node as a
+   * member.
+   */
   introduce(by: readonly NodeId[]): void;
   /**
-   * Durably erases the log, term and vote after this node has left its cluster. It then waits for a leader to add it
-   * as a learner.
+   * Durably erases the log, term and vote after this node has left its cluster. The node then waits for a leader to
+   * add it as a learner.
    */
   reset(): Promise<void>;
 }

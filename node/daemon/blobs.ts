@@ -1,4 +1,4 @@
-/** Builds this node's side of blob storage: the backends, the fetching of blobs and the bound on its cache. */
+/** Builds this node's blob storage: the backends, blob fetching and the size limit of the blob cache. */
 
 import { QUORUM, settingOf } from '../../protocols/schema/blob-storage.ts';
 import { BlobService, type BlobServiceDependencies } from '../master/files/blob-service.ts';
@@ -13,7 +13,7 @@ import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { StorageParts } from './storage.ts';
 
-/** @param maxBytes the size of the largest blob that this node accepts */
+/** Builds blob storage. `maxBytes` is the size of the largest blob that this node accepts. */
 export function openBlobs(context: Context, parts: StorageParts & ClusterParts, maxBytes: number) {
   const { config, ports, log, health, startServices } = context;
   const { common, stateStore, mesh, consensus, caughtUp, reserve } = parts;

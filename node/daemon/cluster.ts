@@ -111,7 +111,7 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
   };
 }
 
-/** Describes this node to a collector. */
+/** The OpenTelemetry resource attributes that identify this node. */
 export const otlpResource = (name: string, node: string): Record<string, string> => ({
   'service.name': 'fsched',
   'service.version': VERSION,
@@ -119,7 +119,7 @@ export const otlpResource = (name: string, node: string): Record<string, string>
   'fsched.node.name': name,
 });
 
-/** Returns null, without loading the tracing library, if no collector is configured. */
+/** Sets up tracing. Returns null, without loading the tracing library, if no collector is configured. */
 async function openTracing(
   { otlpEndpoint: endpoint, name }: NodeConfig,
   { node, logger }: { readonly node: string; readonly logger: Logger },

@@ -1,4 +1,4 @@
-/** What every stage of the composition root receives. */
+/** The context that is passed to every stage that builds the daemon (`daemon.ts`). */
 import type { Environment, NodeConfig } from '../config/config.ts';
 import type { Logger } from '../lib/ports.ts';
 import { Signal } from '../lib/signal.ts';
@@ -26,7 +26,7 @@ interface Service {
   stop(): void | Promise<void>;
 }
 
-/** @param stack stops everything that was added to it, in reverse order */
+/** Creates the shared context. Disposing of `stack` stops everything that was added to it, in reverse order. */
 export function createContext(config: NodeConfig, options: StartOptions, stack: AsyncDisposableStack) {
   const { promise: failed, resolve: onFatal } = Promise.withResolvers<Error>();
   const changed = new Signal();

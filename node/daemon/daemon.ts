@@ -101,12 +101,13 @@ async function startOnce(config: NodeConfig, options: StartOptions): Promise<Dae
 }
 
 async function buildParts(context: Context) {
-  // The only references to later stages. Nothing calls them before `startParts`.
+  // These closures are the only references to later stages. Nothing calls them before `startParts`.
   const ensureBlob = (sha256: string): Promise<boolean> => sync.blobSync.ensureDespiteOutage(sha256);
   const onOutput = (sha256: string): void => sync.pendingOutputs.add(sha256);
   const isMaster = (): boolean => masterRole.master() !== null;
   const announce = (): void => peers.gossiper.publish();
-  // A node that has not yet applied its own admission cannot know this, so it makes the safer assumption.
+  // A node that has not yet applied its own admission cannot know the cluster's age. It returns false, which is safer
+  // because builds then use the proxy.
   const predatesProxy = (): boolean =>
     cluster.stateStore.foundedLevel === undefined && cluster.stateStore.member(cluster.mesh.id) !== undefined;
 
@@ -143,8 +144,9 @@ async function startParts(context: Context, parts: Awaited<ReturnType<typeof bui
 }
 
 /**
- * Waits briefly for a master, because clients send requests as soon as they see `ready`. A founder elects itself
- * within milliseconds, and a member learns of the master with the next heartbeat; waiting longer would not help.
+ * Waits briefly for a master, because clients send requests as soon as they see `ready`. A node that creates a cluster
+ * elects itself within milliseconds, and a member learns of the master with the next heartbeat. Waiting longer would
+ * not help.
  */
 function untilServing(
   consensus: ConsensusDriver<ApplyResult>,
@@ -153,7 +155,7 @@ function untilServing(
 ): Promise<void> {
   const serves = (): boolean => {
     const { leader, ready } = consensus.status();
-    // The only member of a cluster raises the feature level at once.
+    // A single-member cluster raises its feature level immediately, so wait for that too.
     if (stateStore.members().length === 1 && stateStore.featureLevel < SUPPORTED_LEVEL) return false;
     // A leader serves requests only once it is ready.
     return leader !== null && (leader !== self || ready) && stateStore.member(self) !== undefined;

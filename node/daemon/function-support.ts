@@ -50,19 +50,24 @@ interface FunctionSupportDependencies extends Pick<FunctionServices, 'guardLoopb
   readonly ensureBlob: (sha256: string) => Promise<boolean>;
   /** Called for each blob that a run has produced. */
   readonly onOutput: (sha256: string) => void;
-  /** Whether a release without the build proxy founded the cluster. */
+  /** Whether the cluster was created by a release that had no build proxy. */
   readonly predatesProxy: () => boolean;
   readonly shortage: () => string | null;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** The member that has a blob may be reconnecting, for example after a change of master. */
+/**
+ * Blob fetches are retried, because the member that has the blob may be reconnecting, for example after a failover.
+ */
 const FETCH_RETRIES = 2;
 const FETCH_RETRY_MS = 1000;
-/** A fetch that took longer has already waited for a bucket that is down, and is not repeated. */
+/**
+ * A fetch that failed after more than this time is not retried, because it has already waited for an unavailable
+ * bucket.
+ */
 const FETCH_WITHIN_MS = 240_000;
-/** How soon a newly installed interpreter is offered. */
+/** The interval between scans for newly installed interpreters. */
 const SCAN_PERIOD_MS = 10_000;
 
 export class FunctionSupport implements AsyncDisposable {
@@ -77,7 +82,9 @@ export class FunctionSupport implements AsyncDisposable {
   /** The bundle cache. It can be passed around before `start`, but not used. */
   readonly bundles: Bundles = { acquire: (source, signal) => this.services.bundles.acquire(source, signal) };
 
-  /** The same for the images in that cache. */
+  /**
+   * The container images in the bundle cache. Like `bundles`, this can be passed around before `start`, but not used.
+   */
   readonly images: Images = {
     resolve: (...request) => this.services.images.resolve(...request),
     inspect: (...request) => this.services.images.inspect(...request),
@@ -108,15 +115,16 @@ export class FunctionSupport implements AsyncDisposable {
   }
 
   /**
+   * Opens the bundle cache and the services that depend on it.
    * @param openRoot where to keep the cache if runs cannot reach the data directory; otherwise null
-   * @param workRoot the directory of the run directories
+   * @param workRoot the parent of the run directories
    */
   async start(openRoot: string | null, workRoot = '/'): Promise<void> {
     const { dataDir, bundleCacheBytes, builds, maxFileBytes, searchPath, environment: env } = this.#options;
     const { guardLoopback, clock } = this.#deps;
     const blobPath = this.#blobPath.bind(this);
     const directory = openRoot === null ? join(dataDir, 'bundles') : join(openRoot, '.bundles');
-    // Only an empty cache is removed.
+    // `rmdir` removes the cache directory only if it is empty.
     this.#resources.defer(() => rmdir(directory).catch(() => undefined));
     const bundles = this.#resources.use(
       new BundleCache({ directory, maxBytes: bundleCacheBytes }, { ...this.#deps, blobPath }),

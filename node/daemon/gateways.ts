@@ -9,7 +9,10 @@ import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { InvocationParts } from './invocations.ts';
 
-/** Undefined if the daemon serves all calls itself. It does so with tracing, because gateways record no spans. */
+/**
+ * Returns a factory for the gateways, or undefined if the daemon serves all calls itself. Tracing disables gateways,
+ * because they record no spans.
+ */
 export function gatewayFactory(
   { config, ports, log }: Context,
   { stateStore, invocations }: ClusterParts & InvocationParts,

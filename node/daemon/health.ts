@@ -10,7 +10,7 @@ export class Health {
     this.#checks.push(check);
   }
 
-  /** For a warning that may explain the others. */
+  /** Registers a check ahead of all others. Use this for a warning that may be the cause of other warnings. */
   addFirst(check: HealthCheck): void {
     this.#checks.unshift(check);
   }

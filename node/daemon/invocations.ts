@@ -26,7 +26,7 @@ export async function openInvocations(
     ...ports,
     stateStore: common.stateStore,
     isCurrent: () => staleMs() !== null,
-    // The margin keeps logs from being what takes the node out of service.
+    // Leave a margin above the disk reserve, so that writing function logs never takes the node out of service.
     hasRoom: () => {
       const { status } = reserve;
       return status === null || (!status.isLow && status.freeBytes > status.reserveBytes + QUEUE_BYTES.node);
@@ -51,7 +51,7 @@ export async function openInvocations(
   return { invocations };
 }
 
-/** The library is loaded only if there is a collector. */
+/** Opens the OTLP log exporter. Returns null, without loading the library, if no collector is configured. */
 async function openExporter({ config, clock, log }: Context, node: string): Promise<OtlpLogs | null> {
   if (config.otlpLogsEndpoint === null) return null;
   const { OtlpLogs } = await import('../logs/otlp-logs.ts');

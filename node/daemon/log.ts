@@ -16,7 +16,7 @@ export class DaemonLog implements Logger {
   readonly #shared: LogSettings;
   readonly #sink: Logger;
 
-  /** @param sink must write every line, whatever its level */
+  /** `sink` must write every line, whatever its level, because this class does the filtering. */
   constructor(shared: LogSettings, { sink }: { readonly sink: Logger }) {
     this.#shared = shared;
     this.#sink = sink;

@@ -1,4 +1,4 @@
-/** Builds what other members use: status gossip, RPCs and blob pushes. Connects them to the mesh. */
+/** Builds the services that other members use (status gossip, RPCs and blob pushes), and connects them to the mesh. */
 
 import { VERSION } from '../lib/version.ts';
 import { loadIdentity } from '../membership/cluster-identity.ts';
@@ -70,7 +70,8 @@ export function createPeerServices(
     ...{ mesh, statusCache, self, changed, clock },
     members: () => stateStore.members().length,
   });
-  // A peer's report of a duplicate identity is not trusted. This node checks, and exits only if the other is older.
+  // A peer's report of a duplicate identity is not trusted. This node checks for itself, and exits only if the other
+  // process is older.
   const onDuplicateReport = async (addresses: readonly string[]): Promise<void> => {
     const duplicate = await mesh.findDuplicate(addresses);
     if (duplicate === null) return;
@@ -97,7 +98,8 @@ export async function startMesh(
   const { rest } = parts;
   const { self, control, pushGate } = parts;
 
-  // This node is not listening yet, so anything that answers with its key at its last address is another process.
+  // This node is not listening yet, so anything that responds with this node's key at its last address is a second
+  // process.
   const known = await loadIdentity(store);
   const duplicate = await mesh.findDuplicate(known?.peers.find(({ id }) => id === mesh.id)?.addresses ?? []);
   if (duplicate !== null) throw duplicateIdentityError(duplicate);

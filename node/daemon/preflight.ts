@@ -20,7 +20,7 @@ export class StartError extends Error {
   }
 }
 
-/** @param address the address of the other process that has this node's identity */
+/** The error for a duplicate identity. `address` is the address of the other process that uses this node's key. */
 export const duplicateIdentityError = (address: string): StartError =>
   new StartError(
     'TWIN',

@@ -95,7 +95,7 @@ export class RpcRouter {
       case 'call-overview':
       case 'process-list':
         return this.#deps.invocations.report(request);
-      // It needs no term: a process id is never reused, so a late request cannot kill another process.
+      // This request needs no term: process ids are never reused, so a late request cannot kill the wrong process.
       case 'process-stop':
         return (await this.#refusal(from)) ?? this.#deps.invocations.report(request);
       case 'version-load':
@@ -138,7 +138,7 @@ export class RpcRouter {
     return { ...NOT_MASTER, message };
   }
 
-  /** @param term the term of the request, or null to accept the current term */
+  /** Whether `from` is the master. `term` is the term of the request, or null to accept the current term. */
   async isMaster(from: NodeId, term: number | null = null): Promise<boolean> {
     const { consensus, clock } = this.#deps;
     const verdict = (): boolean | null => {
@@ -163,7 +163,7 @@ function answerTo(outcome: Outcome<void, DispatchRefusal>): ControlResponse {
   return outcome.ok ? OK : { type: 'refused', ...outcome.error };
 }
 
-/** See `FetchChunk`. */
+/** Fetches a snapshot chunk from another member. See `FetchChunk`. */
 export async function fetchChunk(
   mesh: Pick<Mesh, 'call'>,
   from: NodeId,
@@ -181,7 +181,7 @@ export interface DeliveryDependencies {
   readonly mesh: Pick<Mesh, 'call'>;
 }
 
-/** The master responds only once the result is on disk at a quorum. */
+/** Sends an attempt's final report to the master, which responds only once the result is on disk at a quorum. */
 export async function deliverReport(
   report: AttemptReport,
   dependencies: DeliveryDependencies,
@@ -194,13 +194,18 @@ export async function deliverReport(
   return answer.value.type === 'refused' && answer.value.code === 'STALE' ? 'stale' : 'retry';
 }
 
-/** Not retried, because the final report contains the same information. */
+/**
+ * Notifies the master that an attempt has started. This is not retried, because the final report has the same data.
+ */
 export function deliverStarted(notice: StartedNotice, dependencies: DeliveryDependencies): void {
   const { leader } = dependencies.consensus.status();
   if (leader !== null) void dependencies.mesh.call(leader, { type: 'started', ...notice });
 }
 
-/** Not retried, because a master that misses it detects the lost attempt by itself. */
+/**
+ * Notifies the master that an attempt was returned to the queue. This is not retried, because a master that misses the
+ * notice detects the lost attempt by itself.
+ */
 export async function deliverGivenBack(attempt: Fence, dependencies: DeliveryDependencies): Promise<void> {
   const { leader } = dependencies.consensus.status();
   if (leader !== null) await dependencies.mesh.call(leader, { type: 'given-back', ...attempt });

@@ -1,6 +1,6 @@
 /**
  * Graceful shutdown: the node announces that it takes no more runs, transfers the leadership, waits for its runs, and
- * returns those that take too long to the queue. An idle node needs only milliseconds.
+ * requeues any runs that take too long. An idle node needs only milliseconds.
  */
 import type { Fence } from '../../protocols/schema/attempt.ts';
 import { chooseSuccessor } from '../consensus/transfer.ts';
@@ -9,7 +9,9 @@ import type { Clock } from '../lib/ports.ts';
 import { type LeaderTransferDependencies, successorTo } from '../master/cluster/leader-transfer.ts';
 import type { Worker } from '../worker/worker.ts';
 
-/** The time limit for notifying the master of returned runs. If it expires, the master detects them by itself. */
+/**
+ * The time limit for notifying the master of requeued runs. After a timeout, the master detects those runs by itself.
+ */
 const NOTIFY_TIMEOUT_MS = 2_000;
 
 export interface GracefulShutdownOptions {

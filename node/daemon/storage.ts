@@ -1,4 +1,7 @@
-/** Opens the data directory. The executor is created here because its leftovers may be what fills the disk. */
+/**
+ * Opens the data directory. The executor is created in this stage, because files left by earlier runs may be what
+ * fills the disk.
+ */
 
 import { join } from 'node:path';
 import type { NodeConfig } from '../config/config.ts';

@@ -1,4 +1,4 @@
-/** Tries the bucket that `--blob-store` names, with the credentials of this process. */
+/** Checks that the `--blob-store` bucket is accessible with the credentials of this process. */
 import { QUORUM } from '../../protocols/schema/blob-storage.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { Clock } from '../lib/ports.ts';

@@ -41,7 +41,7 @@ function checkExpiry({ foundingTokenTtl }: NodeConfig): Finding {
     : finding(what, 'ok', `the first join token expires after ${formatDuration(foundingTokenTtl)}`);
 }
 
-/** A configured token file must exist. The default one need not, because the node creates it. */
+/** Checks a token file. A configured file must exist. The default file may be missing, because the node creates it. */
 async function checkToken(
   kind: 'api' | 'join',
   flag: string,

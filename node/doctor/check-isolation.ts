@@ -13,7 +13,7 @@ import { formatUidRange } from '../worker/isolation/uid-range.ts';
 import { explainUserNamespaces } from '../worker/isolation/user-namespaces.ts';
 import { type Finding, finding, succeeds } from './finding.ts';
 
-/** Problems are reported as findings instead of log lines. */
+/** A logger that discards everything, because the doctor reports problems as findings. */
 export const SILENT: Logger = {
   error: () => undefined,
   warn: () => undefined,
@@ -30,7 +30,8 @@ export async function checkIsolation(
   native: LauncherClient | null,
 ): Promise<Finding[]> {
   const runAs = chooseRunAs(config);
-  // If the user does not exist, test the sandbox as the current user, so that it is not blamed for that.
+  // If the --run-as user does not exist, test the sandbox as the current user, so that the sandbox check does not fail
+  // for that reason.
   const exists = await succeeds(resolveIdentity(runAs));
   const sandbox = await checkSandbox(config, exists ? runAs : null, searchPath, { clock, native });
   return [await checkUser(runAs, config.sandbox !== 'off' && sandbox.state === 'ok'), sandbox];

@@ -10,7 +10,10 @@ import { statusWithCgroups, statusWithoutCgroups } from '../worker/isolation/lim
 import { type Finding, finding, succeeds } from './finding.ts';
 import { nodeIn } from './listeners.ts';
 
-/** @param reported the running node's own status, since its cgroup differs from this command's */
+/**
+ * Checks how limits are enforced. `reported` is the running node's own status, which is needed because the node's
+ * cgroup differs from this command's.
+ */
 export async function checkLimits(
   { dataDir }: NodeConfig,
   reported: LimitStatus | undefined,
@@ -51,7 +54,7 @@ export async function predictLimits(group: string | null): Promise<LimitStatus> 
   if (missing.length > 0) return unusable(`has no ${missing.join(' and no ')} controller`);
   if (!(await succeeds(access(join(group, 'cgroup.subtree_control'), constants.W_OK))))
     return unusable('is not delegated to this user');
-  // Only the root group has no type, and it may hold any processes.
+  // Only the root cgroup has no `cgroup.type` file, and the root cgroup may contain any processes.
   if (existsSync(join(group, 'cgroup.type')) && readCgroupMembers(group).foreign.length > 0)
     return unusable('contains other processes');
   return statusWithCgroups(controllers.includes('cpu'));

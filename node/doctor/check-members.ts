@@ -1,4 +1,6 @@
-/** Asks other members for what a machine cannot check alone: whether its clock is right and its node reachable. */
+/**
+ * Queries other members to check this machine's clock and its node's reachability, which cannot be checked locally.
+ */
 import { join } from 'node:path';
 import type { Credential } from '../../protocols/proof/index.ts';
 import { joinCredential } from '../../protocols/proof/token-keys.ts';
@@ -21,7 +23,10 @@ const MAX_QUERIED_MEMBERS = 3;
 
 export interface MemberAnswer {
   readonly view: Inspection;
-  /** How far its clock is ahead of this machine's, accurate to the round-trip time. Null if it reports no time. */
+  /**
+   * How far the member's clock is ahead of this machine's, accurate to the round-trip time. Null if it reports no
+   * time.
+   */
   readonly aheadMs: number | null;
 }
 
@@ -83,7 +88,7 @@ export async function checkMembers(
   return [checkClockSkew(others), ...reached.filter((found) => found !== null)];
 }
 
-/** Compares the clock with the members' median, because one of them may be wrong itself. */
+/** Compares the local clock with the median of the members' clocks, because one member's clock may itself be wrong. */
 export function checkClockSkew(others: readonly MemberAnswer[]): Finding {
   const what = 'clock';
   const reported = others.flatMap(({ view, aheadMs }) => (aheadMs === null ? [] : [{ view, aheadMs }]));

@@ -131,7 +131,7 @@ export async function checkPorts(config: NodeConfig): Promise<Finding[]> {
   ]);
 }
 
-/** @param own the pid of the node under examination, if it is running */
+/** Checks that a port is available. `own` is the pid of the node under examination, if it is running. */
 async function checkPort(what: string, flag: string, place: HostPort, own: number | null): Promise<Finding> {
   const code = await new Promise<string | null>((resolve) => {
     const server = createServer();

@@ -24,7 +24,7 @@ export interface CleanupRefusal {
 
 const NOTHING: Leftovers = { groups: [], narrowed: new Map() };
 
-/** Returns what was removed. */
+/** Removes the resctrl state that a stopped node left behind, and returns what was removed. */
 export async function cleanUp(
   config: NodeConfig,
   searchPath: string,
@@ -53,7 +53,7 @@ export async function checkLeftovers(
   clock: Clock,
 ): Promise<Finding[]> {
   if ((await nodeIn(config.dataDir)) !== null) return [];
-  // The check of the data directory reports a key that cannot be read.
+  // Ignore errors here, because the data directory check reports an unreadable peer key.
   const node = await stoppedNode(config, searchPath, clock).catch(() => null);
   const left = (await node?.leftovers()) ?? NOTHING;
   if (isClean(left)) return [];
@@ -70,7 +70,10 @@ export function describeLeftovers({ groups, narrowed }: Leftovers): string {
   ].join(' and ');
 }
 
-/** Null if the node has never started, or this user has no resctrl. */
+/**
+ * Gives access to a stopped node's resctrl state. Returns null if the node never started or this user cannot use
+ * resctrl.
+ */
 async function stoppedNode(
   { dataDir, llc, llcGeometry, poolBandwidth }: NodeConfig,
   searchPath: string,
@@ -94,7 +97,7 @@ async function stoppedNode(
         found === null ? emulator(options, dependencies)(topology) : new RealResctrl({ root: found.root });
       return await findLeftovers(fs, new GroupNames(bearer.id), fileMaskStore(options.noteFile));
     },
-    /** Cleans up as a starting node would. Returns the likely reason, for use if leftovers remain. */
+    /** Cleans up as a starting node would. Returns the likely reason for failure, to be shown if any state remains. */
     async sweep(): Promise<string> {
       const chosen = await choosePartitions(options, dependencies);
       if (!chosen.ok) return chosen.error;

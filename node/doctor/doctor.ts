@@ -35,7 +35,10 @@ import { type Finding, finding } from './finding.ts';
 
 const OLDEST_NODE = 20;
 
-/** @param open opens the native launcher. @default as a node does, but in a temporary folder */
+/**
+ * Runs all checks and returns their findings.
+ * @param open opens the native launcher. By default it is opened as a node would, but in a temporary folder.
+ */
 export async function examine(
   config: NodeConfig,
   searchPath: string,
@@ -47,7 +50,7 @@ export async function examine(
   const launcher = opened.ok ? opened.value : null;
   try {
     const findings = await examineWith(config, searchPath, clock, launcher);
-    // Check the launcher last, because by now it has tried to create a sandbox.
+    // Check the launcher last, so that the finding reflects the launcher's attempt to create a sandbox.
     return [checkLauncher(opened), ...findings];
   } finally {
     await launcher?.[Symbol.asyncDispose]();
@@ -119,7 +122,7 @@ const TOOLS = {
   flock: 'resctrl changes are not locked against other programs',
 } as const;
 
-/** The native launcher replaces all of these tools except flock. */
+/** Checks the external tools. The native launcher makes all of them unnecessary except flock. */
 async function checkTools(searchPath: string, hasLauncher: boolean): Promise<Finding[]> {
   const [chain, flock] = await Promise.all([
     detectExecChain(searchPath),

@@ -32,7 +32,7 @@ async function listeners(pid: number | 'self' = 'self'): Promise<readonly Listen
   });
 }
 
-/** /proc prints an address as 32-bit words in the machine's byte order. */
+/** Decodes an IP address from /proc, which prints it as 32-bit words in the machine's byte order. */
 function decode(hex: string): string {
   const words = hex.match(/.{8}/g) ?? [];
   const bytes = words.flatMap((word) => [...Buffer.from(word, 'hex').reverse()]);

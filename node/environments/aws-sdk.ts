@@ -7,14 +7,17 @@ const MAX_PACKAGES = 64;
 const NOT_DEPLOYED =
   /(?:^|\/)(?:\.[^/]+|node_modules|site-packages|tests?|__\w+__|cdk\.out)\/|(?:^|\/)(?:test_[^/]*|conftest\.py)$|(?:_test|\.test|\.spec|\.d)\.\w+$/;
 
-/** Powertools imports boto3 without requiring it. */
+/**
+ * Matches Python imports that need the AWS SDK. Powertools counts too: it imports boto3 without declaring the
+ * dependency.
+ */
 const PYTHON_IMPORT =
   /^[ \t]{0,80}(?:from[ \t]+|import[ \t]+(?:[\w. ]{1,80},[ \t]?){0,20})(boto3|botocore|aws_lambda_powertools)\b/gm;
 const NODE_IMPORT = /\b(?:from|import|require)\s{0,4}\(?\s{0,40}["'](@aws-sdk\/[a-z0-9-]{1,80})["'/]/g;
-/** A bundled SDK mentions these optional native packages in its error messages. */
+/** Matches optional native packages that are not real imports. A bundled SDK only mentions them in error messages. */
 const NOT_PROVIDED = /crt$|signature-v4a$/;
 
-/** Yields the start of the sources that contain one of `words`, the nearest to `entry` first. */
+/** Yields the source files that contain one of `words`, those nearest to `entry` first, up to a total size limit. */
 async function* sourcesWith(files: BundleFiles, entry: string, extension: RegExp, words: readonly string[]) {
   const directory = entry.slice(0, entry.lastIndexOf('/') + 1);
   const own = files.paths.filter((path) => extension.test(path) && !NOT_DEPLOYED.test(path));
@@ -28,7 +31,9 @@ async function* sourcesWith(files: BundleFiles, entry: string, extension: RegExp
   }
 }
 
-/** The first file that needs boto3 or botocore, and which of them the function needs. boto3 includes botocore. */
+/**
+ * Finds the first file that needs boto3 or botocore, and which of the two packages is needed. boto3 includes botocore.
+ */
 export async function findPythonSdk(
   files: BundleFiles,
   entry: string,

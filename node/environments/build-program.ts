@@ -43,7 +43,8 @@ async function build(job: BuildJob, settings: InstallerSettings): Promise<void> 
   const installer = installerOf(declaration, workspace);
   const lockFile = join(job.workDirectory, LOCK_FILE);
   if (stage === 'resolve') {
-    // The hash of the lock identifies the environment. The manifest extends it to options and local packages.
+    // The hash of the lock identifies the environment. Including the manifest makes that hash cover options and local
+    // packages too.
     const lock = {
       format: LOCK_FORMAT,
       runtime,
@@ -61,7 +62,7 @@ async function build(job: BuildJob, settings: InstallerSettings): Promise<void> 
   installer.install(tableAt(lock, 'resolved'));
   const { files, bytes } = await writeTar(workspace.environment, join(job.workDirectory, ENVIRONMENT_FILE), {
     gzipLevel: 1,
-    // node-gyp leaves a link to the Python of this node there.
+    // node-gyp leaves a link to this node's Python interpreter in that directory.
     excludes: (path) => path.endsWith('/node_gyp_bins'),
   });
   console.error(`Packed ${plural(files, 'file')}, ${formatBytes(bytes)}`);
@@ -76,6 +77,6 @@ try {
   console.error(`cannot ${job.step.stage} the dependencies: ${(error as Error).message}`);
   process.exitCode = 1;
 } finally {
-  // The worker removes whatever an install script has made read-only.
+  // This removal fails on files that an install script made read-only. The worker removes those later.
   orNull(() => rmSync(scratchOf(job.workDirectory), { recursive: true, force: true }));
 }

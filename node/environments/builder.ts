@@ -22,7 +22,10 @@ export interface BuilderOptions {
 }
 
 export interface Builder {
-  /** Reads the operator's configuration files again each time. The variables may hold credentials: never log them. */
+  /**
+   * Builds the sandbox command for a build step, rereading the operator's configuration files each time. Never log the
+   * command's variables, because they may hold credentials.
+   */
   command(request: BuildRequest): Outcome<SandboxCommand & { readonly routes: BuildRoutes }, string>;
 }
 
@@ -118,7 +121,8 @@ function configureNpm(
   addNpmSettings(settings, directory);
   settings.readOnly.add(directory);
   if (nodePrefix !== null) {
-    // Otherwise node-gyp downloads the headers, which a registry mirror does not have.
+    // Point node-gyp at the local headers. Otherwise it tries to download them, and a registry mirror does not have
+    // them.
     settings.variables.npm_package_config_node_gyp_nodedir = nodePrefix;
     settings.readOnly.add(join(nodePrefix, 'include/node'));
   }
@@ -138,7 +142,7 @@ function configureMaven(
   return { name: 'maven', words: [maven] };
 }
 
-/** Skips the shims of version managers, which need the daemon's home directory. */
+/** Locates the build tools. Version manager shims are skipped, because they need the daemon's home directory. */
 async function findTools(searchPath: string, node: string): Promise<Tools> {
   const directories = searchPath.split(':').filter(isAbsolute);
   const [maven, uv, npm, header] = await Promise.all([

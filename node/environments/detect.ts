@@ -22,13 +22,16 @@ export interface DetectedDependencies {
   readonly versions?: string | undefined;
   /** Warnings about each file that is not used and each package that is added. */
   readonly warnings: readonly string[];
-  /** Nodes below feature level 4 would install something else. */
+  /** Whether the build needs feature level 4, because older nodes would install different packages. */
   readonly needsNewNodes: boolean;
-  /** The author asked for no build. The function may work without it, so a failure need not stop the deployment. */
+  /**
+   * Whether the only dependency is an undeclared AWS SDK. The function may work without the SDK, so a failed build
+   * need not stop the deployment.
+   */
   readonly isOnlySdk: boolean;
 }
 
-/** Returns null if nothing has to be installed. */
+/** Finds a function's dependencies. Returns null if nothing has to be installed. */
 export async function detectDependencies(
   files: BundleFiles,
   query: DependencyQuery,
@@ -65,7 +68,7 @@ const READERS: Readonly<
   java: readJavaDeclaration,
 };
 
-/** @throws DependencyError */
+/** Reads the function's dependency declaration. Throws `DependencyError` if it is invalid. */
 export const readDeclaration = (
   inputs: BuildInputs,
   { runtime, entry }: DependencyQuery,

@@ -1,6 +1,6 @@
 /**
- * Notices that a directory to deploy is a member of a workspace whose root stays behind. Only the client can see that:
- * to the cluster, a dependency on a sibling would look like one on the registry's package of the same name.
+ * Detects that a directory to deploy belongs to a workspace whose root is not uploaded. Only the client can detect
+ * this. To the cluster, a dependency on a sibling package would look like a registry package of the same name.
  */
 import { existsSync, globSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
@@ -16,7 +16,10 @@ import { PNPM_WORKSPACE } from './npm/project.ts';
 import { workspacePatterns } from './python/sources.ts';
 import { normalizeName, parseRequirement } from './python/specifiers.ts';
 
-/** A file that cannot be read declares nothing here. The cluster reports it if it is in the bundle. */
+/**
+ * Parses a manifest, treating an unreadable file as empty. If the file is in the bundle, the cluster reports the
+ * error.
+ */
 const read = (directory: string, name: string, parse: (text: string) => unknown): Table =>
   tableAt(orNull(() => parse(decodeText(readFileSync(join(directory, name))))));
 const packageIn = (directory: string): Table => read(directory, 'package.json', JSON.parse);
@@ -49,7 +52,7 @@ const KINDS = [
   },
 ];
 
-/** Fails if the directory depends on another member. Otherwise the result is a warning, or null. */
+/** Fails if the directory depends on another member of its workspace. Otherwise returns a warning, or null. */
 export function checkEnclosingWorkspace(path: string): Outcome<string | null, string> {
   const directory = realpathSync(path);
   for (const { patterns: patternsIn, name: nameOf, needs } of KINDS) {

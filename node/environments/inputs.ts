@@ -54,12 +54,12 @@ const GENERATED = /(?:^|\/)(?:__pycache__|node_modules)\//;
 
 export class BuildInputs {
   readonly files: BundleFiles;
-  /** The installer gets copies of these files and no others, so what is not hashed does not affect the result. */
+  /** The files that the installer gets copies of. It sees no others, so only hashed files can affect the result. */
   readonly paths = new Set<string>();
   /** The local packages and wheel directories that `paths` came from. */
   readonly directories = new Set<string>();
   readonly warnings = new Set<string>();
-  /** These stop a deployment, but not the build of a stored version for another platform. */
+  /** Problems that stop a new deployment. They do not stop a stored version from being built for another platform. */
   readonly refusals: string[] = [];
   /** Set if the declaration uses something that nodes below feature level 4 would ignore. */
   needsNewNodes = false;
@@ -94,7 +94,7 @@ export class BuildInputs {
     this.refusals.push(message);
   }
 
-  /** Returns null if there is no such file. */
+  /** Reads a file from the bundle as text. Returns null if there is no such file. */
   async text(path: string): Promise<string | null> {
     const known = this.#texts.get(path);
     if (known !== undefined) return known;
@@ -135,7 +135,7 @@ export class BuildInputs {
     return found.length > 0;
   }
 
-  /** Adds what the file `source` refers to, relative to `directory`, and returns its path in the bundle. */
+  /** Adds the file or directory that `source` refers to, relative to `directory`. Returns its path in the bundle. */
   async require(source: string, directory: string, reference: string): Promise<string> {
     const path = pathInBundle(source, directory, reference);
     if (!(await this.add(path))) throw notInBundle(source, reference);

@@ -2,13 +2,13 @@
 import { join } from 'node:path';
 import type { BuildStep } from '../../protocols/schema/function.ts';
 
-/** Paths are as the sandbox sees them. */
+/** A request to run one build step. Its paths are as the sandbox sees them. */
 export interface BuildRequest {
   readonly step: BuildStep;
   readonly entry: string;
   readonly codeDirectory: string;
   readonly workDirectory: string;
-  /** Whether the node's proxy is its only network. @default false */
+  /** Whether the build can reach the network only through the node's proxy. @default false */
   readonly isProxied?: boolean;
 }
 
@@ -20,17 +20,20 @@ export interface BuildJob extends BuildRequest {
     readonly words: readonly [string, ...string[]];
   };
   readonly searchPath: string;
-  /** The path of the proxy's relay program; null on the host's network. */
+  /** The path of the proxy's relay program, or null if the build uses the host's network. */
   readonly relay: string | null;
 }
 
 export interface InstallerSettings {
   readonly variables: Record<string, string>;
-  /** Contents by path, relative to the home directory of the build. */
+  /** File contents by path, relative to the home directory of the build. */
   readonly files: Record<string, string>;
 }
 
-/** Holds InstallerSettings as JSON. They may contain credentials, which an argument would show to every user. */
+/**
+ * The environment variable that holds InstallerSettings as JSON. The settings may contain credentials, and a
+ * command-line argument would be visible to every user.
+ */
 export const SETTINGS_VARIABLE = 'FSCHED_BUILD_SETTINGS';
 
 export const scratchOf = (workDirectory: string): string => join(workDirectory, 'build');

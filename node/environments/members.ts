@@ -12,7 +12,10 @@ export const between = (from: string, to: string): string => relative(`/${from}`
 export const isWithin = (path: string, directory: string): boolean =>
   directory === '.' || path === directory || path.startsWith(`${directory}/`);
 
-/** Matches with one backtracking point, because the patterns are untrusted and the master evaluates them. */
+/**
+ * Wildcard matching with a single backtracking point. This bounds the time that the master spends on untrusted
+ * patterns.
+ */
 function matches(
   pattern: readonly string[],
   subject: readonly string[],

@@ -74,7 +74,7 @@ function readApi(properties: Section, isRest: boolean): Api {
   return api;
 }
 
-/** What protects every route of the API. */
+/** Returns the settings that restrict access to every route of the API. */
 function apiRestrictions(template: Template, api: Section): Section[] {
   const endpoint = api.get('EndpointConfiguration');
   const definition = JSON.stringify(api.get('DefinitionBody').raw ?? null);
@@ -94,11 +94,14 @@ function apiRestrictions(template: Template, api: Section): Section[] {
   ].filter((section) => section !== false);
 }
 
-/** An OpenAPI definition that has security of its own, or includes a file that may have. */
+/** Matches an OpenAPI definition that has security settings, or that includes a file which might have some. */
 const GUARDED_DEFINITION =
   /"(?:security|x-amazon-apigateway-(?:policy|auth|endpoint-configuration)|Fn::Transform)"/;
 
-/** An event's own settings replace the API's defaults. Unknown keys count as restrictions. */
+/**
+ * Returns a route's authorization settings. The event overrides the API's defaults, and unknown keys count as
+ * restrictions.
+ */
 function authRestrictions(api: Section, event: Section): Section[] {
   const authorizer = event.get('Authorizer').or(api.get('DefaultAuthorizer'));
   const key = event.get('ApiKeyRequired').or(api.get('ApiKeyRequired'));

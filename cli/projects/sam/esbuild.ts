@@ -1,6 +1,6 @@
 /**
- * The `BuildProperties` of a function that `sam build` bundles with esbuild. fsched loads the sources instead, so an
- * option that only shapes the bundle is reported, and one that changes what the code does is refused.
+ * The `BuildProperties` of a function that `sam build` bundles with esbuild. fsched loads the sources instead of a
+ * bundle. Options that only shape the bundle are reported, and options that change the code's behaviour are rejected.
  */
 import { posix } from 'node:path';
 import type { Section } from '../section.ts';
@@ -59,7 +59,10 @@ export function readEsbuild(handler: string, options: Section): string {
   return sourceHandler(handler, options.get('EntryPoints').texts() ?? []);
 }
 
-/** The handler names esbuild's output, which is each entry point relative to the common directory of them all. */
+/**
+ * Maps a handler from esbuild's output to its source file. esbuild names each output after the entry point's path,
+ * relative to the common directory of all entry points.
+ */
 function sourceHandler(handler: string, entryPoints: readonly string[]): string {
   const { dir, name, ext: exported } = posix.parse(posix.normalize(handler));
   const entries = entryPoints.map((path) => posix.parse(posix.normalize(path)));

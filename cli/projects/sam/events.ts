@@ -11,7 +11,7 @@ import type { Section } from '../section.ts';
 import { readRoute } from './apis.ts';
 import type { Template } from './template.ts';
 
-/** @param prefix of the schedules' names */
+/** Reads a function's routes and schedules. Schedule names start with `prefix`. */
 export function readEvents(
   template: Template,
   planned: PlannedFunction,

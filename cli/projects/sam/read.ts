@@ -15,7 +15,9 @@ import { FUNCTION, Template } from './template.ts';
 
 const LAYER = 'AWS::Serverless::LayerVersion';
 const TRANSFORMS = ['AWS::Serverless-2016-10-31', 'AWS::LanguageExtensions'];
-/** These are read, and their properties reported, where a function uses them. */
+/**
+ * Resources of these types are read only when a function uses them. Their unsupported properties are reported then.
+ */
 const USED_BY_FUNCTIONS = [LAYER, 'AWS::Serverless::Api', 'AWS::Serverless::HttpApi'];
 
 const FUNCTION_EFFECTS = {
@@ -104,7 +106,8 @@ function readImage(properties: Section) {
 
 function readHandler(handler: string, metadata: Section): string {
   const method = metadata.get('BuildMethod');
-  // `sam build` adds SamResourceId to the template that it writes. Its CodeUri holds the finished bundle.
+  // `sam build` adds SamResourceId to the template that it writes. In such a template, CodeUri already points to the
+  // finished bundle.
   if (method.text() === 'esbuild')
     return metadata.get('SamResourceId').isSet
       ? handler
@@ -118,7 +121,7 @@ function readUrl(url: Section) {
   if (!url.isSet) return {};
   const access = url.get('AuthType').required() === 'NONE' ? 'public' : 'token';
   const cors = url.get('Cors').isSet ? readCors(url.get('Cors'), CORS_KEYS) : undefined;
-  // A URL streams whenever its function does.
+  // InvokeMode is not needed, because a function URL streams the response whenever the function does.
   url.skip('InvokeMode');
   url.reportRest();
   return { url: access, ...defined({ url_cors: cors && toCorsFields(cors) }) } as const;
@@ -142,7 +145,9 @@ const localPath = ({ value }: Section): string | undefined =>
     ? posix.join(value.replaceAll('\\', '/'), '.')
     : undefined;
 
-/** Works on the references as written, because resolving one would ask for the layer's ARN. */
+/**
+ * Reads a function's layers from the unresolved references, because resolving one would prompt for the layer's ARN.
+ */
 function readLayers(template: Template, layers: Section): Layer[] {
   const chosen = template.chosen(layers.raw);
   return (isList(chosen) ? chosen : [chosen]).flatMap((written, index) => {

@@ -67,7 +67,7 @@ export class Template {
     return typeof id === 'string' ? id : section.refuse('expected a Ref to a resource of this template');
   }
 
-  /** @param kind the section of Globals that applies. An implicit API has no resource, and only these. */
+  /** Returns a resource's properties, merged with section `kind` of Globals. An implicit API has only the globals. */
   properties(id: string, kind: 'Function' | 'Api' | 'HttpApi' | 'LayerVersion'): Section {
     const own = this.resource(id).get('Properties');
     const path = this.resource(id).isSet ? id : `Globals.${kind}`;

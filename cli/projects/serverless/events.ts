@@ -8,7 +8,7 @@ import type { Service } from './service.ts';
 
 type Timing = Omit<PlannedSchedule, 'name' | 'functionName'>;
 
-/** @param prefix of the schedules' names */
+/** Reads a function's routes and schedules. Schedule names start with `prefix`. */
 export function readEvents(
   service: Service,
   functionName: string,

@@ -12,10 +12,12 @@ import { readEvents } from './events.ts';
 import { readHttpCors } from './routes.ts';
 import { logicalNameOf, Service } from './service.ts';
 
-/** Plugins for local development, and those whose work a deploy does itself. */
+/**
+ * Matches plugins that fsched does not need: they serve local development, or `fsched deploy` does their work itself.
+ */
 const UNNEEDED_PLUGIN =
   /^serverless-(?:offline.*|python-requirements|prune-plugin|dynamodb-local|localstack)$/;
-/** With these, `package.patterns` applies to the compiler's output, which does not exist here. */
+/** With these plugins, `package.patterns` applies to the compiler's output, which fsched does not produce. */
 const COMPILER_PLUGIN = /^serverless-(?:esbuild|webpack|bundle|plugin-typescript)$/;
 
 const SHARED_EFFECTS = {
@@ -42,7 +44,7 @@ export function readServerless(document: Data, reading: Reading): Plan {
     resource.report(`${resource.get('Type').text() ?? id} is ${EFFECTS.resource}`);
   service.resources.skip('Parameters', 'Conditions', 'Mappings', 'Description');
   service.resources.reportRest();
-  // Functions may have replaced all of these defaults.
+  // These provider defaults stay unread if every function overrides them, so do not report them.
   provider.skip('stage', 'region', 'runtime', 'memorySize', 'timeout', 'environment', 'layers');
   provider.skip('profile', 'stackName', 'deploymentBucket', 'deploymentMethod', 'lambdaHashingVersion');
   provider.get('httpApi').skip('payload', 'cors', 'name');
@@ -93,7 +95,7 @@ function readFunction(service: Service, key: string, definition: Section): Unit 
   return { planned: { name, code, config, secretEnvironment: variables.secretEnvironment }, ...events };
 }
 
-/** A name without a registry refers to `provider.ecr.images`, which Serverless builds. */
+/** Reads a function's image. A name without a registry refers to `provider.ecr.images`, which Serverless builds. */
 function readImage(image: Section) {
   const hasOptions = isMapping(image.value);
   const uri = hasOptions ? image.get('uri') : image;
@@ -107,7 +109,7 @@ function readUrl(url: Section) {
   if (!isMapping(url.value)) return url.flag() ? ({ url: 'public' } as const) : {};
   const access = url.get('authorizer').isSet ? 'token' : 'public';
   const cors = readHttpCors(url.get('cors'));
-  // A URL streams whenever its function does.
+  // invokeMode is not needed, because a function URL streams the response whenever the function does.
   url.skip('invokeMode');
   url.reportRest();
   return { url: access, ...defined({ url_cors: cors && toCorsFields(cors) }) } as const;
@@ -135,7 +137,9 @@ function readCode(service: Service, definition: Section): Code {
   return { type: 'path', path: artifact ?? '.', layers, patterns };
 }
 
-/** Works on the references as written, because resolving one would ask for the layer's ARN. */
+/**
+ * Reads a function's layers from the unresolved references, because resolving one would prompt for the layer's ARN.
+ */
 function readLayers(service: Service, layers: Section): Layer[] {
   const items = service.variables.expand(layers.raw);
   const local = service.root.get('layers').entries();

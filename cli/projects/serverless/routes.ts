@@ -43,7 +43,7 @@ export function readHttpRoute(service: Service, written: Section): Unbound {
   };
 }
 
-/** Empty if the route depends on API Gateway's mapping templates. */
+/** Reads an `http` event. Returns no routes if the event depends on API Gateway's mapping templates. */
 export function readRestRoute(service: Service, written: Section): Unbound[] {
   const { provider } = service;
   const api = provider.get('apiGateway');
@@ -80,7 +80,10 @@ function longForm(event: Section): Section {
   return rest === undefined ? event.with({ method, path }) : event.refuse('expected a method and a path');
 }
 
-/** A setting that cannot be resolved counts as a restriction: an authorizer's ARN is of no use here. */
+/**
+ * Decides whether a route is public. A setting that cannot be resolved counts as a restriction. The user is not asked
+ * for it, because fsched cannot use an authorizer's ARN.
+ */
 function accessOf(service: Service, settings: readonly Section[]): Unbound['access'] {
   const isOn = ({ raw, reading }: Section): boolean =>
     raw != null && raw !== false && reading.unasked(() => service.variables.expand(raw)) !== false;
@@ -90,7 +93,8 @@ function accessOf(service: Service, settings: readonly Section[]): Unbound['acce
     ...service
       .plugins()
       .filter((plugin) => /auth|waf|firewall|api-?key|whitelist|allowlist/i.test(plugin.required())),
-    // A resource with a generated id overrides the framework's own, and can add authorization to it.
+    // A resource whose id matches a framework-generated id overrides the generated resource, and can add
+    // authorization.
     ...resources.flatMap(([id, resource]) =>
       /^(?:ApiGateway(?:RestApi|Method.*)|HttpApi(?:Route.*)?)$/.test(id) ||
       /::WebACLAssociation$/.test(resource.get('Type').text() ?? '')

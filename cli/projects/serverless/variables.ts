@@ -5,7 +5,10 @@ import { type Data, fieldOf, isList, isScalar, joinText, ProjectError, textOf } 
 import type { Reading } from '../reading.ts';
 import { parseYaml } from '../yaml.ts';
 
-/** Without a source, as in ${AWS::Region} and ${Table}, the text is CloudFormation's. */
+/**
+ * Matches the start of a Serverless variable. Text without a source prefix, such as ${AWS::Region} or ${Table},
+ * belongs to CloudFormation.
+ */
 const START = /\$\{\s*(?:[a-z][\w.-]*(?:\(|:(?!:))|\$\{)/g;
 const SOURCE = /^([a-z][\w.-]*)(?:\((.*?)\))?(?::(.*))?$/s;
 
@@ -19,7 +22,7 @@ export class Variables {
     this.#document = document;
     this.#reading = reading;
     if (fieldOf(document, 'useDotenv') !== true) return;
-    // The stage selects the file, and may itself come from the plain one.
+    // The stage selects `.env.STAGE`, but may itself be set in `.env`, so read `.env` first.
     this.#dotenv = this.#readDotenv('.env') ?? {};
     this.#dotenv = reading.attempt(() => this.#readDotenv(`.env.${this.stage}`)) ?? this.#dotenv;
   }
@@ -32,7 +35,7 @@ export class Variables {
     return this.#reading.inputs.region ?? this.#setting('provider.region') ?? 'us-east-1';
   }
 
-  /** A variable that is the whole text keeps the type of its value. */
+  /** Expands the variables in a string. If the string is a single variable, the result keeps that variable's type. */
   readonly expand = (data: Data): Data => {
     if (typeof data !== 'string') return data;
     const parts: Data[] = [];
@@ -52,7 +55,10 @@ export class Variables {
     return joinText(present.map((part) => this.#text(part, data)));
   };
 
-  /** The first alternative that has a value. If none has, the user is asked for the first. */
+  /**
+   * Returns the value of the first alternative that has one. If none does, the user is asked for the first
+   * alternative.
+   */
   #first(alternatives: readonly string[]): Data {
     const keys: string[] = [];
     for (const written of alternatives) {
@@ -90,11 +96,11 @@ export class Variables {
       return this.#at(this.#file(parameter.replace(/^["']|["']$/g, '')), address);
     if (key === 'sls:stage') return this.stage;
     if (key === 'aws:region') return this.region;
-    // Only AWS or a script knows whether these have a value, so a fallback is not taken for them.
+    // Only AWS or a script knows whether such a variable has a value, so ask the user instead of using the fallback.
     return this.#reading.ask(key, 'known only to AWS, a plugin or a script');
   }
 
-  /** The framework parses a value that is a JSON object. */
+  /** Asks for a Parameter Store value. Like the framework, it parses a value that is a JSON object. */
   #stored(key: string): Data {
     const text = this.#reading.ask(key, 'a value in Parameter Store', true);
     const json = text.startsWith('{') && !/^ssm\(.*raw/.test(key) ? parseJson(text) : null;
@@ -157,7 +163,7 @@ function toBoolean(text: string): boolean {
   return truth !== undefined;
 }
 
-/** Splits the variable whose content begins at `start` at its own commas, and finds where it ends. */
+/** Splits a variable at its top-level commas, and finds where it ends. The variable's content begins at `start`. */
 function splitVariable(text: string, start: number): { readonly texts: string[]; readonly end: number } {
   const texts: string[] = [];
   let [from, depth, quote] = [start, 0, ''];

@@ -1,4 +1,4 @@
-/** Where files are stored. */
+/** The options that select where blobs are stored. */
 import { BucketLocation, BucketUrl, QUORUM } from '../../../protocols/schema/blob-storage.ts';
 import { isValid } from '../../../protocols/schema/check.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
@@ -6,7 +6,7 @@ import { parseSize, parseText, textOf } from '../values.ts';
 import { type NodeOption, option } from './option.ts';
 import { MIN_DISK_BYTES, TIB } from './parsers.ts';
 
-// The messages do not repeat the value, which may contain credentials.
+// Error messages must not repeat the value, because it may contain credentials.
 
 function parseStore(value: unknown): Outcome<string, string> {
   const text = textOf(value).replace(/\/+$/, '');

@@ -1,4 +1,4 @@
-/** Cache partitioning, voters, builds, queueing and retention. */
+/** The options for cache partitioning, voters, builds, queueing and retention. */
 
 import { DEFAULT_KEPT_RUNS } from '../../../protocols/schema/archive.ts';
 import { MAX_TIME_LIMIT_MS } from '../../../protocols/schema/fields.ts';

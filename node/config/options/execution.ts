@@ -1,4 +1,4 @@
-/** Isolation and resource limits of runs. */
+/** The options for the isolation and resource limits of runs. */
 
 import { MAX_OUTPUT_BYTES, MAX_TIME_LIMIT_MS } from '../../../protocols/schema/fields.ts';
 import { BALLAST_BYTES } from '../../os/disk-ballast.ts';

@@ -1,4 +1,4 @@
-/** A node's identity and addresses, and access to its API. */
+/** The options for a node's identity and addresses, and for access to its API. */
 
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { parseAnnounced, parseHostPort, parseListen } from '../../net/addresses.ts';

@@ -1,4 +1,4 @@
-/** Raft timing, tracing and logging. */
+/** The options for Raft timing, tracing and logging. */
 
 import { LOG_LEVELS } from '../../../protocols/schema/fields.ts';
 import { parseChoice, parseCount, parseDuration, parseOrNone } from '../values.ts';

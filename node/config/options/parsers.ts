@@ -29,7 +29,7 @@ const itemsOf = (value: unknown): readonly string[] =>
       .filter((part) => part !== ''),
   );
 
-/** Parses a list of addresses with `parse`. The list is limited to what a node can advertise. */
+/** Parses a list of addresses with `parse`. The list may not be longer than a node can advertise. */
 export const parseAddresses =
   (parse: (text: string) => Promise<Outcome<string, string>>) =>
   async (value: unknown): Promise<Outcome<readonly string[], string>> => {
@@ -64,7 +64,7 @@ export function parseNetworks(value: unknown): Outcome<readonly string[], string
 
 export function parseRegistries(value: unknown): Outcome<readonly string[], string> {
   const items = itemsOf(value);
-  // A URL may hold credentials, and the configuration is shown in support bundles.
+  // Reject URLs, because they may hold credentials and the configuration is included in support bundles.
   const wrong = items.find((item) => item.includes('/') || parseRegistry(item).length === 0);
   return wrong === undefined
     ? succeed(items)
@@ -100,7 +100,7 @@ export function parseLlcGeometry(value: unknown): Outcome<NodeConfig['llcGeometr
   return parsed.ok ? parsed : fail(parsed.error.message.replace(/\.$/, ''));
 }
 
-/** `50` or `50%`. */
+/** Parses a percentage such as `50` or `50%`. */
 export const parsePercent = (value: unknown): Outcome<number, string> => {
   const parsed = parseCount(1, 100)(textOf(value).replace(/\s*%$/, ''));
   return parsed.ok ? parsed : fail('expected a percentage from 1% to 100%');

@@ -8,7 +8,7 @@ export interface JavaDeclaration {
   readonly directory: '.';
   readonly isProject: boolean;
   readonly isOnlySdk: false;
-  /** Part of the manifest, so that a release with a newer client builds again. */
+  /** The version of AWS's runtime client. It is part of the manifest hash, so a newer client triggers a rebuild. */
   readonly clientVersion: string;
 }
 

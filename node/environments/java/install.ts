@@ -8,7 +8,10 @@ import type { Installer, Workspace } from '../workspace.ts';
 import type { JavaDeclaration } from './declaration.ts';
 import { MAIN_FILE, MAIN_SOURCE } from './main-class.ts';
 
-/** Maven resolves an extension by itself. As a dependency, the client would need a plugin of some fifty jars. */
+/**
+ * A POM that fetches the runtime client as a build extension, which Maven resolves without plugins. Fetching it as a
+ * dependency would need a plugin of about fifty jars.
+ */
 const clientProject = (version: string): string => `<project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>fsched</groupId><artifactId>runtime-client</artifactId><version>1</version><packaging>pom</packaging>

@@ -1,7 +1,7 @@
 /**
  * The source of the class that starts a Java function. AWS's client reports a missing class or method only at the
- * first call, so a deploy would not notice it. This looks for both, without initializing the class, and then starts
- * the client.
+ * first call, so a deploy would not notice it. This class therefore checks that the handler's class and method exist,
+ * without initializing that class, and then starts the client.
  */
 import { MAIN_CLASS } from '../../runtimes/java/layout.ts';
 

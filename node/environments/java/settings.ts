@@ -5,13 +5,13 @@ import { orNull } from '../../lib/or-null.ts';
 import { RELAY } from '../proxy/relay-address.ts';
 import type { OperatorSettings } from '../settings.ts';
 
-/** Where Debian and Fedora have the files that the installation links to. */
+/** The system files that a Maven installation links to on Debian and Fedora. */
 const SYSTEM_SETTINGS = ['/etc/maven', '/etc/m2.conf'];
 const USER_SETTINGS = '.m2/settings.xml';
 const SCHEMES = ['http', 'https'] as const;
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
 
-/** Java reads proxies from system properties, not from the environment. */
+/** Converts proxy variables to Java system properties, because Java does not read proxies from the environment. */
 function proxyProperties(variables: Readonly<Record<string, string>>): string[] {
   const read = (name: string): string => variables[name] ?? variables[name.toUpperCase()] ?? '';
   const proxies = SCHEMES.flatMap((scheme) => {
@@ -43,7 +43,10 @@ const textOf = (body = ''): string =>
   /^<!\[CDATA\[(.*)\]\]>$/s.exec(body)?.[1] ??
   body.replace(/&(\w+);/g, (text, name: string) => ENTITIES[name] ?? text);
 
-/** As in Maven, settings.xml wins over system properties, and its first active proxy for HTTP also serves HTTPS. */
+/**
+ * Finds the operator's upstream proxy. As in Maven, settings.xml overrides system properties, and its first active
+ * HTTP proxy also serves HTTPS.
+ */
 function readUpstream(settings: OperatorSettings, xml: string): void {
   const property = (name: string): string | undefined =>
     new RegExp(`-D${name}=["']?([^\\s"']+)`).exec(settings.env.MAVEN_OPTS ?? '')?.[1];
@@ -66,7 +69,10 @@ function readUpstream(settings: OperatorSettings, xml: string): void {
   }
 }
 
-/** System properties are not enough: Java never applies them to loopback, and a proxy in the global settings wins. */
+/**
+ * Replaces the proxies in settings.xml with the build proxy's relay. System properties are not enough, because Java
+ * never applies them to loopback addresses, and a proxy in the global settings overrides them.
+ */
 function withRelay(xml: string): string {
   const proxies = SCHEMES.map(
     (scheme) =>
@@ -77,7 +83,7 @@ function withRelay(xml: string): string {
     .replace('</settings', `<proxies>${proxies.join('')}</proxies></settings`);
 }
 
-/** @param maven the real path of `mvn` */
+/** Gives the build access to the Maven installation and its settings. `maven` is the real path of `mvn`. */
 export function addMavenSettings(settings: OperatorSettings, maven: string): void {
   for (const path of [join(maven, '../..'), ...SYSTEM_SETTINGS.filter(existsSync)])
     settings.readOnly.add(path);

@@ -1,4 +1,7 @@
-/** Adds what a function needs at run time without declaring it so: the AWS SDK, and bases of tsconfig.json. */
+/**
+ * Adds packages that a function needs at run time but does not declare as production dependencies: the AWS SDK, and
+ * packages that tsconfig.json extends.
+ */
 import { type BuildInputs, tableAt } from '../inputs.ts';
 import { dependenciesOf } from './package-json.ts';
 import type { NodeProject } from './project.ts';
@@ -14,7 +17,8 @@ export function addDependency(
 }
 
 /**
- * Turns a development dependency of the package or of the root into a production one, which keeps its locked version.
+ * Moves a development dependency of the package or the workspace root to production, so its locked version is kept.
+ * Returns false if neither declares the dependency.
  */
 export function promote(project: NodeProject, directory: string, name: string): boolean {
   for (const path of [directory, project.root]) {

@@ -1,4 +1,4 @@
-/** Works out what a Node function needs installed, and the package.json files that the package manager gets. */
+/** Determines the packages to install for a Node function, and the package.json files to give the package manager. */
 import { join } from 'node:path';
 import { findNodeSdk, sdkNotice } from '../aws-sdk.ts';
 import { type BuildInputs, DependencyError, pick, type Table, tableAt } from '../inputs.ts';
@@ -13,7 +13,7 @@ import { isTypeScript, readTsconfigBases } from './tsconfig-bases.ts';
 export interface NpmDeclaration {
   readonly runtime: 'node';
   readonly source: string;
-  /** Where the package manager runs. The other directories are relative to it. */
+  /** The directory in which the package manager runs. The other directories are relative to this one. */
   readonly directory: string;
   readonly manager: Manager;
   /** The package.json files by directory, without their scripts. */
@@ -27,7 +27,10 @@ export interface NpmDeclaration {
   readonly isOnlySdk: boolean;
 }
 
-/** What affects an install. Development dependencies do, through overrides, peers and deduplication. */
+/**
+ * The package.json fields that affect an install. These include devDependencies, which have an effect through
+ * overrides, peer dependencies and deduplication.
+ */
 const FIELDS = [
   ...SECTIONS,
   'devDependencies',
@@ -79,7 +82,7 @@ export async function readNpmDeclaration(inputs: BuildInputs, entry: string): Pr
     isOnlySdk: isInstalled && configs.length === 0,
   } as const;
 
-  // What the author has vendored is not installed a second time.
+  // If the author has vendored the dependencies, install only the packages that fsched adds.
   const added = pick(
     tableAt(packages.get(directory), 'dependencies'),
     [...configs, ...sdk].map(([name]) => name),
@@ -120,7 +123,10 @@ export async function readNpmDeclaration(inputs: BuildInputs, entry: string): Pr
   };
 }
 
-/** Other members declare their own SDK, or are other functions. */
+/**
+ * Whether a source file belongs to this function. Other workspace members declare their own SDK, or are separate
+ * functions.
+ */
 function isOwnSource({ packages, root, directory }: NodeProject, path: string): boolean {
   return ![...packages.keys()].some(
     (each) =>
@@ -128,7 +134,7 @@ function isOwnSource({ packages, root, directory }: NodeProject, path: string): 
   );
 }
 
-/** True if nothing is declared, or all of it is in the bundle's node_modules. */
+/** True if no dependencies are declared, or all of them are in the bundle's node_modules. */
 async function hasEverything(inputs: BuildInputs, project: NodeProject, entry: string): Promise<boolean> {
   const { packages, directory, root, members, pnpm } = project;
   const namesIn = (path: string): string[] => {
@@ -137,7 +143,7 @@ async function hasEverything(inputs: BuildInputs, project: NodeProject, entry: s
     );
     return required.length > 0 ? required : others.flat();
   };
-  // npm makes every member available without a declaration.
+  // npm makes every workspace member importable without a declared dependency.
   const implied = pnpm === null && packages.size > 1 ? [...members.keys()] : [];
   const names = [namesIn(directory), namesIn(root), implied].find((list) => list.length > 0) ?? [];
   for (const name of names) if (!(await isVendored(inputs, entry, name))) return false;

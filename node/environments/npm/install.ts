@@ -22,7 +22,7 @@ import { dependenciesOf } from './package-json.ts';
 import { pnpmDriver } from './pnpm.ts';
 
 export interface Driver extends Installer {
-  /** Whether the lock links the dependency `name` of the package in `directory` to a local one. */
+  /** Whether the lock links the dependency `name` of the package in `directory` to a local package. */
   isLinked(lock: Table, directory: string, name: string): boolean;
 }
 
@@ -64,7 +64,8 @@ export function nodeInstaller(declaration: NpmDeclaration, workspace: Workspace)
 
   return {
     resolve(): Table {
-      // npm can loop forever on a member whose version does not fit, so the lock cannot be the only check.
+      // npm can loop forever if a workspace member's version does not satisfy a dependency, so check this before
+      // running npm.
       if (manager.name === 'npm')
         refuseSubstitutes(declaration, (_, name, spec) => {
           const member = Object.values(declaration.packages).find((json) => json.name === name);
@@ -83,7 +84,7 @@ export function nodeInstaller(declaration: NpmDeclaration, workspace: Workspace)
         exchange(lock, placeholders, credentials),
       );
       for (const name of PRIVATE_FILES) rmSync(join(project, name), { force: true });
-      // It is missing if every package is optional and for another platform.
+      // node_modules is missing if every package is optional and meant for another platform.
       mkdirSync(join(project, 'node_modules'), { recursive: true });
       if (declaration.hasLinks) keepTree(declaration, workspace);
       else renameSync(join(project, 'node_modules'), join(workspace.environment, 'node_modules'));
@@ -91,7 +92,10 @@ export function nodeInstaller(declaration: NpmDeclaration, workspace: Workspace)
   };
 }
 
-/** Both managers take a member from the registry if its version or the specifier does not fit. */
+/**
+ * Throws if a workspace member would be installed from the registry. npm and pnpm both do that if the local version or
+ * the specifier does not match.
+ */
 function refuseSubstitutes(
   { directory: root, importers, packages, members, manager }: NpmDeclaration,
   isLinked: (directory: string, name: string, spec: string) => boolean,
@@ -108,7 +112,9 @@ function refuseSubstitutes(
     }
 }
 
-/** Keeps the installed tree whole, and links what the handler's package sees to the top of the environment. */
+/**
+ * Keeps the whole installed tree, and links the packages that the handler can import into the environment's top level.
+ */
 function keepTree({ directory, importers, packages }: NpmDeclaration, workspace: Workspace): void {
   for (const [path, json] of Object.entries(packages))
     workspace.write(join(path, 'package.json'), JSON.stringify(json).replace(URL_CREDENTIALS, ''));

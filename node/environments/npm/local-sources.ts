@@ -45,14 +45,14 @@ async function addMember(
   await inputs.add(path);
   linked.add(path);
   const { main, exports } = project.packages.get(path) ?? {};
-  // A member that exports TypeScript is compiled on load, like the handler.
+  // A workspace member that exports TypeScript is compiled on load, like the handler.
   if (![main, exports].flatMap((field) => specsIn(field)).some(isTypeScript)) return;
   const { packages, files } = await readTsconfigBases(inputs, join(path, 'package.json'));
   for (const file of files) await inputs.add(file);
   for (const [name, file] of packages) requireBase(inputs, project, path, name, file);
 }
 
-/** Development packages are resolved but not installed, so one that is missing from the bundle is left out. */
+/** Adds local development packages. They are resolved but not installed, so any that the bundle lacks are skipped. */
 async function addDevelopmentPackages(inputs: BuildInputs, directory: string, json: Table): Promise<void> {
   const development = tableAt(json, 'devDependencies');
   for (const [name, spec] of Object.entries(development)) {

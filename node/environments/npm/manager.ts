@@ -8,7 +8,7 @@ import { type NodeProject, PNPM_WORKSPACE } from './project.ts';
 export type Manager = { readonly name: 'npm' } | { readonly name: 'pnpm'; readonly version: string };
 
 export const PNPM_LOCK = 'pnpm-lock.yaml';
-/** In order of precedence. */
+/** Lock files and their package managers, in order of precedence. */
 const LOCKS: Readonly<Record<string, string>> = {
   'npm-shrinkwrap.json': 'npm',
   'package-lock.json': 'npm',
@@ -18,9 +18,9 @@ const LOCKS: Readonly<Record<string, string>> = {
   'bun.lockb': 'bun',
   'deno.lock': 'deno',
 };
-/** The pnpm for each major version of the lock format, unless package.json names one. */
+/** The pnpm version for each major version of the lock format. A version named in package.json takes precedence. */
 const PNPM_VERSIONS: Readonly<Record<string, string>> = { 5: '7.33.7', 6: '8.15.9', 9: '10.34.10' };
-/** Only newer versions write a lock of several YAML documents. */
+/** The pnpm version for a lock file with several YAML documents, which only newer versions write. */
 const NEWEST_PNPM = '12.30.1';
 const PNPM_FILES = [PNPM_WORKSPACE, '.pnpmfile.cjs', '.pnpmfile.mjs'];
 const FOREIGN_SETTINGS = ['.yarnrc', '.yarnrc.yml', 'bunfig.toml'];
@@ -45,7 +45,8 @@ export async function chooseManager(inputs: BuildInputs, project: NodeProject): 
   const locks = await inputs.existing(root, Object.keys(LOCKS));
   const wanted = named?.name ?? (project.pnpm === null ? undefined : 'pnpm');
   const own = locks.find((name) => LOCKS[name] === wanted);
-  // Users of Bun and Deno can add a lock that builds support.
+  // For other managers, such as Bun and Deno, take the first lock by precedence, so users can add a supported lock
+  // file.
   const lock = own !== undefined && ['npm', 'pnpm'].includes(wanted ?? '') ? own : locks[0];
   const tool = lock === undefined ? wanted : LOCKS[lock];
   const path = join(root, lock ?? 'package.json');
@@ -91,7 +92,9 @@ function pnpmFor(path: string, head: string, lock: string | undefined): string {
   return version;
 }
 
-/** A line of an .npmrc that takes its value from a variable. A build has none of the author's. */
+/**
+ * Matches an .npmrc line that takes its value from an environment variable. Builds do not get the author's variables.
+ */
 export const VARIABLE_LINE = /^[^#;\n]*\$\{\w+\}.*$/gm;
 
 async function checkSettings(inputs: BuildInputs, root: string): Promise<void> {
@@ -106,7 +109,7 @@ async function checkSettings(inputs: BuildInputs, root: string): Promise<void> {
   }
   for (const name of await inputs.existing(root, FOREIGN_SETTINGS)) {
     const path = join(root, name);
-    // Without its registry, a private package would be looked up in the public one.
+    // Without its registry setting, a private package would be looked up in the public registry.
     const hasRegistry = /^[^#\n]{0,200}(?:registry|scopes)/im.test((await inputs.text(path)) ?? '');
     if (hasRegistry && !/registry\s*=/.test(text))
       inputs.refuse(`${path} names a registry, but builds read only .npmrc: name it there too`);

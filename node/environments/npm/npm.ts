@@ -64,13 +64,14 @@ export function npmDriver(declaration: NpmDeclaration, workspace: Workspace): Dr
         const hasDevelopment = (json: Table) => Object.keys(tableAt(json, 'devDependencies')).length > 0;
         if (!(error instanceof CommandFailure) || !Object.values(declaration.packages).some(hasDevelopment))
           throw error;
-        // Development dependencies may be private, and nodes need no access to packages that they do not install.
+        // Retry without development dependencies. They may be private, and nodes should not need access to packages
+        // that they do not install.
         rewrite(({ devDependencies, ...json }) => json);
         workspace.runInstaller(RESOLVE);
         warn('the devDependencies could not be resolved and were left out, which can change other versions');
       }
       const lock = JSON.parse(readFileSync(lockFile, 'utf8'));
-      // A registry can change this text at any time.
+      // Drop deprecation notices from the lock, because a registry can change their text at any time.
       for (const entry of Object.values(tableAt(lock, 'packages'))) delete tableAt(entry).deprecated;
       const all = Object.entries(tableAt(given, 'packages')).map(([path, entry]) => [
         path,
@@ -89,7 +90,8 @@ export function npmDriver(declaration: NpmDeclaration, workspace: Workspace): Dr
       return entry === undefined || tableAt(entry).link === true;
     },
     install(lock: Table): void {
-      // The lock says what was resolved: it may lack the development dependencies, or be from an earlier release.
+      // Take the dependency sections from the lock, which may lack the development dependencies or come from an
+      // earlier release.
       const sections = [...SECTIONS, 'devDependencies'];
       rewrite((json, directory) => ({
         ...pick(
@@ -104,7 +106,10 @@ export function npmDriver(declaration: NpmDeclaration, workspace: Workspace): Dr
   };
 }
 
-/** npm would replace a member that was left out of the bundle by the registry's package of that name. */
+/**
+ * Throws if the bundle lacks a workspace member, because npm would install the registry's package of that name
+ * instead.
+ */
 function refuseMissingMembers(
   { packages }: NpmDeclaration,
   lock: Table,

@@ -17,7 +17,7 @@ export const SECTIONS = ['dependencies', 'optionalDependencies', 'peerDependenci
 export const LOCAL = /^(?:file:|link:|\.|\/|~\/|[^:]*\.(?:tgz|tar|tar\.gz)$)/;
 const MAX_OVERRIDE_DEPTH = 16;
 
-/** A missing file gives an empty table. */
+/** Reads the package.json in `directory`. A missing file gives an empty table. */
 export async function readPackage(inputs: BuildInputs, directory: string): Promise<Table> {
   const source = join(directory, 'package.json');
   const json = parseTable(source, (await inputs.text(source)) ?? '{}', JSON.parse);
@@ -50,7 +50,7 @@ export function specsIn(value: unknown, depth = 0): string[] {
     : Object.values(tableAt(value)).flatMap((child) => specsIn(child, depth + 1));
 }
 
-/** Adds the local packages among `specs` to the inputs, with theirs. `seen` collects their paths. */
+/** Adds the local packages among `specs` to the inputs, recursively. `seen` collects their paths. */
 export async function addLocalPackages(
   inputs: BuildInputs,
   { directory, manager }: { directory: string; manager: 'npm' | 'pnpm' },

@@ -11,7 +11,7 @@ import { PNPM_LOCK } from './manager.ts';
 import { QUIET } from './npm.ts';
 import { SECTIONS } from './package-json.ts';
 
-/** The last document is the lock of the project. An earlier one locks pnpm itself. */
+/** Parses the project's lock, which is the file's last YAML document. An earlier document locks pnpm itself. */
 function parseLock(text: string): Table {
   return parseTable(PNPM_LOCK, text, () => {
     const document = parseAllDocuments(text).at(-1);
@@ -31,7 +31,7 @@ export function pnpmDriver(
   const run = (words: readonly string[]): void => {
     const prefix = join(scratchOf(workspace.job.workDirectory), 'pnpm');
     mkdirSync(prefix, { recursive: true });
-    // With a prefix, the function's own .npmrc does not decide where pnpm comes from.
+    // `--prefix` keeps the function's own .npmrc from deciding where pnpm is downloaded from.
     workspace.runInstaller([
       'install',
       '--prefix',

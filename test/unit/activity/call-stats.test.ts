@@ -1,4 +1,4 @@
-/** The statistics of one node, and their sums. */
+/** Tests one node's call statistics, and the sums over several nodes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { countCall, emptyInterval, statsRangeOf } from '../../../node/invoke/call-interval.ts';

@@ -1,4 +1,4 @@
-/** What a node asks the members for logs and statistics, and how it joins their pages. */
+/** Tests the requests that a node sends to members for logs and statistics, and how it merges their pages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ClusterActivity } from '../../../node/invoke/activity.ts';

@@ -9,7 +9,7 @@ import { directoryWith } from '../../builders/directories.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
-/** The cache holds two of the blobs a, b and c. */
+/** Creates three blobs, a, b and c, and a cache that is large enough for two of them. */
 function setUp(t: TestContext) {
   const content = 'x'.repeat(300_000);
   const blobs = directoryWith(t, {

@@ -1,4 +1,7 @@
-/** Archives made by real tools unpack exactly, or are refused with the cause, both as uploads and as bundles. */
+/**
+ * Tests archives made by real tools, both as uploads and as bundles. Each must unpack exactly, or be rejected with an
+ * error that names the cause.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -11,7 +14,7 @@ import { directoryWith } from '../../builders/directories.ts';
 const NOT_FOUND = 127;
 const legacyZip = (codePage: string): string => `bsdtar --options hdrcharset=${codePage} -acf ../a.zip *`;
 
-/** The command, the expected refusal, and the name of the packed file. */
+/** Each case has a command, the expected error if any, and the name of the packed file. */
 const CASES: readonly (readonly [string, (RegExp | null)?, string?])[] = [
   ['zip ../a.zip *'],
   ['zip -fz ../a.zip *'],

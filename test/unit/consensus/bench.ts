@@ -107,7 +107,7 @@ export class BenchNode {
     this.step({ type: 'message', from, message });
   }
 
-  /** The log as "term:payload" for comparing. */
+  /** Returns the log as "term:payload" strings, for use in assertions. */
   log(): string[] {
     const lines: string[] = [];
     for (let index = this.core.log.baseIndex + 1; index <= this.core.log.lastIndex; index++) {
@@ -139,9 +139,9 @@ const persistText = ({ sequence, hardState: { term, votedFor, commitIndex }, ent
 
 export class Bench {
   readonly nodes = new Map<NodeId, BenchNode>();
-  /** Sent and neither delivered nor dropped yet. */
+  /** Messages that have been sent, but not yet delivered or dropped. */
   pendingMessages: Envelope[] = [];
-  /** Everything ever sent. */
+  /** Every message that has been sent. */
   readonly sent: Envelope[] = [];
 
   onSent: ((envelope: Envelope) => void) | null = null;
@@ -193,12 +193,12 @@ export class Bench {
     }
   }
 
-  /** Everything to and from these nodes is lost. */
+  /** Delivers all messages, but drops those to and from the given nodes. */
   deliverWithout(...ids: readonly NodeId[]): void {
     this.deliver(({ from, to }) => ids.includes(from) || ids.includes(to));
   }
 
-  /** Ticks `id` until it campaigns, and delivers. */
+  /** Ticks node `id` until it campaigns, and then delivers the messages. */
   campaign(id: NodeId, drop?: (envelope: Envelope) => boolean): void {
     const node = this.node(id);
     const before = this.sent.length;
@@ -211,7 +211,7 @@ export class Bench {
     this.deliver(drop);
   }
 
-  /** Ticks every node, and delivers after each tick. */
+  /** Ticks every node, and delivers the messages after each tick. */
   tick(times: number, drop?: (envelope: Envelope) => boolean): void {
     for (let tick = 0; tick < times; tick++) {
       for (const node of this.nodes.values()) node.tick();

@@ -89,7 +89,7 @@ const hardState: fc.Arbitrary<HardState> = fc.record({
   commitIndex: count,
 });
 
-/** fast-check makes objects without a prototype; only the values matter. */
+/** Converts a value to plain objects for comparison, because fast-check makes objects without a prototype. */
 const plain = (value: unknown): unknown =>
   JSON.parse(
     JSON.stringify(value, (_key, part) =>

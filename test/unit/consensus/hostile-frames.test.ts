@@ -1,4 +1,4 @@
-/** Protocol violations by authenticated members, and the effects that they must not have. */
+/** Tests that protocol violations by authenticated members have no harmful effects. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { encodeMessage } from '../../../node/consensus/codec.ts';

@@ -1,4 +1,4 @@
-/** The cost of learners to a leader. */
+/** Tests how much replication work learners cause for a leader. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { memberToPlan } from '../../../node/consensus/membership.ts';

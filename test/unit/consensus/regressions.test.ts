@@ -13,7 +13,7 @@ const command = (term: number, index: number, text: string): Entry => ({
 
 test('etcd-io/etcd#8501, #8243, #10355: pre-vote with lagging terms does not deadlock elections', () => {
   const bench = threeVoters();
-  // b has the later term, a the longer log: neither could be elected without learning of the other.
+  // Node b has the later term and node a has the longer log, so neither can be elected without learning of the other.
   bench.node('a').disk.write({
     hardState: { term: 2, votedFor: null, commitIndex: 1 },
     entries: [command(2, 2, 'x')],
@@ -171,7 +171,7 @@ test('hashicorp/raft#503, #683: a leader with a stalled disk stops its heartbeat
   assert.notEqual(bench.node('a').core.head().role, 'leader');
   const leaders = ['b', 'c'].filter((id) => bench.node(id).core.head().role === 'leader');
   assert.equal(leaders.length, 1);
-  // It doesn't campaign either: it could not lead.
+  // The stalled node does not campaign either, because it could not lead.
   const start = bench.sent.length;
   bench.tick(6 * ELECTION_TICKS);
   assert.equal(bench.sentBy('a', 'vote-request', start).length, 0);
@@ -186,7 +186,7 @@ test('the append ABA race: entries that were replaced and came back are acknowle
   const node = bench.node('b');
   node.autoSync = false;
   const append = { type: 'append', previousIndex: 1, previousTerm: 1, commitIndex: 1 } as const;
-  // 2@2 is being written when a leader of term 3 replaces it and one of term 4 brings it back.
+  // Entry 2 of term 2 is still being written when a term 3 leader replaces it and a term 4 leader restores it.
   node.receive('a', { ...append, term: 2, entries: [command(2, 2, 'x')] });
   node.receive('c', { ...append, term: 3, entries: [command(3, 2, 'y')] });
   node.receive('a', { ...append, term: 4, entries: [command(2, 2, 'x')] });
@@ -210,7 +210,7 @@ test('the append ABA race: the durability of truncated entries does not carry ov
   node.propose('v');
   const index = node.core.log.lastIndex;
   assert.equal(index, 4);
-  // Only b has it on disk, which is not a majority without a's own write.
+  // Only b has the entry on disk, which is not a majority until a's own write completes.
   bench.deliverWithout('c');
   assert.equal(node.core.status().commitIndex, index - 1);
   node.sync();
@@ -244,7 +244,7 @@ test('followers that lose the leader together stagger their campaigns to avoid s
       const others = ids.filter((id) => id !== leader);
       const start = bench.sent.length;
       for (const each of others) bench.node(each).step({ type: 'peer-unreachable', peer: leader });
-      // Only one campaigns, even if votes take longer than a tick to arrive.
+      // Only one follower campaigns, even if votes take longer than a tick to arrive.
       for (let tick = 0; tick < 2; tick += 1) for (const each of others) bench.node(each).tick();
       const candidates = others.filter((id) => bench.sentBy(id, 'vote-request', start).length > 0);
       assert.equal(candidates.length, 1, `${ids.length} voters, term ${term}`);

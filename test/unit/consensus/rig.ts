@@ -78,14 +78,14 @@ export class Rig implements AsyncDisposable {
   readonly nodes = new Map<NodeId, RigNode>();
   readonly stores = new Map<NodeId, MemoryLogStore>();
   readonly #crashed: RigNode[] = [];
-  /** Frames to and from these are lost. */
+  /** Frames to and from these nodes are dropped. */
   readonly away = new Set<NodeId>();
   /** Whether a node can decode a frame. Other frames are dropped. */
   reads: (to: NodeId, frame: Uint8Array) => boolean = () => true;
   frames = 0;
   /** Lets a test alter or drop a snapshot chunk in transit. */
   corrupt: (part: SnapshotChunk) => SnapshotChunk | null = (part) => part;
-  /** What was logged as a warning or an error. */
+  /** The fields of each logged warning and error. */
   readonly told: { readonly peer?: unknown }[] = [];
   readonly tell = (fields: object): void => void this.told.push(fields);
 

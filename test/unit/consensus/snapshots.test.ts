@@ -40,7 +40,7 @@ test("a member that missed compacted entries catches up from the leader's snapsh
   assert.deepEqual(c.machine.applied, numbers(400));
   const isKnown = () => a.driver.status().progress.get('c')?.matchIndex === a.driver.status().lastIndex;
   await rig.clock.until(isKnown);
-  // It counts toward the quorum again.
+  // The member that caught up counts toward the quorum again.
   rig.away.add('b');
   await proposeMany(a, 401, 405);
   assert.deepEqual(a.machine.applied, numbers(405));

@@ -125,7 +125,7 @@ test('a transfer to an older node times out, and the leader continues', async ()
   assert.deepEqual(await transferOf(rig, a, 'b'), { ok: false, error: { code: 'TIMED_OUT' } });
   assert.deepEqual([a, b, c].map(({ driver }) => driver.status().term).join(), '2,2,2');
   assert.ok((await a.propose('x')).ok);
-  // The older node does not block a transfer to another one.
+  // The older node does not block a transfer to a different node.
   assert.ok((await transferOf(rig, a, 'c')).ok);
   await rig.clock.until(() => b.driver.status().leader === 'c');
 });

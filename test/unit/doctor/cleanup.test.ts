@@ -1,4 +1,7 @@
-/** What a killed node leaves in an emulated resctrl. `npm run test:vm` covers the real one under systemd. */
+/**
+ * Tests the cleanup of what a killed node leaves in an emulated resctrl. `npm run test:vm` covers real resctrl under
+ * systemd.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,7 +20,10 @@ import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { Rig } from '../llc/partitions-rig.ts';
 
-/** Takes a guarantee and never stops. Its clock stands still, so it does nothing more. */
+/**
+ * Simulates a killed node: allocates guaranteed ways and never releases them. The fake clock never advances, so
+ * nothing else happens.
+ */
 async function crash({ dataDir }: NodeConfig): Promise<void> {
   const nodeId = peerIdFromPrivateKey(await loadKey(join(dataDir, 'peer-key'))).toString();
   const topology = await discoverTopology({ geometry: null });
