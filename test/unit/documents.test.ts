@@ -35,7 +35,7 @@ test('links in the documents point to existing files and headings', () => {
   assert.deepEqual(broken, []);
 });
 
-test('the navigation of the site leads to each document', () => {
+test("the documentation site's navigation links to every document", () => {
   assert.deepEqual([...NAVIGATED].sort(), globSync(DOCUMENTS, { cwd: ROOT }).sort());
 });
 

@@ -23,7 +23,7 @@ const served = (more = {}, latencyMs = 1, task = f): FinishedCall => ({
 });
 const REJECTED: FinishedCall = { task: f, latencyMs: 0, answer: fail({ code: 'QUEUE_FULL', message: '' }) };
 
-test('a range is widened to whole intervals, and has a bounded number of steps', () => {
+test('a statistics time range is widened to whole intervals and has a bounded number of steps', () => {
   const nowMs = 10 * KEPT_MS;
   for (const [asked, expected] of [
     [{}, undefined],
@@ -38,7 +38,7 @@ test('a range is widened to whole intervals, and has a bounded number of steps',
     );
 });
 
-test('restored and new calls add up in every count', () => {
+test('call statistics add new calls to the restored ones in every counter', () => {
   const cache = { class: 'guaranteed', ways: 4, enforcement: 'enforced' };
   const calls = [
     REJECTED,
@@ -75,14 +75,14 @@ test('restored and new calls add up in every count', () => {
   assert.deepEqual(stats.read(KEY, STEP), []);
 });
 
-test('a percentile is the first latency that covers its share, and is null without calls', () => {
+test('a latency percentile is the lowest latency that covers that share of calls, or null without calls', () => {
   const stats = new CallStats();
   assert.equal(summarize([]).p50Ms, null);
   for (const latencyMs of [2, 4]) stats.record(served({}, latencyMs), 0);
   assert.partialDeepStrictEqual(summarize(stats.read(KEY, 0)), { p50Ms: 2, p95Ms: 4 });
 });
 
-test('the newest intervals and versions are kept, in order, also after the clock has stepped back', () => {
+test('call statistics keep the newest intervals and versions in order, even after the clock steps back', () => {
   const stats = new CallStats();
   const count = Math.max(KEPT_INTERVALS, MAX_LISTED_VERSIONS) + 5;
   for (let at = count; at > 0; at--) stats.record(served({}, 1, { ...f, id: `v${at}` }), at * STEP);
@@ -107,7 +107,7 @@ test('the newest intervals and versions are kept, in order, also after the clock
   );
 });
 
-test('the overview orders functions by rejections, rate, calls and name', () => {
+test('the call overview sorts functions by rejections, call rate, call count and name', () => {
   const rows = [
     ['e', 1, 0, 0],
     ['d', 0, 2, 0],

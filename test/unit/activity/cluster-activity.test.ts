@@ -95,7 +95,7 @@ function setUp(level = 4) {
   };
 }
 
-test('a node that ignores the range counts only within it, and is named', async () => {
+test('statistics name a node that ignores the time range, and count only its calls within the range', async () => {
   const { a, time, activity } = setUp();
   a.served(1, f1);
   time.ms += 60_000;
@@ -105,7 +105,7 @@ test('a node that ignores the range counts only within it, and is named', async 
   assert.deepEqual(gaps[0], { node: 'a', reason: 'not_stored', atMs: null, count: null });
 });
 
-test('statistics say which cache calls had, and whether those with a limit had their guarantee', async () => {
+test('statistics report the cache that calls received, and whether slowdown guarantees were met', async () => {
   const { a, b, time, activity } = setUp();
   a.served(9, f1, SHARED);
   a.served(5, f2, OWN);
@@ -132,7 +132,7 @@ test('statistics say which cache calls had, and whether those with a limit had t
   assert.deepEqual((await activity.stats(f2)).cache, []);
 });
 
-test('instances are the processes that nodes report, and the records of older members', async () => {
+test('the instance list has the processes that nodes report and the records of older-release members', async () => {
   const { a, b, c, record, activity } = setUp(3);
   a.processes = [processOf('p1', f1), processOf('p2', f2, OWN), processOf('other', namesake)];
   c.kind = 'old';
@@ -167,7 +167,7 @@ test('in an upgraded cluster, the records of an unresponsive member are not show
   assert.equal(codeOf(await activity.stopInstance('unknown', null)), 'UNAVAILABLE');
 });
 
-test('the process of a deleted function is listed and stopped, but only within its tenant', async () => {
+test("a deleted function's process can be listed and stopped, but only by its own tenant", async () => {
   const { b, activity } = setUp();
   b.processes = [processOf('mine', f1), processOf('stuck', deleted)];
   const { instances } = await activity.instances('acme');
@@ -185,7 +185,7 @@ test('the process of a deleted function is listed and stopped, but only within i
   );
 });
 
-test('the overview sums the nodes, puts rejections first, and stays within a tenant', async () => {
+test("the call overview sums all nodes, lists rejections first, and shows only the caller's tenant", async () => {
   const { a, b, time, activity } = setUp();
   a.served(500, namesake, SHARED);
   a.served(60, f2, OWN);
@@ -232,7 +232,7 @@ test('the reports of a node with very many functions and processes fit in a mess
   assert.equal((await activity.overview(null)).functions.length, MAX_OVERVIEW_CLASSES);
 });
 
-test('statistics compare versions, and a selection counts only its own', async () => {
+test("statistics are broken down by version, and selecting a version counts only that version's calls", async () => {
   const { a, b, time, activity } = setUp();
   a.served(9, f1, SHARED);
   a.served(2, f2, OWN, 'error');

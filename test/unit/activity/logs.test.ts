@@ -34,7 +34,7 @@ const gap = (sequence: number, atMs: number | null, count: number | null): LogGa
 });
 const part = (name: string, log: NodeLog) => ({ member: { id: `peer-of-${name.repeat(8)}`, name }, log });
 
-test('an entry must pass every part of a filter', () => {
+test('a log entry matches a filter only if it meets every condition', () => {
   const accepted = [
     {},
     { sinceMs: 5, untilMs: 6 },
@@ -50,7 +50,7 @@ test('an entry must pass every part of a filter', () => {
   assert.equal(matcherOf({ requestId: 'a' })(entry(5, { requestId: null })), false);
 });
 
-test('a page is cut to its size at the far end, and is ordered by time', () => {
+test('a merged log page is sorted by time, and is truncated to the page size in the reading direction', () => {
   const entries = Array.from({ length: MAX_LOG_ENTRIES + 2 }, (_, at) => entry(at + 1, { atMs: 1e6 - at }));
   const pageOf = (count: number, isForward: boolean) => {
     const halves = [0, 1].map((odd) =>
@@ -71,7 +71,7 @@ test('a page is cut to its size at the far end, and is ordered by time', () => {
   assert.deepEqual(pageOf(most + 2, true), [most, 0, true, most]);
 });
 
-test('a cursor never moves back, and gaps are summed up to the end of the page', () => {
+test('a log cursor never moves back, and log gaps are summed up to the end of the page', () => {
   const gaps = [gap(1, 7, 2), gap(5, 9, 3), gap(6, 99, 99)];
   const parts = [
     part('a', { entries: [], position: 2, gaps }),
@@ -107,7 +107,7 @@ function asking(response: object) {
   };
 }
 
-test("logs are asked for after each member's position, by version unless a request id selects the call", async () => {
+test("log requests resume at each member's position, and select by version unless a request id is given", async () => {
   const { activity, requests } = asking({
     type: 'function-logs',
     entries: [entry(9), entry(10, { version: 2 })],
@@ -131,7 +131,7 @@ test("logs are asked for after each member's position, by version unless a reque
   );
 });
 
-test('statistics over a range wait longer, and are sorted into its steps', async () => {
+test("statistics for a time range have a longer timeout, and are grouped into the range's steps", async () => {
   const untilMs = 180 * INTERVAL_MS;
   const intervals = [untilMs, 5 * INTERVAL_MS, 4 * INTERVAL_MS, 2 * INTERVAL_MS, INTERVAL_MS, 0].map(
     (atMs) => ({

@@ -43,7 +43,7 @@ async function lease(cache: BundleCache, name: string, signal = new AbortControl
 }
 
 describe('the bundle cache', () => {
-  test('unpacks once for concurrent callers, even if one of them gives up', async (t) => {
+  test('the bundle cache unpacks a bundle once for concurrent callers, even if one caller aborts', async (t) => {
     const { start, fetched, directory } = setUp(t);
     await using cache = await start();
     const impatient = new AbortController();
@@ -57,14 +57,14 @@ describe('the bundle cache', () => {
     );
   });
 
-  test('evicts the least recently used bundle', async (t) => {
+  test('the bundle cache evicts the least recently used bundle', async (t) => {
     const { start, fetched } = setUp(t);
     await using cache = await start();
     for (const name of 'abacab') (await lease(cache, name)).release();
     assert.equal(fetched.join(''), 'abcb');
   });
 
-  test('evicts a bundle only after its last lease is released', async (t) => {
+  test('the bundle cache evicts a bundle only after its last lease is released', async (t) => {
     await using cache = await setUp(t).start();
     const leases = await Promise.all([...'aabc'].map((name) => lease(cache, name)));
     for (const index of [0, 0, 3]) leases[index]?.release();
@@ -75,7 +75,7 @@ describe('the bundle cache', () => {
     );
   });
 
-  test('survives a restart, but distrusts unfinished bundles and those of an earlier boot', async (t) => {
+  test('the bundle cache survives a restart, but drops unfinished bundles and those of an earlier boot', async (t) => {
     const { start, fetched } = setUp(t);
     await using crashed = await start();
     const [a, b, c] = [await lease(crashed, 'a'), await lease(crashed, 'b'), await lease(crashed, 'c')];
@@ -92,7 +92,7 @@ describe('the bundle cache', () => {
     );
   });
 
-  test('does not queue a bundle behind one of another size class', async (t) => {
+  test('the bundle cache does not make a bundle wait for a bundle of another size class', async (t) => {
     const { start, blobs } = setUp(t);
     await using cache = await start();
     execFileSync('mkfifo', [join(blobs, 'stalled')]);
@@ -103,7 +103,7 @@ describe('the bundle cache', () => {
     await stalled;
   });
 
-  test('distinguishes faults of the archive from faults of the node, and caches nothing after either', async (t) => {
+  test('the bundle cache tells archive faults from node faults, and caches nothing after either', async (t) => {
     const { start, directory } = setUp(t);
     let shortage: string | null = null;
     await using cache = await start({ shortage: () => shortage });
@@ -118,7 +118,7 @@ describe('the bundle cache', () => {
     await lease(cache, 'a');
   });
 
-  test('stops without waiting for a fetch', async (t) => {
+  test('the bundle cache stops without waiting for a pending fetch', async (t) => {
     const cache = await setUp(t).start({ blobPath: () => new Promise(() => undefined) });
     await Promise.all([assert.rejects(lease(cache, 'a'), /ABORTED/), cache.stop()]);
   });

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { haveSameFiles } from '../../../node/bundle/compare.ts';
 
-test('bundles are compared by content and link targets, apart from one path', async (t) => {
+test('bundles are compared by file content and link targets, except for one ignored path', async (t) => {
   const root = mkdtempSync(join(tmpdir(), 'fsched-compare-'));
   t.after(() => rmSync(root, { recursive: true }));
   const bundle = (changes: Record<string, string> = {}, target = 'lib'): string => {

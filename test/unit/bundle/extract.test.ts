@@ -25,7 +25,7 @@ async function extracted(t: TestContext, fileName: string, blob: string | Uint8A
 }
 
 describe('extracting a bundle', () => {
-  test('keeps mtimes, executable bits and chains of inside links, and drops setuid', async (t) => {
+  test('extraction keeps mtimes, executable bits and link chains within the bundle, and drops setuid', async (t) => {
     const mtime = new Date('2021-03-04T05:06:07Z');
     const tar = await packTar([
       link('bin/tool', '../lib64/hard'),
@@ -38,7 +38,7 @@ describe('extracting a bundle', () => {
     assert.deepEqual([stats.mtime, stats.mode & 0o7577, stats.nlink], [mtime, 0o555, 2]);
   });
 
-  test('refuses other links by name', async (t) => {
+  test('extraction rejects unsafe links and names the link in the error', async (t) => {
     for (const [members, reason] of [
       [[link('a', '/absent')], /"a" -> "\/absent" leads outside/],
       [[link('d/a', '../../out/d')], /"d\/a".*leads outside/],
@@ -52,7 +52,7 @@ describe('extracting a bundle', () => {
       await assert.rejects(extracted(t, 'a.tar', await packTar(members)), reason);
   });
 
-  test('reads zips from Windows and macOS', async (t) => {
+  test('extraction reads zip files made on Windows and macOS', async (t) => {
     const metadata = '\x00\x05\x16\x07';
     const zip = storedZip({
       'src\\': '',
@@ -69,7 +69,7 @@ describe('extracting a bundle', () => {
     await assert.rejects(extracted(t, 'a.zip', storedZip({ '..\\a': 'x' })), /invalid relative path/);
   });
 
-  test('makes programs executable when there is no mode', async (t) => {
+  test('extraction makes programs executable when the archive has no file modes', async (t) => {
     for (const [content, bits] of [
       ['\x7fELF', 0o111],
       ['#!/bin/sh', 0o111],
@@ -82,7 +82,7 @@ describe('extracting a bundle', () => {
         assert.equal(statSync(join(directory, 'f')).mode & 0o111, bits);
   });
 
-  test('refuses corrupt content and unusable names', async (t) => {
+  test('extraction rejects corrupt content and unusable file names', async (t) => {
     const zip = storedZip({ a: 'content' });
     zip.write('C', zip.indexOf('content'));
     await assert.rejects(extracted(t, 'a.zip', zip), /"a".*CRC mismatch/);
@@ -92,7 +92,9 @@ describe('extracting a bundle', () => {
     await assert.rejects(extracted(t, '../a', ''), /not a valid file name/);
   });
 
-  test('never drops the holes of a sparse file', { skip: !hasGnuTar && 'needs GNU tar' }, async (t) => {
+  test('extraction never drops the holes of a sparse file', {
+    skip: !hasGnuTar && 'needs GNU tar',
+  }, async (t) => {
     const cwd = directoryWith(t, { first: 'x'.repeat(300_000), holes: 'x' });
     truncateSync(join(cwd, 'holes'), 500_000);
     for (const format of ['gnu', 'pax']) {
@@ -105,7 +107,7 @@ describe('extracting a bundle', () => {
   });
 });
 
-test('bundle files are read through inside links only', async (t) => {
+test('reading a bundle file follows only links that stay inside the bundle', async (t) => {
   const directory = join(directoryWith(t, { outside: 'x', 'bundle/d/a': 'abcdef' }), 'bundle');
   symlinkSync('d/a', join(directory, 'in'));
   symlinkSync('../outside', join(directory, 'out'));

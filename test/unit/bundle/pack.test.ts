@@ -26,14 +26,14 @@ async function pack(directory: string, onProgress?: () => void) {
 const empty = (names: string) => Object.fromEntries(names.split(' ').map((name) => [name, '']));
 
 describe('packing a directory', () => {
-  test('skips Git, virtual environments and .env files unless they are included again', async (t) => {
+  test('packing skips .git, virtual environments and .env files unless a rule re-includes them', async (t) => {
     const files = empty('.git/HEAD .env sub/.env.local tools/pyvenv.cfg venv/code.py');
     assert.deepEqual((await pack(directoryWith(t, files))).names, ['venv/code.py']);
     const { names } = await pack(directoryWith(t, { ...files, '.fschedignore': '!.env\n!tools/' }));
     assert.deepEqual(names, ['.env', 'tools/pyvenv.cfg', 'venv/code.py']);
   });
 
-  test('applies nested ignore files as Git does, in any encoding', async (t) => {
+  test('packing applies nested ignore files as Git does, in any encoding', async (t) => {
     const directory = directoryWith(t, {
       ...empty('a.log A.LOG top data/a sub/top sub/secret sub/data/b sub/data/b.log'),
       '.fschedignore': Buffer.from('\ufeff*.log\r\n/top\r\ndata/\r\n', 'utf16le'),
@@ -42,7 +42,7 @@ describe('packing a directory', () => {
     assert.deepEqual((await pack(directory)).names, ['A.LOG', 'sub/data/b', 'sub/top']);
   });
 
-  test('keeps mtimes, modes and links, and gives the same bytes again', async (t) => {
+  test('packing keeps mtimes, modes and links, and produces identical bytes when repeated', async (t) => {
     const directory = directoryWith(t, { 'd/tool': 'x'.repeat(600_000) });
     const tool = join(directory, 'd/tool');
     chmodSync(tool, 0o700);
@@ -57,7 +57,7 @@ describe('packing a directory', () => {
     assert.deepEqual((await pack(directory)).bytes, bytes);
   });
 
-  test('names what cannot be packed', async (t) => {
+  test('packing fails with an error that names the file that cannot be packed', async (t) => {
     for (const [target, reason] of [
       ['..', /"link".*outside/],
       ['.env', /"link".*excluded/],

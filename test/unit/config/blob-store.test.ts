@@ -7,7 +7,7 @@ const HOST = { name: 'host', homeDirectory: '/home', memoryBytes: 1 };
 const parse = async (key: string, value: string) =>
   (await BLOB_STORE_OPTIONS.find((option) => option.key === key)?.parse(value, HOST)) ?? assert.fail();
 
-test('a blob store is the quorum, or a bucket with a plain prefix', async () => {
+test('--blob-store accepts "quorum", or a bucket with a plain prefix', async () => {
   for (const value of ['quorum', 's3://files', 's3://my.files/a/b_1'])
     assert.deepEqual(await parse('blobStore', value), { ok: true, value });
   for (const value of [
@@ -23,7 +23,7 @@ test('a blob store is the quorum, or a bucket with a plain prefix', async () => 
     assert.equal((await parse('blobStore', value)).ok, false, value);
 });
 
-test('credentials in a URL are refused and not repeated', async () => {
+test('credentials in a blob store URL are rejected and are not repeated in the error', async () => {
   for (const [key, value] of [
     ['blobStore', 's3://id:hunter2@files'],
     ['blobStoreEndpoint', 'https://id:hunter2@example.org'],
@@ -33,7 +33,7 @@ test('credentials in a URL are refused and not repeated', async () => {
   }
 });
 
-test("the endpoint and the region default to AWS's variables", () => {
+test('the blob store endpoint and region default to the AWS environment variables', () => {
   const variables = {
     AWS_ENDPOINT_URL: 'http://all',
     AWS_ENDPOINT_URL_S3: 'http://s3',

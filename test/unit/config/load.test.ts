@@ -41,18 +41,18 @@ const refuses = (sources: Partial<ConfigSources>, code: ConfigErrorCode, message
   });
 
 describe('loadConfig', () => {
-  test('returns the defaults when no option is set', async () => {
+  test('loadConfig returns the defaults when no option is set', async () => {
     const config = await load({ environment: { XDG_STATE_HOME: '/state' } });
     assert.deepEqual(config, { ...DEFAULTS, dataDir: '/state/fsched' });
     assert.deepEqual([config.name, config.memoryLimit], ['host', 8 * 2 ** 30]);
   });
 
-  test('ignores an XDG_STATE_HOME that is not absolute', async () => {
+  test('loadConfig ignores an XDG_STATE_HOME that is not absolute', async () => {
     const config = await load({ environment: { XDG_STATE_HOME: 'state' } });
     assert.equal(config.dataDir, '/home/me/.local/state/fsched');
   });
 
-  test('prefers flags to the environment, the environment to the file, and the file to defaults', async () => {
+  test('loadConfig applies the precedence flags, then environment, then file, then defaults', async () => {
     const config = await write({ name: 'file', voters: 3, queueLimit: 7, rest: '127.0.0.1:1' });
     const environment = { FSCHED_NAME: 'environment', FSCHED_VOTERS: '7', FSCHED_CONFIG: config };
     const loaded = await load({ flags: { name: 'flag' }, environment });
@@ -63,7 +63,7 @@ describe('loadConfig', () => {
     assert.equal(loaded.heartbeatMs, DEFAULTS.heartbeatMs);
   });
 
-  test('reads every option from a flag, a variable and the file', async () => {
+  test('loadConfig reads every option from a flag, an environment variable and the file', async () => {
     const values: Readonly<Record<keyof NodeConfig, string>> = {
       name: 'n',
       dataDir: '/d',
@@ -210,14 +210,14 @@ describe('loadConfig', () => {
     assert.deepEqual(await load({ flags: { config: await write(values) } }), expected, 'file');
   });
 
-  test('names flags and variables after the keys', () => {
+  test('the names of flags and environment variables are derived from the option keys', () => {
     const option = NODE_OPTIONS.find(({ key }) => key === 'apiTokenFile');
     assert.equal(option?.flag, '--api-token-file');
     assert.equal(option?.variable, 'FSCHED_API_TOKEN_FILE');
     assert.equal(NODE_OPTIONS.length, Object.keys(DEFAULTS).length);
   });
 
-  test('formats each default as a user would write it', () => {
+  test('each option default is formatted as a user would write it', () => {
     const shownDefaults = Object.fromEntries(NODE_OPTIONS.map((option) => [option.key, option.default]));
     assert.deepEqual(
       [
@@ -235,13 +235,13 @@ describe('loadConfig', () => {
     );
   });
 
-  test('freezes the result deeply', async () => {
+  test('loadConfig returns a deeply frozen configuration', async () => {
     const config = await load({ flags: { join: ['a:1'], llcGeometry: '4x1MiB' } });
     for (const part of [config, config.rest, config.join, config.llcGeometry])
       assert.ok(Object.isFrozen(part));
   });
 
-  test('resolves a relative path against the directory of its source', async () => {
+  test('loadConfig resolves a relative path against the directory of the source that set it', async () => {
     const config = await write({ tokenFile: 'token', dataDir: '/absolute' });
     const loaded = await load({ flags: { config }, workingDirectory: '/elsewhere' });
     assert.equal(loaded.tokenFile, join(folder, 'token'));
@@ -249,14 +249,14 @@ describe('loadConfig', () => {
     assert.equal((await load({ flags: { dataDir: 'data' } })).dataDir, join(folder, 'data'));
   });
 
-  test('accepts JSON numbers and lists in the file', async () => {
+  test('loadConfig accepts JSON numbers and lists in the file', async () => {
     const config = await write({ join: ['a:1', 'b'], timeLimitMs: 5000, voters: 3 });
     const loaded = await load({ flags: { config } });
     assert.deepEqual(loaded.join, ['a:1', 'b']);
     assert.equal(loaded.timeLimitMs, 5000);
   });
 
-  test('accepts memory percentages, switches without a value, and "none" for no limit', async () => {
+  test('loadConfig accepts memory percentages, switches without a value, and "none" for no limit', async () => {
     assert.equal((await load({ flags: { memoryLimit: '50%' } })).memoryLimit, 5 * 2 ** 30);
     assert.equal((await load({ flags: { memoryLimit: 'none' } })).memoryLimit, null);
     const config = await write({ sandboxNetwork: true, cpuLimit: 2, processLimit: 7 });
@@ -265,13 +265,13 @@ describe('loadConfig', () => {
     assert.equal((await load({ flags: { config, sandboxNetwork: 'off' } })).sandboxNetwork, false);
   });
 
-  test('treats an empty environment variable as unset', async () => {
+  test('loadConfig treats an empty environment variable as unset', async () => {
     assert.equal((await load({ environment: { FSCHED_VOTERS: '' } })).voters, DEFAULTS.voters);
   });
 });
 
-describe('loadConfig refuses', () => {
-  test('an unknown key, suggesting the closest valid one', async () => {
+describe('invalid configurations', () => {
+  test('loadConfig rejects an unknown key and suggests the closest valid key', async () => {
     await refuses(
       { flags: { config: await write({ data_dir: 'x' }) } },
       'UNKNOWN_KEY',
@@ -280,7 +280,7 @@ describe('loadConfig refuses', () => {
     await refuses({ flags: { config: await write({ voter: 3 }) } }, 'UNKNOWN_KEY', /did you mean "voters"/);
   });
 
-  test('a file that is missing, is not JSON, or is not an object', async () => {
+  test('loadConfig rejects a file that is missing, is not JSON, or is not an object', async () => {
     await refuses({ flags: { config: 'missing.json' } }, 'FILE_UNREADABLE', /missing\.json/);
     await refuses({ flags: { config: await write('{') } }, 'FILE_NOT_JSON', /not valid JSON/);
     await refuses({ flags: { config: await write([1]) } }, 'FILE_NOT_JSON', /JSON object/);
@@ -317,10 +317,11 @@ describe('loadConfig refuses', () => {
     ['logLevel', 'loud', /one of silent/],
   ];
   for (const [key, value, message] of bad) {
-    test(`${key} ${JSON.stringify(value)}`, () => refuses({ flags: { [key]: value } }, 'BAD_VALUE', message));
+    test(`loadConfig rejects ${JSON.stringify(value)} for the option ${key}`, () =>
+      refuses({ flags: { [key]: value } }, 'BAD_VALUE', message));
   }
 
-  test('an election timeout that one lost heartbeat would trip', () =>
+  test('loadConfig rejects an election timeout so short that one lost heartbeat would cause an election', () =>
     refuses({ flags: { heartbeatMs: '300' } }, 'CONFLICT', /three heartbeat.*\(900 ms\)/));
 });
 
@@ -330,7 +331,7 @@ describe('examineConfig', () => {
     return examineConfig({ flags, environment: { FSCHED_NAME: 'a\nb' }, workingDirectory: folder, host });
   };
 
-  test('reports all errors at once, and each option only once', async () => {
+  test('examineConfig reports all errors at once, and each option only once', async () => {
     const { faults } = await examine({
       voter: 3,
       queueLimit: 0,
@@ -350,12 +351,12 @@ describe('examineConfig', () => {
     );
   });
 
-  test('keeps checking the other sources when the file is not valid JSON', async () => {
+  test('examineConfig still checks flags and variables when the file is not valid JSON', async () => {
     const { faults, config } = await examine('{');
     assert.deepEqual([faults.map(({ code }) => code), config.name], [['FILE_NOT_JSON', 'BAD_VALUE'], 'host']);
   });
 
-  test('a starting node reports the first error and the number of others', () =>
+  test('a starting node reports the first configuration error and how many more there are', () =>
     refuses(
       { flags: { voters: '4', llc: 'magic' } },
       'BAD_VALUE',

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { warnIfOpen } from '../../../node/daemon/preflight.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
-test('a token file that other users can read causes a warning with the remedy', async () => {
+test('a token file that other users can read causes a warning that says how to fix it', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'fsched-open-'));
   const file = join(folder, 'token');
   await writeFile(file, 'secret');

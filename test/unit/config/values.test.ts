@@ -33,7 +33,7 @@ describe('option values', () => {
     );
   });
 
-  test('unit suffixes are accepted in all their spellings', () => {
+  test('option values accept every spelling of a unit suffix', () => {
     for (const text of ['1M', '1MB', '1MiB', '1 mib', '1024k', '1048576', '0.5M']) {
       const parsed = parseSize(0, 2 ** 30)(text);
       assert.equal(parsed.ok && parsed.value, text === '0.5M' ? 2 ** 19 : 2 ** 20, text);

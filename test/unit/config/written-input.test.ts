@@ -40,7 +40,7 @@ test('configuration and token files may be UTF-8 or UTF-16, with or without a by
     });
 });
 
-test('a refused configuration names the cause', async () => {
+test('the error for a malformed configuration names the cause', async () => {
   for (const [content, cause] of [
     [Buffer.from('{\n"name": "Müller"}', 'latin1'), /line 2, perhaps Windows-1252/],
     ['{"name": "http://a",}', /remove the comma/],
@@ -54,7 +54,7 @@ test('a refused configuration names the cause', async () => {
     assert.match((await examine(content)).faults[0]?.message ?? 'accepted', cause);
 });
 
-test('an ambiguous value that deletes no data keeps its meaning and causes a warning', async () => {
+test('an ambiguous option value is accepted with a warning if the option deletes no data', async () => {
   for (const [key, written, value, warning] of [
     ['drainTimeout', '30', 30, /30 means 30 milliseconds; add a unit/],
     ['foundingTokenTtl', '"6M"', 360_000, /6M means 6 minutes/],
@@ -84,7 +84,7 @@ test('common spellings of times, sizes and counts are accepted without a warning
   );
 });
 
-test('malformed quantities are refused', () => {
+test('malformed quantities in option values are rejected', () => {
   for (const text of ['1h30', '6m2d', '1 000', '1,5h', '1.5.5s', '6mo', '1_s', '1constructor', ''])
     assert.equal(parseDuration(0, 1e15)(text).ok, false, text);
   assert.equal(parseSize(0, 1e15)('1G500M').ok, false);

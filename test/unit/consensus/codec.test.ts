@@ -151,7 +151,7 @@ for (const [name, arbitrary, encode, decode] of [
   });
 }
 
-test('unsafe integers, impossible counts and invalid ids are malformed', () => {
+test('the codec rejects unsafe integers, impossible counts and invalid ids as malformed', () => {
   const huge = [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f];
   assert.equal(decodeMessage(new Uint8Array()).ok, false);
   assert.equal(decodeHardState(Uint8Array.of(...huge, 0, 0)).ok, false);

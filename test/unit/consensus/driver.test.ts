@@ -5,7 +5,7 @@ import { LogStoreError } from '../../../node/consensus/log-store.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { Rig } from './rig.ts';
 
-test('bootstrap makes a cluster of one that leads within a few ticks; a second bootstrap is refused', async () => {
+test('bootstrap creates a single-node cluster that soon has a leader, and cannot be repeated', async () => {
   await using rig = new Rig();
   const node = await rig.add('a');
   await rig.clock.pass(3000);
@@ -37,7 +37,7 @@ test('proposals from one event loop turn share one append and one write', async 
   assert.ok(rig.frames - before <= 12, `${rig.frames - before} frames for 100 proposals`);
 });
 
-test('a follower answers NOT_LEADER at once and names the leader', async () => {
+test('a follower immediately refuses a proposal with NOT_LEADER and names the leader', async () => {
   await using rig = new Rig();
   const [, b] = await rig.cluster(['a', 'b', 'c']);
   assert.deepEqual(await b?.propose('x'), { ok: false, error: { code: 'NOT_LEADER', leader: 'a' } });
@@ -116,7 +116,7 @@ test('after a crash the state is rebuilt from the log, and nothing acknowledged 
   assert.deepEqual(again.machine.applied, ['x', 'y', 'z']);
 });
 
-test('a failing disk is fatal: reported once, and nothing is acknowledged', async () => {
+test('a disk failure stops consensus, is reported once, and no proposal is acknowledged', async () => {
   await using rig = new Rig();
   const [a] = await rig.cluster(['a', 'b', 'c']);
   const store = rig.stores.get('a');
@@ -158,7 +158,7 @@ test('after a leader crash, the lost-connection hint elects a new leader in well
   assert.ok((times.at(-1) ?? 0) < 600, `worst ${times.at(-1)} ms`);
 });
 
-test('without the hint a new leader serves after the election timeout', async () => {
+test('without a lost-connection hint, a new leader is elected after the election timeout', async () => {
   await using rig = new Rig();
   await rig.cluster(['a', 'b', 'c']);
   rig.crash('a');
@@ -167,7 +167,7 @@ test('without the hint a new leader serves after the election timeout', async ()
   await rig.clock.until(() => rig.leader() !== undefined, 2000);
 });
 
-test('reset durably erases the log, term, vote and state; the node then waits to be added', async () => {
+test('reset durably erases the log, term, vote and state, and the node then waits to be added again', async () => {
   await using rig = new Rig();
   const a = await rig.add('a');
   const b = await rig.add('b');
@@ -203,7 +203,7 @@ test('listeners are notified of every change of role, leader, readiness and conf
   assert.equal(heard.length, 4);
 });
 
-test('stop fails pending proposals as STOPPED, waits for the write in flight, and is idempotent', async () => {
+test('driver.stop fails pending proposals as STOPPED, awaits the write in flight, and is idempotent', async () => {
   await using rig = new Rig();
   const [a] = await rig.cluster(['a']);
   const store = rig.stores.get('a');

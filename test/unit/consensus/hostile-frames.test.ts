@@ -38,7 +38,7 @@ describe('a non-voter', () => {
     ['a member outside of the configuration', 'x'],
   ] as const) {
     for (const ahead of [0, 1, 5, 1_000_000]) {
-      test(`${who}, ${ahead} terms ahead, changes no log, term, leader or commit index`, () => {
+      test(`${who} that is ${ahead} terms ahead cannot change any log, term, leader or commit index`, () => {
         const bench = withLearner();
         const before = ['a', 'b', 'c'].map((id) => state(bench, id));
         for (const message of hostileFrames(2 + ahead, 3, 2)) {
@@ -66,7 +66,7 @@ describe('a non-voter', () => {
     }
   }
 
-  test('does not disrupt an election', () => {
+  test('a non-voter cannot disrupt an election', () => {
     const bench = withLearner();
     for (const message of hostileFrames(9, 3, 2)) bench.node('b').receive('w', message);
     bench.tick(4 * ELECTION_TICKS, ({ from, to }) => from === 'a' || to === 'a');
@@ -78,7 +78,7 @@ describe('a non-voter', () => {
     );
   });
 
-  test('is not accepted as leader by a node that has just restarted', () => {
+  test('a node that has just restarted does not accept a non-voter as leader', () => {
     const bench = withLearner();
     bench.node('b').start();
     for (const message of hostileFrames(2, 3, 2)) bench.node('b').receive('w', message);
@@ -86,7 +86,7 @@ describe('a non-voter', () => {
     assert.equal(bench.node('b').refused.filter((objection) => objection === 'not-a-voter').length, 7);
   });
 
-  test('has no influence once its removal is committed', () => {
+  test('a removed voter has no influence once its removal is committed', () => {
     const bench = threeVoters();
     bench.campaign('a');
     bench.node('a').step({ type: 'propose-change', change: { type: 'remove', node: 'c' } });
@@ -100,7 +100,7 @@ describe('a non-voter', () => {
     );
   });
 
-  test('may raise the term slightly if it campaigned before learning of its demotion', () => {
+  test('a demoted voter may raise the term slightly if it campaigned before learning of its demotion', () => {
     const bench = withLearner();
     bench.node('a').step({ type: 'propose-change', change: { type: 'demote', node: 'c' } });
     bench.deliverWithout('c');
@@ -211,7 +211,7 @@ describe('a node whose log is behind', () => {
     return bench;
   }
 
-  test('learns of a newer voter, votes for it and follows it', () => {
+  test('a lagging node learns of a newer voter, votes for it and follows it', () => {
     const bench = grown();
     // a is gone permanently. A quorum of four needs b, c and d; only d is electable, and c does not know d.
     bench.tick(12 * ELECTION_TICKS, ({ from, to }) => from === 'a' || to === 'a');
@@ -219,7 +219,7 @@ describe('a node whose log is behind', () => {
     assert.deepEqual(bench.node('c').log(), bench.node('d').log());
   });
 
-  test("does not accept a non-voter's claim about the voters", () => {
+  test("a lagging node rejects a non-voter's claim about who the voters are", () => {
     const bench = grown();
     const word = {
       type: 'voters-response',
@@ -246,7 +246,7 @@ describe('a claim about a later configuration', () => {
     ...changes,
   });
 
-  test('is dropped once the log supersedes it, so that a joining node does not trust it forever', () => {
+  test('a claim about a later configuration is dropped once the log supersedes it', () => {
     const bench = new Bench(['a', 'b', 'c', 'w'], voters('a', 'b', 'c'));
     bench.campaign('a');
     bench.node('w').step({ type: 'introduce', by: ['b'] });
@@ -263,7 +263,7 @@ describe('a claim about a later configuration', () => {
     assert.deepEqual(bench.node('w').core.head().vouched, []);
   });
 
-  test('is dropped when its sender is removed, along with the claims of the nodes that it named', () => {
+  test('removing a node drops its claim about the voters, and the claims of the nodes that it named', () => {
     const bench = new Bench(['a', 'b', 'c', 'x'], voters('a', 'b', 'c', 'x'));
     bench.campaign('a');
     bench.deliver();
@@ -287,7 +287,7 @@ describe('a claim about a later configuration', () => {
     );
   });
 
-  test('may not exceed the term of its sender, and is limited in voters and in senders', () => {
+  test("claims about the voters cannot exceed the sender's term, and are limited in size and number", () => {
     const bench = withLearner();
     const b = bench.node('b');
     b.receive('c', later(['c', 'puppet'], { term: 2, configurationTerm: Number.MAX_SAFE_INTEGER }));
@@ -301,7 +301,7 @@ describe('a claim about a later configuration', () => {
     assert.ok(b.core.head().vouched.includes('late'), 'the word of its own voters always finds room');
   });
 
-  test("is accepted from a joining node's introducer even if all initial voters are gone", () => {
+  test("a joining node accepts its introducer's claim about the voters, even if all initial voters are gone", () => {
     const bench = new Bench(['a', 'b', 'w'], voters('a'), { maxAppendBytes: 1 });
     const change = (type: 'add-learner' | 'promote' | 'remove', node: string, by: string): void => {
       bench.node(by).step({ type: 'propose-change', change: { type, node } });
@@ -346,7 +346,7 @@ test('a learner that never responded is neither alive nor caught up, however sho
 });
 
 describe('terms', () => {
-  test('elections continue however far a voter raises the term, including for a node that was offline', async () => {
+  test('elections still work however far a voter raises the term, even for a node that was offline', async () => {
     await using rig = new Rig();
     const [a, b, c] = await rig.cluster(['a', 'b', 'c']);
     rig.away.add('b');
@@ -365,7 +365,7 @@ describe('terms', () => {
     assert.deepEqual([...(a?.fatal ?? []), ...(b?.fatal ?? [])], []);
   });
 
-  test('nodes that stored an absurd term recover', async () => {
+  test('nodes that stored an implausibly high term recover', async () => {
     await using rig = new Rig();
     await rig.cluster(['a', 'b', 'c']);
     await rig.node('a').propose('kept');
@@ -381,7 +381,7 @@ describe('terms', () => {
     assert.deepEqual(rig.leader()?.machine.applied, ['kept', 'x']);
   });
 
-  test('a log with entries of an absurd term is not opened, and the message says what to do', async () => {
+  test('a log with entries of an implausibly high term fails to open, and the error says what to do', async () => {
     await using rig = new Rig();
     const disk = new MemoryDisk();
     const term = Number.MAX_SAFE_INTEGER;

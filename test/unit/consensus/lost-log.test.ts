@@ -10,7 +10,7 @@ const without =
   ({ from, to }: Envelope): boolean =>
     from === id || to === id;
 
-test('a node that lost acknowledged entries abstains until it has them again', () => {
+test('a node that lost acknowledged entries abstains from elections until it has them again', () => {
   const bench = threeVoters();
   bench.campaign('a');
   const [a, b, c] = ['a', 'b', 'c'].map((id) => bench.node(id)) as [BenchNode, BenchNode, BenchNode];
@@ -32,7 +32,7 @@ test('a node that lost acknowledged entries abstains until it has them again', (
   assert.ok([a, b, c].filter(({ core }) => core.head().ready).some((node) => node.commands().includes('x')));
 });
 
-test('within the same term, a node abstains until all lost entries are restored', () => {
+test('within the same term, a node abstains from elections until all lost entries are restored', () => {
   const bench = threeVoters();
   bench.campaign('a');
   const [a, b] = [bench.node('a'), bench.node('b')];

@@ -98,7 +98,7 @@ test('a leader that is no longer a member is replaced before it is removed', () 
   assert.deepEqual(steps, ['add-learner b', 'promote b', 'remove a']);
 });
 
-test('no step is proposed that the remaining voters could not commit', () => {
+test('the membership planner proposes only changes that the remaining voters can commit', () => {
   // c leaves while b is down. a alone is not a majority of a and b, so b must be demoted first.
   const view = { self: 'a', maxVoters: 5, members: members('a b-'), responsive: ['a', 'c'] };
   const { steps } = settle({ ...view, configuration: configuration('a b c') });
@@ -146,7 +146,7 @@ const anyView: fc.Arbitrary<MembershipView> = fc
     };
   });
 
-test('with all nodes up, the plan converges on exactly the members, with the largest odd number of voters', () => {
+test('with all nodes up, the configuration converges to the member list and the largest odd voter count', () => {
   fc.assert(
     fc.property(anyView, (view) => {
       const { at, steps } = settle(view);
@@ -163,7 +163,7 @@ test('with all nodes up, the plan converges on exactly the members, with the lar
   );
 });
 
-test('with any minority down, the plan converges and no step loses the live majority', () => {
+test('with any minority down, the membership plan converges and every step keeps a live majority', () => {
   fc.assert(
     fc.property(anyView, fc.array(fc.boolean(), { minLength: 8, maxLength: 8 }), (view, downs) => {
       const isDown = (id: string): boolean => id !== 'a' && downs[id.charCodeAt(0) - 97] === true;

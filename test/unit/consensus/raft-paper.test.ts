@@ -63,7 +63,7 @@ describe('section 5.1: terms', () => {
 });
 
 describe('section 5.2: leader election', () => {
-  test('"if a follower receives no communication over a period of time called the election timeout, then it … begins an election"', () => {
+  test('a follower starts an election if it receives nothing for an election timeout (section 5.2)', () => {
     const bench = threeVoters();
     bench.node('a').tick(ELECTION_TICKS - 1);
     assert.equal(bench.sent.length, 0);
@@ -74,7 +74,7 @@ describe('section 5.2: leader election', () => {
     );
   });
 
-  test('"it increments its current term … votes for itself and issues RequestVote RPCs in parallel to each of the other servers"', () => {
+  test('a candidate increments its term, votes for itself and requests votes from all other servers', () => {
     const bench = threeVoters();
     bench.campaign('a', ({ message }) => message.type === 'vote-request' && !message.pre);
     assert.deepEqual(bench.node('a').disk.hardState, { term: 2, votedFor: 'a', commitIndex: 1 });
@@ -109,7 +109,7 @@ describe('section 5.2: leader election', () => {
     );
   });
 
-  test('a vote is remembered across a restart ("vote forgotten on restart")', () => {
+  test('a node remembers its vote across a restart', () => {
     const bench = threeVoters();
     const request = { type: 'vote-request', pre: false, term: 2, lastIndex: 1, lastTerm: 1 } as const;
     bench.node('c').receive('a', request);
@@ -132,7 +132,7 @@ describe('section 5.2: leader election', () => {
     );
   });
 
-  test('"election timeouts are chosen randomly from a fixed interval" of one to two times the shortest', () => {
+  test('election timeouts are chosen randomly between one and two times the shortest timeout (section 5.2)', () => {
     const timeouts = [0, 0.5, 0.999].map((luck) => {
       const bench = threeVoters();
       bench.node('a').randomValue = luck;
@@ -215,7 +215,7 @@ describe('section 5.3: log replication', () => {
     for (const id of ids) assert.deepEqual(bench.node(id).log(), bench.node('l').log(), id);
   });
 
-  test('conflicts are skipped a term at a time: "one AppendEntries RPC will be required for each term with conflicting entries"', () => {
+  test('a leader skips conflicting entries one whole term per append (section 5.3)', () => {
     const bench = threeVoters();
     give(bench, 'a', [...Array<number>(50).fill(2), 5, 5], { term: 5 });
     give(bench, 'b', [...Array<number>(20).fill(2), ...Array<number>(60).fill(3)], { term: 4 });
@@ -225,7 +225,7 @@ describe('section 5.3: log replication', () => {
     assert.ok(bench.sentBy('b', 'append-rejected').length <= 3, 'too many probes');
   });
 
-  test('a delayed, shorter append doesn\'t cut the log (figure 2, AppendEntries, step 3: only "if an existing entry conflicts")', () => {
+  test('a delayed, shorter append does not truncate the log (figure 2, AppendEntries, step 3)', () => {
     const bench = threeVoters();
     const append = { type: 'append', term: 2, previousIndex: 1, previousTerm: 1, commitIndex: 1 } as const;
     bench.node('b').receive('a', { ...append, entries: [entry(2, 2), entry(2, 3)] });
@@ -300,7 +300,7 @@ describe("section 6 and Ongaro's thesis: membership", () => {
     assert.deepEqual(bench.node('a').core.head().configuration, voters('a', 'b', 'c'));
   });
 
-  test('thesis 4.2.2: a leader that was removed "steps down once the Cnew entry is committed", and doesn\'t count itself before', () => {
+  test('thesis 4.2.2: a removed leader stops counting itself, and steps down once its removal is committed', () => {
     const bench = threeVoters();
     bench.campaign('a');
     bench.node('a').step({ type: 'propose-change', change: { type: 'remove', node: 'a' } });
@@ -314,7 +314,7 @@ describe("section 6 and Ongaro's thesis: membership", () => {
     assert.notEqual(bench.node('a').core.head().role, 'leader');
   });
 
-  test('thesis 4.2.2: "a server that is not part of its own latest configuration should still start new elections" until it is committed', () => {
+  test('thesis 4.2.2: a removed server still starts elections until its removal is committed', () => {
     const bench = new Bench(['a', 'b'], voters('a', 'b'));
     bench.campaign('a');
     bench.node('a').step({ type: 'propose-change', change: { type: 'demote', node: 'a' } });
@@ -354,7 +354,7 @@ describe("section 6 and Ongaro's thesis: membership", () => {
 });
 
 describe('section 8: clients', () => {
-  test('"each leader commit[s] a blank no-op entry into the log at the start of its term"', () => {
+  test('a new leader commits a no-op entry at the start of its term (section 8)', () => {
     const bench = threeVoters();
     bench.campaign('a');
     assert.deepEqual(bench.node('c').log(), ['1:{a b c|}', '2:noop']);

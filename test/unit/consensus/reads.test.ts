@@ -22,7 +22,7 @@ test('leadership is confirmed only by a majority of responses to the current rou
   assert.equal(a.core.isConfirmed, true);
 });
 
-test('a lost probe is resent with the next heartbeat', () => {
+test('a lost ReadIndex probe is resent with the next heartbeat', () => {
   const bench = threeVoters();
   bench.campaign('a');
   bench.node('a').step({ type: 'confirm' });
@@ -32,7 +32,7 @@ test('a lost probe is resent with the next heartbeat', () => {
   assert.equal(bench.node('a').core.isConfirmed, true);
 });
 
-test('a leader is not confirmed until it has committed an entry in its term', () => {
+test('a leader cannot confirm a read until it has committed an entry in its term', () => {
   const bench = threeVoters();
   bench.campaign('a', ({ message }) => message.type === 'append-accepted');
   bench.node('a').step({ type: 'confirm' });
@@ -42,7 +42,7 @@ test('a leader is not confirmed until it has committed an entry in its term', ()
   assert.deepEqual([bench.node('a').core.head().ready, bench.node('a').core.isConfirmed], [true, true]);
 });
 
-test('a probe changes neither logs nor progress', () => {
+test('a ReadIndex probe changes neither logs nor replication progress', () => {
   const bench = threeVoters();
   bench.campaign('a');
   bench.node('a').propose('x');
@@ -53,7 +53,7 @@ test('a probe changes neither logs nor progress', () => {
   assert.deepEqual([bench.node('b').log(), bench.node('a').core.status().progress.get('b')], before);
 });
 
-test('a leader that was deposed without knowing it is not confirmed', () => {
+test('a leader that was deposed without knowing it cannot confirm a read', () => {
   const bench = threeVoters();
   bench.campaign('a');
   bench.node('b').step({ type: 'peer-unreachable', peer: 'a' });
@@ -72,7 +72,7 @@ test('a leader that was deposed without knowing it is not confirmed', () => {
   assert.equal(bench.node('a').core.head().role, 'follower');
 });
 
-test('simultaneous reads share a round, and later ones wait for the next', async () => {
+test('simultaneous reads share a ReadIndex round, and later reads wait for the next round', async () => {
   await using rig = new Rig();
   const [a] = await rig.cluster(['a', 'b', 'c']);
   assert.ok(a);
@@ -90,7 +90,7 @@ test('simultaneous reads share a round, and later ones wait for the next', async
   assert.deepEqual(order, ['first', 'second']);
 });
 
-test('a single node is confirmed immediately; a follower or a partitioned leader never is', async () => {
+test('a lone node confirms reads immediately, but a follower or a partitioned leader never does', async () => {
   await using alone = new Rig();
   const [one] = await alone.cluster(['a']);
   assert.deepEqual(await one?.driver.confirmLeadership(), { ok: true, value: undefined });
@@ -114,7 +114,7 @@ test('a single node is confirmed immediately; a follower or a partitioned leader
   assert.deepEqual(outcome, { ok: false, error: { code: 'UNKNOWN' } });
 });
 
-test('a read that arrives in the same turn as a failure of all reads is still answered', () => {
+test('a read that arrives just after all pending reads have failed is still answered', () => {
   const queue = new ReadIndexQueue();
   const settled: boolean[] = [];
   const read = (): boolean => queue.enqueue(({ ok }) => settled.push(ok));

@@ -25,7 +25,7 @@ test('etcd-io/etcd#8501, #8243, #10355: pre-vote with lagging terms does not dea
   assert.ok(bench.node('a').core.head().term > 9);
 });
 
-test('etcd-io/etcd#8501: a leader learns the later term of a node that would otherwise ignore it', () => {
+test('etcd-io/etcd#8501: a leader learns of a later term from a node that receives its outdated messages', () => {
   const bench = threeVoters();
   bench.campaign('a');
   bench.node('c').disk.write({ hardState: { term: 9, votedFor: 'c', commitIndex: 1 }, entries: [] });
@@ -88,7 +88,7 @@ test('hashicorp/raft#524: responses from a non-member are ignored', () => {
   assert.equal(bench.node('a').core.head().role, 'leader');
 });
 
-test('single-server changes from two leaders fork the log unless an entry of the current term commits first', () => {
+test('a leader accepts a membership change only after an entry of its own term has committed', () => {
   const bench = threeVoters();
   const change = { type: 'add-learner', node: 'd' } as const;
   bench.campaign('a', ({ message }) => message.type === 'append' && message.entries.length > 0);
@@ -162,7 +162,7 @@ test('etcd-io/etcd#14370: a follower acknowledges, votes and campaigns only afte
   assert.equal(bench.sentBy('b', 'vote-response').at(-1)?.granted, true);
 });
 
-test('hashicorp/raft#503, #683: a leader with a stalled disk stops its heartbeats (zombie leader)', () => {
+test('hashicorp/raft#503, #683: a leader with a stalled disk stops sending heartbeats', () => {
   const bench = threeVoters();
   bench.campaign('a');
   bench.node('a').autoSync = false;
@@ -181,7 +181,7 @@ test('hashicorp/raft#503, #683: a leader with a stalled disk stops its heartbeat
   assert.deepEqual(bench.node('a').log(), bench.node(leaders[0] as string).log());
 });
 
-test('the append ABA race: entries that were replaced and came back are acknowledged only when their own write is on disk', () => {
+test('the append ABA race: a replaced and re-appended entry is acknowledged only after its new write', () => {
   const bench = threeVoters();
   const node = bench.node('b');
   node.autoSync = false;
@@ -217,7 +217,7 @@ test('the append ABA race: the durability of truncated entries does not carry ov
   assert.equal(node.core.status().commitIndex, index);
 });
 
-test('a lost connection to the leader brings a new one well before the election timeout; a false alarm changes nothing', () => {
+test('losing the connection to the leader triggers an early election, and a false alarm changes nothing', () => {
   const bench = threeVoters({ heartbeatTicks: 1, electionTicks: 100, fastElectionTicks: 20 });
   for (let tick = 0; tick < 110; tick++) bench.node('a').tick();
   bench.deliver();

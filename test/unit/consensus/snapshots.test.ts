@@ -102,7 +102,7 @@ test("a snapshot from a term above the node's current term is not installed", as
   assert.equal(parts, 2 * chunks);
 });
 
-test('a reset during a snapshot leaves none of it behind', async () => {
+test('a reset while a snapshot is being written leaves no part of the snapshot behind', async () => {
   await using rig = new Rig();
   const [a] = await rig.cluster(['a'], { snapshotEntries: 5, trailingEntries: 0 });
   const store = rig.stores.get('a');

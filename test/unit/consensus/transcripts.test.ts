@@ -11,7 +11,7 @@ import { runTranscript } from './transcript.ts';
 const DIRECTORY = join(import.meta.dirname, 'transcripts');
 
 for (const name of readdirSync(DIRECTORY).sort()) {
-  test(`transcript ${name}`, () => {
+  test(`the core's messages match the golden transcript ${name}`, () => {
     const path = join(DIRECTORY, name);
     const text = readFileSync(path, 'utf8');
     const actual = runTranscript(text);

@@ -59,7 +59,7 @@ test('an up-to-date target is told to campaign only once everything is committed
   assert.equal(bench.sentBy('a', 'timeout-now').length, 1);
 });
 
-test('proposals during a transfer are redirected to the target, and resume if it fails', async () => {
+test('proposals during a transfer are redirected to the target, and resume if the transfer fails', async () => {
   await using rig = new Rig();
   const [a] = await threeNodes(rig);
   rig.away.add('b');
@@ -130,7 +130,7 @@ test('a transfer to an older node times out, and the leader continues', async ()
   await rig.clock.until(() => b.driver.status().leader === 'c');
 });
 
-test('a target that loses the election follows the winner and reports no violation', () => {
+test('a transfer target that loses the election follows the winner and reports no violation', () => {
   const ids = ['a', 'b', 'c', 'd', 'e'];
   const bench = new Bench(ids, voters(...ids));
   bench.campaign('a');

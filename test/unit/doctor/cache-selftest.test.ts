@@ -38,7 +38,7 @@ async function selftest(machine: Partial<Machine>, cacheOf: (trial: Trial) => nu
 
 const unpartitioned = ({ hasNeighbours }: Trial): number => (hasNeighbours ? 4 : 32) * MiB;
 
-test('the self-test confirms partitions that protect the victim', async () => {
+test('the cache self-test confirms partitions that protect the victim workload', async () => {
   const report = await selftest({}, (trial) =>
     trial.ways === null ? unpartitioned(trial) : trial.ways * 2 * MiB,
   );
@@ -51,11 +51,11 @@ test('the self-test confirms partitions that protect the victim', async () => {
   for (const line of describeCacheReport(report)) assert.ok(line.length <= 80, line);
 });
 
-test('the self-test exposes partitions that have no effect', async () => {
+test('the cache self-test detects partitions that have no effect', async () => {
   assert.equal((await selftest({}, unpartitioned)).withinTarget.partitioned, 'no');
 });
 
-test('the self-test finds the usable cache of a one-core guest, and lists what it cannot measure', async () => {
+test('the cache self-test finds the usable cache of a one-core VM, and lists what it cannot measure', async () => {
   const report = await selftest({ enforcement: 'unenforced', neighbourCpus: [] }, () => 4 * MiB);
   assert.doesNotMatch(describeCacheReport(report).join('\n'), /\((\S+) to \1\)/);
   assert.equal(report.usableBytes, 4 * MiB);

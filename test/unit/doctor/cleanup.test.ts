@@ -46,7 +46,7 @@ async function crash({ dataDir }: NodeConfig): Promise<void> {
     .beginCall();
 }
 
-test('doctor names what a killed node left, and cleanup removes it unless the node runs', async () => {
+test("doctor reports a killed node's resctrl state, and cleanup removes it unless the node is running", async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-cleanup-'));
   const config: NodeConfig = { ...defaultsOf({}, readHost()), dataDir: directory.path, llc: 'emulated' };
   const clock = new FakeClock();
@@ -67,7 +67,7 @@ test('doctor names what a killed node left, and cleanup removes it unless the no
   assert.deepEqual([await findings(), await removed()], [[], [0, 0]]);
 });
 
-test('doctor names a narrow root group only if no group has the other ways', async () => {
+test('doctor reports ways missing from the root resctrl group only if no other group has them', async () => {
   await using rig = new Rig();
   assert.equal(await describeUnusedWays(rig.fs, '/mnt'), null);
   await rig.fs.write('schemata', 'L3:0=c00\n');

@@ -37,7 +37,7 @@ async function examined(
 const withoutTools = (changes: Partial<NodeConfig> = {}) => examined(changes, '/nowhere', NONE);
 
 describe('the doctor', () => {
-  test('reports on each component, and leaves no temporary files', async () => {
+  test('doctor reports on each component, and leaves no temporary files', async () => {
     const before = (await readdir(tmpdir())).filter((name) => name.startsWith('fsched-doctor-'));
     const find = await examined();
     for (const what of ['launcher', 'node', 'flock', 'cgroups', 'user', 'sandbox', 'valgrind', 'resctrl'])
@@ -46,7 +46,7 @@ describe('the doctor', () => {
     assert.deepEqual(after, before);
   });
 
-  test('names each missing tool, the consequence and the remedy', async () => {
+  test('doctor names each missing tool, the consequence and the remedy', async () => {
     const find = await examined({}, '/nowhere', NONE);
     for (const [what, advice] of [
       ['launcher', /more slowly: there is no C compiler/],
@@ -60,7 +60,7 @@ describe('the doctor', () => {
     }
   });
 
-  test('checks that other machines can reach the node, and that the work directory allows execution', async () => {
+  test('doctor checks that the node is reachable, and that the work directory allows execution', async () => {
     const alone = await examined();
     assert.deepEqual([alone('reach').state, alone('programs').state], ['missing', 'ok']);
     assert.match(alone('reach').message, /--listen/);
@@ -78,7 +78,7 @@ describe('the doctor', () => {
     );
   });
 
-  test('compares the free disk space with the reserve for the log', async () => {
+  test('doctor compares the free disk space with the reserve for the Raft log', async () => {
     const roomy = await withoutTools({ diskReserve: { share: 0, bytes: 1 } });
     assert.equal(roomy('disk').state, 'ok');
     const full = await withoutTools({ diskReserve: { share: 0, bytes: 2 ** 60 } });
@@ -86,7 +86,7 @@ describe('the doctor', () => {
     assert.match(full('disk').message, /^too little space.*: \d+ MiB free, .*reserves/);
   });
 
-  test('reports problems that prevent a start as failed', async () => {
+  test('doctor marks a check as failed if the problem would stop the node from starting', async () => {
     const taken = createServer();
     await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve));
     try {
@@ -105,13 +105,13 @@ describe('the doctor', () => {
     }
   });
 
-  test('warns where programs share the user of the node', async () => {
+  test('doctor warns if programs run as the same user as the node', async () => {
     const user = (await examined({ sandbox: 'off', runAs: OWN_USER }))('user');
     assert.equal(user.state, 'missing');
     assert.match(user.message, /without a sandbox and (can read its token and keys|have full control)/);
   });
 
-  test('checks the path and permissions of the data directory', async () => {
+  test('doctor checks the path and permissions of the data directory', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-data-'));
     try {
       assert.equal((await withoutTools({ dataDir: directory }))('data directory').state, 'ok');
@@ -130,14 +130,14 @@ describe('the doctor', () => {
     }
   });
 
-  test('does not blame the sandbox for a user that is not there', async () => {
+  test("a missing --run-as user fails doctor's user check, but does not affect the sandbox check", async () => {
     const fine = (await examined())('sandbox');
     const find = await examined({ runAs: 'no-such-user-here' });
     assert.equal(find('user').state, 'failed');
     assert.deepEqual(find('sandbox'), fine);
   });
 
-  test('finds a data directory in use', async () => {
+  test('doctor detects that a data directory is in use', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-data-'));
     try {
       const log = await openLevelLogStore({ directory: join(directory, 'log') });
@@ -151,7 +151,7 @@ describe('the doctor', () => {
     }
   });
 
-  test('finds secret files that are missing, too short, or readable by others', async () => {
+  test('doctor detects secret files that are missing, too short, or readable by other users', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-data-'));
     const file = join(directory, 'secret');
     try {
@@ -193,7 +193,7 @@ describe('the doctor', () => {
     }
   });
 
-  test('warns of unencrypted REST and of insecure settings', async () => {
+  test('doctor warns about unencrypted REST and insecure settings', async () => {
     const beyond = await withoutTools({ rest: { host: '0.0.0.0', port: 0 } });
     assert.equal(beyond('REST over HTTPS').state, 'missing');
     assert.match(beyond('REST over HTTPS').message, /--tls-cert/);

@@ -18,7 +18,7 @@ const viewOf = (name: string, more: Partial<Inspection> = {}): Inspection => ({
 const ahead = (name: string, aheadMs: number): MemberAnswer => ({ view: viewOf(name), aheadMs });
 
 describe('the checks that the doctor makes against other members', () => {
-  test('the clock is compared with the median member', () => {
+  test("doctor compares the local clock with the median of the members' clocks", () => {
     assert.equal(checkClockSkew([]).state, 'ok');
     assert.match(checkClockSkew([]).message, /--join/);
     const fine = checkClockSkew([ahead('a', 60_000), ahead('b', 40), ahead('c', -10)]);
@@ -29,7 +29,7 @@ describe('the checks that the doctor makes against other members', () => {
     assert.match(checkClockSkew([ahead('a', -7_000)]).message, /^7\.0 s ahead of a/);
   });
 
-  test('a member that cannot connect back to the node is named', () => {
+  test('doctor names a member that cannot connect back to the node', () => {
     const peer = (connected: boolean) => ({
       view: viewOf('other', {
         peers: [
@@ -54,7 +54,7 @@ describe('the checks that the doctor makes against other members', () => {
   });
 });
 
-test('the process that listens on a port is found, and so are the ports of a process', async () => {
+test('doctor finds the process that listens on a port, and the ports of a process', async () => {
   for (const host of ['127.0.0.1', '::1']) {
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(0, host, resolve));

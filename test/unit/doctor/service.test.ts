@@ -14,7 +14,7 @@ import { explainUserNamespaces } from '../../../node/worker/isolation/user-names
 
 const scratch = () => mkdtempDisposableSync(join(tmpdir(), 'fsched-service-'));
 
-test('the packaged node is examined unless another is named', async () => {
+test('diagnostic commands examine the packaged node unless another node is specified', async () => {
   using directory = scratch();
   const { path } = directory;
   const file = join(path, 'config.json');
@@ -35,7 +35,7 @@ test('doctor reports the limits of the running node', async () => {
   assert.match((await checkLimits(defaultsOf({}, readHost()), idle)).message, /SCHED_IDLE/);
 });
 
-test('a cgroup may contain helpers of the node, but no other processes', async () => {
+test("doctor accepts the node's helper processes in its cgroup, but no other processes", async () => {
   using group = scratch();
   using helper = spawn('sleep', ['600'], { stdio: 'ignore' });
   const write = (name: string, text: string) => writeFileSync(join(group.path, `cgroup.${name}`), text);
@@ -52,7 +52,7 @@ test('a cgroup may contain helpers of the node, but no other processes', async (
   assert.match((await predictLimits(group.path)).warning ?? '', /other processes/);
 });
 
-test("Ubuntu's restriction of user namespaces is explained to users other than root", () => {
+test("doctor explains Ubuntu's restriction of user namespaces to non-root users", () => {
   const ubuntu = (name: string) => (name === 'kernel.apparmor_restrict_unprivileged_userns' ? '1' : null);
   assert.match(
     explainUserNamespaces('/opt/launcher', 1000, ubuntu) ?? '',
@@ -73,6 +73,6 @@ test('log lines carry a priority only if standard error is the journal', () => {
   assert.equal(withPriority(() => 'failed\n  at f\n')('{"level":50}\n'), '<3>failed\n<3>  at f\n');
 });
 
-test('a support bundle keeps the plain lines of a journal', () => {
+test('a support bundle keeps the plain-text lines of the systemd journal', () => {
   assert.equal(journalToNdjson('Started.\n{"level":30}\n'), '{"msg":"Started."}\n{"level":30}\n');
 });
