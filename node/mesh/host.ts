@@ -18,7 +18,7 @@ export interface GatedHost {
   readonly registrar: MemberRegistrar;
 }
 
-/** Creates a host that is guarded by the gate and gossips only with members. The host is not started. */
+/** Creates a libp2p host, without starting it. The gate admits its connections, and it gossips only with members. */
 export async function createGatedHost(
   options: Omit<HostOptions, 'gater'>,
   dependencies: { readonly table: PeerTable; readonly gate: Gate; readonly guard: GossipGuard },

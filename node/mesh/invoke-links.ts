@@ -1,4 +1,7 @@
-/** Each connection's two invocation streams, for buffered and streamed calls. Each is opened by its first call. */
+/**
+ * The two invocation streams of each connection: one for buffered calls and one for streamed calls. A stream is opened
+ * by the first call that needs it.
+ */
 import type { Connection, Stream } from '@libp2p/interface';
 import { InvokeClient } from '../../protocols/invoke/client.ts';
 import { INVOKE_PROTOCOL, type Soon } from '../../protocols/invoke/index.ts';

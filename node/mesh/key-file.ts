@@ -27,7 +27,7 @@ export async function loadCredential(path: string): Promise<Credential | null> {
   return { bearer: { type: 'peer', id }, seed: key.raw.subarray(0, SEED_BYTES) };
 }
 
-/** Returns null if the file does not exist. */
+/** Returns the bytes of the key file, or null if the file does not exist. */
 async function readKey(path: string): Promise<Uint8Array | null> {
   try {
     return await readFile(path);

@@ -16,7 +16,7 @@ const MAX_ADDRESSES = 8;
 
 export interface LanSearchOptions {
   readonly self: PeerId;
-  /** This node's addresses. Only those in private networks are advertised. */
+  /** Returns this node's addresses. Only addresses in private networks are advertised. */
   readonly addresses: () => Multiaddr[];
 }
 
@@ -43,7 +43,7 @@ export class LanSearch {
       addressManager: { getAddresses: addresses },
       logger: { forComponent: () => log },
     };
-    // The mDNS service uses only these components of a host.
+    // The mDNS service expects all components of a libp2p host, but uses only the ones given here.
     this.#service = mdns({ serviceTag: SERVICE })(
       components as unknown as Parameters<ReturnType<typeof mdns>>[0],
     );
@@ -77,6 +77,8 @@ export class LanSearch {
   }
 }
 
-/** The service's type omits `start` and `stop`, which libp2p normally calls as it does for any component. */
+/**
+ * Exposes the mDNS service's `start` and `stop` methods. Its type omits them, because normally only libp2p calls them.
+ */
 const startOf = (service: unknown) =>
   service as { readonly start: () => Promise<void>; readonly stop: () => Promise<void> };

@@ -191,7 +191,7 @@ export class Libp2pMesh implements Mesh {
     this.#watch.start();
   }
 
-  /** No handler is called after this. */
+  /** Stops the mesh. No handler is called afterwards. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
     return this.#stopping;
@@ -217,7 +217,10 @@ export class Libp2pMesh implements Mesh {
     return this.#duplicates.seen();
   }
 
-  /** Concurrent callers share one check, because several members may report a duplicate at the same time. */
+  /**
+   * Concurrent callers share one search for a duplicate of this node, because several members may report the duplicate
+   * at the same time.
+   */
   findDuplicate(addresses: readonly string[]): Promise<string | null> {
     const isFirst = this.#state === 'new';
     const isDuplicate = (start: ProcessStart | null): boolean =>
@@ -294,7 +297,7 @@ export class Libp2pMesh implements Mesh {
     return this.#lan?.found() ?? [];
   }
 
-  /** Returns null for a trusted target, which is exempt from the dial rules. */
+  /** Returns the dial rules for a target, or null if the target is trusted and therefore exempt from the rules. */
   #rulesFor(target: string): DialRules | null {
     return this.#options.trustedTargets?.includes(target) ? null : this.#dialRules;
   }
@@ -345,7 +348,8 @@ export class Libp2pMesh implements Mesh {
       this.#redialer.lost(id);
       return;
     }
-    // Gossip may have used the closed connection. The Raft link moves to the remaining one by itself.
+    // Reopen the gossip stream, which may have used the closed connection. The Raft link moves to the remaining
+    // connection by itself.
     const other = this.#table.connection(id);
     if (other !== null) this.#running?.registrar.reopenStream(other);
   }
@@ -375,7 +379,10 @@ export class Libp2pMesh implements Mesh {
     this.#report(id, false);
   }
 
-  /** Deferred, so that a handler is never called from inside a method of the mesh. */
+  /**
+   * Reports that a peer connected or disconnected. The report is deferred, so that a handler is never called from
+   * inside a method of the mesh.
+   */
   #report(id: NodeId, connected: boolean): void {
     queueMicrotask(() => this.#running?.handlers.onPeerChange(id, connected));
   }
@@ -384,7 +391,7 @@ export class Libp2pMesh implements Mesh {
     const end = this.#table.beginJoining(connection.remotePeer.toString());
     return () => {
       end();
-      // Restart the time limit, so that the peer has time to become a member.
+      // Restart the timeout for unauthenticated connections, so that the peer has time to become a member.
       this.#limitUnauthenticated(connection);
     };
   }

@@ -15,11 +15,16 @@ import { paced } from './paced.ts';
 
 /** A non-member's connection is closed after this time, unless the peer is joining. */
 export const UNAUTHENTICATED_TIMEOUT_MS = 10_000;
-/** Maximum connections from unauthenticated peers, to bound memory. Further ones evict the oldest. */
+/**
+ * Maximum connections from unauthenticated peers, to bound memory. At the limit, a new connection evicts the oldest.
+ */
 export const MAX_UNAUTHENTICATED = 64;
-/** Maximum handshakes in progress. Further ones evict the oldest. */
+/** Maximum handshakes in progress. At the limit, a new handshake evicts the oldest. */
 export const MAX_HANDSHAKES = 256;
-/** Maximum streams on an unauthenticated peer's connection. It needs them only to prove a token and for identify. */
+/**
+ * Maximum streams on an unauthenticated peer's connection. Such a peer needs streams only to prove a token and for
+ * libp2p's identify protocol.
+ */
 export const UNAUTHENTICATED_STREAMS = 16;
 const MEMBER_STREAMS = 4096;
 /**
@@ -32,14 +37,14 @@ export const WATCH_PERIOD_MS = 5000;
 
 /** Maximum open streams per protocol and connection. libp2p's defaults are 32 inbound and 64 outbound. */
 export const STREAM_LIMITS = {
-  /** A master sends a worker one RPC per run, and after a restart it sends them all at once. */
+  /** A master sends a worker one RPC per run. After a restart, the master sends all of these RPCs at once. */
   control: { maxInboundStreams: 512, maxOutboundStreams: 512 },
   /** One stream, plus its replacement while the old one is closing. */
   link: { maxInboundStreams: 4, maxOutboundStreams: 4 },
   blob: { maxInboundStreams: 64, maxOutboundStreams: 64 },
   /** One stream per forwarded REST request, so this matches the connection limit of the REST listener. */
   http: { maxInboundStreams: 2048, maxOutboundStreams: 2048 },
-  /** Unauthenticated peers may open these, so the limits are minimal. */
+  /** Unauthenticated peers may open join and inspect streams, so their limits are minimal. */
   join: { maxInboundStreams: 2, maxOutboundStreams: 2 },
   inspect: { maxInboundStreams: 2, maxOutboundStreams: 2 },
 } as const;
@@ -49,10 +54,10 @@ const connectionManager = {
   maxConnections: 2048,
   // The default, 5 per second from one host, is too low for a cluster whose nodes start together on one host.
   inboundConnectionThreshold: 1000,
-  // The default of 10 is also too low. libp2p refuses at this limit, so it is set well above the point where gate.ts
-  // starts to evict.
+  // The default of 10 pending connections is too low. libp2p refuses connections at this limit, so the limit is set
+  // well above the point where gate.ts starts to evict handshakes.
   maxIncomingPendingConnections: 2 * MAX_HANDSHAKES,
-  // libp2p's redial gives up after five attempts. redialer.ts never does, and the two would compete.
+  // Disable libp2p's redialling, which gives up after five attempts and would compete with redialer.ts.
   reconnectRetries: 0,
   // One dead address must not use up the dial timeout for the peer's other addresses.
   addressDialTimeout: 3000,
@@ -68,8 +73,8 @@ const muxer = yamux({
   enableKeepAlive: false,
   maxInboundStreams: MEMBER_STREAMS,
   maxOutboundStreams: MEMBER_STREAMS,
-  // Streams that arrive before this end has finished its handshake. With the default of 10, a master that sends a
-  // dozen RPCs right after connecting would lose the whole connection.
+  // The limit on streams that arrive before this node has finished its handshake. With the default of 10, a master
+  // that sends a dozen RPCs right after connecting would lose the whole connection.
   maxEarlyStreams: 1024,
   streamOptions: {
     initialStreamWindowSize: STREAM_WINDOW_BYTES,
@@ -93,7 +98,10 @@ export function limitStreams(connection: Connection, isMember: boolean): void {
   }
 }
 
-/** Only forged or malformed messages affect the score. At ten per second, all gossip from the sender is ignored. */
+/**
+ * Gossipsub's peer scoring. Only forged or malformed messages lower a peer's score. Once a peer sends ten such
+ * messages per second, all of its gossip is ignored.
+ */
 const TOPIC_SCORE: TopicScoreParams = {
   topicWeight: 1,
   timeInMeshWeight: 0,
@@ -133,7 +141,8 @@ export function allowTopics(gossip: GossipSub, topics: readonly string[]): void 
 const gossipOptions = {
   // Filled by `allowTopics`.
   allowedTopics: [] as string[],
-  // Each message arrives from several neighbours. This detects duplicates before their signatures are verified.
+  // Each message arrives from several neighbours. An id made from the signature bytes detects duplicates before their
+  // signatures are verified.
   fastMsgIdFn: ({ signature }: { readonly signature?: Uint8Array }) =>
     Buffer.from(signature ?? []).toString('latin1'),
   // Publish to the node's neighbours in the topic mesh, not to every peer: otherwise each of 200 nodes would send 200
@@ -152,9 +161,10 @@ const gossipOptions = {
     // Members are authenticated, and a node that is slow under load must not be penalized.
     behaviourPenaltyWeight: 0,
   },
-  // Outbound gossip has no backpressure. A neighbour that stops reading is cut off at this size and reconnected.
+  // Outbound gossip has no backpressure. If a neighbour stops reading and this many bytes are buffered, the neighbour
+  // is cut off and reconnected.
   maxOutboundBufferSize: 8 * 1024 * 1024,
-  // Fits the largest message with its envelope, and easily fits the control messages of a large cluster.
+  // This limit fits the largest gossip message with its envelope, and easily fits a large cluster's control messages.
   maxInboundDataLength: 1024 * 1024,
 };
 
@@ -165,7 +175,7 @@ export interface HostOptions {
   /** Multiaddrs to advertise instead of the listen addresses, if not empty. @default [] */
   readonly announce?: readonly string[];
   readonly gater: ConnectionGater;
-  /** Identifies this start of the daemon (see `process-start.ts`). */
+  /** The start time and nonce that identify this daemon process (see `process-start.ts`). */
   readonly userAgent: string;
 }
 
@@ -210,7 +220,7 @@ function common(options: HostOptions) {
     start: false,
     logger: { forComponent: () => silence },
     privateKey: options.privateKey,
-    // Unauthenticated peers can read this, so it gives the product name and start time but no library versions.
+    // Unauthenticated peers can read the node info, so it has the product name and start time but no library versions.
     nodeInfo: { name: 'fsched', userAgent: options.userAgent },
     addresses: { listen: [...options.listen], announce: [...(options.announce ?? [])] },
     // Peers are pinged every 5 s, so a socket that is silent for 30 s is dead. The default is 120 s.
@@ -219,7 +229,8 @@ function common(options: HostOptions) {
     streamMuxers: [paced(muxer)],
     connectionGater: options.gater,
     connectionManager,
-    // The monitor also pings non-members, and its timeout adapts up to a minute. connection-watch.ts replaces it.
+    // Disable libp2p's connection monitor, because it also pings non-members and its timeout can grow to a minute.
+    // connection-watch.ts replaces the monitor.
     connectionMonitor: { enabled: false },
   };
 }

@@ -3,8 +3,8 @@
  *
  * Nodes learn of a new member at different times, but gossipsub opens its single stream to a peer only once, when the
  * peer connects. A stream that arrives too early is therefore held, not refused, until the peer becomes a member or
- * its connection closes. `reopenStream` reopens a stream that was lost while the connection stayed open. Without it,
- * the other end would stay mute (libp2p/js-libp2p#3531).
+ * its connection closes. `reopenStream` reopens a stream that was lost while the connection stayed open. Otherwise
+ * gossip with that peer would never resume (libp2p/js-libp2p#3531).
  */
 import type { GossipSubComponents } from '@chainsafe/libp2p-gossipsub';
 import type { Connection, PeerId, Stream, StreamHandler, Topology } from '@libp2p/interface';
@@ -13,7 +13,7 @@ type Registrar = GossipSubComponents['registrar'];
 
 export interface MemberRegistrarDependencies {
   readonly registrar: Registrar;
-  /** Whether gossip from this peer is accepted. It is for members that are not muted. */
+  /** Whether gossip from this peer is accepted. True for a member that is not muted. */
   readonly acceptsGossip: (id: string) => boolean;
   /** Called with the number of gossip bytes received from an accepted peer. */
   readonly onBytes: (id: string, count: number) => void;
@@ -76,7 +76,7 @@ export class MemberRegistrar implements Registrar {
     if (waiting?.stream.status === 'open') void this.#deliver(waiting);
   }
 
-  /** Makes gossipsub open a stream on `connection` if it has none to that peer. Otherwise does nothing. */
+  /** Makes gossipsub open a stream on `connection`, unless gossipsub already has a stream to that peer. */
   reopenStream(connection: Connection): void {
     if (!this.#acceptsGossip(connection.remotePeer.toString())) return;
     for (const topology of this.#first()) void topology.onConnect?.(connection.remotePeer, connection);
@@ -86,7 +86,7 @@ export class MemberRegistrar implements Registrar {
   disconnect(peer: PeerId): void {
     this.#waiting.delete(peer.toString());
     for (const topology of this.#first()) void topology.onDisconnect?.(peer);
-    // Gossipsub closes only its own end and would continue to read.
+    // Abort the inbound streams, because gossipsub closes only its outbound stream and would continue to read.
     for (const stream of this.#heard.get(peer.toString()) ?? [])
       stream.abort(new Error('the peer is no longer accepted'));
   }
@@ -108,12 +108,12 @@ export class MemberRegistrar implements Registrar {
       if (streams.size === 0 && this.#heard.get(id) === streams) this.#heard.delete(id);
     });
     const handled = handler(stream, connection);
-    // Attach after gossipsub's own listener, because buffered data goes to the first listener.
+    // Add the byte counter after gossipsub has added its listener, because buffered data goes to the first listener.
     setImmediate(() => stream.addEventListener('message', ({ data }) => this.#onBytes(id, data.byteLength)));
     return handled;
   }
 
-  /** Gossipsub registers one topology per protocol version. They are equivalent, so the first is enough. */
+  /** Yields gossipsub's first topology. Gossipsub registers one per protocol version, and all behave the same. */
   *#first(): Generator<Topology> {
     const first = this.#topologies.values().next();
     if (first.done !== true) yield first.value;

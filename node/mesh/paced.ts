@@ -1,6 +1,6 @@
 /**
- * Accepts a peer's new streams a few at a time. Each costs libp2p half a millisecond before any handler runs, and one
- * packet can open hundreds. Data for the waiting streams stays in their read buffers.
+ * Accepts a peer's new streams a few at a time. libp2p spends half a millisecond on each new stream before any handler
+ * runs, and one packet can open hundreds of streams. Data for the waiting streams stays in their read buffers.
  */
 import type { Stream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface';
 

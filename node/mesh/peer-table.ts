@@ -48,7 +48,7 @@ export class PeerTable {
     return this.#peers.get(id);
   }
 
-  /** Returns false for this node's own id. */
+  /** Whether `id` is another member of the cluster. False for this node's own id. */
   isMember(id: NodeId): boolean {
     return this.#peers.get(id)?.member === true;
   }
@@ -80,7 +80,7 @@ export class PeerTable {
     return { added, readdressed, removed };
   }
 
-  /** Records an opened connection. Returns true if it is the peer's only one. */
+  /** Records an opened connection. Returns true if the peer has no other connection. */
   opened(connection: Connection): boolean {
     const id = connection.remotePeer.toString();
     const peer = this.#peers.get(id) ?? this.#add(id);
@@ -88,7 +88,7 @@ export class PeerTable {
     return peer.connections.length === 1;
   }
 
-  /** Records a closed connection. Returns true if it was the peer's last one. */
+  /** Records a closed connection. Returns true if the peer has no connection left. */
   closed(connection: Connection): boolean {
     const id = connection.remotePeer.toString();
     const peer = this.#peers.get(id);

@@ -1,8 +1,9 @@
 /**
- * The start record (time and nonce) that a daemon reports to its peers.
+ * The start record (start time and nonce) that a daemon reports to its peers.
  *
- * A copied data directory or a cloned machine results in two processes with one peer id, which could vote twice. Their
- * start records distinguish them. They count as duplicates only after both are shown to be alive at once.
+ * A copied data directory or a cloned machine results in two processes with one peer id, which could vote twice. The
+ * start records tell the two processes apart. The processes count as duplicates only after both are shown to be alive
+ * at the same time.
  */
 import type { Clock, Random } from '../lib/ports.ts';
 
@@ -25,13 +26,16 @@ export const newStart = ({
 /** Encodes the record as the identify user agent, which members and unauthenticated peers can both read. */
 export const writeStart = ({ atMs, nonce }: ProcessStart): string => `fsched ${atMs}-${nonce}`;
 
-/** Returns null if the user agent is not a start record. Older releases send none. */
+/** Parses the start record in a user agent. Returns null if the user agent has none, as with older releases. */
 export function readStart(userAgent: string | undefined): ProcessStart | null {
   const [, atMs, nonce] = /^fsched ([0-9]{1,15})-([0-9a-f]{32})$/.exec(userAgent ?? '') ?? [];
   return atMs === undefined || nonce === undefined ? null : { atMs: Number(atMs), nonce };
 }
 
-/** A total order that all nodes agree on. If members rejected different duplicates, both would continue to vote. */
+/**
+ * Whether process `a` started before `b`. All nodes must agree on this order: if members rejected different
+ * duplicates, both processes would continue to vote.
+ */
 export const isOlder = (a: ProcessStart, b: ProcessStart): boolean =>
   a.atMs < b.atMs || (a.atMs === b.atMs && a.nonce < b.nonce);
 

@@ -41,7 +41,9 @@ import { sourceOf } from './source.ts';
 import type { MeshAuthenticator, MeshHandlers } from './types.ts';
 import { tokensOnly } from './unauthenticated-requests.ts';
 
-/** Maximum bytes of incomplete requests buffered for one member. Fits ten reports of the maximum size. */
+/**
+ * Maximum bytes of incomplete requests buffered for one member. This is enough for ten reports of the maximum size.
+ */
 const UNFINISHED_BYTES = 64 * 1024 * 1024;
 
 export interface ProtocolServerOptions {
@@ -60,7 +62,8 @@ export interface ProtocolServerDependencies {
   readonly handlers: MeshHandlers;
   readonly authenticator: MeshAuthenticator;
   /**
-   * Called when a non-member has proved a token and requests to join. Returns a function to call after the response.
+   * Called when a non-member has proved a token and requests to join. Returns a function to call once the join request
+   * has been answered.
    */
   readonly onAuthenticated: (connection: Connection) => () => void;
 }
@@ -163,7 +166,7 @@ export class ProtocolServer {
     });
   }
 
-  /** All connections of a member share one budget. */
+  /** Returns the member's budget for incomplete requests. All connections of a member share one budget. */
   #budgetOf(id: NodeId): ByteBudget {
     const known = this.#budgets.get(id);
     if (known !== undefined) return known;
@@ -176,7 +179,8 @@ export class ProtocolServer {
   }
 
   /**
-   * Checked per message, because a stream stays open briefly after its peer was removed or rejected as a duplicate.
+   * Whether to accept a message from this peer. This is checked for each message, because a stream stays open briefly
+   * after its peer was removed or rejected as a duplicate.
    */
   #isAccepted(from: NodeId, connection: Connection): boolean {
     const { table, duplicates } = this.#deps;
@@ -243,7 +247,7 @@ export class ProtocolServer {
     return key === undefined ? null : { key, refusal: null };
   }
 
-  /** Returns null for a correct proof. A wrong proof is rejected after a delay. */
+  /** Returns null for a correct proof. For a wrong proof, returns the refusal after a delay. */
   async #checkProof(isCorrect: boolean, connection: Connection): Promise<ProofRefusal | null> {
     const { gate } = this.#deps;
     const peer = connection.remotePeer.toString();

@@ -32,7 +32,7 @@ export class RaftLinks {
     this.#deps = dependencies;
   }
 
-  /** Opens and keeps open a link to a connected member. */
+  /** Opens a link to a connected member, and reopens the link whenever it breaks. */
   keep(id: NodeId): void {
     if (this.#links.has(id)) return;
     const link: Link = { sender: this.#sender(id), failures: 0, cancelRetry: () => {} };
@@ -51,7 +51,7 @@ export class RaftLinks {
     for (const id of [...this.#links.keys()]) this.drop(id);
   }
 
-  /** False when the frame was dropped. */
+  /** Sends a frame to a member. Returns false if the frame was dropped. */
   send(id: NodeId, kind: FrameKind, payload: Uint8Array): boolean {
     if (kind === FrameKind.RAFT && payload.length > MAX_PAYLOAD_BYTES) {
       this.#deps.logger.error({ peer: id, bytes: payload.length }, 'consensus frame over the limit, dropped');
@@ -60,7 +60,9 @@ export class RaftLinks {
     return this.#links.get(id)?.sender.send(kind, payload) ?? false;
   }
 
-  /** Resets the backoff. Called when the peer responds, which shows that it accepts this node's frames. */
+  /**
+   * Resets the link's backoff. Called when the peer responds, which shows that the peer accepts this node's frames.
+   */
   proved(id: NodeId): void {
     const link = this.#links.get(id);
     if (link !== undefined) link.failures = 0;

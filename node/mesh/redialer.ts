@@ -18,14 +18,14 @@ interface Redial {
 export interface RedialerDependencies {
   readonly clock: Clock;
   readonly random: Random;
-  /** Makes one attempt over all known addresses. Never rejects. */
+  /** Dials the member once, trying all known addresses. Resolves with whether it connected, and never rejects. */
   readonly dial: (id: NodeId) => Promise<boolean>;
 }
 
 export class Redialer {
   readonly #deps: RedialerDependencies;
   readonly #redials = new Map<NodeId, Redial>();
-  /** For each connected peer, the number of attempts that it took and the time when it connected. */
+  /** For each connected peer, the number of dial attempts that were needed and the time when the peer connected. */
   readonly #reached = new Map<NodeId, { readonly attempts: number; readonly atMs: number }>();
 
   constructor(dependencies: RedialerDependencies) {

@@ -1,6 +1,6 @@
 import type { Cancel, Clock } from '../lib/ports.ts';
 
-/** A clock whose timers are all cancelled by `stop`, so that none keeps the process or a test alive. */
+/** A clock whose timers are all cancelled by `stop`, so that no timer keeps the process or a test alive. */
 export class TimerScope implements Clock {
   readonly #clock: Clock;
   readonly #pending = new Set<Cancel>();

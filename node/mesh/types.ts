@@ -48,7 +48,9 @@ export interface JoinOutcome extends JoinAnswer {
 export interface MeshAuthenticator {
   /** The credential with which this node joins or accepts an invitation. Null if it has no token. */
   readonly credential: TokenCredential | null;
-  /** Looks up a join token that the peer `bearer` presents or is challenged to prove. */
+  /**
+   * Looks up the join token with this id. `bearer` is the peer that presents the token or is challenged to prove it.
+   */
   known(id: TokenId, bearer: NodeId): ReturnType<CredentialLookup>;
 }
 
@@ -64,15 +66,18 @@ export interface MeshHandlers {
   onCapacity(notice: CapacityNotice): boolean;
   onDigest(digest: ClusterDigest): boolean;
   /**
-   * Handles a join request. `proof` is the peer's proof of a join token, or null if the peer is a member of a cluster
-   * that knows this node's token.
+   * Handles a join request. `proof` is the peer's proof of a join token. It is null in the reverse case, where the
+   * peer belongs to a cluster that knows this node's token.
    */
   onJoin(from: NodeId, request: JoinRequest, proof: ShownProof | null): Promise<JoinResponse>;
-  /** This node's own view, for `fsched inspect`. */
+  /** Returns this node's view of itself and its cluster, for `fsched inspect`. */
   onInspect(): Inspection;
   /** Called when a member connects or disconnects. */
   onPeerChange(id: NodeId, connected: boolean): void;
-  /** Called when two live processes share a member's id. Earlier messages may have come from either. */
+  /**
+   * Called when two live processes share a member's id. Earlier messages with that id may have come from either
+   * process.
+   */
   onDuplicate(id: NodeId): void;
 }
 
@@ -91,7 +96,7 @@ export interface MeshOptions {
   readonly keyFile: string;
 }
 
-/** Thrown when the mesh cannot start. Later failures are returned as values. */
+/** Thrown when the mesh cannot start. Once the mesh runs, its methods return failures instead of throwing. */
 export class MeshError extends Error {
   override readonly name = 'MeshError';
   readonly code: 'KEY_FILE' | 'LISTEN' | 'STATE';
@@ -109,11 +114,11 @@ export interface Mesh extends AsyncDisposable {
   /** The advertised multiaddrs, without /p2p. Loopback addresses come last. */
   addresses(): readonly string[];
   peers(): readonly PeerView[];
-  /** Members that were found to run twice, with the addresses of both processes. */
+  /** Members whose id is in use by two live processes, with the addresses of both processes. */
   duplicatePeers(): readonly DuplicatePeer[];
   /**
-   * Returns the one of `addresses` at which an older process with this node's key runs, or null. Before the mesh has
-   * started, every other process counts as older, regardless of the clocks.
+   * Searches `addresses` for an older process that has this node's key. Returns that process's address, or null.
+   * Before the mesh has started, every other process counts as older, regardless of the clocks.
    */
   findDuplicate(addresses: readonly string[]): Promise<string | null>;
   /**
@@ -121,7 +126,9 @@ export interface Mesh extends AsyncDisposable {
    * Subscribes to the gossip topics of `clusterId`.
    */
   setCluster(clusterId: string | null, members: readonly KnownPeer[]): void;
-  /** Never blocks or throws. Drops the frame if the peer is disconnected or its queue is full. */
+  /**
+   * Sends a Raft frame without blocking or throwing. Drops the frame if the peer is disconnected or its queue is full.
+   */
   sendRaftFrame(to: NodeId, frame: Uint8Array): void;
   call(
     to: NodeId,
@@ -139,7 +146,10 @@ export interface Mesh extends AsyncDisposable {
   publishDigest(digest: ClusterDigest): void;
   /** Multiaddrs of the nodes discovered on the LAN. They may belong to any cluster. */
   neighbours(): readonly string[];
-  /** Dials HOST[:PORT] or a multiaddr, which reconnects a member at that address. Returns whether a peer responded. */
+  /**
+   * Dials HOST[:PORT] or a multiaddr. A member at that address is thereby reconnected. Returns whether a peer
+   * responded.
+   */
   reach(target: string): Promise<boolean>;
   /**
    * Dials HOST[:PORT] or a multiaddr (with or without /p2p), authenticates both ends with the token, and sends the

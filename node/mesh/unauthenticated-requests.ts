@@ -1,6 +1,6 @@
 /**
- * Join and inspect requests to a node that may not know this one. Each dials a user-supplied address, proves a join
- * token or a node key, and then sends the request.
+ * Join and inspect requests to a node that may not know this node. The client dials a user-supplied address, proves a
+ * join token or a node key, and then sends the request.
  */
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
@@ -34,7 +34,7 @@ import type { JoinFailure, JoinOutcome, MeshAuthenticator } from './types.ts';
 interface Dialler {
   readonly host: Libp2p;
   readonly clock: Clock;
-  /** Restricts the addresses to dial. Null allows any, for a target that this node's operator supplied. */
+  /** Restricts the addresses to dial. Null allows any address, and is used for targets from this node's operator. */
   readonly rules: DialRules | null;
   /** Called once the peer's identity is known. Returns a function to call when the exchange ends. */
   readonly onBegin?: (connection: Connection) => () => void;
@@ -90,7 +90,10 @@ export async function inspectPeer(
   }
 }
 
-/** `target` is HOST[:PORT] or a multiaddr. If it has no peer id, any peer at that address is accepted. */
+/**
+ * Dials `target` and sends one request. `target` is HOST[:PORT] or a multiaddr. If the target has no peer id, any peer
+ * at that address is accepted.
+ */
 async function requestOnce<T extends object>(
   target: string,
   protocol: string,

@@ -12,10 +12,12 @@ export interface HostPort {
 
 const HOST_NAME = /^(?!-)[\w-]{1,63}(?<!-)(\.(?!-)[\w-]{1,63}(?<!-))*\.?$/;
 
-/** An IP address or a name. A number with dots is meant to be an address, so 300.1.1.1 is no host name. */
+/**
+ * Whether `host` is an IP address or a host name. Text of only digits and dots, such as 300.1.1.1, is not a host name.
+ */
 export const isHost = (host: string) => isIP(host) !== 0 || (HOST_NAME.test(host) && !/^[0-9.]+$/.test(host));
 
-/** Reads `127.0.0.1:8200`, `example.org:8200` or `[::1]:8200`; the host comes without brackets. */
+/** Parses `127.0.0.1:8200`, `example.org:8200` or `[::1]:8200`. The returned host has no brackets. */
 export function parseHostPort(text: string): Outcome<HostPort, string> {
   const [, bracketed, plain, digits] = /^(?:\[([^\]]*)\]|([^:[\]]*)):([0-9]{1,5})$/.exec(text) ?? [];
   const host = bracketed ?? plain ?? '';
@@ -56,7 +58,7 @@ export function networkOf(address: string): string {
   return `${[...groups, ...rest].slice(0, PREFIX_GROUPS).join(':')}::/64`;
 }
 
-/** Returns null for an invalid multiaddr. The library is slow to load, so it is imported on demand. */
+/** Parses a multiaddr, or returns null if it is invalid. The library is slow to load, so it is imported on demand. */
 async function parseMultiaddr(text: string): Promise<Multiaddr | null> {
   const { multiaddr } = await import('@multiformats/multiaddr');
   try {
@@ -75,7 +77,7 @@ export function isDialable(text: string): boolean {
   return kind.startsWith('dns') ? isHost(host) : isIP(host) === Number(kind.at(-1));
 }
 
-/** The host in a multiaddr such as /ip4/10.0.0.1/tcp/8300; empty where there is none. */
+/** Returns the host in a multiaddr such as /ip4/10.0.0.1/tcp/8300, or '' if the multiaddr has no host. */
 export const hostOf = (address: string): string => address.split('/')[2] ?? '';
 
 /** The port in a multiaddr, or 0 if there is none. */
@@ -125,7 +127,10 @@ export async function parseAnnounced(target: string): Promise<Outcome<string, st
       );
 }
 
-/** Returns '' for an invalid host or port 0. An IPv6 address without a port needs no brackets. */
+/**
+ * Converts HOST[:PORT] to a multiaddr. Returns '' for an invalid host or port 0. An IPv6 address without a port needs
+ * no brackets.
+ */
 function toMultiaddr(text: string): string {
   for (const candidate of [text, `${text}:${DEFAULT_MESH_PORT}`, `[${text}]:${DEFAULT_MESH_PORT}`]) {
     const parsed = parseHostPort(candidate);

@@ -1,4 +1,6 @@
-/** Derives a dead letter's encoded properties from its message's, without decoding any value. Pure. */
+/**
+ * Derives the encoded properties of a dead letter from those of the failed message, without decoding any value. Pure.
+ */
 
 export const FAILURES_HEADER = 'fsched-failures';
 export const DELIVERY_COUNT_HEADER = 'x-delivery-count';
@@ -6,7 +8,10 @@ const ERROR_HEADER = 'fsched-error';
 const ORIGINAL = 'fsched-original-';
 const PERSISTENT = 2;
 
-/** The properties of the class `basic`, in the order of their flags, each with its size or the size of its length. */
+/**
+ * The properties of the AMQP class `basic`, in the order of their flags. Each has a fixed size in bytes, or is a
+ * `short` or `long` value that starts with its length.
+ */
 const LAYOUT = [
   ['content-type', 'short'],
   ['content-encoding', 'short'],
@@ -24,32 +29,39 @@ const LAYOUT = [
   ['cluster-id', 'short'],
 ] as const;
 
-/** By type tag. All other values (strings, arrays and tables) start with a length of four bytes. */
+/**
+ * The size of a header value, by type tag. All other values (strings, arrays and tables) start with a four-byte
+ * length.
+ */
 const VALUE_BYTES: Readonly<Record<string, number>> = {
   ...{ V: 0, t: 1, b: 1, B: 1, s: 2, u: 2, I: 4, i: 4, f: 4 },
   ...{ D: 5, l: 8, L: 8, d: 8, T: 8 },
 };
 
-/** Values are as encoded, with their length. */
+/** Message properties by name. Each value is still encoded, including its length prefix. */
 type Properties = Map<(typeof LAYOUT)[number][0], Buffer>;
 
 interface Header {
-  /** One character per byte. */
+  /** The header's name, with one character per byte. */
   readonly name: string;
-  /** With its type tag. */
+  /** The encoded value, including its type tag. */
   readonly value: Buffer;
 }
 
 export interface Failure {
   readonly reason: string;
-  /** Including this one. */
+  /** How often the message has failed, including this failure. */
   readonly count: number;
 }
 
-/** @param maxBytes the reason and the count are omitted if the result would be longer with them */
+/**
+ * Returns the encoded properties of the dead letter, with the failure's reason and count as headers.
+ * @param maxBytes the size limit of the result; the reason and the count are omitted if they do not fit
+ */
 export function deadLetterProperties(original: Buffer, { reason, count }: Failure, maxBytes: number): Buffer {
   const properties = splitProperties(original);
-  // The broker would route the copy to the CC queues too, expire it, and refuse another user's id.
+  // Move the CC and BCC headers, the expiration and the user id to headers with other names. Otherwise the broker
+  // would also route the dead letter to the CC queues, let it expire, or refuse it for carrying another user's id.
   const headers = splitTable(properties.get('headers'))
     .filter(({ name }) => ![ERROR_HEADER, FAILURES_HEADER, DELIVERY_COUNT_HEADER].includes(name))
     .map(({ name, value }) => ({ name: /^B?CC$/.test(name) ? ORIGINAL + name.toLowerCase() : name, value }));
@@ -67,7 +79,7 @@ export function deadLetterProperties(original: Buffer, { reason, count }: Failur
     const encoded = encode(...added);
     if (encoded.length <= maxBytes) return encoded;
   }
-  // The broker delivers headers of any size, but accepts only one frame of them.
+  // The broker delivers headers of any size, but a publisher's headers must fit into one frame.
   const note = error(
     `${reason}; the largest headers were omitted, because they exceed the broker's frame size`,
   );

@@ -21,7 +21,8 @@ export function toDelivery(message: ConsumeMessage, source: Link, publisher: Pub
     failures,
     reply: (json) =>
       publisher.publish(replyTo, (channel, confirm) => {
-        // Not mandatory: a caller that has deleted its reply queue no longer wants the result.
+        // The reply is not marked mandatory, because a caller that has deleted its reply queue no longer wants the
+        // result.
         const options = { contentType: 'application/json', correlationId: correlationId || messageId };
         channel.sendToQueue(replyTo, Buffer.from(json), { ...options, persistent: true }, confirm);
       }),
@@ -46,7 +47,10 @@ export function toDelivery(message: ConsumeMessage, source: Link, publisher: Pub
   };
 }
 
-/** Our own count plus the broker's. A publisher can put anything into these headers. */
+/**
+ * Returns how often the message has failed: fsched's failure header plus the broker's count of rejections. A publisher
+ * can put anything into these headers.
+ */
 function failuresOf(headers: MessagePropertyHeaders): number {
   const rejections = [headers['x-death']].flat().filter((death) => death?.reason === 'rejected');
   const counts: unknown[] = [headers[FAILURES_HEADER], ...rejections.map((death) => death?.count)];

@@ -7,7 +7,7 @@ import { forbidden, lookupBy } from './http-post.ts';
 
 const OPEN_TIMEOUT_MS = 15_000;
 const CLOSE_TIMEOUT_MS = 1_000;
-/** Bounds how long the broker keeps messages for a master whose machine has vanished. */
+/** The heartbeat interval limits how long the broker holds unacknowledged messages for a master that has vanished. */
 const HEARTBEAT_SECONDS = 15;
 
 export const ACCESS_REFUSED = 403;
@@ -26,12 +26,15 @@ export interface Endpoint {
 export interface Link {
   readonly connection: ChannelModel;
   readonly channel: ConfirmChannel;
-  /** Aborts with an `Error` as its reason. */
+  /** Aborts when the link closes. The abort reason is an `Error`. */
   readonly closed: AbortSignal;
   close(reason?: Error): void;
 }
 
-/** @param prepare runs within the time limit for opening; the link is closed if it rejects */
+/**
+ * Opens a connection and a channel.
+ * @param prepare runs within the timeout for opening; if `prepare` rejects, the link is closed
+ */
 export async function openLink(endpoint: Endpoint, prepare: (link: Link) => Promise<void>): Promise<Link> {
   const { signal } = endpoint;
   signal.throwIfAborted();
@@ -42,7 +45,7 @@ export async function openLink(endpoint: Endpoint, prepare: (link: Link) => Prom
     if (ending.signal.aborted) return;
     signal.removeEventListener('abort', onAbort);
     ending.abort(reason);
-    // Not from within one of amqplib's events, while it is changing its own state.
+    // Defer the disconnect, because this may run inside an amqplib event, while amqplib is changing its own state.
     queueMicrotask(() => void disconnect(opened, socket));
   }
   const lose = (cause?: unknown): void => close(new ConnectionError(cause));
@@ -71,7 +74,7 @@ export async function openLink(endpoint: Endpoint, prepare: (link: Link) => Prom
   }
 }
 
-/** Runs a request that the broker may refuse on a channel of its own, because a refusal closes the channel. */
+/** Runs a request on a separate channel, because the broker closes the channel if it refuses the request. */
 export async function onSpareChannel(
   { connection }: Link,
   request: (channel: Channel) => Promise<unknown>,
@@ -86,7 +89,7 @@ async function dial(endpoint: Endpoint, signal: AbortSignal): Promise<ChannelMod
   const { username, password } = endpoint.credentials();
   const url = new URL(endpoint.url);
   const host = url.hostname.replace(/^\[|\]$/g, '');
-  // An IP address bypasses `lookup`.
+  // Check an IP address here, because connecting to an IP address bypasses `lookup`.
   if (isIP(host) !== 0 && !endpoint.rules.permitsOutside(host)) throw new Error(forbidden(host));
   if (!url.searchParams.has('heartbeat')) url.searchParams.set('heartbeat', String(HEARTBEAT_SECONDS));
   const options = {
@@ -95,7 +98,7 @@ async function dial(endpoint: Endpoint, signal: AbortSignal): Promise<ChannelMod
     lookup: lookupBy(endpoint.rules),
     signal,
     noDelay: true,
-    // With `heartbeat=0`, nothing else detects a broker that has vanished.
+    // With `heartbeat=0`, only TCP keep-alive detects a broker that has vanished.
     keepAlive: true,
     keepAliveDelay: HEARTBEAT_SECONDS * 1000,
   };
@@ -113,7 +116,7 @@ async function disconnect(
   socket: AbortController,
 ): Promise<void> {
   const timer = setTimeout(() => socket.abort(), CLOSE_TIMEOUT_MS);
-  // Any of them may be closed already.
+  // The channel or the connection may be closed already.
   for (const each of opened) await each.close().catch(() => {});
   clearTimeout(timer);
   socket.abort();

@@ -1,7 +1,7 @@
 /**
- * Publishes replies and dead letters, on other connections than the consumer's. The broker closes a channel over a
- * forbidden publication, and stops reading from a publisher during a memory or disk alarm. On the consumer's
- * connection, the first would requeue every message in progress, and the second would hold back all acknowledgements.
+ * Publishes replies and dead letters on connections that are separate from the consumer's, for two reasons. The broker
+ * closes a channel after a forbidden publish, which would requeue every message in progress. The broker also stops
+ * reading from a publisher during a memory or disk alarm, which would delay all acknowledgements.
  */
 import { randomUUID } from 'node:crypto';
 import type { ConfirmChannel } from 'amqplib';
@@ -44,7 +44,8 @@ export class Publisher {
     const queue = `fsched.permission-check.${randomUUID()}`;
     const link = await openLink(this.#endpoint, async (link) => {
       await this.#declareDeadLetterQueue(link);
-      // During an alarm, the broker does not answer. A missing permission then stalls the trigger later.
+      // During a memory or disk alarm the broker confirms nothing, so the check ends without a result. If the
+      // permission is missing, the trigger will stall later.
       const blocked = new Promise((resolve) => link.connection.once('blocked', resolve));
       const send: Send = (channel, confirm) => channel.sendToQueue(queue, EMPTY, {}, confirm);
       await Promise.race([confirmed(link, queue, send), blocked]);
@@ -55,8 +56,8 @@ export class Publisher {
   async publish(queue: string, send: Send): Promise<void> {
     if (!queue.startsWith(DIRECT_REPLY_PREFIX))
       return confirmed(await this.#link('shared'), queue, send).catch(explain);
-    // RabbitMQ 3.10 closes the connection over a direct address that it cannot decode. Such replies are therefore sent
-    // one at a time on a connection of their own, and only once.
+    // RabbitMQ 3.10 closes the connection if it cannot decode a direct reply-to address. Direct replies are therefore
+    // sent one at a time on a separate connection, and are never retried.
     await this.#isolation.take(async () => {
       const link = await this.#link('isolated');
       await confirmed(link, queue, send).catch(() => link.close());
@@ -81,7 +82,8 @@ export class Publisher {
     const unblock = (): void => void this.#blocked.delete(link);
     link.connection.on('blocked', (reason) => this.#blocked.set(link, reason)).on('unblocked', unblock);
     link.closed.addEventListener('abort', unblock);
-    // Only dead letters are mandatory. A return precedes its confirmation, which `confirmed` then disregards.
+    // Only dead letters are published as mandatory, so only they can be returned. The broker returns a message before
+    // confirming it, so closing the link here makes `confirmed` ignore the confirmation.
     link.channel.on('return', () =>
       link.close(new Error(`the dead-letter queue ${this.#deadLetterQueue} was deleted`)),
     );
@@ -91,7 +93,7 @@ export class Publisher {
   async #declareDeadLetterQueue(link: Link): Promise<void> {
     const queue = this.#deadLetterQueue;
     if (queue === null) return;
-    // Declaring an existing queue fails if its arguments differ.
+    // Check for the queue first, because declaring an existing queue with different arguments fails.
     await onSpareChannel(link, (channel) => channel.checkQueue(queue)).catch(async (error) => {
       if (replyCodeOf(error) !== NOT_FOUND) throw error;
       await onSpareChannel(link, (channel) => channel.assertQueue(queue, { durable: true })).catch(

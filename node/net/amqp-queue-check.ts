@@ -1,7 +1,7 @@
 /**
- * Checks that a trigger can consume a queue. AMQP has no request for a queue's type or a user's permissions, and a
- * trial delivery would count against a message's delivery limit. RabbitMQ answers both questions when a consumer asks
- * for a stream offset: it checks the permission first, and then refuses the argument for every other type of queue.
+ * Checks that a trigger can consume a queue. AMQP cannot query a queue's type or a user's permissions, and a trial
+ * delivery would count against a message's delivery limit. The check therefore asks to consume from a stream offset.
+ * RabbitMQ first verifies the permission, and then refuses the offset unless the queue is a stream.
  */
 import { ACCESS_REFUSED, type Link, onSpareChannel, PRECONDITION_FAILED, replyCodeOf } from './amqp-link.ts';
 
@@ -21,9 +21,12 @@ export async function checkQueue(link: Link, queue: string): Promise<void> {
   if (problem !== null) throw problem;
 }
 
-/** @param refusal of the request for an offset; null if the broker accepted it */
+/**
+ * Returns why a trigger cannot consume the queue, or null if it can.
+ * @param refusal the broker's error for the request with a stream offset; null if the broker accepted the request
+ */
 export function problemOf(queue: string, refusal: Error | null): Error | null {
-  // A stream can refuse a consumer too: while it starts, and on a broker node that does not host it.
+  // A stream queue also refuses consumers while it is starting, and on a broker node that has no replica of it.
   if (refusal === null || refusal.message.includes('does not have a replica'))
     return new Error(
       `queue ${queue} is a stream, and a trigger would miss what is published while it is disconnected; bind a quorum or classic queue to the same exchange, and use that`,
@@ -34,7 +37,9 @@ export function problemOf(queue: string, refusal: Error | null): Error | null {
   return code === PRECONDITION_FAILED && refusal.message.includes(OFFSET) ? null : refusal;
 }
 
-/** Other brokers, and RabbitMQ before 3.9, would ignore the offset and deliver a message. */
+/**
+ * Whether the broker is RabbitMQ 3.9 or later. Any other broker would ignore the stream offset and deliver a message.
+ */
 function hasStreams({ connection }: Link): boolean {
   const { product, version } = connection.connection.serverProperties;
   return product === 'RabbitMQ' && version.localeCompare('3.9', 'en', { numeric: true }) >= 0;

@@ -1,7 +1,7 @@
 /**
  * Receives and sends a message's properties as bytes. amqplib's codec rounds 64-bit integers, changes numeric types,
- * replaces binary strings and cannot encode more than 64 KiB of headers. It has no public way around that, so this
- * file uses internals of the pinned version; the trigger tests compare the bytes through a real broker.
+ * replaces binary strings and cannot encode more than 64 KiB of headers. amqplib has no public API that bypasses the
+ * codec, so this file uses internals of the pinned version; the trigger tests compare the bytes through a real broker.
  */
 import type { ChannelModel, ConfirmChannel, Message } from 'amqplib';
 
@@ -9,7 +9,7 @@ interface Connection {
   readonly frameMax: number;
   readonly unparsed: { readonly bytes: Buffer };
   readonly channels: readonly { readonly buffer: { write(frame: Buffer): void } }[];
-  /** Only a content header has a size. */
+  /** Returns the next frame, or false if it has not arrived yet. Only a content header frame has a `size`. */
   recvFrame(): false | { readonly size?: number; readonly fields: object };
   sendContent(channel: number, body: Buffer): void;
 }
@@ -23,14 +23,14 @@ interface Channel {
 // AMQP 0-9-1, sections 4.2.3 to 4.2.6.
 const [METHOD_FRAME, HEADER_FRAME, FRAME_END] = [1, 2, 0xce];
 const [BASIC_CLASS, PUBLISH_METHOD, MANDATORY] = [60, 40, 1];
-/** Type, channel and size. */
+/** A frame starts with its type, channel and size. */
 const FRAME_START_BYTES = 7;
-/** Class, weight and body size. */
+/** A content header starts with its class, weight and body size. */
 const HEADER_START_BYTES = 12;
 
 const received = new WeakMap<object, Buffer>();
 
-/** Call this before the connection receives a message. */
+/** Records the raw properties of each received message. Call this before the connection receives a message. */
 export function keepRawProperties(model: ChannelModel): void {
   const connection = model.connection as unknown as Connection;
   const receive = connection.recvFrame.bind(connection);
@@ -53,7 +53,7 @@ export function rawPropertiesOf({ properties }: Message): Buffer {
   return raw;
 }
 
-/** Properties must fit into one frame. */
+/** The maximum size of a message's encoded properties, which must fit into one frame. */
 export const maxPropertyBytes = (channel: ConfirmChannel): number =>
   (channel as unknown as Channel).connection.frameMax - FRAME_START_BYTES - HEADER_START_BYTES - 1;
 

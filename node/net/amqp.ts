@@ -18,7 +18,7 @@ export function connectAmqp(
     },
     async check() {
       (await openLink(endpoint, (link) => checkQueue(link, queue))).close();
-      // A trigger that rejects failed messages publishes only if a message asks for a reply.
+      // Without a dead-letter queue, the trigger publishes only requested replies, so skip the permission check.
       if (deadLetterQueue !== null) await publisher.check();
     },
     async consume(onDelivery) {

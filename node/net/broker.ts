@@ -13,25 +13,31 @@ export interface Message {
   readonly correlationId: string | null;
   readonly traceparent: unknown;
   readonly redelivered: boolean;
-  /** Whether it is redelivered by a queue that counts deliveries, and may drop it after too many. */
+  /**
+   * Whether this is a redelivery from a queue that counts deliveries. Such a queue may drop the message after too
+   * many.
+   */
   readonly nearsDeliveryLimit: boolean;
-  /** How often it was dead-lettered before, according to its headers. */
+  /** How often the message was dead-lettered before, according to its headers. */
   readonly failures: number;
 }
 
 /**
- * The publications use their own connection, so they also work after the delivery's session has ended. They resolve
- * when the broker has confirmed them.
+ * A delivered message. Replies and dead letters are published on a separate connection, so they also work after the
+ * consumer session has ended. The methods that publish resolve when the broker has confirmed the message.
  */
 export interface Delivery extends Message {
   reply(json: string): Promise<void>;
   copyTo(deadLetterQueue: string, reason: string): Promise<void>;
-  /** Returns false if the session has ended. The broker then delivers the message again. */
+  /**
+   * Acknowledges or rejects the message. Returns false if the session has ended, in which case the broker delivers the
+   * message again.
+   */
   settle(how: 'acknowledge' | 'reject'): boolean;
 }
 
 export interface Broker {
-  /** Why the broker accepts no publications at the moment, such as a memory alarm. */
+  /** Why the broker currently blocks publishing, such as a memory alarm. Null if publishing is not blocked. */
   readonly blocked: string | null;
   /** Rejects unless a trigger can work with these queues and permissions. Takes no message from the queue. */
   check(): Promise<void>;
@@ -44,7 +50,10 @@ export interface Broker {
 
 export type QueueAddress = Pick<TriggerSettings, 'url' | 'queue' | 'deadLetterQueue' | 'prefetch'>;
 
-/** Connections are opened on demand, each with the current credentials. They all end when `signal` aborts. */
+/**
+ * Creates a broker client. Its connections are opened on demand, each with the current credentials. All connections
+ * close when `signal` aborts.
+ */
 export type ConnectBroker = (
   address: QueueAddress,
   credentials: () => Credentials,
@@ -64,9 +73,9 @@ export class ConnectionError extends Error {
 
 const MAX_REASON_LENGTH = 500;
 
-/** The text may come from the broker, so its length is bounded. */
+/** Returns the error's message, truncated because the message may come from the broker. */
 export function reasonOf(error: unknown): string {
-  // A host with several addresses fails with one error for each, and without a message of its own.
+  // If all addresses of a host fail, Node throws an AggregateError that has no message of its own.
   if (error instanceof AggregateError) return reasonOf(error.errors[0]);
   return (error instanceof Error ? error.message : String(error)).slice(0, MAX_REASON_LENGTH);
 }

@@ -1,7 +1,6 @@
 /**
- * Restricts the addresses that a node dials on behalf of others: those that API callers name and those that members
- * advertise. This prevents server-side request forgery against loopback services, link-local hosts and cloud metadata
- * endpoints.
+ * Restricts the addresses that a node dials when an API caller names the address or a member advertises it. This
+ * prevents server-side request forgery against loopback services, link-local hosts and cloud metadata endpoints.
  */
 import { BlockList, isIP } from 'node:net';
 import type { Multiaddr } from '@multiformats/multiaddr';
@@ -51,14 +50,14 @@ const PRIVATE_RANGES: readonly string[] = [
   '198.18.0.0/15',
   'fc00::/7',
   'fec0::/10',
-  // Translated and tunnelled IPv4, which could lead to a private address. Public hosts do not need it.
+  // Translated and tunnelled IPv4, which could lead to a private address. Public hosts do not need these ranges.
   '64:ff9b::/96',
   '64:ff9b:1::/48',
   '2002::/16',
 ];
 
 export interface DialRulesOptions {
-  /** The node's listen multiaddrs. If all are loopback, its peers are on loopback too, so dialling it is allowed. */
+  /** The node's listen multiaddrs. If all are loopback, the node's peers are too, so loopback may be dialled. */
   readonly listen: readonly string[];
   /** Networks (CIDR) or addresses that are exempt from the rules. */
   readonly allowed: readonly string[];
@@ -96,7 +95,8 @@ export class DialRules {
   }
 
   /**
-   * A registry that the operator has named may be private or on loopback, but not link-local or a metadata service.
+   * Whether a registry that the operator has listed may be dialled at this address. Private and loopback addresses are
+   * permitted, but link-local addresses and metadata services are not.
    */
   permitsRegistry(written: string): boolean {
     return this.permits(written) || (isIP(written) !== 0 && isLoopback(written));
@@ -133,7 +133,7 @@ export function tcpEnd(address: Multiaddr): { readonly host: string; readonly is
   return isName || host.name === 'ip4' || host.name === 'ip6' ? { host: host.value, isName } : null;
 }
 
-/** Texts that are neither a network nor an address are skipped. */
+/** Builds a list from CIDR networks and single addresses. Invalid entries are skipped. */
 export function networks(texts: readonly string[]): BlockList {
   const list = new BlockList();
   for (const text of texts) {

@@ -1,5 +1,6 @@
 /**
- * Posts to URLs that API callers have named. It resolves the name each time and connects only to permitted addresses.
+ * Sends POST requests to URLs that API callers supply. Each request resolves the host name again and connects only to
+ * permitted addresses.
  */
 
 import { type LookupAddress, type LookupOptions, lookup } from 'node:dns';
@@ -12,7 +13,7 @@ import type { DialRules } from './dial-rules.ts';
 export interface PostFailure {
   /** A clause that says why the event was not accepted. */
   readonly message: string;
-  /** Absent if there was no response. */
+  /** The HTTP status. Absent if there was no response. */
   readonly status?: number;
   readonly retryAfterMs?: number | null;
 }
@@ -20,7 +21,7 @@ export interface PostFailure {
 export const forbidden = (host: string): string =>
   `${host} is on a private network: to allow it, start the nodes with --allow-dial and its network`;
 
-/** Never rejects. */
+/** Returns a function that sends a POST request within the dial rules. That function never rejects. */
 export const postBy =
   ({ timeoutMs }: { readonly timeoutMs: number }, rules: Pick<DialRules, 'permitsOutside'>) =>
   (
@@ -58,14 +59,17 @@ export const postBy =
     return promise;
   };
 
-/** RFC 9110, section 10.2.3: seconds or a date. A date is compared with the endpoint's own clock. */
+/**
+ * Returns the Retry-After delay in ms. The header holds seconds or a date (RFC 9110, section 10.2.3). A date is
+ * compared with the endpoint's own clock, from the Date header.
+ */
 function retryAfterMsOf({ 'retry-after': value = '', date = '' }: IncomingHttpHeaders): number | null {
   if (/^\d+(\.\d+)?$/.test(value)) return Number(value) * 1000;
   const delayMs = Date.parse(value) - (Date.parse(date) || Date.now());
   return delayMs >= 0 ? delayMs : null;
 }
 
-/** As `dns.lookup`, without the addresses that are not permitted. */
+/** Returns a replacement for `dns.lookup` that omits the addresses that the rules forbid. */
 export const lookupBy =
   (rules: Pick<DialRules, 'permitsOutside'>): LookupFunction =>
   (host, options: LookupOptions, callback) => {

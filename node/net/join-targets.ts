@@ -2,12 +2,12 @@
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { DEFAULT_MESH_PORT, isHost, parseTarget } from './addresses.ts';
 
-/** This `--join` value searches the LAN. To join a host with this name, add its port. */
+/** The `--join` value that searches the LAN. To join a host that is itself named `mdns`, write `mdns:PORT`. */
 export const LAN = 'mdns';
 
 export interface DnsName {
   readonly name: string;
-  /** Null if the port comes from SRV records. */
+  /** The port to dial, or null if the port comes from SRV records. */
   readonly port: number | null;
 }
 

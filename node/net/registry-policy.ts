@@ -1,19 +1,19 @@
 /**
  * Where dependency builds and image pulls may connect: to public addresses, and to the registries that the operator
- * has named. A registry is a host and a port, so allowing it opens nothing else on its machine or network.
+ * has named. A registry is a host and a port, so allowing a registry does not allow any other port or host.
  */
 import { formatHostPort, type HostPort, parseHostPort, unbracket } from './addresses.ts';
 import type { DialRules } from './dial-rules.ts';
 
 export type AddressRule = Pick<DialRules, 'permitsOutside'>;
 
-/** The URL parser gives each name and address one spelling. The host has no brackets. */
+/** Returns a URL's host, without brackets, and port. The URL parser has already normalized the host's spelling. */
 export const endpointOf = ({ protocol, hostname, port }: URL): HostPort => ({
   host: unbracket(hostname),
   port: Number(port || (protocol === 'https:' ? 443 : 80)),
 });
 
-/** Reads `HOST:PORT`, an HTTP or HTTPS URL, or `HOST` for ports 80 and 443. Anything else gives no endpoint. */
+/** Parses `HOST:PORT`, an HTTP or HTTPS URL, or `HOST` (ports 80 and 443). Returns an empty list for anything else. */
 export function parseRegistry(text: string): HostPort[] {
   const isUrl = /^https?:\/\//i.test(text);
   const hasPort = parseHostPort(text).ok;
@@ -29,7 +29,7 @@ export class RegistryPolicy {
   readonly #listed: ReadonlySet<string>;
   readonly #rules: DialRules;
 
-  /** @param registries as `parseRegistry` reads them */
+  /** @param registries the listed registries, in any form that `parseRegistry` accepts */
   constructor(registries: readonly string[], rules: DialRules) {
     this.#listed = new Set(registries.flatMap(parseRegistry).map(formatHostPort));
     this.#rules = rules;
@@ -39,7 +39,10 @@ export class RegistryPolicy {
     return this.#listed.has(formatHostPort(endpoint));
   }
 
-  /** Apply the result to the address that is connected to, because a name can resolve differently each time. */
+  /**
+   * Returns the address rule for a URL. Apply the rule to the address that is actually dialled, because a host name
+   * can resolve differently each time.
+   */
   rulesFor(url: URL): AddressRule {
     if (!this.lists(endpointOf(url))) return this.#rules;
     return { permitsOutside: (address) => this.#rules.permitsRegistry(address) };

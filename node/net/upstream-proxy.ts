@@ -30,7 +30,10 @@ function matches(entry: string, { host, port }: HostPort): boolean {
   return host === name || host.endsWith(`.${name}`);
 }
 
-/** Null for a direct connection. @throws if the setting is not the URL of a supported proxy */
+/**
+ * Returns the proxy to use for `target`, or null for a direct connection.
+ * @throws if the setting is not the URL of a supported proxy
+ */
 export function upstreamFor({ http, https, noProxy }: UpstreamSettings, target: URL): URL | null {
   const text = target.protocol === 'https:' ? https : http;
   const exceptions = noProxy.split(/[\s,|]+/).filter(Boolean);
@@ -47,7 +50,7 @@ export const authorizationFor = ({ username, password }: URL): Record<string, st
     ? {}
     : { 'proxy-authorization': `Basic ${Buffer.from(decode(`${username}:${password}`)).toString('base64')}` };
 
-/** Aborting the signal destroys the socket, also once it is connected. */
+/** Resolves with the socket once it has connected. Aborting the signal destroys the socket, even after that. */
 export async function established(socket: Socket, signal: AbortSignal, event = 'connect'): Promise<Socket> {
   socket.on('error', () => undefined);
   if (signal.aborted) socket.destroy();
@@ -56,7 +59,10 @@ export async function established(socket: Socket, signal: AbortSignal, event = '
   return socket;
 }
 
-/** @param socket an open connection to the host; by default a new one is made */
+/**
+ * Opens a TLS connection to the host.
+ * @param socket an open connection to use; by default a new connection is made
+ */
 export const secured = ({ host, port }: HostPort, signal: AbortSignal, socket?: Socket): Promise<Socket> =>
   established(
     connectTls({ host, port, socket, ...(isIP(host) === 0 && { servername: host }) }),
@@ -69,7 +75,10 @@ export function connectToUpstream(proxy: URL, signal: AbortSignal): Promise<Sock
   return proxy.protocol === 'https:' ? secured(endpoint, signal) : established(connect(endpoint), signal);
 }
 
-/** The proxy resolves the name, because its own rules are usually written for names. */
+/**
+ * Opens a tunnel to `target` through the proxy. The proxy resolves the host name, because a proxy's access rules are
+ * usually written for names.
+ */
 export async function tunnelThrough(proxy: URL, target: HostPort, signal: AbortSignal): Promise<Socket> {
   const socket = await connectToUpstream(proxy, signal);
   if (isSocks(proxy)) {
@@ -81,7 +90,7 @@ export async function tunnelThrough(proxy: URL, target: HostPort, signal: AbortS
       proxy: { ...endpointOf(proxy), ...credentials, type: proxy.protocol.startsWith('socks4') ? 4 : 5 },
       existing_socket: socket,
     }).catch(({ message }: Error) => {
-      // Do not keep the library's error as the cause, because it contains the credentials.
+      // Do not attach the library's error as the cause, because that error contains the proxy credentials.
       throw new Error(message);
     });
     return socket;

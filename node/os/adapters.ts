@@ -27,7 +27,7 @@ export function watchLag(): () => number {
     return Math.max(0, lagMs);
   };
 }
-/** The sampling interval. Each sample includes it, so it is subtracted. */
+/** The sampling interval. Each measured delay includes this interval, so `watchLag` subtracts it. */
 const LAG_RESOLUTION_MS = 20;
 
 /** Random bytes are fetched for this many ids at once, because the fetch is the main cost of an id. */

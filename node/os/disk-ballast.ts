@@ -1,6 +1,6 @@
 /**
- * A placeholder file that is deleted to free space when the Raft log finds the disk full. It is recreated once there
- * is enough free space again.
+ * The ballast is a placeholder file that is deleted to free space when a write to the Raft log finds the disk full.
+ * The file is recreated once there is enough free space again.
  */
 import { randomBytes } from 'node:crypto';
 import { open, rm, stat, unlink } from 'node:fs/promises';
@@ -44,7 +44,7 @@ export class Ballast {
     if (space !== null && space.freeBytes < this.#bytes) await this.release();
   }
 
-  /** Deletes the ballast. Returns true if it existed, and so freed space. */
+  /** Deletes the ballast. Returns true if the file existed, which means that space was freed. */
   async release(): Promise<boolean> {
     await this.#making;
     const gone = await unlink(this.#path).then(
@@ -57,7 +57,7 @@ export class Ballast {
     return gone;
   }
 
-  /** Recreates a missing ballast if it fits in addition to the reserve. */
+  /** Recreates a missing ballast file if the disk has space for both the ballast and the disk reserve. */
   restore(room: DiskStatus | null): void {
     if (this.#exists || this.#making !== null || room === null || room.isLow) return;
     if (room.freeBytes < room.reserveBytes + this.#bytes) return;
@@ -66,7 +66,7 @@ export class Ballast {
     });
   }
 
-  /** Prevents further writes, and waits for one in progress. */
+  /** Prevents the ballast from being recreated, and waits for a write that is in progress. */
   async stop(): Promise<void> {
     this.#exists = true;
     await this.#making;

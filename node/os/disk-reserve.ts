@@ -7,9 +7,9 @@ import type { Ballast } from './disk-ballast.ts';
 import { type DiskSpace, mebibytes, type ReadSpace } from './disk-space.ts';
 
 export interface ReserveSize {
-  /** A fraction of the file system, from 0 to 1. */
+  /** The reserve as a fraction of the file system's size, from 0 to 1. */
   readonly share: number;
-  /** The minimum size. */
+  /** The minimum size of the reserve. */
   readonly bytes: number;
 }
 
@@ -34,7 +34,10 @@ export interface DiskStatus {
 const PERIOD_MS = 1_000;
 /** Inodes are reserved too, because the log creates files. */
 const RESERVED_FILES = 1_024;
-/** Hysteresis: a low disk recovers only at this multiple of the reserve, so that the status does not flap. */
+/**
+ * After space has run low, the node resumes only when this multiple of the reserve is free, so that the status does
+ * not flap.
+ */
 const HYSTERESIS = 1.1;
 
 export class DiskReserve {
@@ -72,7 +75,7 @@ export class DiskReserve {
     this.#directories.add(directory);
   }
 
-  /** Null until the disk has been measured. */
+  /** The latest disk status, or null until the disk has been measured. */
   get status(): DiskStatus | null {
     return this.#status;
   }
@@ -113,7 +116,10 @@ export class DiskReserve {
   }
 }
 
-/** @param relief the multiple of the reserve that must be free. @default 1 */
+/**
+ * Compares a file system's free space and inodes with the reserve.
+ * @param factor the multiple of the reserve that must be free. @default 1
+ */
 export function assessDisk(
   { sizeBytes, freeBytes, files, freeFiles }: DiskSpace,
   size: ReserveSize,

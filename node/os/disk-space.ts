@@ -10,7 +10,7 @@ export interface DiskSpace {
   readonly freeFiles: number;
 }
 
-/** Returns null if the space cannot be determined. */
+/** Reads the free space of the file system that contains `path`. Returns null if the space cannot be determined. */
 export type ReadSpace = (path: string) => Promise<DiskSpace | null>;
 
 export const readSpace: ReadSpace = async (path) => {

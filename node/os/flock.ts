@@ -2,8 +2,8 @@
  * An exclusive flock(2) on a directory. Node has no flock, so a helper shell takes the lock with util-linux `flock`
  * and keeps the descriptor open.
  *
- * The directory is open only while the lock is held or awaited, so that it can be unmounted at other times. However
- * this process exits, the shell sees the end of its input and exits too, which releases the lock.
+ * The directory is open only while the lock is held or awaited, so that it can be unmounted at other times. No matter
+ * how this process exits, the shell sees the end of its input and exits too, which releases the lock.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { createInterface, type Interface } from 'node:readline';
@@ -12,7 +12,7 @@ import { startProcess } from './start-process.ts';
 
 export type FlockErrorCode = 'FLOCK_MISSING' | 'FLOCK_TIMEOUT' | 'FLOCK_FAILED' | 'FLOCK_LOST';
 
-/** The message includes the remedy. */
+/** A failure to take or hold the lock. The message includes the remedy. */
 export class FlockError extends Error {
   override readonly name = 'FlockError';
   readonly code: FlockErrorCode;
@@ -25,7 +25,7 @@ export class FlockError extends Error {
 
 export interface FlockOptions {
   readonly directory: string;
-  /** How long to wait for other programs. @default 10000 */
+  /** How long to wait for other programs to release the lock. @default 10000 */
   readonly timeoutMs?: number;
   /** The search path for `sh` and `flock`. @default the usual system directories */
   readonly searchPath?: string;
@@ -34,7 +34,10 @@ export interface FlockOptions {
 const DEFAULT_TIMEOUT_MS = 10_000;
 const ENDED = 'failed its helper has ended';
 
-/** Each request and each response is one line. `command` keeps a failed redirection from ending the shell. */
+/**
+ * The helper shell's script. Each request and each response is one line. The `command` builtin prevents a failed
+ * redirection from ending the shell.
+ */
 const SCRIPT = `
 command -v flock >/dev/null || { echo missing; exit; }
 echo ready
@@ -137,7 +140,7 @@ class Helper {
       try {
         process.kill(-this.#child.pid, 'SIGTERM');
       } catch {
-        // It exited just before the signal.
+        // The helper exited just before the signal was sent.
       }
     }
     await this.#ended;

@@ -1,5 +1,5 @@
 import { homedir } from 'node:os';
 import { orNull } from '../lib/or-null.ts';
 
-/** Falls back to `/` for a uid without an account and without HOME, which is common in containers. */
+/** Returns the home directory, or `/` for a uid that has no account and no HOME, which is common in containers. */
 export const homeDirectory = (): string => orNull(homedir) || '/';

@@ -1,12 +1,14 @@
-/** Measures how late the event loop handles an event, whether it was busy or had no CPU. */
+/**
+ * Measures how late the event loop handles an event, either because the loop was busy or because it got no CPU time.
+ */
 import type { Clock } from '../lib/ports.ts';
 
 const PROBE_MS = 20;
 /** Timers are rounded to whole milliseconds. */
 const ROUNDING_MS = 1;
-/** Delays fade over this time. */
+/** Older delays lose their weight in the mean over this time. */
 const MEMORY_MS = 1000;
-/** Probing stops this long after the last reading, so that an idle node does not wake up for it. */
+/** Probing stops this long after the last call of `readMs`, so that the probe timer does not wake an idle node. */
 const LINGER_MS = 1000;
 
 export class LoopDelay {
@@ -14,14 +16,14 @@ export class LoopDelay {
   /** Each probe is weighted by the time that it covers, because a long stall delays more events than a short one. */
   #weighted = { delayMs: 0, weight: 0 };
   #readAtMs = 0;
-  /** Null while it is not probing. */
+  /** The pending probe timer, or null while the delay is not being measured. */
   #probe: { readonly dueAtMs: number; readonly cancel: () => void } | null = null;
 
   constructor(clock: Pick<Clock, 'after' | 'monotonicMs'>) {
     this.#clock = clock;
   }
 
-  /** The recent mean, including a stall that is in progress. The first reading starts the measurement. */
+  /** Returns the recent mean delay, including a stall that is in progress. The first call starts the measurement. */
   readMs(): number {
     this.#readAtMs = this.#clock.monotonicMs();
     if (this.#probe === null) {
@@ -52,7 +54,7 @@ export class LoopDelay {
     const coveredMs = PROBE_MS + lateMs;
     const kept = Math.exp(-coveredMs / MEMORY_MS);
     const { delayMs, weight } = this.#weighted;
-    // An event that arrives during a stall waits for half of it on average.
+    // An event that arrives during a stall waits for half of the stall on average.
     return { delayMs: delayMs * kept + (lateMs * lateMs) / 2, weight: weight * kept + coveredMs };
   }
 }

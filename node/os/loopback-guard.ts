@@ -1,14 +1,14 @@
 /**
- * The API trusts loopback connections of the daemon's own user. On a node that is not root, a sandboxed run with
- * network access has that user too. While such a run may exist, a connection only counts as that user's if a process
- * in the daemon's PID namespace has the socket open. Every sandbox has its own PID namespace and cannot leave it.
+ * The API trusts loopback connections from the daemon's own user. If the daemon is not root, a sandboxed run with
+ * network access runs as that user too. While such a run may exist, a connection is trusted only if a process in the
+ * daemon's PID namespace has the socket open. Every sandbox has its own PID namespace and cannot leave it.
  */
 import { readdir, readlink } from 'node:fs/promises';
 import { Mutex } from '../lib/mutex.ts';
 import type { Clock } from '../lib/ports.ts';
 import type { Endpoint, SocketOwners } from './socket-owners.ts';
 
-/** A request can still be in a socket buffer when its run is gone. */
+/** The guard stays active this long after a run ends, because the run's request may still be in a socket buffer. */
 const LINGER_MS = 60_000;
 
 interface LoopbackGuardDependencies {
@@ -18,7 +18,9 @@ interface LoopbackGuardDependencies {
 
 export class LoopbackGuard {
   readonly #deps: LoopbackGuardDependencies;
-  /** One search at a time, so that a flood of connections cannot occupy the thread pool. */
+  /**
+   * Only one search for a socket's process runs at a time, so that a connection flood cannot occupy the thread pool.
+   */
   readonly #searches = new Mutex();
   #runs = 0;
   #lingersUntilMs = Number.NEGATIVE_INFINITY;
@@ -27,7 +29,10 @@ export class LoopbackGuard {
     this.#deps = dependencies;
   }
 
-  /** Call this before such a run starts, and call the result once when the run is gone. */
+  /**
+   * Call this before starting a run that has the daemon's user and network access. Call the returned function once,
+   * when the run has ended.
+   */
   enter(): () => void {
     this.#runs++;
     return () => {
@@ -36,7 +41,10 @@ export class LoopbackGuard {
     };
   }
 
-  /** The user at the remote end of a loopback connection; null if it is unknown or may be a run. */
+  /**
+   * Returns the uid at the remote end of a loopback connection, or null if the user is unknown or the caller may be a
+   * run.
+   */
   async ownerOf(local: Endpoint, remote: Endpoint): Promise<number | null> {
     const askedAtMs = this.#deps.clock.monotonicMs();
     const socket = await this.#deps.sockets.socketOf(local, remote);

@@ -5,6 +5,6 @@ import type { Random } from '../lib/ports.ts';
 const PREFIXES = { api: 'fsa_', join: 'fsj_' } as const;
 export type TokenKind = keyof typeof PREFIXES;
 
-/** 256 random bits. */
+/** Returns a new token with 256 random bits. */
 export const newToken = (kind: TokenKind, random: Random): string =>
   `${PREFIXES[kind]}${random.id()}${random.id()}`;

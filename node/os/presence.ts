@@ -1,7 +1,7 @@
 /**
- * Tells whether another process of this machine is alive, without its process id, which means nothing in another PID
- * namespace. The process listens on a Unix socket. The kernel accepts connections for as long as it exists, even if it
- * is stopped, and refuses them once it has ended in any way (unix(7)).
+ * Detects whether another process on this machine is alive. A process id cannot show that, because it is meaningless
+ * in another PID namespace. Instead, the process listens on a Unix socket. The kernel accepts connections while the
+ * process exists, even if the process is stopped, and refuses them once the process has ended in any way (unix(7)).
  */
 import { once } from 'node:events';
 import { closeSync, existsSync, openSync } from 'node:fs';
@@ -10,14 +10,17 @@ import { basename, dirname } from 'node:path';
 
 const MAX_ADDRESS_BYTES = 100;
 
-/** Node silently truncates a long socket path, so a long path is shortened through a descriptor of its directory. */
+/**
+ * Returns a usable address for the socket at `path`. Node silently truncates a long socket path, so a long path is
+ * replaced by one through /proc/self/fd.
+ */
 export function socketAddressOf(path: string): { readonly path: string } & Disposable {
   if (Buffer.byteLength(path) <= MAX_ADDRESS_BYTES) return { path, [Symbol.dispose]: () => undefined };
   const fd = openSync(dirname(path), 'r');
   return { path: `/proc/self/fd/${fd}/${basename(path)}`, [Symbol.dispose]: () => closeSync(fd) };
 }
 
-/** Creates the socket, and returns a function that removes it. It does not keep this process running. */
+/** Creates the socket, and returns a function that removes it. The socket does not keep this process running. */
 export async function announcePresence(path: string): Promise<() => void> {
   using opening = new DisposableStack();
   const address = opening.use(socketAddressOf(path));
@@ -30,7 +33,10 @@ export async function announcePresence(path: string): Promise<() => void> {
   return () => opened.dispose();
 }
 
-/** True in case of doubt, as when this process is out of descriptors. */
+/**
+ * Whether a process listens on the socket. Also true in case of doubt, such as when this process has no free
+ * descriptors.
+ */
 export async function isPresent(path: string): Promise<boolean> {
   try {
     using address = socketAddressOf(path);

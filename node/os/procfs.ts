@@ -11,17 +11,22 @@ export interface ProcessEntry {
   readonly session: number;
   /** The start time in clock ticks since boot. With the pid, it identifies a process even if the pid is reused. */
   readonly startTicks: number;
-  /** False for a zombie. */
+  /** Whether the process is still running. False for a zombie. */
   readonly alive: boolean;
 }
 
 export interface ProcessList {
   readonly entries: readonly ProcessEntry[];
-  /** Whether a process vanished during the scan. A child that it forked just before may then be missing too. */
+  /**
+   * Whether a process exited during the scan. If so, the list may also lack a child that the process had just forked.
+   */
   readonly torn: boolean;
 }
 
-/** Synchronous reads are far cheaper than the thread pool. After this many, the scan yields to the event loop. */
+/**
+ * The scan yields to the event loop after this many reads. It reads synchronously, which is far cheaper than using the
+ * thread pool.
+ */
 const AT_A_TIME = 64;
 
 /**
@@ -33,7 +38,10 @@ export async function listProcesses(sinceTicks: number): Promise<ProcessList | n
   return list && { ...list, entries: list.entries.filter(({ startTicks }) => startTicks >= sinceTicks) };
 }
 
-/** Hundreds of processes may be frozen or killed at once, and a scan for each would take quadratic time. */
+/**
+ * Concurrent callers share a scan. Hundreds of processes may be frozen or killed at once, and a separate scan for each
+ * process would take quadratic time.
+ */
 const scanProcesses = shareCalls(readProcesses);
 
 async function readProcesses(): Promise<ProcessList | null> {
@@ -50,7 +58,10 @@ async function readProcesses(): Promise<ProcessList | null> {
   return { entries, torn };
 }
 
-/** Counts the threads of all processes of `uid`, as the kernel does for RLIMIT_NPROC. 0 without `/proc`. */
+/**
+ * Counts the threads of all processes of `uid`, as the kernel does for RLIMIT_NPROC. Returns 0 if `/proc` is
+ * unavailable.
+ */
 export async function countTasks(uid: number): Promise<number> {
   let count = 0;
   for (const [index, pid] of (listPids() ?? []).entries()) {
@@ -70,7 +81,7 @@ function listPids(): number[] | null {
   return names?.filter((name) => /^\d/.test(name)).map(Number) ?? null;
 }
 
-/** Null if the process does not exist. */
+/** Reads a process's entry from /proc/PID/stat. Returns null if the process does not exist. */
 export function readProcess(pid: number): ProcessEntry | null {
   const text = readSmallFile(`/proc/${pid}/stat`);
   return text === null ? null : parseStat(pid, text);
@@ -85,7 +96,7 @@ export function readSmallFile(path: string): string | null {
   return length === null ? null : STAT.toString('latin1', 0, length);
 }
 
-/** Fills at most the buffer and returns the length, or null if the file cannot be read. */
+/** Reads the start of a file into `buffer`. Returns the number of bytes read, or null if the file cannot be read. */
 function readInto(buffer: Buffer, path: string): number | null {
   let fd: number | null = null;
   try {
@@ -121,14 +132,15 @@ export function readOwner(pid: number): number | null {
 }
 
 /**
- * A program can give itself megabytes of environment. The environment that the node provides, in any order, fits in
- * this buffer, because its parameters take at most 100 KiB.
+ * A program can give itself megabytes of environment variables. The variables that the node provides always fit in
+ * this buffer, whatever their order, because a run's parameters take at most 100 KiB.
  */
 const ENVIRONMENT = Buffer.alloc(256 * 1024);
 
 /**
- * Returns the start of the process's initial environment, valid until the next call, or null if it cannot be read. A
- * process that pushes the run's variables beyond the buffer could just as well remove them.
+ * Returns the first bytes of the process's initial environment, or null if it cannot be read. The result is valid
+ * until the next call. Truncation is acceptable: a process that pushes the run's variables beyond the buffer could
+ * also simply remove them.
  */
 export function readEnvironment(pid: number): Buffer | null {
   const length = readInto(ENVIRONMENT, `/proc/${pid}/environ`);
@@ -137,7 +149,7 @@ export function readEnvironment(pid: number): Buffer | null {
 
 /**
  * Returns the bytes that the process and its reaped children wrote to disk, minus data deleted before it was flushed
- * (proc_pid_io(5)). 0 if that cannot be read.
+ * (proc_pid_io(5)). Returns 0 if the counters cannot be read.
  */
 export function readWrittenBytes(pid: number): number {
   const length = readInto(STAT, `/proc/${pid}/io`);

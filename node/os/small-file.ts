@@ -7,7 +7,7 @@ import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { readText } from '../../protocols/input/text.ts';
 
-/** Enough for a certificate chain, the largest of these files. */
+/** Enough for a certificate chain, which is the largest kind of file that this module reads. */
 const MAX_BYTES = 256 * 1024;
 /** How long the writer of a FIFO may take, for example a command that queries a secret store. */
 const TIMEOUT_MS = 10_000;
@@ -43,7 +43,8 @@ export function readSmallFileSync(path: string, options: SmallFileOptions = {}):
 function decode(path: string, bytes: Buffer): string {
   const text = readText(bytes);
   if (text.ok) return text.value;
-  // PEM is ASCII, and certificate bundles have comments in any encoding around it.
+  // Accept a PEM file despite invalid text. PEM itself is ASCII, but certificate bundles have comments in any
+  // encoding.
   if (bytes.includes('-----BEGIN ')) return bytes.toString();
   throw new Error(`${path} ${text.error}`);
 }
@@ -73,7 +74,7 @@ class FileReader implements Disposable {
     for (;;) {
       const piece = Buffer.alloc(16 * 1024);
       const read = this.#read(piece);
-      // An end of file before any data means an empty file, or a FIFO that has no writer yet and must be waited for.
+      // End of file before any data means that the file is empty, or is a FIFO whose writer has not opened it yet.
       if (read === 0 && this.#size > 0) return true;
       if (read === null || read === 0) return this.#isLate(read);
       this.#size += read;

@@ -1,6 +1,7 @@
 /**
  * Finds the local user at the other end of a loopback TCP connection, from the kernel's socket tables (`/proc/net/tcp`
- * and `tcp6`, proc_pid_net(5)). That is the user who created the socket, which a program cannot forge.
+ * and `tcp6`, proc_pid_net(5)). The tables name the user who created the socket, and a program cannot forge that
+ * entry.
  */
 import { open } from 'node:fs/promises';
 import { endianness } from 'node:os';
@@ -16,7 +17,7 @@ const ESTABLISHED = '01';
 const LISTENING = '0A';
 /** Enough for about 400,000 sockets. The owners of sockets beyond that are unknown, so their clients need a token. */
 const MAX_TABLE_BYTES = 64 * 1024 ** 2;
-/** How often the table is read. One read can miss a row if other sockets open or close meanwhile. */
+/** The maximum number of table reads per lookup. One read can miss a row if other sockets open or close meanwhile. */
 const MAX_SCANS = 2;
 
 interface OwnedSocket {
@@ -25,7 +26,7 @@ interface OwnedSocket {
 }
 
 interface Search {
-  /** The start of the row to find: the remote end's address, then ours. */
+  /** The text that the wanted table row starts with: the remote address, then the local address. */
   readonly keys: { readonly ipv4: string | null; readonly ipv6: string };
   owner: OwnedSocket | null;
   readonly done: () => void;
@@ -80,7 +81,8 @@ export class SocketOwners {
   async #scan(): Promise<void> {
     this.#isScanning = true;
     while (this.#waiting.length > 0) {
-      // Later callers wait for the next scan, because their connections may appear after this one has passed the row.
+      // Later callers wait for the next scan, because this scan may pass a row's position before their connection
+      // appears.
       const batch = this.#waiting.splice(0);
       for (let scan = 0; scan < MAX_SCANS && batch.some(({ owner }) => owner === null); scan++) {
         await this.#search(batch, 'ipv4').catch(() => {});

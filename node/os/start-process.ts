@@ -1,14 +1,14 @@
 /**
- * Starts child processes and unifies the three ways in which `spawn` fails. It throws (out of memory), or it returns a
- * child without a pid that emits `error` later, either without its streams (out of descriptors) or with them (no such
- * program).
+ * Starts child processes, and reports all three kinds of `spawn` failure in the same way. When memory runs out,
+ * `spawn` throws. Otherwise `spawn` returns a child without a pid, which emits `error` later. That child has no
+ * streams if descriptors ran out, and has streams if the program does not exist.
  */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 
 /**
- * Resolves with a running child, or with the error. It resolves before the child emits any event.
+ * Resolves with a running child, or with the error. The promise resolves before the child emits any event.
  * @param start calls `spawn`
  */
 export async function startProcess<Child extends ChildProcess>(

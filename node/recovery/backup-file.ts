@@ -9,9 +9,9 @@
  *
  * The head and the parts are CBOR with a two-byte length prefix. A truncated backup has no end marker and is rejected.
  *
- * A backup for a released command line has its snapshot chunks in file parts, and ends with an outline in their place
- * (`released-backup.ts`). No node may run on the outline, so the head states the largest term: a release that restores
- * the backup overflows it, and the node rejects that log.
+ * A backup for an older CLI stores the real snapshot chunks in file parts, and ends with a placeholder snapshot, the
+ * outline (`released-backup.ts`). No node may run on the outline, so the head of such a backup states the largest
+ * possible term. If an older release restores the backup, the term overflows and the node rejects the resulting log.
  */
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
@@ -37,7 +37,7 @@ const FORMAT = 1;
 const FIRST_LINE = /^fsched backup (\d)\n$/;
 const FIRST_LINE_BYTES = 16;
 const LENGTH_BYTES = 2;
-/** Far larger than any snapshot chunk that members may send each other. */
+/** This limit is far larger than any snapshot chunk that members may send each other. */
 const MAX_CHUNK_BYTES = 64 * 1024 ** 2;
 
 const Head = Type.Object({
@@ -52,7 +52,10 @@ const Head = Type.Object({
   takenAtMs: moment(),
   /** The bucket that the blobs were read from. Absent for the embedded store. */
   blobStore: Type.Optional(name(512)),
-  /** The real term of a backup for a released command line. */
+  /**
+   * The real Raft term. Present only in a backup for an older CLI, whose `term` is a placeholder (see the file
+   * header).
+   */
   outlinedTerm: Type.Optional(Term),
 });
 export type BackupHead = Omit<Value<typeof Head>, 'outlinedTerm'>;
@@ -91,17 +94,17 @@ export interface BackupSummary extends BackupHead {
   /** The number and size of the blobs: code, environments, images, inputs, outputs, archives and models. */
   readonly files: number;
   readonly fileBytes: number;
-  /** Blobs that the state refers to, apart from archived runs, and that the backup lacks. */
+  /** The number of blobs that the state refers to but the backup lacks, not counting archived runs. */
   readonly missingFiles: number;
-  /** Archived runs whose segment no member had. Absent if there are none. */
+  /** The number of archived runs whose archive segment was not found on any member. Absent if there are none. */
   readonly missingRuns?: number;
-  /** Names of tasks whose file no member had. */
+  /** Names of tasks whose file was not found on any member. */
   readonly withoutFile: readonly string[];
   /** Names of tasks and triggers with secrets, which are sealed under a key that isn't in the backup. */
   readonly withSecrets: readonly string[];
 }
 
-/** Its message includes a remedy. */
+/** A backup is invalid or cannot be used. The message includes a remedy. */
 export class BackupError extends Error {
   override readonly name = 'BackupError';
 }
@@ -111,7 +114,10 @@ const damaged = (why: string, cause?: unknown): BackupError =>
 
 type Outline = (files: ReadonlySet<string>) => AsyncIterable<Uint8Array>;
 
-/** Generates the bytes of a backup lazily. With an outline, the backup is for a released command line. */
+/**
+ * Generates the bytes of a backup lazily. Pass `outline` to write a backup for an older CLI (see
+ * `released-backup.ts`).
+ */
 export async function* writeBackup(
   head: BackupHead,
   snapshot: AsyncIterable<Uint8Array>,
@@ -156,7 +162,10 @@ async function* contentOf(
 
 const sha256Of = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
-/** Verifies a backup and decodes its tables. @throws as `verifyBackup` */
+/**
+ * Verifies a backup and decodes its replicated state.
+ * @throws the same errors as `verifyBackup`
+ */
 export async function readBackup(...args: Parameters<typeof verifyBackup>): Promise<Backup> {
   return withStateStore(await verifyBackup(...args));
 }

@@ -21,7 +21,10 @@ export interface NewCluster {
   readonly removed: readonly { readonly id: NodeId }[];
   /** The action to record in the audit trail. */
   readonly action: 'recover' | 'restore';
-  /** Keeps the new cluster from writing to the previous one's bucket folder. Null if there is none. */
+  /**
+   * The blob storage setting that prevents the new cluster from writing to the previous cluster's folder in the
+   * bucket. Null if no such setting is needed.
+   */
   readonly storage: BlobStorage | null;
 }
 

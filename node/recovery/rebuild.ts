@@ -1,6 +1,7 @@
 /**
- * Repairs a damaged log while the rest of the cluster is available. The node continues with the intact part, and the
- * leader replicates the rest to it. It abstains from elections until then (`consensus/lost-log.ts`).
+ * Repairs a damaged log while the rest of the cluster is available. The node continues with the intact part of its
+ * log, and the leader replicates the missing entries. The node abstains from elections until it has those entries
+ * again (`consensus/lost-log.ts`).
  */
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,7 +18,8 @@ import { repairOnCopy } from './repair-on-copy.ts';
 const BACKUP_SUFFIX = 'damage';
 
 /**
- * Returns null and changes nothing if no other node can lead, or if this node's term and vote are unknown.
+ * Replaces the damaged log with its intact part. Returns null and changes nothing if no other node can lead, or if
+ * this node's term and vote are unknown.
  * @param bootedAtMs the time at which this machine booted
  * @throws LogStoreError FULL, DISK
  */
@@ -42,7 +44,8 @@ export async function rebuild(
     const known = salvage.voters.length > 0 ? salvage.voters : identity.peers.map(({ id }) => id);
     const voters = known.filter((id) => id !== self);
     if (voters.length === 0) return unchanged;
-    // The mark is written immediately but synced later, so its last index may be too low after a reboot.
+    // The mark file is written immediately but synced later, so the last index in that file may be too low after a
+    // reboot.
     const isIndexKnown = salvage.hadIndex !== null && markedAtMs > bootedAtMs;
     const hadIndex = isIndexKnown ? salvage.hadIndex : Number.MAX_SAFE_INTEGER;
     const term = salvage.promisedTerm;
@@ -50,7 +53,7 @@ export async function rebuild(
     const before = await loadLost(store).catch(() => null);
     const index = Math.max(hadIndex, before?.term === term ? before.index : 0);
     await saveLost(store, { term, index, voters });
-    // A founder with an empty log would found its cluster again.
+    // Clear `founder`, because the node that created the cluster would create it again if its log is now empty.
     await saveIdentity(store, { ...identity, founder: false });
     return { value: salvage, backupSuffix: BACKUP_SUFFIX };
   });

@@ -1,6 +1,6 @@
 /**
  * Disaster recovery for a cluster that has permanently lost its quorum. Turns a surviving member into a new cluster
- * with all the state that it has. Operates on the data directory of a stopped node.
+ * with all of that member's state. Operates on the data directory of a stopped node.
  */
 
 import { access } from 'node:fs/promises';
@@ -47,8 +47,8 @@ export interface Recovery {
 }
 
 /**
- * Works on a copy of the log, which finally replaces it. The original is retained as `log.before-` plus the new
- * cluster's id.
+ * Turns this member into a new single-node cluster. Works on a copy of the log, which replaces the original at the
+ * end. The original is retained as `log.before-` plus the new cluster's id.
  * @param isDone false for a dry run
  * @throws RecoveryError, LogStoreError
  */
@@ -82,7 +82,7 @@ async function recoverLog(dataDir: string, directory: string, ports: RecoveryPor
     throw new RecoveryError(`this node is not a member of the cluster in its log; ${advice}`);
   }
   const withoutFile: string[] = [];
-  // With a bucket, a file that this node lacks is not lost.
+  // If the cluster stores blobs in a bucket, a task file that this node lacks is not lost.
   for (const { name, sha256 } of bucketsOf(stateStore.blobStorage).length > 0 ? [] : stateStore.tasks())
     await access(join(dataDir, 'blobs', sha256)).catch(() => void withoutFile.push(name));
   const others = stateStore.members().filter(({ id }) => id !== node);
@@ -105,7 +105,7 @@ async function recoverLog(dataDir: string, directory: string, ports: RecoveryPor
   return recovery;
 }
 
-/** Applies every entry, committed or not, because it is no longer known which ones were acknowledged to clients. */
+/** Applies every entry, committed or not, because it is no longer known which entries were acknowledged to clients. */
 async function replayLog(
   store: Pick<LogStore, 'readChunk'>,
   snapshot: Snapshot | null,

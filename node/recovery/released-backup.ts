@@ -1,10 +1,11 @@
 /**
- * The outline of the state that lets the command lines of releases 6155459 and b2ef38a6 save a backup.
+ * Builds a placeholder snapshot, called the outline, that lets the CLIs of releases 6155459 and b2ef38a6 save a
+ * backup.
  *
- * They verify a download by decoding its snapshot, and report any row or value of feature level 4 as corruption. They
- * treat file parts as opaque. So their backup carries the real snapshot in file parts (see `backup-file.ts`), and in
- * its place this outline, which has just enough for the summary that they print: task names, gaps and the number of
- * runs. Only fields of release 6155459 may appear here.
+ * Those CLIs verify a download by decoding its snapshot, and report any row or value of feature level 4 as corruption.
+ * They do not decode file parts. A backup for them therefore carries the real snapshot in file parts (see
+ * `backup-file.ts`), and has the outline where they expect the snapshot. The outline has just enough for the summary
+ * that they print: task names, missing data and the number of runs. Only fields of release 6155459 may appear here.
  */
 import { runCount } from '../../protocols/schema/archive.ts';
 import type { Run } from '../../protocols/schema/run.ts';
@@ -12,17 +13,23 @@ import type { Task } from '../../protocols/schema/task.ts';
 import { encodeRows, type Row } from '../state/snapshot.ts';
 import type { StateStore } from '../state/state-store.ts';
 
-/** Above this, archived runs are counted by their segments, which release 6155459 cannot decode. */
+/**
+ * Up to this many runs, the placeholder snapshot has one row per run. With more runs it lists archive segments
+ * instead, which release 6155459 cannot decode.
+ */
 const MAX_OUTLINED_RUNS = 50_000;
 
-/** Captures the state now. The result encodes it once it is known which blobs the backup contains. */
+/**
+ * Captures the current state. Returns a function that encodes the placeholder snapshot, given the hashes of the blobs
+ * in the backup.
+ */
 export function outlineOf(stateStore: StateStore): (files: ReadonlySet<string>) => Iterable<Uint8Array> {
   const tasks = stateStore.tasks();
   const segments = [...stateStore.archive.segments];
   const inMemory = [...stateStore.runs()].length;
   const total = inMemory + stateStore.archive.runCount;
   return (files) => {
-    // A missing segment needs its row, so that the command reports the gap.
+    // Always list an archive segment that is missing from the backup, so that the CLI reports the missing runs.
     const listed = segments.filter(({ sha256 }) => total > MAX_OUTLINED_RUNS || !files.has(sha256));
     const runs = listed.reduce((left, segment) => left - runCount(segment), total);
     return encodeRows([

@@ -7,7 +7,10 @@ interface Repaired<T> {
   readonly backupSuffix: string | null;
 }
 
-/** @param log the log directory, whose mark file is next to it */
+/**
+ * Runs a repair on a copy of the log.
+ * @param log the log directory; the log's mark file is in the same parent directory
+ */
 export async function repairOnCopy<T>(
   log: string,
   repair: (copy: string) => Promise<Repaired<T>>,
@@ -24,7 +27,8 @@ export async function repairOnCopy<T>(
     await rm(backupPath, { recursive: true, force: true });
     await rename(log, backupPath);
     await rename(copy, log);
-    // Rename the mark last. The old mark is valid until then, because the new log's sequence is ahead of it.
+    // Rename the mark file last. The old mark file stays valid until then, because the new log's sequence number is
+    // higher than the one in the old mark file.
     await rename(`${copy}.mark`, `${log}.mark`);
     return value;
   } finally {

@@ -21,9 +21,12 @@ export interface Restored extends BackupSummary {
 
 /** The staging directory inside the data directory. */
 const STAGING_DIRECTORY = 'restore.new';
-/** Exists on a new file system, so it does not count as content. */
+/** A new file system already has this directory, so a data directory that contains it still counts as empty. */
 const LOST_AND_FOUND = 'lost+found';
-/** The order in which the parts are moved into place. No node starts while the mark exists and the log does not. */
+/**
+ * The restored files, in the order in which they are moved into place. A node refuses to start while `log.mark` exists
+ * without `log`, so it cannot start from a partial restore.
+ */
 const PARTS = ['log.mark', 'blobs', 'peer-key', 'log'] as const;
 
 /** @throws BackupError, RecoveryError, LogStoreError, or the system's error */

@@ -60,7 +60,7 @@ import { beginWait } from './wait-limit.ts';
 export interface AppContext extends RouteContext {
   readonly logger: Logger;
   readonly forwarder: Forwarder;
-  /** Of this listener. */
+  /** The rate limits of this listener. */
   readonly rates: RateLimits;
   /** Absent if tracing is disabled. */
   readonly tracing?: Tracing | undefined;
@@ -114,7 +114,8 @@ export function buildApp(context: AppContext): App {
   registerOpenApi(app, VERSION);
   app.addHook('onRoute', checkConfig);
   const methods = collectMethods(app);
-  // Routes are added after the OpenAPI plugin has loaded, because it only sees routes that are added later.
+  // Add the routes after the OpenAPI plugin has loaded, because the plugin does not see routes that were added
+  // earlier.
   app.after(() => {
     for (const add of [
       serviceRoutes,
@@ -186,7 +187,7 @@ function admission(context: AppContext, lambda: LambdaApi): Admission {
     const exceeded = exceededLimit(request.raw, options);
     if (exceeded !== null) throw tooLarge(exceeded);
     const { scope = 'read' } = request.routeOptions.config;
-    // Answering a probe is cheaper than authenticating it.
+    // Health probes skip authentication, which would cost more than the response itself.
     if (scope === 'probe') return;
     if (request.routeOptions.config.isPublic) return rates.countUnauthenticated(request);
     let counted: Promise<void> | null = null;
@@ -211,7 +212,7 @@ function admission(context: AppContext, lambda: LambdaApi): Admission {
 
 /**
  * Counts a waiting request against its tenant's share of the connections. A forwarded request is skipped, because the
- * node where it entered has counted it.
+ * node that first received the request has already counted it.
  * @throws ApiError
  */
 function holdConnection(
@@ -243,7 +244,8 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
     if (authority.kind === 'self' && isRead(request.method) && !(await backend.leads()))
       authority = await nextMaster.known(reply);
     if (authority.kind === 'self') {
-      // With a key, the request can be resent to the next master if this node loses the leadership meanwhile.
+      // With an idempotency key, the request can be resent to the next master if this node loses the leadership
+      // meanwhile.
       if (request.routeOptions.config.repeatable) request.headers['idempotency-key'] ??= context.newKey();
       return payload;
     }
@@ -295,7 +297,10 @@ function refuse(
     .send(shown.toJSON());
 }
 
-/** Also parses form-encoded and untyped bodies as JSON: `curl -d` sends the former, and some clients send no type. */
+/**
+ * Adds the JSON body parsers. Form-encoded and untyped bodies are also parsed as JSON, because `curl -d` labels its
+ * body as form-encoded and some clients send no content type.
+ */
 function addJsonParsers(app: App): void {
   const parse = (
     request: FastifyRequest,

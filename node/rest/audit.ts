@@ -15,7 +15,9 @@ export function checkConfig({ method, url, config: { scope, subject } = {} }: Ro
     throw new Error(`${method} ${url} ${isAudited ? 'must' : 'must not'} declare an audit subject`);
 }
 
-/** Adds the audit hook. It runs on the master after validation, and refuses a request that cannot be recorded. */
+/**
+ * Adds the audit hook. The hook runs on the master after validation, and refuses a request that cannot be recorded.
+ */
 export function addAuditHook(
   app: App,
   { backend, senderOf }: Pick<RouteContext, 'backend' | 'senderOf'>,

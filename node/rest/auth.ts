@@ -17,7 +17,7 @@ export interface AuthDependencies {
   readonly backend: Pick<RestBackend, 'bearer' | 'nodePrincipal'>;
   /** The member that forwarded the request over the mesh, or null if it arrived at this node's own listener. */
   readonly senderOf: (request: FastifyRequest) => NodeId | null;
-  /** See `LocalCallers`. */
+  /** Returns the name of the trusted local user who owns the client's socket, or null (see `LocalCallers`). */
   readonly localUser: (socket: Socket) => Promise<string | null>;
 }
 
@@ -52,7 +52,7 @@ export async function identify(
   return user === null || node === null ? null : { ...node, who: user };
 }
 
-/** Authenticates again, because a token may be revoked or a member removed during a long response. */
+/** Whether the caller is still authenticated. A token may be revoked or a member removed during a long response. */
 export async function isStillAuthenticated(
   request: FastifyRequest,
   options: Pick<RestOptions, 'allowedHosts' | 'tls'>,
@@ -109,7 +109,7 @@ export function checkScope({ scope, who, tokenId }: Principal, needed: Scope): v
 
 /**
  * Whether the request came through a reverse proxy: it has a proxy header or uses one of the allowed host names. A
- * local proxy acts for remote clients, so the user that runs it must not be trusted.
+ * local proxy acts for remote clients, so the user that runs the proxy must not be trusted.
  */
 function cameThroughProxy(
   headers: IncomingHttpHeaders,

@@ -1,6 +1,7 @@
 /**
- * The interface between the REST server and the daemon. It is implemented in node/service/, and by a fake in tests.
- * The methods up to `nodePrincipal` are called on any node; the others normally run on the master.
+ * The interface between the REST server and the daemon. It is implemented in node/service/, and by a fake in tests. In
+ * `RestBackend`, the methods up to `nodePrincipal` are called on any node; the remaining methods normally run on the
+ * master.
  */
 
 import type { Duplex, Readable } from 'node:stream';
@@ -69,7 +70,7 @@ export type Authority =
 export interface TaskView {
   readonly task: Task;
   readonly profiles: readonly Profile[];
-  /** Null while the task's runs match its profiles. */
+  /** How the task's recent runs deviate from its profiles. Null while the runs match the profiles. */
   readonly drift: DriftView | null;
   /** The function's configuration from the Lambda API. */
   readonly lambdaResource?: LambdaResource;
@@ -80,11 +81,11 @@ export interface RunView {
   readonly run: Run;
   readonly stdout: Uint8Array | null;
   readonly stderr: Uint8Array | null;
-  /** Why the run is waiting. Null if it is not, or if this node does not know. @default null */
+  /** Why the run is waiting. Null if the run is not waiting, or if this node does not know. @default null */
   readonly waits?: WaitReason | null;
   /** The slowdown estimate. Null if there is none, or if this node does not know. @default null */
   readonly receipt?: SlowdownEstimate | null;
-  /** The name of the run's function, or null if that was deleted. @default null */
+  /** The name of the run's function, or null if the function was deleted. @default null */
   readonly functionName?: string | null;
   /** The handler's return value as JSON text. Null if a value exists but no reachable node has it. */
   readonly value?: string | null | undefined;
@@ -93,7 +94,7 @@ export interface RunView {
 }
 
 export interface RunPage {
-  /** Archived runs that a text search did not read. */
+  /** The number of archived runs that the text search did not read. */
   readonly unsearched?: number;
   /** Newest first. */
   readonly runs: readonly Pick<RunView, 'run' | 'functionName'>[];
@@ -112,7 +113,7 @@ export interface RunFilter {
   readonly taskId: string | null;
   /** Only runs of this tenant and its sub-tenants. Null means all tenants. */
   readonly within: string | null;
-  /** At most this many, newest first. */
+  /** The maximum number of runs to return, newest first. */
   readonly limit: number;
   /** Only runs after this cursor. Null starts at the newest run. */
   readonly after: Cursor | null;
@@ -147,7 +148,7 @@ export interface Explanation {
   readonly maxSlowdown: number;
   readonly generosity: number;
   readonly geometry: CacheGeometry;
-  /** Whether partitions are enforced on that cache. */
+  /** Whether partitions are enforced on the cache that this explanation refers to. */
   readonly isEnforced: boolean;
   readonly curves: readonly MeasuredCurve[];
   readonly prediction: Prediction;
@@ -161,8 +162,8 @@ export interface EventFeed {
   /** This node has produced all events up to this id. */
   readonly last: EventId;
   /**
-   * Returns the next events after an id, oldest first, and the id up to which it has read. If some have been
-   * discarded, the first event is `events-missed`.
+   * Returns the events that follow the id `after`, oldest first, and the last id that was read. If some of those
+   * events have been discarded, the first returned event is `events-missed`.
    */
   read(
     after: EventId,
@@ -177,7 +178,9 @@ export type RunProgress =
   | {
       readonly type: 'placed';
       readonly purpose: Run['spec']['purpose'];
-      /** Time since the run was accepted. Null if it was placed before or waited for another run. */
+      /**
+       * Time from the run's acceptance to its placement. Null if the run was placed before, or waited for another run.
+       */
       readonly waitSeconds: number | null;
     }
   | {
@@ -192,7 +195,7 @@ export type RunProgress =
 
 export interface BlobStorageView {
   readonly storage: BlobStorage;
-  /** Null unless a migration is under way and this node is master. */
+  /** The progress of the blob migration. Null unless a migration is under way and this node is the master. */
   readonly migration: MigrationProgress | null;
   readonly obstacle: string | null;
   readonly members: readonly {
@@ -206,7 +209,7 @@ export interface BlobStatistics {
   /** The size of the blobs on this node's disk. Null until they have been listed. */
   readonly localBytes: number | null;
   readonly evictions: number;
-  /** Null if the cluster uses no bucket. */
+  /** Whether the bucket is reachable. Null if the cluster uses no bucket. */
   readonly isStoreUp: boolean | null;
   readonly counters: {
     readonly operations: ReadonlyMap<string, Readonly<Record<'ok' | 'failed', number>>>;
@@ -219,8 +222,8 @@ export interface RestBackend {
   /** Calls `listener` whenever `authority()` may have changed. */
   onAuthority(listener: () => void): Cancel;
   /**
-   * Confirms that this node is still the master, since another may have been elected without its knowledge. If it is,
-   * reads from the local state are up to date.
+   * Confirms that this node is still the master, because another master may have been elected unnoticed. If the result
+   * is true, reads from the local state are up to date.
    */
   leads(): Promise<boolean>;
   /** An upper bound on how far the local state lags behind the committed log. Null if unknown. */
@@ -269,7 +272,10 @@ export interface RestBackend {
     id: string,
     mayWait: () => Promise<void>,
   ): Promise<Outcome<{ principal: Principal; secret: string }, TokenRejection>>;
-  /** The principal for tokenless requests that a member (null: this node) vouches for. Null for a non-member. */
+  /**
+   * Returns the principal for requests without a token that the member `id` vouches for. A null `id` means this node.
+   * Returns null if `id` is not a member.
+   */
   nodePrincipal(id: NodeId | null): Principal | null;
   createTask(upload: Upload): Promise<Answer<Task>>;
   deploy: Functions['deploy'];
@@ -277,25 +283,25 @@ export interface RestBackend {
   deleteProject: Functions['deleteProject'];
   projects(): readonly ProjectView[];
   planDeployment: Functions['service']['plan'];
-  /** Resolves once all reachable nodes have applied the change. */
+  /** Applies a change to functions. Resolves once all reachable nodes have applied the change. */
   changeFunctions<T>(change: (service: Functions['service']) => Promise<Answer<T>>): Promise<Answer<T>>;
   files(): readonly StoredFile[];
   uploadFile(tenant: string, content: AsyncIterable<Uint8Array>): Promise<Answer<StoredFile>>;
   deleteFile(tenant: string, sha256: string): Promise<Answer<void>>;
   deleteOutputs(runId: string): Promise<Answer<void>>;
-  /** The caller has checked that the request may read this blob. */
+  /** Opens a blob for reading. The caller must already have checked that the request may read this blob. */
   openBlob(sha256: string): Promise<Answer<Readable>>;
   tasks(): readonly Task[];
   task(id: string): TaskView | null;
   /** Resolves NAME, NAME@VERSION, or NAME@ALIAS to its main version. */
   functionNamed(name: QualifiedName): Answer<TaskView>;
-  /** The aliases of one function, or of all. */
+  /** The aliases of one function, or of all functions if `of` is omitted. */
   aliases(of?: QualifiedName): readonly AliasView[];
-  /** Resolves once all reachable nodes route by the change. */
+  /** Applies a change to aliases. Resolves once all reachable nodes route calls by the changed aliases. */
   changeAliases<T>(change: (service: AliasService) => Promise<Answer<T>>): Promise<Answer<T>>;
   /** Sets the concurrency limit of the task's function. Null removes the limit. */
   limitTask(id: string, maxRunning: number | null): Promise<Answer<void>>;
-  /** Refused while the task has unfinished runs, unless `force` is set, which cancels them first. */
+  /** Deletes a task. A task with unfinished runs is refused, unless `force` is set, which cancels those runs first. */
   deleteTask(id: string, force: boolean): Promise<Answer<DeletedTask>>;
   /**
    * Waits at most `waitMs` for the run to finish. A result without a `view` means that nothing was run. `signal`
@@ -306,18 +312,21 @@ export interface RestBackend {
     signal: AbortSignal,
     waitMs: number | null,
   ): Promise<Answer<{ readonly mode: 'INOP' } | { readonly mode: Mode; readonly view: RunView }>>;
-  /** `signal` aborts when the client disconnects, which cancels the benchmark. */
+  /** Benchmarks a task. `signal` aborts when the client disconnects, which cancels the benchmark. */
   benchmark(request: BenchmarkRequest, signal: AbortSignal): Promise<Answer<Profile>>;
-  /** Returns as soon as the run is accepted. */
+  /** Submits a run, and returns as soon as the run is accepted. */
   submit(request: SubmitRequest): Promise<Answer<Run>>;
   /** Waits at most `waitMs` for a run to finish and returns its state at that time. */
   awaitRun(id: string, waitMs: number | null, signal: AbortSignal): Promise<Answer<RunView>>;
   runs(filter: RunFilter): Promise<RunPage>;
   knownRun(id: string): Promise<Run | null>;
-  /** For a run that is not known: its tenant if it has expired, otherwise null. */
+  /** Returns the tenant of a run whose record has expired, or null if no run with this id is known to have expired. */
   expiredIn(id: string): string | null;
   runView(id: string): Promise<RunView | null>;
-  /** The output of one stream so far. With `follow`, it continues until the run has finished. */
+  /**
+   * Returns what a run has written to one stream so far. With `follow`, the output continues until the run has
+   * finished.
+   */
   output(
     id: string,
     stream: 'stdout' | 'stderr',
@@ -330,27 +339,27 @@ export interface RestBackend {
   /** Oldest first. */
   schedules(): readonly ScheduleView[];
   scheduleNamed(name: QualifiedName): Answer<ScheduleView>;
-  /** Idempotent: a repeated request returns the existing schedule. `by` names the caller. */
+  /** Creates a schedule. A repeated request returns the existing schedule. `by` names the caller. */
   createSchedule(request: ScheduleRequest, by: string): Promise<Answer<ScheduleView>>;
   pauseSchedule(name: QualifiedName, paused: boolean): Promise<Answer<ScheduleView>>;
   deleteSchedule(name: QualifiedName): Promise<Answer<ScheduleView>>;
   /** Oldest first. */
   webhooks(): readonly WebhookView[];
-  /** `by` names the caller. */
+  /** Creates a webhook. `by` names the caller. */
   createWebhook(request: WebhookRequest, by: string): Promise<Answer<WebhookView>>;
   deleteWebhook(name: QualifiedName): Promise<Answer<WebhookView>>;
 
-  /**
-   * The function or alias whose URL configuration has this host name label, from this node's own copy of the state.
-   */
+  /** Returns the function or alias whose URL has this host name label. Reads this node's own copy of the state. */
   configuredUrl(label: QualifiedName): LambdaResource | undefined;
-  /** Returns once all reachable nodes have applied any change that `work` made. */
+  /**
+   * Runs a Lambda management operation. Resolves once all reachable nodes have applied any change that `work` made.
+   */
   manageLambda<T>(work: (service: LambdaService) => Promise<Answer<T>>): Promise<Answer<T>>;
 
   routeSets(): readonly RouteSet[];
-  /** From this node's own copy of the state. */
+  /** Looks up a route set in this node's own copy of the state. */
   routeSet(name: QualifiedName): RouteSet | undefined;
-  /** A success returns once all reachable nodes have applied the change. */
+  /** Applies a change to route sets. On success, resolves once all reachable nodes have applied the change. */
   changeRoutes<T>(change: (service: RouteService) => Promise<Answer<T>>): Promise<Answer<T>>;
   registryLogins(): readonly RegistryLogin[];
   changeLogins<T>(change: (service: RegistryLoginService) => Promise<Answer<T>>): Promise<Answer<T>>;
@@ -367,7 +376,7 @@ export interface RestBackend {
   transferMaster(to: NodeId | null): Promise<Answer<Member>>;
   /** Newest first. */
   tokens(): readonly TokenView[];
-  /** `by` names the caller. */
+  /** Creates a token. `by` names the caller. */
   createToken(request: TokenRequest, by: string): Promise<Answer<IssuedToken>>;
   rotateToken(id: TokenId, by: string): Promise<Answer<IssuedToken>>;
   revokeToken(id: TokenId): Promise<Answer<TokenView>>;

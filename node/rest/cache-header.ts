@@ -1,8 +1,9 @@
 import type { ExecutedCall } from '../../protocols/schema/invocation.ts';
 
 /**
- * The response header that says which cache a call had, as an RFC 8941 dictionary. The mask is hexadecimal, as in
- * resctrl. There is no header if the call reached no process, or ran on a node that does not report its cache.
+ * Returns the response header that describes a call's cache allocation, as an RFC 8941 dictionary. The mask is
+ * hexadecimal, as in resctrl. Returns no header if the call reached no process, or ran on a node that does not report
+ * cache allocations.
  */
 export function cacheHeader({ cache }: ExecutedCall): Readonly<Record<string, string>> {
   if (cache === undefined) return {};

@@ -8,7 +8,7 @@ export const JSON_TYPE = 'application/json; charset=utf-8';
 
 export interface CallResponse {
   readonly status: number;
-  /** Lower-case names, and ASCII values. */
+  /** The names are in lower case, and the values are ASCII. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array;
 }

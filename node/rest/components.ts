@@ -33,7 +33,8 @@ export function withComponents<T extends object>(document: T): T {
     return refer(title, walked);
   };
 
-  // Responses also contain headers and examples. They are not schemas, but none of them has a string `title`.
+  // The walk also visits the headers and examples of responses. They are not schemas, but they are left unchanged
+  // because none has a string `title`.
   const { paths, components, ...rest } = JSON.parse(JSON.stringify(document)) as Record<string, JsonObject>;
   const walked = walk(paths ?? {});
   const sorted = Object.fromEntries(Object.entries(schemas).sort(([a], [b]) => (a < b ? -1 : 1)));

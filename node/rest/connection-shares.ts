@@ -1,10 +1,11 @@
 /**
  * Shares the connections of one listener between the requests that may wait: calls, waits for runs, streams and
- * transfers. Together they get three quarters, so that probes, operators and short requests always find a connection.
+ * transfers. These requests may use three quarters of the connections, so that probes, operators and short requests
+ * can always connect.
  *
- * There are no fixed quotas. A request is admitted while more connections are free than a fraction of those that its
- * tenant and its function already hold (dynamic thresholds: Choudhury and Hahne, 1998). One function alone can take
- * two thirds of the pool, and functions that compete converge on equal shares as their requests end.
+ * There are no fixed quotas. A request is admitted while the number of free connections exceeds a fraction of the
+ * number that its tenant and its function already hold (dynamic thresholds: Choudhury and Hahne, 1998). One function
+ * alone can take two thirds of the pool, and competing functions converge on equal shares as their requests end.
  */
 import type { Socket } from 'node:net';
 import type { FastifyReply } from 'fastify';
@@ -24,7 +25,9 @@ export interface Holder {
   readonly subject: string;
 }
 
-/** The direct and durable calls of all versions have one share. */
+/**
+ * Names a function's connection share. Direct and durable calls to all versions of the function use the same share.
+ */
 export const functionSubject = (name: string): string => `function ${name}`;
 
 export const holderOf = (task: Task): Holder => ({
@@ -53,7 +56,10 @@ export const overShare = ({ subject }: Holder, closesConnection: boolean): ApiEr
 
 type Account = readonly [key: string, weight: number];
 
-/** The top-level tenant counts too, because a tenant can name any number of sub-tenants. */
+/**
+ * Returns the accounts that a connection is charged to. They include the top-level tenant, because a tenant can name
+ * any number of sub-tenants.
+ */
 const accountsOf = ({ tenant, subject }: Holder): readonly Account[] => [
   [`${tenant.split('.', 1)[0]}.`, 1 / 8],
   [tenant, 1 / 8],
@@ -90,7 +96,10 @@ class Pool {
 export class ConnectionShares {
   readonly #limits: ConnectionLimits;
   readonly #listener: Pool;
-  /** The limit per address is shared in the same way, because a load balancer sends all tenants and its own probes. */
+  /**
+   * One pool per client network. The per-address limit is also shared between tenants, because a load balancer sends
+   * the requests of all tenants and its own probes from one address.
+   */
   readonly #networks = new Map<string, Pool>();
   readonly #socketNetworks = new WeakMap<Socket, string | null>();
   readonly #holding = new WeakSet<FastifyReply>();
@@ -101,8 +110,9 @@ export class ConnectionShares {
   }
 
   /**
-   * Returns a function that releases the connection, to be called once. Null if the holder has used up its share.
-   * @param network null for loopback
+   * Takes a connection, and returns a function that must be called once to release it. Returns null if the holder has
+   * used up its share.
+   * @param network the client's network, or null for loopback
    */
   take(holder: Holder, network: string | null): Cancel | null {
     const accounts = accountsOf(holder);
@@ -135,7 +145,7 @@ export class ConnectionShares {
     return null;
   }
 
-  /** Null for loopback. */
+  /** Returns the client's network, or null for a loopback client. */
   networkOf(socket: Socket): string | null {
     let network = this.#socketNetworks.get(socket);
     if (network === undefined) {

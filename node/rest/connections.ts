@@ -1,7 +1,7 @@
 /**
  * Limits concurrent connections, in total and per client network. A connection counts from the moment it is accepted,
- * because a TLS client may never finish its handshake. At a limit, the longest-idle connection is evicted; if there is
- * none, the new one gets a 503. See connection-shares.ts for busy connections.
+ * because a TLS client may never finish its handshake. At a limit, the longest-idle connection is evicted; if no
+ * connection is idle, the new connection gets a 503. See connection-shares.ts for busy connections.
  */
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
@@ -13,7 +13,7 @@ import { ApiError, rawResponseOf } from './errors.ts';
 
 export interface ConnectionLimits {
   readonly maxConnections: number;
-  /** Loopback is exempt, because reverse proxies connect from there. */
+  /** The connection limit per client address. Loopback is exempt, because reverse proxies connect from loopback. */
   readonly maxConnectionsPerAddress: number;
 }
 
@@ -35,7 +35,7 @@ interface Caller {
   /** The socket that responses are written to. Null until the TLS handshake has finished. */
   responseSocket: Socket | null;
   refusal: ApiError | null;
-  /** Resolves when the connection has been admitted or refused. Null if that is already decided. */
+  /** Resolves when the connection has been admitted or refused. Null if the decision has already been made. */
   verdict: Promise<void> | null;
 }
 
@@ -62,15 +62,19 @@ export class Connections {
 
   limit(server: Server): void {
     const byTls = 'setSecureContext' in server;
-    // This must run before the server's own listener, which starts reading requests.
+    // This listener must run before the server's own listener, which starts reading requests.
     server.prependListener('connection', (raw: Socket) => this.#arrive(raw, byTls));
     if (!byTls) return;
     server.prependListener('secureConnection', (socket: Socket) => this.#onHandshake(socket));
-    // Otherwise a pending refusal would wait forever for the failed handshake and keep the connection open.
+    // Destroy the socket when its handshake fails. Otherwise a pending refusal would wait forever for the handshake
+    // and keep the connection open.
     server.prependListener('tlsClientError', (_error: Error, socket: Socket) => socket.destroy());
   }
 
-  /** Resolves when the connection has been admitted or refused. Null if that is already decided. */
+  /**
+   * Returns a promise that resolves when the connection has been admitted or refused, or null if that has already
+   * happened.
+   */
   verdict(socket: Duplex): Promise<void> | null {
     return this.#callers.get(socket)?.verdict ?? null;
   }
@@ -86,7 +90,7 @@ export class Connections {
     return caller !== undefined && caller.refusal === null && caller.verdict === null;
   }
 
-  /** Protects a connection from eviction. Call the result once, when the response has closed. */
+  /** Protects a connection from eviction. Call the returned function once, when the response has closed. */
   beginRequest(socket: Duplex): Cancel {
     const caller = this.#callers.get(socket);
     if (caller === undefined) return () => {};
@@ -127,7 +131,7 @@ export class Connections {
     if (isBeyond) caller.verdict = this.#admitIfTrusted(caller);
   }
 
-  /** Closes one idle connection of that network, or of any. False if there is none. */
+  /** Closes one idle connection from `network`, or from any network if that is null. Returns false if none is idle. */
   #evict(network: string | null): boolean {
     const idle = this.#idle.values().find((each) => network === null || each.network === network);
     idle?.leave();

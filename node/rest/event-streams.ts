@@ -12,7 +12,7 @@ import type { Principal } from './principal.ts';
 
 /** Proxies close connections that are idle for 60 s, and some after 30 s. */
 export const HEARTBEAT_MS = 15_000;
-/** The pause between reads of the feed. It yields the event loop and batches many events into one write. */
+/** The pause between reads of the event feed. Pausing yields the event loop and batches many events into one write. */
 const GATHER_MS = 50;
 /** The reconnection delay that browsers use after a stream breaks. */
 const RETRY_MS = 1_000;
@@ -70,7 +70,10 @@ export interface EventStreamDependencies {
   readonly signal: AbortSignal;
 }
 
-/** Yields events until `signal` aborts, the client loses access or the feed ends. A null `after` starts now. */
+/**
+ * Yields events until `signal` aborts, the client loses access or the feed ends. If `after` is null, only new events
+ * are sent.
+ */
 export async function* streamEvents(
   { after, filter }: { readonly after: EventId | null; readonly filter: EventFilter },
   { feed, staleMs, endReason, isAuthorized, clock, signal }: EventStreamDependencies,
@@ -83,7 +86,8 @@ export async function* streamEvents(
     at = upTo;
     const isQuiet = clock.monotonicMs() - sentAtMs >= HEARTBEAT_MS;
     if (isQuiet && at > feed.last && (staleMs() ?? HEARTBEAT_MS) < HEARTBEAT_MS) {
-      // This node is up to date but never reached that id, so it is from another log, such as one before a restore.
+      // This node is up to date but never reached the requested id. The id must be from another log, such as the log
+      // before a restore.
       const asked = at;
       at = feed.last;
       yield frame({ type: 'events-missed', id: at, atMs: null, after: asked });
@@ -103,10 +107,16 @@ export async function* streamEvents(
   }
 }
 
-/** A frame without data raises no event, but advances the client's resume position past filtered events. */
+/**
+ * Returns a frame that has only an id. It raises no event, but moves the client's resume position past filtered
+ * events.
+ */
 const position = (id: EventId): string => `id: ${id}\n\n`;
 
-/** The type is in the data instead of an `event:` field, so that one `message` listener receives all events. */
+/**
+ * Encodes an event. The event type is in the data and not in an `event:` field, so that one `message` listener
+ * receives all events.
+ */
 const frame = (event: ClusterEvent): string => `id: ${event.id}\ndata: ${JSON.stringify(toJson(event))}\n\n`;
 
 /** Resolves when the feed has new events, or after `withinMs`. */

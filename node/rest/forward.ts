@@ -52,8 +52,8 @@ export class Forwarder {
   }
 
   /**
-   * Hijacks the reply and relays the master's response. If this node has become the master meanwhile, it returns the
-   * body to process locally instead.
+   * Hijacks the reply and relays the master's response. If this node has become the master meanwhile, returns the
+   * request body instead, for local processing.
    * @throws ApiError NO_MASTER if no master is reachable, CONFLICT if the master lacks the route
    */
   async forward(
@@ -74,7 +74,8 @@ export class Forwarder {
       if (authority.kind === 'other') {
         const failure = await this.#attempt(authority, forwarded, hungUp);
         if (failure === null) return undefined;
-        // The request may have waited long for a run before the master was lost, so restart the deadline.
+        // The attempt may have spent a long time waiting for a run before the master was lost, so restart the
+        // deadline.
         const lastedMs = clock.monotonicMs() - begunAtMs;
         if (lastedMs > this.#options.masterWaitMs / 10)
           deadline = begunAtMs + lastedMs + this.#options.masterWaitMs;
@@ -117,7 +118,7 @@ export class Forwarder {
     return { ...base, body: await collect(payload, this.#options.maxBodyBytes), repeatable: true, key };
   }
 
-  /** Returns null if the request is finished, and otherwise whether it may be resent. */
+  /** Forwards the request once. Returns null if the request is finished, and otherwise whether it may be resent. */
   async #attempt(
     master: Other,
     forwarded: ForwardedRequest,
@@ -179,7 +180,10 @@ export class Forwarder {
     return { repeatable: forwarded.repeatable };
   }
 
-  /** Opens a stream and destroys it when the master changes, because a dead machine does not close connections. */
+  /**
+   * Opens a stream to the master. The stream is destroyed when the master changes, because a dead machine does not
+   * close its connections.
+   */
   #open(
     master: Other,
     hungUp: AbortSignal,
@@ -228,7 +232,7 @@ const unreachable = (master: Other): ApiError =>
 async function collect(payload: Readable, limit: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let size = 0;
-  // Leaving a `for await` loop early would destroy the request, and the error response with it.
+  // Use listeners, because leaving a `for await` loop early would destroy the request and lose the error response.
   await new Promise<void>((resolve, reject) => {
     const onData = (chunk: Buffer) => {
       size += chunk.length;

@@ -1,6 +1,7 @@
 /**
  * Lets gateway processes (node/gateway/) serve the connections of the REST listener. The daemon still accepts every
- * connection and retains its descriptor, so connection limits hold for the node, and a gateway can return it.
+ * connection and retains its descriptor, so connection limits hold for the node, and a gateway can hand a connection
+ * back to the daemon.
  */
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
@@ -13,9 +14,11 @@ import type { RateLimits } from './rate-limits.ts';
 import type { TlsPair } from './tls.ts';
 
 export interface HandedConnection {
-  /** The daemon's descriptor, from which nothing has been read. Destroying it ends the connection's accounting. */
+  /**
+   * The daemon's socket, from which nothing has been read. Once it is destroyed, the connection is no longer counted.
+   */
   readonly raw: Socket;
-  /** An idle connection may be evicted to admit another. */
+  /** Marks the connection as idle or busy. An idle connection may be evicted to admit a new connection. */
   setIdle(isIdle: boolean): void;
   /** Serves a plain connection in the daemon, starting with bytes that the gateway has read. */
   resume(bytes: Uint8Array): void;
@@ -40,14 +43,17 @@ export interface CallGateways {
   };
   start(): Promise<void>;
   stop(): Promise<void>;
-  /** False if no gateway is running. */
+  /** Hands a connection to a gateway. Returns false if no gateway is running. */
   take(connection: HandedConnection): boolean;
-  /** Counts a direct call that the daemon serves. True if its client should reconnect, to reach a gateway. */
+  /**
+   * Counts a direct call that the daemon serves. Returns true if the client should reconnect in order to reach a
+   * gateway.
+   */
   shouldMove(request: IncomingMessage): boolean;
   reloadTls(): void;
 }
 
-/** Offers each admitted connection to the gateways first. Call it before `connections.limit(server)`. */
+/** Offers each admitted connection to the gateways first. Call this before `connections.limit(server)`. */
 export function handOff(
   server: Server,
   connections: Connections,
@@ -55,10 +61,10 @@ export function handOff(
 ): void {
   const usesTls = 'setSecureContext' in server;
   const ownListeners = server.listeners('connection') as ((socket: Socket) => void)[];
-  // `net.Server` reads this option from itself, but `http.Server` does not pass it on.
+  // `http.Server` does not pass `pauseOnConnect` on to `net.Server`, so set the property that `net.Server` reads.
   const setPausing = (pauseOnConnect: boolean): unknown => Object.assign(server, { pauseOnConnect });
   const serve = (raw: Socket): void => {
-    // A TLS server would pause the TLS socket as well.
+    // Turn `pauseOnConnect` off here, because a TLS server would also pause the TLS socket.
     setPausing(false);
     for (const listener of ownListeners) listener.call(server, raw);
     setPausing(true);
@@ -79,7 +85,7 @@ export function handOff(
     };
     const resumeThrough = (tunnel: Socket): void => {
       setIdle(true);
-      // Rate limits and the trust in local users go by these.
+      // Copy the original addresses to the tunnel, because rate limits and the trust in local users depend on them.
       for (const key of ['remoteAddress', 'remotePort', 'localAddress', 'localPort'] as const)
         Object.defineProperty(tunnel, key, { value: raw[key] });
       server.emit('secureConnection', tunnel);

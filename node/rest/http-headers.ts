@@ -5,7 +5,7 @@ import { endToEndPairs } from '../net/hop-by-hop.ts';
 /** Marks a response to a forwarded request: this node is not the master, so the sender should try the next one. */
 export const NOT_MASTER_HEADER = 'fsched-not-master';
 
-/** The `Accept` header of the command line in every release, which sends no `User-Agent`. */
+/** The `Accept` header that every release of the CLI sends. It identifies the CLI, which sends no `User-Agent`. */
 export const CLI_ACCEPT = 'application/json, */*;q=0.5';
 
 /** Returns all headers except hop-by-hop ones and those in `drop`. Repeated headers are not merged. */

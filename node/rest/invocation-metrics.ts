@@ -9,7 +9,7 @@ import { CacheCounts } from '../invoke/call-counts.ts';
 import type { FinishedCall } from '../invoke/types.ts';
 import { WeightedHistogram } from './weighted-histogram.ts';
 
-/** Bounds the number of series. The least recently called function loses its own. */
+/** Bounds the number of series. At this limit, the series of the least recently called function are dropped. */
 const MAX_FUNCTIONS = 500;
 const OUTCOMES = ['success', 'error', 'rejected'] as const;
 
@@ -57,7 +57,8 @@ export class InvocationMetrics {
     if (series === undefined) {
       series = { labels, cache: new CacheCounts() };
       this.#functions.set(key, series);
-      // After a verified deploy there may be no cold start, and a query for their rate needs the series.
+      // Start the series at zero. A verified deployment may have no cold start, but a rate query needs the series to
+      // exist.
       this.#coldStarts.inc(labels, 0);
     }
     if (answer.ok && answer.value.cache !== undefined) series.cache.add(answer.value.cache, count);
@@ -66,7 +67,10 @@ export class InvocationMetrics {
     if (answer.ok && answer.value.coldStartMs !== undefined) this.#coldStarts.inc(labels, count);
   }
 
-  /** Hashing five labels for every call would cost more than copying the counts for a scrape. */
+  /**
+   * Copies the per-allocation call counts into the metric at scrape time. This is cheaper than hashing five labels for
+   * every call.
+   */
   #collectCache(): void {
     this.#cache.reset();
     for (const { labels, cache } of this.#functions.values())

@@ -9,7 +9,8 @@ const ROOT = 0;
 const OVERFLOW_UID = 65_534;
 
 /**
- * Root and the daemon's user can read the daemon's token, so requiring it of them would prove nothing.
+ * Returns the uids that need no token. Root and the daemon's user can read the daemon's token, so requiring a token
+ * from them would prove nothing.
  * @param programsSpeakAsDaemon whether uploaded programs can connect as the daemon's user
  */
 export function trustedUsers(own: number, programsSpeakAsDaemon: boolean): ReadonlySet<number> {
@@ -19,14 +20,17 @@ export function trustedUsers(own: number, programsSpeakAsDaemon: boolean): Reado
 }
 
 export interface LocalCallersOptions {
-  /** Called for each request, because the isolation of programs is known only after the worker has started. */
+  /**
+   * Returns the trusted uids. Called for each request, because it is known only after the worker has started whether
+   * programs are isolated.
+   */
   readonly trusted: () => ReadonlySet<number>;
 }
 
 export class LocalCallers {
   readonly #options: LocalCallersOptions;
   readonly #owners: Pick<SocketOwners, 'ownerOf'>;
-  /** A cache. The owner of a connection never changes. */
+  /** Caches the uid that owns each connection, because the owner never changes. */
   readonly #known = new WeakMap<Socket, Promise<number | null>>();
 
   constructor(

@@ -17,7 +17,7 @@ export interface NextMasterDependencies {
 export class NextMaster {
   readonly #options: RestOptions;
   readonly #deps: NextMasterDependencies;
-  /** The monotonic time at which the master was lost. Null while there is one. */
+  /** The monotonic time at which the master was lost. Null while a master is known. */
   #noneSinceMs: number | null = null;
 
   constructor(options: RestOptions, dependencies: NextMasterDependencies) {
@@ -25,7 +25,7 @@ export class NextMaster {
     this.#deps = dependencies;
   }
 
-  /** Starts tracking the master. Returns a function that stops it. */
+  /** Starts tracking the master. Returns a function that stops the tracking. */
   watch(): Cancel {
     const check = (): void => {
       const isNone = this.#deps.backend.authority().kind === 'none';
@@ -35,7 +35,10 @@ export class NextMaster {
     return this.#deps.backend.onAuthority(check);
   }
 
-  /** Returns the current authority. It returns `none` only after the grace period, or if the client disconnects. */
+  /**
+   * Waits until a master is known, and returns the authority. Returns `none` only after the grace period, or if the
+   * client disconnects.
+   */
   async known(reply: FastifyReply): Promise<Authority> {
     const { backend, clock } = this.#deps;
     for (let hungUp: AbortSignal | null = null; ; ) {

@@ -1,7 +1,7 @@
 /**
- * During a rolling upgrade, this node may forward a request to a master that lacks its route or one of its keys. The
- * client is then told to finish the upgrade, as for any other feature that the cluster does not support yet. New
- * routes need no code for this.
+ * During a rolling upgrade, this node may forward a request to an older master that lacks the route or does not know a
+ * key in the request. The client is then told to finish the upgrade, as for any other feature that the cluster does
+ * not support yet. New routes get this behaviour automatically.
  */
 import type { FastifyRequest } from 'fastify';
 import { advertisedLevel, SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
@@ -10,16 +10,22 @@ import { ApiError } from './errors.ts';
 import { CLI_ACCEPT } from './http-headers.ts';
 import type { Described } from './unknown-keys.ts';
 
-/** No release has a separate error code for a missing route, so later ones must keep this wording. */
+/**
+ * Matches the error message for a missing route. No release has a separate error code for that case, so later releases
+ * must keep this wording.
+ */
 const NO_ROUTE = /"message":"(?:no route for|there is nothing at) [A-Z]+ \//;
-/** The command line falls back to older routes when these give it a 404. */
+/** The CLI uses these routes to detect an older master. It falls back to older routes if they return 404. */
 const PROBES: ReadonlySet<unknown> = new Set(['/functions/:name', '/arrays/:array_id']);
 const UNKNOWN_KEY = /"unknown key \\"(\w+)\\" in the (body|query); allowed keys: ([\w, ]*)"/;
 const MAX_NAMED_MEMBERS = 10;
 
 type Cluster = ReturnType<RestBackend['cluster']>;
 
-/** Interprets the master's 400, 404 or 405 for a route that this node has. Null means relay it unchanged. */
+/**
+ * Returns an error that asks for an upgrade, if the master's 400, 404 or 405 shows that the master lacks a route or
+ * key. Returns null if the master's response should be relayed unchanged.
+ */
 export function upgradeNeeded(
   request: FastifyRequest,
   { status, body }: { readonly status: number; readonly body: string },
@@ -35,13 +41,16 @@ function lackedRoute(
   body: string,
 ): string | null {
   if (method === 'GET' && headers.accept === CLI_ACCEPT && PROBES.has(routeOptions.url)) return null;
-  // Released command lines recognise the first words, and fall back to older routes where they can.
+  // Older CLIs recognise the first words of this message, and fall back to older routes where they can.
   return status === 405 || NO_ROUTE.test(body)
     ? `there is nothing at ${method} ${url.split('?', 1)[0]}`
     : null;
 }
 
-/** The master lists the allowed keys of the rejected object, which distinguishes the top level from a nested one. */
+/**
+ * Describes a key that this node accepts but the master rejected, or returns null. The master's error lists the
+ * allowed keys, which shows whether the rejected key was at the top level or in a nested object.
+ */
 function lackedKey({ routeOptions: { schema } }: FastifyRequest, body: string): string | null {
   const [, key = '', part, allowed = ''] = UNKNOWN_KEY.exec(body) ?? [];
   const { properties = {} } = ((part === 'body' ? schema?.body : schema?.querystring) ?? {}) as Described;

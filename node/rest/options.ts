@@ -4,7 +4,7 @@ import type { TlsFiles } from './tls.ts';
 export interface RestOptions {
   /** Address or name to listen on. @default 127.0.0.1 */
   readonly host: string;
-  /** 0 selects any free port. @default 8200 */
+  /** The port to listen on. 0 selects any free port. @default 8200 */
   readonly port: number;
   /** The listener for function URLs and the domain of their host names. Null disables it. @default null */
   readonly functionUrls: { readonly host: string; readonly port: number; readonly domain: string } | null;
@@ -13,7 +13,8 @@ export interface RestOptions {
   /** Names (without port) that are accepted in the Host header, besides IP addresses and localhost. @default [] */
   readonly allowedHosts: readonly string[];
   /**
-   * Read timeout of a reverse proxy in ms. `auto`: nginx's default for HTTP/1.0 requests; null: none. @default auto
+   * The read timeout of a reverse proxy in ms, or null for none. `auto` assumes nginx's default timeout for HTTP/1.0
+   * requests. @default auto
    */
   readonly proxyTimeout: number | 'auto' | null;
   /** Largest task file, bytes. @default 268435456 */
@@ -35,20 +36,23 @@ export interface RestOptions {
   readonly responseRateWindowMs: number;
   /** The minimum transfer rate, which is well below that of any usable link. @default 500 */
   readonly slowestBytesPerSecond: number;
-  /** A client's time to send its headers. @default 15000 */
+  /** How long a client may take to send its headers. @default 15000 */
   readonly headersTimeoutMs: number;
-  /** A client's time to send its whole request, uploads included. @default 900000 */
+  /** How long a client may take to send its whole request, including uploads. @default 900000 */
   readonly requestTimeoutMs: number;
   /** The keep-alive timeout that is advertised to clients. @default 30000 */
   readonly keepAliveMs: number;
   /**
    * How much longer than advertised an idle connection stays open. A request that is sent while the connection closes
-   * is lost; busy clients start their timer late, and proxies use their own 60 s. @default 45000
+   * is lost. The margin covers busy clients, which start their idle timer late, and proxies, which use their own
+   * timeout of 60 s. @default 45000
    */
   readonly keepAliveGraceMs: number;
   /** How long the rest of a rejected body is discarded, so that the client can read the error. @default 5000 */
   readonly lingerMs: number;
-  /** For this long after the master is lost, new requests wait for the next one instead of failing. @default 1000 */
+  /**
+   * For this long after the master is lost, new requests wait for the next master instead of failing. @default 1000
+   */
   readonly electionGraceMs: number;
   /** How long a request whose master was lost waits for the next master. @default 10000 */
   readonly masterWaitMs: number;

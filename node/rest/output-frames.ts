@@ -1,6 +1,7 @@
 /**
- * A run's output as JSON lines, and their reader for the CLI and the dashboard. Raw bytes cannot carry a heartbeat,
- * and through a proxy that uses HTTP/1.0 a broken stream of them looks complete. Pure; also runs in browsers.
+ * The JSON lines format of a run's output, and its reader for the CLI and the dashboard. Raw bytes would not do: they
+ * cannot carry a heartbeat, and a broken raw stream looks complete behind an HTTP/1.0 proxy. Pure; also runs in
+ * browsers.
  */
 export const FRAMES_TYPE = 'application/x-ndjson';
 
@@ -14,7 +15,10 @@ export type OutputChunk = Uint8Array & { readonly attempt: number; readonly posi
 
 export const MAX_FRAME_BYTES = 48 * 1024;
 
-/** Remembers what was delivered, because each connection starts at the beginning of the current attempt. */
+/**
+ * Reads a run's output across reconnections. Skips bytes that were already delivered, because each connection starts
+ * again at the beginning of the current attempt.
+ */
 export class OutputReader {
   #attempt = 0;
   #delivered = 0;

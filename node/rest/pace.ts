@@ -54,7 +54,10 @@ export class SlowClientGuard {
     );
   }
 
-  /** Returns a function that stops watching. Requests that are not on a socket have no byte counts and are ignored. */
+  /**
+   * Watches the transfer rate of a request and its response, and returns a function that stops watching. Requests that
+   * are not on a socket have no byte counts and are ignored.
+   */
   watch(request: IncomingMessage, response: ServerResponse): Cancel {
     const atMs = this.#clock.monotonicMs();
     const { bytesRead, bytesWritten } = request.socket;

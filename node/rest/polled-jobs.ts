@@ -1,4 +1,4 @@
-/** Work that lasts as long as a client waits for it, in one request or in a series of them. */
+/** Jobs that keep running only while a client waits for them, in one request or in a series of polling requests. */
 import type { Cancel, Clock } from '../lib/ports.ts';
 
 /** A job is cancelled if its client does not poll again within this time. */
@@ -23,8 +23,8 @@ export class PolledJobs<T> {
   }
 
   /**
-   * Starts the job unless it exists. Null if it has not finished after `waitMs`.
-   * @param hungUp cancels the job at once, unless another request waits for it
+   * Starts the job unless it exists, and returns its result. Returns null if the job has not finished after `waitMs`.
+   * @param hungUp cancels the job at once, unless another request is waiting for the job
    */
   async poll(
     key: string,

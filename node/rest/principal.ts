@@ -17,8 +17,8 @@ export interface Principal {
 }
 
 /**
- * Why a token was rejected. This leaks nothing, because a token's id can be derived only from the whole token.
- * `UNDECIDED`: the token may be too new to have replicated, and too many requests are already waiting.
+ * Why a token was rejected. Telling the caller leaks nothing, because a token's id can be derived only from the whole
+ * token. `UNDECIDED`: the token may be too new to have replicated, and too many requests are already waiting.
  */
 export type TokenRejection = 'UNKNOWN_TOKEN' | 'REVOKED' | 'EXPIRED' | 'UNDECIDED';
 

@@ -10,13 +10,24 @@ import type { Clock } from '../lib/ports.ts';
 import { networkOf } from '../net/addresses.ts';
 import { ApiError } from './errors.ts';
 
-/** Long enough to absorb a burst such as a page reload, and short enough for a client to wait out. */
+/**
+ * The rate limit window. It is long enough to absorb a burst such as a page reload, and short enough for a refused
+ * client to wait for the next window.
+ */
 const WINDOW_MS = 5_000;
-/** A member forwards the requests of many callers, and has already applied the limit to each. */
+/**
+ * A member gets this multiple of the rate limit, because it forwards the requests of many callers and has already
+ * limited each caller.
+ */
 const MEMBER_FACTOR = 20;
-/** Direct invocations need no commit, and their queues are bounded. They are counted apart from other requests. */
+/**
+ * Direct invocations are counted separately and get this multiple of the rate limit, because they need no commit and
+ * their queues are bounded.
+ */
 const INVOCATION_FACTOR = 100;
-/** A gateway reserves at most this share of a window at a time, which bounds what it can leave unused. */
+/**
+ * A gateway reserves at most this share of a window's allowed calls at a time, so that few reserved calls go unused.
+ */
 const MAX_RESERVED_SHARE = 0.01;
 /** The maximum number of counters. The least recently used one is evicted. */
 const MAX_CALLERS = 5_000;
@@ -54,8 +65,9 @@ export class RateLimits {
   }
 
   /**
-   * Counts a request without a token, except to /healthz. That response is cheaper than a refusal, and behind a proxy
-   * all clients share one address, so an anonymous flood would fail the proxy's health checks.
+   * Counts a request without a token, unless the request is for /healthz. The health response is cheaper than a
+   * refusal. Also, all clients behind a proxy share one address, so an anonymous flood would make the proxy's health
+   * checks fail.
    * @throws ApiError RATE_LIMITED
    */
   async countTokenless(request: FastifyRequest): Promise<void> {
@@ -95,7 +107,10 @@ export class RateLimits {
       : this.#check(request, `token ${tokenId}`));
   }
 
-  /** Counts up to `wanted` direct calls in advance. They may be made for `leftMs`, until the window ends. */
+  /**
+   * Counts up to `wanted` direct calls against the rate limit in advance. Returns how many calls were granted, and for
+   * how long the grant is valid, which is until the window ends.
+   */
   reserveCalls(tokenId: TokenId, wanted: number): { readonly count: number; readonly leftMs: number } {
     const max = this.#limitOf(INVOCATION_FACTOR);
     if (max === null) return { count: wanted, leftMs: WINDOW_MS };
@@ -120,7 +135,7 @@ export class RateLimits {
     throw new ApiError('RATE_LIMITED', message, { 'retry-after': String(seconds) });
   }
 
-  /** Requests per window; null without a limit. */
+  /** Returns the number of requests allowed per window, or null if there is no limit. */
   #limitOf(factor: number): number | null {
     const { rateLimit } = this.#options;
     return rateLimit === null ? null : ((rateLimit * WINDOW_MS) / 1000) * factor;

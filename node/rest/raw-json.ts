@@ -1,11 +1,17 @@
-/** Embeds JSON text in a response unchanged. Parsing and writing it again would round large integers. */
+/** Embeds JSON text in a response unchanged. Parsing and serializing the text again would round large integers. */
 import { randomUUID } from 'node:crypto';
 
-/** Never sent, so no other string in a response can equal it. */
+/**
+ * A placeholder for raw JSON during serialization. Clients never see it, so no other string in a response can equal
+ * it.
+ */
 const MARKER = randomUUID();
 let embedded: string[] | null = null;
 
-/** @param text valid JSON */
+/**
+ * Wraps JSON text so that `stringify` embeds it unchanged.
+ * @param text valid JSON
+ */
 export const rawJson = (text: string): unknown => ({
   toJSON(): unknown {
     if (embedded === null) return JSON.parse(text);

@@ -10,14 +10,14 @@ const MAX_REFUSAL_BYTES = 64 * 1024;
 export interface RelayJob {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
-  /** Null if there is no body. A stream is consumed by this attempt. */
+  /** The request body, or null if there is none. If the body is a stream, this attempt consumes it. */
   readonly body: Buffer | Readable | null;
   /** These override the client's headers. */
   readonly extraHeaders: OutgoingHttpHeaders;
   /** The Authorization header to send. Null if this node vouches for the caller. */
   readonly authorization: string | null;
   readonly servedBy: string;
-  /** Whether a 400, 404 or 405 means that the master does not have the route, or a key of the request. */
+  /** Whether a 400, 404 or 405 means that the master lacks the route or does not know a key in the request. */
   readonly lacksRoute: (status: number, body: string) => boolean;
   /** Called before the first byte is sent to the client. After that, the request cannot be retried. */
   readonly onAnswer: () => void;
@@ -32,7 +32,7 @@ export interface RelayJob {
  */
 export type RelayOutcome = 'answered' | 'lost' | 'not-master' | 'no-route' | 'gone';
 
-/** Takes ownership of `stream` and always destroys it. */
+/** Forwards one request over `stream` and relays the response. Always destroys `stream` afterwards. */
 export async function relay(stream: Duplex, job: RelayJob): Promise<RelayOutcome> {
   try {
     return await exchange(stream, job);
@@ -70,7 +70,7 @@ function exchange(stream: Duplex, job: RelayJob): Promise<RelayOutcome> {
     upstream.once('response', async (answer) => {
       answering = true;
       answer.on('error', () => {});
-      // A streamed body cannot be resent, so in that case the client gets this refusal.
+      // A streamed body cannot be resent, so a request with such a body gets the "not the master" response.
       if (answer.headers[NOT_MASTER_HEADER] !== undefined && !isStream(body)) return finish('not-master');
       const { statusCode: status = 502 } = answer;
       let refusal: Buffer | null = null;
@@ -112,7 +112,8 @@ function upstreamHeaders(job: RelayJob): OutgoingHttpHeaders {
   const headers = {
     // This node has already handled `expect`.
     ...endToEndHeaders(job.request, ['authorization', 'expect']),
-    // Set separately, so that a caller cannot strip it by listing it in `Connection` and gain this node's identity.
+    // Set Authorization separately. Otherwise a caller could have it stripped by listing it in `Connection`, and the
+    // request would then run with this node's identity.
     ...(job.authorization !== null && { authorization: job.authorization }),
     ...job.extraHeaders,
   };

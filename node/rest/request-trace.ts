@@ -5,7 +5,10 @@ import type { Clock } from '../lib/ports.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import { isRead } from './http-headers.ts';
 
-/** The request's trace context, to pass on to the work that it causes. Empty if it has no valid one. */
+/**
+ * Returns the request's trace context, for the work that the request causes. Empty if the request has no valid
+ * context.
+ */
 export function traceOf({ headers }: Pick<FastifyRequest, 'headers'>): {
   readonly traceparent?: TraceParent;
 } {
@@ -20,8 +23,8 @@ export function traceIdOfRequest(request: Pick<FastifyRequest, 'headers'>): stri
 }
 
 /**
- * Records a span for each write, and for reads that the caller traces; polling would otherwise flood the traces. It
- * replaces the `traceparent` header, so that later work, also on the master, becomes a child of this span.
+ * Records a span for each write request. A read gets a span only if the caller traces it, because polling would flood
+ * the traces. Replaces the `traceparent` header, so that later work, also on the master, becomes a child of this span.
  */
 export function traceRequest(
   request: FastifyRequest,

@@ -61,24 +61,24 @@ export interface RestDependencies extends Pick<AuthDependencies, 'localUser'> {
 }
 
 export interface RestServer extends AsyncDisposable {
-  /** Listens. Throws `RestServerError`: TLS, LISTEN_FAILED, STOPPED. */
+  /** Starts listening. Throws a `RestServerError` with the code TLS, LISTEN_FAILED or STOPPED. */
   start(): Promise<{ readonly host: string; readonly port: number }>;
   /** Waits up to `stopTimeoutMs` for requests in progress, then aborts them. */
   stop(): Promise<void>;
-  /** Serves the HTTP requests that a member sends on this stream; owns the stream. */
+  /** Serves the HTTP requests that a member sends on this stream. The server takes ownership of the stream. */
   acceptForwarded(stream: Duplex, from: NodeId): void;
   /**
-   * Reloads the certificate and key, if TLS is configured, for new connections. If they are invalid, it logs an error
-   * and keeps the old pair.
+   * Reloads the certificate and key for new connections, if TLS is configured. If the new files are invalid, the
+   * server logs an error and keeps the old certificate and key.
    */
   reloadTls(): Promise<void>;
   /** Changes the rate limit for subsequent requests. Null removes it. */
   limitRate(perSecond: number | null): void;
-  /** A health warning about the certificate. Null if it is fine or TLS is not configured. */
+  /** Returns a health warning about the certificate, or null if the certificate is fine or TLS is not configured. */
   certificateWarning(): string | null;
   /** `http://HOST:PORT` or `https://HOST:PORT`; empty before `start()`. */
   readonly url: string;
-  /** Such as `http://*.localhost:8400`; null: this node serves no function URLs. */
+  /** The pattern of this node's function URLs, such as `http://*.localhost:8400`. Null if the node serves none. */
   readonly functionUrls: string | null;
 }
 

@@ -19,7 +19,7 @@ function maxStaleMs({ method, headers }: FastifyRequest): number | null {
   return null;
 }
 
-/** Whether this node may serve the request from its local state. If so, it sets the `Age` header. */
+/** Whether this node may serve the request from its local state. If so, also sets the response's `Age` header. */
 export function mayServeStale(
   request: FastifyRequest,
   reply: FastifyReply,

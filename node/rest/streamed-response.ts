@@ -2,7 +2,10 @@
 import type { ServerResponse } from 'node:http';
 import { TLSSocket } from 'node:tls';
 
-/** Header values are bytes as Latin-1, and `flushHeaders` writes them in the socket's default encoding. */
+/**
+ * Sends the headers now. Header values hold one byte per character, so they must be written as Latin-1, but
+ * `flushHeaders` uses the socket's default encoding.
+ */
 export function flushHead(response: ServerResponse): void {
   response.socket?.setDefaultEncoding('latin1');
   response.flushHeaders();
@@ -13,11 +16,12 @@ export function flushHead(response: ServerResponse): void {
 export function breakOff(response: ServerResponse): void {
   const { socket, req: request } = response;
   if (socket === null || socket.destroyed || socket.writableEnded) return;
-  // An HTTP/1.0 body may end with its connection. Only a reset, or TLS without close_notify, says that it is
-  // incomplete.
+  // An HTTP/1.0 body may be ended by closing the connection. Such a client detects an incomplete body only from a TCP
+  // reset, or from a TLS connection that ends without close_notify.
   if (request.httpVersion !== '1.0') {
     flushHead(response);
-    // The client gets all that was written, and then misses the last chunk or the rest of the declared length.
+    // The client receives everything written so far, and then notices that the last chunk or the rest of the declared
+    // length is missing.
     socket.destroySoon();
   } else if (socket instanceof TLSSocket) socket.destroy();
   else socket.resetAndDestroy();

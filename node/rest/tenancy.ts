@@ -1,6 +1,7 @@
 /**
  * Determines which tenants a request can access. A token may be restricted to one tenant. Other callers can select a
- * tenant with the `Fsched-Tenant` header; without it they see all tenants and create in the default one.
+ * tenant with the `Fsched-Tenant` header; without the header they see all tenants and create objects in the default
+ * tenant.
  */
 
 import type { FastifyRequest } from 'fastify';
@@ -37,7 +38,7 @@ export function tenantAccessOf({
   return { own: asked, within: asked };
 }
 
-/** A name in a request belongs to the tenant that the request acts for, even if the caller can see others. */
+/** Qualifies a name with the tenant that the request acts for, even if the caller can also see other tenants. */
 export const qualify = (request: FastifyRequest, name: string): QualifiedName => ({
   tenant: tenantAccessOf(request).own,
   name,

@@ -17,7 +17,7 @@ export interface TlsPair {
   readonly validToMs: number;
 }
 
-/** `message` is for the operator. */
+/** The certificate or key cannot be used. The message is written for the operator. */
 export class TlsError extends Error {
   override readonly name = 'TlsError';
   readonly code: 'CERTIFICATE' | 'KEY' | 'MISMATCH';
@@ -31,7 +31,10 @@ export class TlsError extends Error {
 /** Older TLS versions are deprecated as insecure (RFC 8996). */
 const MIN_VERSION = 'TLSv1.2';
 const DAY_MS = 86_400_000;
-/** Automatic renewal normally happens well before this, so a warning means that it has failed. */
+/**
+ * Warn this long before the certificate expires. Automatic renewal normally happens much earlier, so a warning means
+ * that renewal has failed.
+ */
 const WARNED_BEFORE_MS = 14 * DAY_MS;
 
 /** @throws TlsError */

@@ -1,5 +1,6 @@
 /**
- * A misspelt key must not be ignored silently. Routes that have always accepted unknown keys warn; the others refuse.
+ * Detects unknown keys in requests, so that a misspelt key is never ignored silently. Routes that have always accepted
+ * unknown keys return a warning. All other routes refuse the request.
  */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 
@@ -11,7 +12,7 @@ export interface Described {
   readonly additionalProperties?: unknown;
 }
 
-/** The routes of the first release that take a body or a query. */
+/** The routes that accept unknown keys with a warning: all routes of the first release that take a body or a query. */
 const TOLERANT = new Set([
   'POST /submit',
   'POST /controller/task/run',
@@ -34,13 +35,16 @@ const TOLERANT = new Set([
   'GET /tasks',
   'GET /tasks/:task_id',
 ]);
-/** Keeps the header within the default buffer of a proxy. */
+/** Limits the warnings, so that the `Fsched-Warning` header fits into a proxy's default buffer. */
 const MAX_WARNINGS = 8;
 
 export const toleratesUnknownKeys = (method: string, url: string): boolean =>
   TOLERANT.has(`${method === 'HEAD' ? 'GET' : method} ${url}`);
 
-/** Yields each key that the schema lacks, quoted and shortened, with the keys that are valid in its place. */
+/**
+ * Yields each key of `value` that the schema lacks, quoted and shortened, together with the valid keys of the same
+ * object.
+ */
 export function* unknownKeys(
   schema: Described,
   value: unknown,

@@ -13,8 +13,9 @@ export const isWebSocketHandshake = (request: IncomingMessage): boolean =>
   !hasBody(request);
 
 /**
- * Node has given up the connection, so it ends with this response. Null: an earlier response is still using it.
- * @param early what the client sent after its request
+ * Creates the response to a WebSocket handshake. Node no longer parses HTTP on the connection, so the connection
+ * closes after this response. Returns null if an earlier response is still using the connection.
+ * @param early the bytes that the client sent after its request
  */
 export function responseToHandshake(request: IncomingMessage, early: Buffer): ServerResponse | null {
   const socket: Socket = request.socket.on('error', () => {});
@@ -27,7 +28,7 @@ export function responseToHandshake(request: IncomingMessage, early: Buffer): Se
   }
   response.shouldKeepAlive = false;
   if (early.length > 0) socket.unshift(early);
-  // A client that leaves before the server has answered must cancel its request.
+  // If the client disconnects before the server has responded, the request must be cancelled.
   socket
     .on('drain', () => response.emit('drain'))
     .once('end', () => response.headersSent || socket.destroy());

@@ -95,7 +95,7 @@ export async function receiveUpload(
 }
 
 const busboyOptions = (maxUploadBytes: number) => ({
-  // Busboy strips paths from file names by default. Keep them, so that they can be rejected.
+  // Busboy strips paths from file names by default. Keep the paths, so that a file name with a path can be rejected.
   preservePath: true,
   throwFileSizeLimit: false,
   limits: {
@@ -114,7 +114,7 @@ async function pump(
   content: PassThrough,
   limit: number,
 ): Promise<void> {
-  // Notices a failure even while the copy is waiting for the backend to drain.
+  // This promise reports a failure even while the copy is waiting for the backend to read.
   const broken = new Promise<never>((_, reject) => {
     file.once('limit', () => reject(tooLarge(limit)));
     file.once('error', reject);

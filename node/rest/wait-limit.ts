@@ -1,6 +1,7 @@
 /**
  * Keeps waiting requests shorter than the read timeout of a reverse proxy, whose 504 page would lose the run id. A
- * request that needs longer is redirected to itself with its idempotency key, so that the repetition resumes the wait.
+ * request that needs longer is redirected to itself with its idempotency key, so that the redirected request continues
+ * to wait for the same run.
  */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
@@ -8,14 +9,23 @@ import type { Clock } from '../lib/ports.ts';
 import type { RestOptions } from './options.ts';
 import { idempotencyKey } from './routes/context.ts';
 
-/** nginx's default `proxy_read_timeout`. A default `proxy_pass` adds no header, but it uses HTTP/1.0. */
+/**
+ * nginx's default `proxy_read_timeout`. With a default `proxy_pass`, nginx adds no identifying header, but can be
+ * recognized by its use of HTTP/1.0.
+ */
 const NGINX_TIMEOUT_MS = 60_000;
-/** The rest of the timeout is left for forwarding and for writing the response. */
+/**
+ * A request may wait for this share of the proxy's timeout. The rest is left for forwarding and for writing the
+ * response.
+ */
 const USABLE_SHARE = 0.75;
 const FORWARDED_LIMIT = 'fsched-wait-limit-ms';
 const KEY_PARAMETER = 'idempotency_key';
 
-/** Released clients of these routes may not follow redirects, and their proxy may have a longer timeout. */
+/**
+ * Routes on which a proxy timeout is never inferred from HTTP/1.0. Their older clients may not follow redirects, and
+ * those clients' proxies may have a longer timeout.
+ */
 const RELEASED_WAITS: ReadonlySet<string> = new Set([
   '/submit',
   '/controller/task/run',
@@ -36,7 +46,7 @@ export function beginWait(
     request.headers['idempotency-key'] ??= key;
     request.query = query;
   }
-  // Before forwarding: a query can contain characters that a header cannot.
+  // Validate the key before forwarding, because a key from the query may contain characters that a header cannot.
   if (request.routeOptions.config.repeatable) idempotencyKey(request);
   const mayDetect = !RELEASED_WAITS.has(request.routeOptions.url ?? '');
   const detectedMs = mayDetect && request.raw.httpVersion === '1.0' ? NGINX_TIMEOUT_MS : null;

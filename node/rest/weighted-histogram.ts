@@ -1,11 +1,11 @@
-/** A Prometheus histogram that takes many equal observations at once, which prom-client's cannot. */
+/** A Prometheus histogram that can record many equal observations in one call, unlike the histogram of prom-client. */
 import type { Metric, Registry } from 'prom-client';
 
 type Labels<Name extends string> = Readonly<Record<Name, string>>;
 
 interface Series<Name extends string> {
   readonly labels: Labels<Name>;
-  /** Not cumulative. The last one is above all bounds. */
+  /** The count of each bucket, not cumulative. The last element counts the values above all bounds. */
   readonly counts: number[];
   sum: number;
 }
@@ -19,7 +19,7 @@ interface HistogramOptions {
 
 export class WeightedHistogram<Name extends string> {
   readonly #options: HistogramOptions;
-  /** By label values, which callers must always list in the same order. */
+  /** The series, keyed by their label values. Callers must always list the labels in the same order. */
   readonly #series = new Map<string, Series<Name>>();
 
   constructor(options: HistogramOptions, registry: Registry) {

@@ -3,7 +3,9 @@ import type { Run, RunChoice } from '../../protocols/schema/run.ts';
 import { plural } from '../lib/format.ts';
 import { isBestEffort } from '../scheduler/demand.ts';
 
-/** The choice for the cache that the run got, and whether its bound was enforced. */
+/**
+ * Returns the choice of ways for the cache that the run was placed on, and whether its slowdown bound was guaranteed.
+ */
 export function reportedChoice({
   spec,
   assignment,
@@ -16,11 +18,17 @@ export function reportedChoice({
   return choice && { ...choice, guaranteed: isEnforced && !missesTarget(choice) };
 }
 
-/** With the system reserve, even the largest partition can be too small. */
+/**
+ * Whether the expected slowdown exceeds the run's target. Because some ways are reserved for the system, even the
+ * largest partition can be too small.
+ */
 const missesTarget = ({ expectedSlowdown, maxSlowdown }: RunChoice): boolean =>
   expectedSlowdown > maxSlowdown;
 
-/** Explains the run's ways in one clause, including what it would have had alone. Null for a benchmark. */
+/**
+ * Explains the run's number of ways in one clause, including how many ways the run would have had if it ran alone.
+ * Returns null for a benchmark.
+ */
 export function whyWays({ spec, assignment, result }: Run): string | null {
   const { sensitive, yields } = spec;
   const choice = assignment?.choice ?? spec.choice;

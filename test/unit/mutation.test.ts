@@ -1,4 +1,7 @@
-/** The mutation tool must not count a syntax error as a caught mutant, or let renames change its sample. */
+/**
+ * Tests the mutation tool. It must not count a syntax error as a caught mutant, and renaming an identifier must not
+ * change which mutants it samples.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Script } from 'node:vm';

@@ -1,4 +1,6 @@
-/** The application behind the function URL listener. It has no API routes and trusts no caller for being local. */
+/**
+ * The application behind the function URL listener. It has no API routes, and gives local callers no special trust.
+ */
 import type { Server } from 'node:http';
 import { type FastifyReply, fastify } from 'fastify';
 import type { Header } from '../../../protocols/schema/call-stream.ts';
@@ -27,14 +29,15 @@ import { decodeHttpResponse, frame, type HttpResponse } from './response.ts';
 
 /** The single route, and its label in metrics and traces. */
 const ROUTE = '/function-url';
-/** A web server gets the request in place of an event. */
+/** A placeholder event for functions that are web servers, which receive the HTTP request instead of an event. */
 const NO_EVENT = Buffer.from('{}');
 const PREFLIGHT: HttpResponse = { status: 204, headers: [], body: Buffer.alloc(0) };
 
 export function buildFunctionUrlApp(domain: string, context: AppContext): App {
   const app: App = fastify<Server>({
     serverFactory: context.serverFactory,
-    // The path belongs to the function, even if the router would reject it.
+    // Send every request to the one route. The path is for the function to interpret, even if the router would reject
+    // it.
     rewriteUrl: () => ROUTE,
     schemaController: NO_SCHEMAS,
     clientErrorHandler: answerBrokenRequest,
@@ -92,13 +95,16 @@ class FunctionUrls {
     return all;
   }
 
-  /** Never rejects. Errors get CORS headers too, so that a page can read them. */
+  /**
+   * Produces the response to a request, and never rejects. Errors also get CORS headers, so that a page can read them.
+   */
   async #respond(reply: FastifyReply, requestId: string): Promise<HttpResponse | 'streamed'> {
     const { request } = reply;
     let cors: Cors | undefined;
     let response: HttpResponse | 'streamed' | null = null;
     try {
-      // If a version is deleted while the call is queued, the one that takes its place has its own access setting.
+      // If the version is deleted while the call is queued, authorize the call again, because the replacement version
+      // has its own access setting.
       for (let isRepeated = false; response === null; isRepeated = true) {
         const destination = await findDestination(this.#context.backend, this.#domain, request);
         cors = destination.cors;
@@ -119,7 +125,7 @@ class FunctionUrls {
     return { ...response, headers: this.#decorate(reply, requestId, cors, response.headers) };
   }
 
-  /** Null: the version was deleted before the call started. */
+  /** Calls the function. Returns null if the version was deleted before the call started. */
   async #call(
     reply: FastifyReply,
     endpoint: Endpoint,
@@ -139,7 +145,8 @@ class FunctionUrls {
     const head = isServer(task) ? requestHeadOf(request, requestId) : null;
     const event = head === null ? await this.#eventOf(reply, endpoint, requestId) : NO_EVENT;
     const isSigned = request.principal !== null && request.headers.authorization?.startsWith(ALGORITHM);
-    // The listener sent no 100 Continue for a body over the API's limits, but those do not apply to a web server.
+    // The listener withholds 100 Continue if the body exceeds the API's size limits. Send it now, because those limits
+    // do not apply to a function that is a web server.
     if (head?.input === 'body' && request.headers.expect && mustClose(request.raw)) reply.raw.writeContinue();
     const stream = new ClientStream(reply, {
       request: head,
@@ -209,7 +216,7 @@ class FunctionUrls {
 
 function responseTo(result: ExecutedCall, { payload, match }: Endpoint, requestId: string): HttpResponse {
   if (result.type === 'error') {
-    // Callers may be anonymous, so they do not get the exception.
+    // Callers may be anonymous, so the response does not reveal the function's exception.
     const message = `the function failed (${result.failure}); look for request ${requestId} in its logs`;
     return errorResponse(502, 'FUNCTION_FAILED', message);
   }

@@ -1,4 +1,4 @@
-/** The HTTP client's end of a streamed call. It frames the response, so that one that fails never looks complete. */
+/** The HTTP client's end of a streamed call. Frames the response so that a failed response never looks complete. */
 import type { ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import type { FastifyReply } from 'fastify';
@@ -15,12 +15,12 @@ import { breakOff, flushHead } from '../streamed-response.ts';
 import { PRELUDE_TYPE, PreludeReader } from './prelude.ts';
 import { frameStream, permittedHeaders } from './response.ts';
 
-/** Finds a WebSocket client that has vanished without closing. */
+/** The TCP keep-alive delay, for detecting a WebSocket client that has vanished without closing its connection. */
 const KEEP_ALIVE_MS = 60_000;
 
 export interface ClientStreamOptions {
   readonly request: RequestHead | null;
-  /** The request's body, if checking its signature has consumed it. */
+  /** The request's body, if it was already read to verify the request's signature. */
   readonly body?: Buffer | undefined;
   /** Adds the listener's own headers. */
   readonly decorate: (headers: readonly Header[]) => readonly Header[];
@@ -29,7 +29,9 @@ export interface ClientStreamOptions {
 
 export class ClientStream implements CallStream {
   readonly request: RequestHead | null;
-  /** Undefined while the client has got nothing, and can still be sent another response. */
+  /**
+   * When the response began. Undefined while nothing has been sent, so that a different response is still possible.
+   */
   beganAtMs: number | undefined;
   /** What is wrong with the function's response. */
   problem: string | null = null;
@@ -83,7 +85,7 @@ export class ClientStream implements CallStream {
     if (this.#state !== 'body' || chunk.length === 0) return true;
     if (this.#missingBytes !== null) {
       this.#missingBytes -= chunk.length;
-      // The surplus would be taken for the response to the next request on the connection.
+      // The client would read the surplus bytes as the response to its next request on this connection.
       if (this.#missingBytes < 0) return this.#refuse('the body is longer than its Content-Length');
     }
     return this.#response.write(chunk);
@@ -102,7 +104,7 @@ export class ClientStream implements CallStream {
     }
   }
 
-  /** Call it once the call has its result, if the response has begun. */
+  /** Finishes a response that has begun. Call this once the function call has its result. */
   close(): void {
     if (this.#state === 'bodiless') this.#response.end();
     else if (this.#state !== 'ended') breakOff(this.#response);
@@ -122,7 +124,7 @@ export class ClientStream implements CallStream {
     this.#state = framing.hasBody ? 'body' : 'bodiless';
     this.#missingBytes = framing.length;
     this.#send(status, framing.headers);
-    // A short body of a known length goes into one packet with its headers.
+    // Do not flush the headers before a body of known length, so that a short body shares one packet with them.
     if (framing.length === null || !framing.hasBody) flushHead(this.#response);
   }
 

@@ -8,7 +8,10 @@ import type { Destination } from './lookup.ts';
 export const referenceOfResource = ({ functionName, alias }: LambdaResource): string =>
   alias === null ? functionName : `${functionName}@${alias}`;
 
-/** @param task what the resource's function or alias resolves to */
+/**
+ * Returns the destination of a configured URL, or null if the resource has no usable URL.
+ * @param task the version that the resource's function or alias resolves to
+ */
 export function configuredEndpoint(resource: LambdaResource, task: Task): Destination | null {
   const { tenant, alias, url } = resource;
   const configured = urlAccessOf(resource);

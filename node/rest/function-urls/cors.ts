@@ -33,7 +33,7 @@ function grants(
   const { allowOrigins = [], allowHeaders, allowCredentials } = cors;
   if (origin === undefined || !allowOrigins.some((allowed) => matchesWildcard(allowed, origin))) return {};
   const common = {
-    // Browsers take "*" literally in a request with credentials.
+    // In a request with credentials, browsers do not treat "*" as a wildcard.
     'allow-origin': allowOrigins.includes('*') && !allowCredentials ? '*' : origin,
     'allow-credentials': allowCredentials ? 'true' : undefined,
   };
@@ -43,13 +43,16 @@ function grants(
   return {
     ...common,
     'allow-methods': methods.includes('*') ? askedMethod : methods.join(','),
-    // "*" never covers Authorization, so the requested names are returned instead.
+    // "*" never covers the Authorization header, so return the requested header names instead.
     'allow-headers': allowHeaders?.includes('*') ? askedHeaders : allowHeaders?.join(','),
     'max-age': cors.maxAgeSeconds?.toString(),
   };
 }
 
-/** Case-insensitive, with "*" for any text. A regular expression could backtrack for long on a tenant's pattern. */
+/**
+ * Whether `value` matches the pattern, ignoring case. "*" matches any text. A regular expression is avoided, because a
+ * tenant's pattern could make it backtrack for a long time.
+ */
 export function matchesWildcard(pattern: string, value: string): boolean {
   const text = value.toLowerCase();
   const [first = '', ...pieces] = pattern.toLowerCase().split('*');

@@ -39,7 +39,7 @@ function eventV2(request: HttpRequest, { requestId, urlId, nowMs, body, match }:
       ?.split(';')
       .map((cookie) => cookie.trim())
       .filter(Boolean),
-    // An HTTP API passes cookies only as a list. A function URL also keeps the header.
+    // API Gateway's HTTP APIs pass cookies only in the `cookies` list. Lambda's function URLs also keep the header.
     headers: match ? { ...headers, cookie: undefined } : headers,
     ...(rawQuery !== '' && { queryStringParameters: mapValues(queryOf(rawQuery), (all) => all.join(',')) }),
     ...(match?.parameters && { pathParameters: match.parameters }),
@@ -118,7 +118,10 @@ function eventV1(request: HttpRequest, { requestId, urlId, nowMs, body, match }:
   };
 }
 
-/** A REST API has no default route, so a function that takes every path looks like the resources / and /{proxy+}. */
+/**
+ * Returns the resource of a format 1.0 event. API Gateway's REST APIs have no default route, so a function that serves
+ * every path is reported as the resources / and /{proxy+}.
+ */
 function resourceOf(path: string, match: EventFacts['match']) {
   if (match && match.route.path !== DEFAULT_ROUTE)
     return { resource: match.route.path, pathParameters: match.parameters };
@@ -130,7 +133,7 @@ function resourceOf(path: string, match: EventFacts['match']) {
 
 function queryOf(rawQuery: string): Map<string, string[]> {
   const query = new Map<string, string[]>();
-  // URLSearchParams drops one leading "?", which would otherwise be part of the first name.
+  // URLSearchParams drops one leading "?". Add one, so that a query that itself starts with "?" keeps that character.
   for (const [name, value] of new URLSearchParams(`?${rawQuery}`))
     if (query.get(name)?.push(value) === undefined) query.set(name, [value]);
   return query;

@@ -1,6 +1,6 @@
 /**
- * Finds what serves a request: a route of the route set with its host name, or else the function or alias with that
- * name.
+ * Finds the destination of a request. If a route set has the request's host name, one of its routes serves the
+ * request. Otherwise the function or alias with that name does.
  */
 
 import type { IncomingHttpHeaders } from 'node:http';
@@ -25,9 +25,9 @@ export interface Endpoint {
   readonly access: Route['access'];
   readonly payload: PayloadFormat;
   readonly cors: Cors | undefined;
-  /** Null: the function of a route was deleted, or has no handler any more. */
+  /** The version to call. Null if the route's function was deleted or no longer has a handler. */
   readonly task: ResolvedTask | null;
-  /** Null for a function URL. */
+  /** The matching route, or null for a function URL. */
   readonly match: (RouteMatch & { readonly set: RouteSet }) | null;
 }
 
@@ -50,7 +50,7 @@ export async function findDestination(
   request: RequestHead,
 ): Promise<Destination> {
   const wanted = functionOfHost(request.headers.host ?? '', domain);
-  // This goes first even for a route set, because it waits until the node's copy of the state is current.
+  // Call `findUrl` first even for a route set, because `findUrl` waits until this node's copy of the state is current.
   const own = wanted && (await findUrl(backend, wanted));
   const set = wanted && backend.routeSet(wanted);
   if (set) return await findRoute(backend, set, request);
@@ -70,15 +70,20 @@ async function findConfiguredUrl(backend: Backend, label: QualifiedName): Promis
   return task && configuredEndpoint(resource, task);
 }
 
-/** A function without a URL looks the same as one that does not exist. */
+/**
+ * Returns the endpoint of a function's or alias's URL. Returns null both for a function without a URL and for an
+ * unknown function, so that callers cannot tell the two apart.
+ */
 async function findUrl(backend: Backend, { name, tenant }: QualifiedName): Promise<Endpoint | null> {
   const named = taskOf(await backend.invoker.resolve(name, tenant));
-  // A task id also resolves, and would reach an old version whose URL was since closed.
+  // Compare the name, because a task id also resolves and could reach an old version after the function's URL was
+  // disabled.
   const isOwn = named?.settings?.url !== undefined && named.name === name;
   const task = isOwn ? named : await resolveAliasHost(backend, { name, tenant });
   const access = task?.selection ? task.selection.url : task?.settings?.url;
   if (task === null || access === undefined) return null;
-  // A preflight request and the call that follows may draw different versions of an alias.
+  // Use the CORS settings of the alias's first version, because a preflight request and the call that follows may be
+  // routed to different versions.
   const cors = (task.selection?.versions[0] ?? task).settings?.urlCors;
   const payload = task.settings?.urlPayload ?? '2.0';
   return {

@@ -12,7 +12,10 @@ const DELIMITER = Buffer.alloc(8);
 export class PreludeReader {
   #bytes = Buffer.alloc(0);
 
-  /** Null until the prelude is complete. The response's body is what has followed it so far. */
+  /**
+   * Adds a chunk. Returns null until the prelude is complete, and then a response whose body is the bytes received
+   * after the prelude.
+   */
   read(chunk: Uint8Array): Outcome<HttpResponse, string> | null {
     const from = Math.max(0, this.#bytes.length - DELIMITER.length);
     this.#bytes = Buffer.concat([this.#bytes, chunk]);

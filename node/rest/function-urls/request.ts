@@ -20,7 +20,7 @@ export interface HttpRequest {
   readonly method: string;
   readonly rawPath: string;
   readonly rawQuery: string;
-  /** By lower-case name. */
+  /** The headers, keyed by lower-case name. */
   readonly headers: ReadonlyMap<string, RequestHeader>;
   readonly hostName: string;
   readonly protocol: string;
@@ -44,7 +44,7 @@ export function describeRequest(request: FastifyRequest): HttpRequest {
   };
 }
 
-/** What a web server gets. Header bytes stay as they are. */
+/** Returns the request line and headers for a function that is a web server. Header bytes are not re-encoded. */
 export function requestHeadOf(request: FastifyRequest, requestId: string): RequestHead {
   const { raw, method, originalUrl: target } = request;
   const sourceIp = sourceIpOf(request);
@@ -96,7 +96,10 @@ function headersOf(
   return headers;
 }
 
-/** Node reads header bytes as Latin-1. Responses are written as UTF-8, so valid UTF-8 must be read as such. */
+/**
+ * Decodes a header value as UTF-8 if it is valid UTF-8. Node reads header bytes as Latin-1, but response headers are
+ * written as UTF-8.
+ */
 function textOf(latin1: string): string {
   if (!/[\x80-\xff]/.test(latin1)) return latin1;
   const bytes = Buffer.from(latin1, 'latin1');

@@ -10,7 +10,10 @@ const HEADER_FIELDS = ['headers', 'multiValueHeaders', 'cookies'];
 const FIELDS = ['statusCode', ...HEADER_FIELDS, 'body', 'isBase64Encoded'];
 const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
-/** Headers that frame the message, instruct a reverse proxy, affect other hosts, or belong to the listener. */
+/**
+ * Headers that a function may not set. They frame the message, instruct a reverse proxy, affect other hosts, or are
+ * set by the listener.
+ */
 const RESERVED =
   /^(connection|keep-alive|te|trailer|transfer-encoding|upgrade|alt-svc|clear-site-data|x-sendfile|(proxy|x-accel|x-amzn|fsched)-.*)$/;
 
@@ -50,7 +53,7 @@ export function decodeHttpResponse(
   const head = headOf(field);
   if (!head.ok) return head;
   const { status, headers } = head.value;
-  // A cache would copy the type of a 304 onto the response that it has stored.
+  // Add no default type to a bodiless response, because a cache would copy a 304's type onto its stored response.
   if (!BODILESS.has(status) && !headers.some(([name]) => name === 'content-type'))
     headers.push(isRoute && payload === '2.0' ? TEXT_TYPE : JSON_TYPE);
   const body = bodyOf(field('body'), field('isBase64Encoded'));
@@ -84,7 +87,10 @@ function headOf(field: (name: string) => string): Outcome<{ status: number; head
   return headers.ok ? succeed({ status, headers: headers.value }) : headers;
 }
 
-/** The headers that a function may send. With a Domain attribute, a cookie would also be sent to other functions. */
+/**
+ * Returns the headers that a function may send. A cookie must not have a Domain attribute, because browsers would also
+ * send that cookie to other functions.
+ */
 export const permittedHeaders = (headers: readonly Header[]): Header[] =>
   headers
     .filter(([name, value]) => !RESERVED.test(name) && HEADER_NAME.test(name) && HEADER_VALUE.test(value))
@@ -95,7 +101,7 @@ export const permittedHeaders = (headers: readonly Header[]): Header[] =>
 
 const isLength = ([name, value]: Header): boolean => name === 'content-length' && /^\d{1,15}$/.test(value);
 
-/** As `frame`, for a body that is yet to come. `length` is null if it is unknown. */
+/** Like `frame`, for a streamed body that has not arrived yet. The returned `length` is null if it is unknown. */
 export function frameStream(
   status: number,
   headers: readonly Header[],
@@ -106,7 +112,7 @@ export function frameStream(
   const declared: Header | undefined = status === 205 ? ['content-length', '0'] : given;
   const framed = headers.filter(([name]) => name !== 'content-length');
   if (declared !== undefined) framed.push(declared);
-  // Otherwise nginx holds events back until its buffer is full.
+  // Without this header, nginx delays streamed events until its buffer is full.
   else if (hasBody) framed.push(['x-accel-buffering', 'no']);
   return { headers: framed, length: declared === undefined ? null : Number(declared[1]), hasBody };
 }
@@ -118,7 +124,7 @@ export function frame({ status, headers, body }: HttpResponse, method: string): 
   const measured: Header = ['content-length', String(content.length)];
   // Frameworks answer HEAD with an empty body and the length that GET would have.
   const length = method === 'HEAD' && content.length === 0 ? declared : measured;
-  // The length goes last: after it, Node would re-encode a Content-Disposition that is not ASCII.
+  // Put Content-Length last, because Node re-encodes a non-ASCII Content-Disposition header that follows it.
   const framed = headers.filter(([name]) => name !== 'content-length');
   if (length !== undefined && status !== 204 && status !== 304) framed.push(length);
   return { status, headers: framed, body: content };
@@ -136,7 +142,7 @@ function pairsOf(single: unknown, multiple: unknown, cookies: unknown): Outcome<
   const listed = Object.entries(multiple).flatMap(([name, values]: [string, unknown[] | null]) =>
     (values ?? []).map((value): Pair => [name, value]),
   );
-  // A value that is in both maps is sent once.
+  // A value that is in both `headers` and `multiValueHeaders` is sent once.
   const keyOf = ([name, value]: Pair): string => `${name.toLowerCase()}:${value}`;
   const isFlat = ([, value]: Pair): boolean => typeof value !== 'object';
   const known = new Set(listed.filter(isFlat).map(keyOf));
@@ -155,7 +161,7 @@ function headersOf(pairs: readonly Pair[]): Outcome<Header[], string> {
       return fail(`the header ${name} must be a string without control characters`);
     headers.push([name, text]);
   }
-  // multiValueHeaders names a header once for any number of values.
+  // Check the total size of the names, because `multiValueHeaders` gives a name once but it is sent with every value.
   const nameBytes = headers.reduce((sum, [name]) => sum + name.length, 0);
   return nameBytes > MAX_HEADER_BYTES ? fail(HEADERS_TOO_LARGE) : succeed(permittedHeaders(headers));
 }

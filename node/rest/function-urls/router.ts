@@ -1,9 +1,9 @@
 /**
  * Selects the route for a request, with API Gateway's precedence. Pure.
  *
- * A route with payload format 1.0 reads the path as a REST API does: parameters keep their percent-encoding, and a
- * final slash is ignored. With 2.0 it reads it as an HTTP API does: the path is decoded first, and a final slash
- * counts.
+ * A route with payload format 1.0 matches paths like API Gateway's REST APIs: parameters keep their percent-encoding,
+ * and a final slash is ignored. A route with format 2.0 matches paths like API Gateway's HTTP APIs: the path is
+ * decoded first, and a final slash is significant.
  */
 import { unescape as decodeLeniently } from 'node:querystring';
 import { DEFAULT_ROUTE, type Route, type Segment, segmentsOf } from '../../../protocols/schema/route-set.ts';
@@ -12,18 +12,18 @@ export interface RouteMatch {
   readonly route: Route;
   /** The request's path as the event reports it. */
   readonly path: string;
-  /** Null if the route has none. */
+  /** The path parameters, or null if the route has none. */
   readonly parameters: Readonly<Record<string, string>> | null;
 }
 
 interface Pattern {
   readonly route: Route;
-  /** Null for the default route. */
+  /** The segments of the route's path, or null for the default route. */
   readonly segments: readonly Segment[] | null;
 }
 
 const SEGMENT_RANK = { literal: 0, parameter: 1, greedy: 2 } as const;
-/** The table replaces a route set and never mutates it, so each is sorted once. */
+/** Caches the sorted patterns of each route list. This is safe because route sets are replaced and never mutated. */
 const sortedPatterns = new WeakMap<readonly Route[], readonly Pattern[]>();
 
 export function matchRoute(routes: readonly Route[], method: string, rawPath: string): RouteMatch | null {
@@ -53,7 +53,10 @@ function patternsOf(routes: readonly Route[]): readonly Pattern[] {
   return patterns;
 }
 
-/** Lower sorts first: full matches before greedy ones, then by segments from the left, then a method before ANY. */
+/**
+ * Returns a route's sort key. Full matches come before greedy matches. Ties are broken by the path segments from the
+ * left, and then a specific method comes before ANY.
+ */
 function rankOf({ route, segments }: Pattern): string {
   if (segments === null) return '2';
   const isGreedy = segments.at(-1)?.type === 'greedy';

@@ -34,7 +34,8 @@ import { RetryGuard } from './retry-guard.ts';
 declare module 'fastify' {
   interface FastifyContextConfig {
     /**
-     * Marks a route that AWS clients call. Its body is read before authentication, because the signature covers it.
+     * Marks a route that AWS clients call, and limits its body. The body is read before authentication, because the
+     * signature covers the body.
      */
     readonly signedBody?: BodyLimit;
   }
@@ -150,7 +151,7 @@ export class LambdaApi {
     if (type === 'DryRun') return reply.code(204).send();
     const key = retryKey(request);
     if (!this.#retries.knows(key)) admitCall(reply, resolved, this.#context);
-    // A 429 would say that the call has not started.
+    // Refuse with CONFLICT, because a 429 would tell the SDK that the call has not started.
     else if (shares.hold(reply, holderOf(resolved)) !== null)
       throw new ApiError(
         'CONFLICT',
@@ -161,7 +162,7 @@ export class LambdaApi {
     const start = async (isAbandoned: () => boolean): Promise<Answer<InvokeResult>> => {
       const answer = await invokeByName(backend.invoker, target, call, isAbandoned).catch(
         (error: unknown) => {
-          // An SDK would repeat the call after a 500.
+          // Report an unknown outcome instead of a 500, because an SDK would repeat the call after a 500.
           logger.error({ err: error, requestId: call.requestId }, 'invocation failed');
           return succeed({ task: resolved, result: UNKNOWN_OUTCOME });
         },
@@ -242,7 +243,10 @@ export class LambdaApi {
   }
 }
 
-/** An unpublished $LATEST already has the next number in fsched, but Lambda's clients must not see it yet. */
+/**
+ * Rejects a call that names an unpublished $LATEST by number. fsched has already numbered that version, but Lambda's
+ * clients must not see the number yet.
+ */
 function refuseUnpublished(task: ResolvedTask, qualifier = task.selection?.qualifier): void {
   if (isUnpublished(task) && qualifier === String(task.version))
     throw new ApiError(
@@ -251,11 +255,14 @@ function refuseUnpublished(task: ResolvedTask, qualifier = task.selection?.quali
     );
 }
 
-/** Versions that fsched itself deployed are always reported by number. */
+/**
+ * Returns the version to report for a call: $LATEST or a number. Versions that were deployed through fsched's own API
+ * are always reported by number.
+ */
 const executedVersion = (task: ResolvedTask): string =>
   isUnpublished(task) || (task.lambda?.state && !task.selection) ? '$LATEST' : String(task.version);
 
-/** The same for all attempts of one SDK call. Null: the client does not identify its calls. */
+/** Returns a key that is the same for all attempts of one SDK call, or null if the client sends no invocation id. */
 function retryKey({ headers, principal, url }: FastifyRequest): string | null {
   const id = headers['amz-sdk-invocation-id'];
   return id === undefined ? null : hash('sha256', `${principal?.tokenId} ${url} ${id}`, 'base64url');

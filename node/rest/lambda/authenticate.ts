@@ -48,7 +48,8 @@ export async function identifySigner(
     });
   }
   const { principal, secret } = known.value;
-  // Forwarding changes headers. The member has verified the signature, and could derive the secret in any case.
+  // Do not verify a forwarded request again, because forwarding changes headers. The forwarding member has verified
+  // the signature, and could derive the secret anyway.
   if (senderOf(request) !== null) return principal;
   const bodySha256 = await sha256(await readBody());
   if (

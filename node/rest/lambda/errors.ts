@@ -1,6 +1,6 @@
 /**
- * Errors in the form that AWS SDKs parse. SDKs retry 429 and 5xx by themselves, so a synchronous call gets those only
- * if it has certainly not started.
+ * Errors in the form that AWS SDKs parse. SDKs retry 429 and 5xx by themselves, so a synchronous call gets those
+ * statuses only if the call has certainly not started.
  */
 import type { FastifyReply } from 'fastify';
 import { ApiError, type ApiErrorCode } from '../errors.ts';

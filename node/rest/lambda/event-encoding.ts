@@ -1,4 +1,4 @@
-/** AWS's event stream encoding. Few clusters need it, so it is imported by the first call that does. */
+/** AWS's event stream encoding. Few clusters need this module, so it is imported on first use. */
 import { EventStreamCodec } from '@smithy/core/event-streams';
 
 const codec = new EventStreamCodec(

@@ -39,7 +39,7 @@ export function parseInvoke(
   return { reference: referenceOf(functionName, qualifier), type, wantsLogTail, event };
 }
 
-/** The first choice is the default. */
+/** Validates that a parameter is one of `choices`, and returns it. The first choice is the default. */
 function choice<T extends string>(parameter: string, given: unknown, choices: readonly T[]): T {
   const found = choices.find((each) => each === (given ?? choices[0]));
   if (found === undefined)

@@ -1,4 +1,4 @@
-/** The response to a synchronous Invoke that may have started. Its status is always 200. Pure. */
+/** Builds the response to a synchronous Invoke call that may have started. The status is always 200. Pure. */
 import { type CallFailure, type ExecutedCall, LOG_TAIL_BYTES } from '../../../protocols/schema/invocation.ts';
 import { cacheHeader } from '../cache-header.ts';
 
@@ -60,6 +60,6 @@ function logTail(call: ExecutedCall, { requestId, version }: CallFacts): Buffer 
     `START RequestId: ${requestId} Version: ${version}\n${output}END RequestId: ${requestId}\n` +
       `REPORT RequestId: ${requestId}\tDuration: ${call.durationMs.toFixed(2)} ms\t${init}\n`,
   ).subarray(-LOG_TAIL_BYTES);
-  // Clients decode it as UTF-8, so it must not start inside a character.
+  // Clients decode the log tail as UTF-8, so the tail must not start inside a character.
   return tail.subarray(tail.findIndex((byte) => (byte & 0xc0) !== 0x80));
 }

@@ -4,7 +4,7 @@ import { MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
 import { ApiError, failureToError } from '../errors.ts';
 
 const BUDGET_BYTES = 256 * 1024 ** 2;
-/** Bodies up to this size are accepted even when large ones have used up the budget. */
+/** Bodies up to this size are accepted even when large bodies have used up the memory budget. */
 const SMALL_BYTES = 64 * 1024;
 
 export const eventTooLarge = (): ApiError =>
@@ -20,7 +20,10 @@ export class RawBodies {
   readonly #bodies = new WeakMap<FastifyRequest, Promise<Buffer>>();
   #usedBytes = 0;
 
-  /** Can be called repeatedly. The body counts against the budget until the response ends. */
+  /**
+   * Reads the request's body. Repeated calls return the same body, which counts against the memory budget until the
+   * response ends.
+   */
   read(reply: FastifyReply, limit = EVENT_LIMIT): Promise<Buffer> {
     const body = this.#bodies.get(reply.request) ?? this.#collect(reply, limit);
     this.#bodies.set(reply.request, body);

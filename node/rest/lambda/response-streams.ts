@@ -37,7 +37,10 @@ abstract class HandlerOutput implements CallStream {
     this.state = 'ended';
   }
 
-  /** A runtime is untrusted, and may report success for half a stream. */
+  /**
+   * Turns a successful call into a failure if its stream has not ended. A runtime is untrusted, and may report success
+   * too early.
+   */
   protected checked(call: ExecutedCall): ExecutedCall {
     return call.type === 'value' && this.state === 'open'
       ? failed(call, 'Runtime.TruncatedResponse', 'the call ended before its response stream')
@@ -45,9 +48,9 @@ abstract class HandlerOutput implements CallStream {
   }
 }
 
-/** Invoke returns the whole body, which need not be JSON. */
+/** Collects a handler's stream for Invoke, which returns the whole body at once. The body need not be JSON. */
 export class CollectedStream extends HandlerOutput {
-  /** One buffer, because a list of tiny chunks would take many times their size. */
+  /** Collect into one buffer, because a list of tiny chunks would use many times more memory than their content. */
   #body = NO_BYTES;
   #bytes = 0;
   #producer: StreamProducer | undefined;
@@ -107,7 +110,7 @@ export class EventStream extends HandlerOutput {
     return this.#response().write(this.#options.encode('PayloadChunk', 'application/octet-stream', chunk));
   }
 
-  /** The value of a handler that does not stream is one chunk. */
+  /** Ends the event stream. If the handler did not stream, its return value is sent as one chunk. */
   complete(call: ExecutedCall): void {
     const { encode, facts } = this.#options;
     if (call.type === 'value' && this.state === 'new') this.write(call.value);

@@ -1,6 +1,7 @@
 /**
- * SDKs also retry after a read timeout or a broken connection, which no status can prevent. All attempts of a call
- * carry the same invocation id, by which this node recognizes a call that it may already have started.
+ * Prevents an SDK's retry from running a call twice. SDKs retry after a read timeout or a broken connection, and no
+ * response status can prevent that. All attempts of a call carry the same invocation id, so this node can recognize a
+ * call that may already have started.
  */
 import { LRUCache } from 'lru-cache';
 import { type Answer, fail } from '../../../protocols/schema/outcome.ts';
@@ -12,7 +13,10 @@ type IsAbandoned = () => boolean;
 export class RetryGuard<T> {
   readonly #running = new Map<string, { readonly answer: Promise<Answer<T>>; isAbandoned: IsAbandoned }>();
   readonly #delivered = new LRUCache<string, true>({ max: MAX_REMEMBERED });
-  /** Separate, so that ordinary traffic does not evict the calls whose retry is expected. */
+  /**
+   * Calls whose client disconnected, and will probably retry. They have a separate cache, so that ordinary traffic
+   * does not evict them.
+   */
   readonly #abandoned = new LRUCache<string, true>({ max: MAX_REMEMBERED });
 
   /** Whether an earlier attempt of this call may have started. */
@@ -21,8 +25,9 @@ export class RetryGuard<T> {
   }
 
   /**
-   * A retry joins the call while it runs, and fails with CONFLICT once it has finished.
-   * @param start fails only if the call has not started
+   * Starts a call at most once per key. A retry waits for the result of a call that is still running, and fails with
+   * CONFLICT if the call has finished.
+   * @param start starts the call; must return a failure only if the call has not started
    */
   async once(
     key: string | null,

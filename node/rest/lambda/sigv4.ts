@@ -9,7 +9,7 @@ export const ALGORITHM = 'AWS4-HMAC-SHA256';
 const MAX_SKEW_MINUTES = 5;
 const AUTHORIZATION =
   /^AWS4-HMAC-SHA256 +Credential=([^/]+)\/(\d{8}\/[^/]*\/[^/]+\/aws4_request), *SignedHeaders=([^\s,]+), *Signature=([0-9a-f]{64})$/;
-/** These change what a request does, so they must be signed if present. */
+/** These headers change what a request does, so they must be signed if present. */
 const SIGNIFICANT = ['host', 'x-amz-invocation-type', 'x-amz-log-type', TENANT_HEADER];
 
 type Headers = IncomingMessage['headersDistinct'];
@@ -86,7 +86,10 @@ export function isSignedBy(secret: string, signature: Signature, request: Signed
   return timingSafeEqual(expected, Buffer.from(value, 'hex'));
 }
 
-/** @param bytes one character per byte */
+/**
+ * Percent-encodes text for the canonical request.
+ * @param bytes a string with one character per byte
+ */
 const encode = (bytes: string): string =>
   bytes.replace(/[^\w.~-]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`);
 

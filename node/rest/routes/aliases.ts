@@ -1,4 +1,7 @@
-/** Aliases. Changing one needs the `operate` scope and is audited, because it decides what production runs. */
+/**
+ * Routes for aliases. Changing an alias needs the `operate` scope and is audited, because aliases select the version
+ * that runs in production.
+ */
 import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { type AliasKey, hostLabelOf, referenceOf, urlAccessOf } from '../../../protocols/schema/alias.ts';

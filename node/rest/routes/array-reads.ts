@@ -35,7 +35,7 @@ const PAGE_BYTES = 2 * 1024 ** 2;
 const PAGE_MS = 5000;
 const RESULTS_PER_TURN = 100;
 
-/** Another tenant's array is reported like one that does not exist. */
+/** Returns an array that the caller may see. Another tenant's array gives the same error as an unknown array. */
 export function visibleArray(
   backend: Pick<RestBackend, 'arrays'>,
   request: FastifyRequest & { readonly params: { readonly array_id: string } },
@@ -47,7 +47,10 @@ export function visibleArray(
     : unwrap(unknownArray(id));
 }
 
-/** @throws ApiError rather than present output that could not be fetched as empty */
+/**
+ * Returns the size of a run's output.
+ * @throws ApiError if the output could not be fetched, so that it is not presented as empty
+ */
 function outputBytes({ run, stdout, stderr, value }: RunView): number {
   if (run.result !== null && (stdout === null || stderr === null))
     throw new ApiError(

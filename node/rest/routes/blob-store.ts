@@ -1,4 +1,6 @@
-/** Shows where the cluster stores its files. The nodes' `--blob-store` changes it. */
+/**
+ * The route that shows where the cluster stores its files. The location is set with each node's `--blob-store` option.
+ */
 import Type, { type Static } from 'typebox';
 import { addressOf, QUORUM, settingOf } from '../../../protocols/schema/blob-storage.ts';
 import { nullable, whole } from '../../../protocols/schema/fields.ts';

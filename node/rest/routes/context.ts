@@ -24,8 +24,8 @@ declare module 'fastify' {
      */
     readonly isDirect?: (request: FastifyRequest) => boolean;
     /**
-     * Set on routes that may hold their connection for long. Names what the request waits for, which gets a share of
-     * the connections in its tenant. Null if this request does not wait.
+     * Set on routes that may hold their connection for a long time. Returns the name of what the request waits for, or
+     * null if this request does not wait. Each name gets its own share of the tenant's connections.
      */
     readonly waitsFor?: (request: FastifyRequest) => string | null;
     /** Marks a small request that can safely be resent to the next master with its Idempotency-Key. */
@@ -40,9 +40,12 @@ declare module 'fastify' {
     readonly subject?: (request: FastifyRequest) => string;
   }
   interface FastifyRequest {
-    /** Null before authentication, and for anonymous callers of routes that allow them. */
+    /** The authenticated caller. Null before authentication, and for an anonymous caller. */
     principal: Principal | null;
-    /** The JSON text of `body`, for resending and for programs. It is set only on repeatable routes. */
+    /**
+     * The JSON text of `body`, for resending the request and for passing it to programs. Set only on repeatable
+     * routes.
+     */
     bodyText: string | null;
   }
 }
@@ -65,7 +68,7 @@ export interface RouteContext extends Pick<AuthDependencies, 'senderOf' | 'local
   /** Absent if this node runs no gateway processes. */
   readonly gateways?: Pick<CallGateways, 'shouldMove'> | undefined;
   readonly clock: Clock;
-  /** Null: this node serves no function URLs. */
+  /** Returns a function's URL, or null if this node serves no function URLs. */
   readonly functionUrlOf: (owner: Pick<Task, 'name' | 'tenant'>) => string | null;
   /** Aborts when the server stops, which ends open-ended responses such as event streams. */
   readonly stopping: AbortSignal;
@@ -94,7 +97,10 @@ export function idempotencyKey(request: FastifyRequest): string | null {
   throw new ApiError('BAD_REQUEST', 'Idempotency-Key must be 1 to 255 printable ASCII characters');
 }
 
-/** The wait in ms that `Prefer: respond-async` requests (RFC 7240). Null means wait until the run has finished. */
+/**
+ * Returns the wait in ms that the client requests with `Prefer: respond-async` (RFC 7240). Null means wait until the
+ * run has finished.
+ */
 export function preferredWaitMs({ headers }: FastifyRequest): number | null {
   const preferences = [headers.prefer ?? []].flat().flatMap((each) => each.toLowerCase().split(/\s*[,;]\s*/));
   if (!preferences.includes('respond-async')) return null;

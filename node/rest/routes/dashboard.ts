@@ -1,6 +1,6 @@
 /**
- * Serves the dashboard's static files. They contain no cluster data and need no token, because a browser cannot send
- * one with the first request. The page itself asks the user for a token.
+ * Serves the dashboard's static files. They contain no cluster data and need no token, because a browser cannot send a
+ * token with the first request. The page itself asks the user for a token.
  */
 import type { FastifyReply } from 'fastify';
 import Type from 'typebox';

@@ -13,7 +13,7 @@ const HEADERS = {
   'content-type': 'text/event-stream',
   'cache-control': 'no-store',
   'x-content-type-options': 'nosniff',
-  // Otherwise nginx holds events back until its buffer is full.
+  // Without this header, nginx delays events until its buffer is full.
   'x-accel-buffering': 'no',
 };
 
@@ -73,7 +73,7 @@ export function eventRoutes(app: App, context: RouteContext): void {
   });
 }
 
-/** Null if the client has not received an event id yet. */
+/** Returns the id in the Last-Event-ID header, or null if the client has not received an event id yet. */
 function lastEventId({ headers }: FastifyRequest): number | null {
   const id = headers['last-event-id'];
   if (id === undefined || id === '') return null;

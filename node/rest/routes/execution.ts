@@ -45,7 +45,10 @@ import {
   waitsWith,
 } from './context.ts';
 
-/** Applies what the schema cannot express: length limits in bytes, and input sizes that are sent as strings. */
+/**
+ * Converts a request body, and handles what the schema cannot express: length limits in bytes, and input sizes that
+ * are sent as strings.
+ */
 function toRequest(
   body: Omit<RunBodyJson, 'max_slowdown' | 'secrets'>,
   request: FastifyRequest,
@@ -72,7 +75,7 @@ function toRequest(
   };
 }
 
-/** @param text the JSON that `body` was read from */
+/** @param text the JSON text that `body` was parsed from */
 export const toSubmission = (
   body: SubmitBodyJson,
   text: string,
@@ -97,7 +100,9 @@ function parentInputs({ after, after_outputs: wanted }: SubmitBodyJson): { name:
   return [after].flat().map((id, index) => ({ name: `after/${index}`, run_id: id }));
 }
 
-/** Without an event or input files, a request needs every key of the original API. */
+/**
+ * Rejects a request that lacks a key that the original API requires, unless the request has `parameters` or `inputs`.
+ */
 async function requireOriginalKeys({ body }: FastifyRequest): Promise<void> {
   const given = body ?? {};
   if (typeof given !== 'object' || Array.isArray(given) || 'parameters' in given || 'inputs' in given) return;
@@ -113,7 +118,10 @@ export function accept({ spec: { id }, state }: Run, reply: FastifyReply) {
 /** This many runs of a batch are proposed in one turn of the event loop, so they share a commit. */
 const RUNS_PER_COMMIT = 32;
 
-/** The batch's key is hashed, because it may already have the maximum length. */
+/**
+ * Returns the idempotency key of one run in a batch. The batch's key is hashed, because that key may already have the
+ * maximum length.
+ */
 const keyOfPart = (key: string, index: number): string =>
   `${createHash('sha256').update(key).digest('hex')} ${index}`;
 
@@ -251,7 +259,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
       const texts = elementSources(memberSource(request.bodyText ?? '', 'runs') ?? '');
       const key = idempotencyKey(request);
       const reach = tenantAccessOf(request);
-      // All are converted before the first is submitted, so that a 400 never leaves runs behind.
+      // Convert all runs before submitting any, so that a batch that gets a 400 creates no runs.
       const submissions = runs.map((body, at) => {
         try {
           return toSubmission(body, texts[at] ?? '', reach, clock.nowMs());
@@ -299,8 +307,8 @@ export function executionRoutes(app: App, context: RouteContext): void {
   async function awaitEnd(id: string, seconds: number, request: FastifyRequest, reply: FastifyReply) {
     const answer = await backend.awaitRun(id, limitWait(request, seconds * 1000, clock), clientSignal(reply));
     if (answer.ok) return isTerminal(answer.value.run) ? presentRunDetail(answer.value) : null;
-    // The member that forwarded this request resends it to the next master with the same key. A direct client gets the
-    // run's id instead of an error, because the run is committed.
+    // The member that forwarded this request resends the request to the next master with the same key. A direct client
+    // gets the run's id instead of an error, because the run is committed.
     if (context.senderOf(request) !== null) throw failureToError(answer.error);
     return null;
   }

@@ -44,7 +44,7 @@ export function uploadRoutes(app: App, { backend }: RouteContext): void {
             'UNSUPPORTED_MEDIA_TYPE',
             'send the file as the request body, not as a form: curl -X POST -T FILE',
           );
-        // Destroying the request after an error would also destroy the response that reports it.
+        // Do not destroy the request after an error, because that would also destroy the error response.
         const content = request.raw.iterator({ destroyOnReturn: false });
         return presentUpload(unwrap(await backend.uploadFile(tenantAccessOf(request).own, content)));
       },

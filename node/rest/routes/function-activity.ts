@@ -59,7 +59,7 @@ const RangeQuery = Type.Object({
   until: time('Only before this time.'),
 });
 
-/** Times after the year 9999 or before 1970 select the same as those limits. */
+/** Parses the requested time range. Times are clamped to the years 1970 to 9999. */
 function rangeOf({ since, until }: Type.Static<typeof RangeQuery>): TimeRange {
   const [sinceMs, untilMs] = [since, until].map((text) => {
     if (text === undefined) return undefined;
@@ -86,7 +86,8 @@ const LogQuery = Type.Object({
         'The end of the selection that a page is taken from; the default is newest. To read all of it, use oldest and pass `cursor` while `more` is true.',
     }),
   ),
-  // It grows with the number of nodes, so only the server's header limit bounds it.
+  // The cursor has no maximum length, because it grows with the number of nodes. Only the server's header limit
+  // applies.
   cursor: Type.Optional(
     Type.String({
       pattern: '^[A-Za-z0-9.-]*$',

@@ -23,7 +23,7 @@ type InvokeRequest = FastifyRequest<{
 
 const EMPTY_EVENT = Buffer.from('{}');
 
-/** Also called before the query is validated. */
+/** Whether the request needs a durable run. This function is also called before the query is validated. */
 function needsRun(request: FastifyRequest): boolean {
   const { headers } = request;
   const { durable = false, max_slowdown, time_limit_seconds } = request.query as Record<string, unknown>;
@@ -34,7 +34,8 @@ function needsRun(request: FastifyRequest): boolean {
 export function invokeRoutes(app: App, context: RouteContext & { readonly newKey: () => string }): void {
   const isDirect = (request: FastifyRequest): boolean =>
     context.backend.invoker.isSupported && !needsRun(request);
-  // A direct call is counted once its function is known, so that a refusal appears in that function's statistics.
+  // A direct call takes its connection share later, once its function is known, so that a refusal appears in that
+  // function's statistics.
   const waitsFor = (request: FastifyRequest): string | null => {
     if (isDirect(request)) return null;
     const { name } = request.params as Static<typeof InvokeParams>;

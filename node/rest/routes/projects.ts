@@ -1,4 +1,6 @@
-/** Projects. Deploying one needs the `submit` scope, and `operate` if it moves an alias. */
+/**
+ * Routes for projects. Deploying a project needs the `submit` scope, and `operate` if the deployment moves an alias.
+ */
 import type { FastifyRequest } from 'fastify';
 import type { Project } from '../../../protocols/schema/project.ts';
 import { unknownName } from '../../master/names.ts';
@@ -28,7 +30,10 @@ export function projectRoutes(app: App, context: RouteContext): void {
   const urlOf = (project: Project): string | null => (project.hasRoutes ? functionUrlOf(project) : null);
   const present = (view: ProjectView) => presentProject(view, urlOf(view.project));
 
-  /** Returns how to record the change. The deployment does that once, however often it is polled. */
+  /**
+   * Checks that the caller may move aliases, and returns a function that audits the change. The deployment calls that
+   * function once, however often the client polls.
+   */
   function authorizeAliases(request: FastifyRequest, name: string) {
     const { principal } = request;
     if (principal === null || !includes(principal.scope, 'operate'))

@@ -1,4 +1,7 @@
-/** Credentials for image registries. Every deploy of the tenant uses them, so changing them needs `operate`. */
+/**
+ * Routes for image registry credentials. Changing credentials needs the `operate` scope, because all of the tenant's
+ * deployments use them.
+ */
 import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { canonicalRegistry } from '../../../protocols/schema/oci-image.ts';

@@ -1,4 +1,7 @@
-/** HTTP route sets. Changing one needs the `submit` scope, like deploying a function with a URL. */
+/**
+ * Routes that manage HTTP route sets. Changing a route set needs the `submit` scope, like deploying a function with a
+ * URL.
+ */
 import type { RouteSet } from '../../../protocols/schema/route-set.ts';
 import { unknownName } from '../../master/names.ts';
 import { unwrap } from '../errors.ts';

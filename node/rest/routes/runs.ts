@@ -21,7 +21,10 @@ const MIN_HEARTBEAT_MS = 250;
 
 const unknownRun = (id: string) => new ApiError('NOT_FOUND', `there is no run "${id}"; GET /runs lists them`);
 
-/** Only a caller who could have seen a run learns that it has expired. */
+/**
+ * Returns the error for a run that was not found. Only a caller who could have seen the run is told that it has
+ * expired.
+ */
 export function missingRun(backend: RestBackend, reach: TenantAccess, id: string): ApiError {
   const tenant = backend.expiredIn(id);
   return tenant !== null && sees(reach, { tenant }) ? failureToError(expiredRun(id)) : unknownRun(id);

@@ -1,4 +1,7 @@
-/** Queue triggers. Changing one needs the `operate` scope, because it makes the master connect to another host. */
+/**
+ * Routes for queue triggers. Changing a trigger needs the `operate` scope, because a trigger makes the master connect
+ * to another host.
+ */
 import type { Static } from 'typebox';
 import { unknownName } from '../../master/names.ts';
 import { unwrap } from '../errors.ts';

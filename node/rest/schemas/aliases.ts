@@ -119,7 +119,10 @@ export const presentAlias = ({ alias, version, canary }: AliasView, address: str
   updated_at: timestamp(alias.updatedAtMs),
 });
 
-/** Moving an alias ends its canary, so that going back to a good version leaves no traffic on a bad one. */
+/**
+ * Converts a request body to an alias change. Moving an alias ends its canary, so that a rollback leaves no traffic on
+ * the bad version.
+ */
 export const toAliasChange = ({ if_revision, ...body }: Static<typeof AliasBody>): AliasChange => ({
   ...(body.version !== undefined && { canary: null }),
   ...body,

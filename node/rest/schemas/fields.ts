@@ -12,7 +12,7 @@ export { toNeeds } from '../../../protocols/schema/run-options.ts';
 export const named = <P extends TProperties>(title: string, properties: P) =>
   Type.Object(properties, { title });
 
-/** Old clients send digits in a string. */
+/** The input size is a number, or a string of digits as old clients send it. */
 export const InputSizeField = Type.Union([InputSize, Type.String({ pattern: '^[0-9]{1,16}$' })], {
   description:
     'Input size, passed to the program as its last argument. Old clients may send it as a string of digits.',
@@ -35,7 +35,8 @@ export const toMs = (seconds: number | undefined): number | null =>
 export const { request: needsFields, response: NeedsShown, present: presentNeeds } = RUN_OPTIONS.needs;
 
 /**
- * The schema has no `default`: a generated client would send it, and so turn a best-effort run into a guaranteed one.
+ * The schema has no `default`, because a generated client would send the default and so turn a best-effort run into a
+ * guaranteed run.
  */
 export const MaxSlowdownField = {
   ...MaxSlowdown,
@@ -123,7 +124,7 @@ function errorBody(status: number): TSchema {
   return { ...Refusal, description, ...headers, examples: [{ message, code }] };
 }
 
-/** Statuses that any route can return. Even a route without a body can be sent an invalid one. */
+/** Statuses that any route can return. Even a route that takes no body can receive an invalid body. */
 const COMMON_STATUSES = [400, 401, 403, 413, 415, 429, 500];
 /** The error responses of a locally served route, plus the given statuses. */
 export const localErrors = (...statuses: readonly number[]) => errors(...COMMON_STATUSES, ...statuses);

@@ -29,7 +29,7 @@ export const PageQuery = {
   ),
 };
 
-/** For lists that are complete unless the caller sets a limit. */
+/** The paging parameters of lists that return all items unless the caller sets a limit. */
 export const OptionalPageQuery = {
   ...PageQuery,
   limit: Type.Optional(

@@ -1,4 +1,4 @@
-/** The fields of a run's result that describe its return value, exception, output files and guessed size. */
+/** The fields of a run's result that describe its return value, exception, output files and guessed input size. */
 
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../../protocols/schema/fields.ts';

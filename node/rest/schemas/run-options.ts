@@ -43,7 +43,7 @@ function parse(table: typeof RECURRING_OPTIONS, body: Body, nowMs: number): RunO
 /** @throws ApiError for values that the schema cannot reject */
 export const toRunOptions = (body: Body, nowMs: number): RunOptions => parse(RUN_OPTIONS, body, nowMs);
 
-/** For a schedule or trigger. None of their options depends on the time. */
+/** Parses the run options of a schedule or trigger. None of these options depends on the current time. */
 export function toRecurringOptions(body: Body): { readonly options?: RunOptions } {
   const options = parse(RECURRING_OPTIONS, body, 0);
   return Object.keys(options).length === 0 ? {} : { options };

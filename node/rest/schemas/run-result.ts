@@ -44,7 +44,9 @@ const Bytes = (stream: string) =>
     }),
   );
 
-/** The original API's fields come first, under their original names (`cos`, class of service, is the ways). */
+/**
+ * The original API's fields come first, under their original names. `cos` (class of service) is the number of ways.
+ */
 export const Result = named('Result', {
   id: Type.String({ description: 'Id of the run.' }),
   cos: Type.Integer({ description: 'Last-level cache ways allocated to the run; the same as `ways`.' }),
@@ -162,7 +164,10 @@ export const resultExample: ResultJson = {
   stderr_base64: null,
 };
 
-/** A run that ended without a result (cancelled in the queue, lost) has no pid, no exit status and no time. */
+/**
+ * Formats a run's result. A run that ended without a result, because it was cancelled in the queue or lost, has no
+ * pid, exit status or duration.
+ */
 export function presentResult(view: RunView): ResultJson {
   const { run, stdout, stderr } = view;
   const { spec, assignment, result } = run;
@@ -213,7 +218,10 @@ export function presentResult(view: RunView): ResultJson {
 const NOTHING = new Uint8Array();
 const lenient = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** @param isCut whether the output was truncated, in which case it may end inside a character */
+/**
+ * Returns the output in base64, or null if the output is valid UTF-8.
+ * @param isCut whether the output was truncated, in which case it may end inside a character
+ */
 function bytesUnlessText(bytes: Uint8Array, isCut: boolean): string | null {
   try {
     new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: isCut });
@@ -223,7 +231,10 @@ function bytesUnlessText(bytes: Uint8Array, isCut: boolean): string | null {
   }
 }
 
-/** When the program ended. It is capped at the run's finish time, whatever duration the node reported. */
+/**
+ * Returns when the program ended. The time is never later than the run's finish time, whatever duration the node
+ * reported.
+ */
 const endedAtMs = ({ result, finishedAtMs }: Run): number | null =>
   result === null || result.pid === null || finishedAtMs === null
     ? null

@@ -135,7 +135,7 @@ export function presentSchedule(view: ScheduleView): ScheduleJson {
   };
 }
 
-/** @param text the JSON that `body` was read from */
+/** @param text the JSON text that `body` was parsed from */
 export const toScheduleRequest = (
   body: Static<typeof ScheduleBody>,
   text: string,

@@ -58,7 +58,7 @@ export function parseSecrets(text: string): Secret[] {
   try {
     field = JSON.parse(text.trim());
   } catch {
-    // Rejected below. The parser's own message would quote part of the text.
+    // Invalid JSON is rejected below. The parser's own message would quote part of the secrets.
   }
   if (isValid(SecretsField, field)) return toSecrets(field);
   throw new ApiError(

@@ -347,8 +347,9 @@ export function presentBestTime(profile: Profile): string {
 }
 
 /**
- * A duration for people: whole microseconds below a millisecond (`850us`), milliseconds below a second (one decimal
- * below ten: `1.5ms`, `15ms`), else seconds to the millisecond (`1.234s`). Trailing zeros are left out.
+ * Formats a duration for display. Below a millisecond it uses whole microseconds (`850us`). Below a second it uses
+ * milliseconds, with one decimal below ten (`1.5ms`, `15ms`). Otherwise it uses seconds with up to three decimals
+ * (`1.234s`). Trailing zeros are omitted.
  */
 function renderSeconds(seconds: number): string {
   const micros = Math.round(seconds * 1e6);

@@ -210,7 +210,10 @@ export function presentAudit(entries: readonly AuditEntry[], query: Static<typeo
   return { entries: items.map(({ entry }) => toJson(entry)), ...page };
 }
 
-/** Audit entries have no id, so those of one millisecond are numbered from the oldest, which is stable. */
+/**
+ * Adds a cursor to each audit entry. Entries have no id, so entries with the same timestamp are numbered from the
+ * oldest, which keeps the numbers stable.
+ */
 function numbered(entries: readonly AuditEntry[]) {
   const counts = new Map<number, number>();
   return entries

@@ -97,16 +97,16 @@ export function presentTrigger({ trigger, status }: TriggerView): TriggerJson {
 
 const invalid = (message: string): ApiError => new ApiError('BAD_REQUEST', message);
 
-/** The error never quotes the URL, which contains the password. */
+/** Separates a broker URL from its credentials. Errors never quote the URL, because the URL contains the password. */
 function splitUrl(text: string): { readonly url: string; readonly credentials: Credentials } {
   const malformed = invalid(`"url" must be ${URL_FORM}, with special characters percent-encoded`);
   const url = URL.parse(text);
   if (url === null || !/^amqps?:$/.test(url.protocol) || url.hostname === '' || url.port === '0')
     throw malformed;
-  // An "@" after the host is the rest of a password with an unencoded "/".
+  // An "@" after the host means that the password contains an unencoded "/", which the URL parser took for the path.
   const rest = url.pathname + url.search + url.hash;
   if (/[@#]/.test(rest)) throw malformed;
-  // Celery and others write the virtual host "/" without encoding it.
+  // Celery and other clients write the virtual host "/" without encoding it, so allow that one slash.
   if (url.pathname.includes('/', 2))
     throw invalid('the virtual host in "url" contains a "/"; write it as %2F');
   const unknown = [...url.searchParams.keys()].find((key) => key !== 'heartbeat');

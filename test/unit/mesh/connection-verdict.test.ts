@@ -8,7 +8,7 @@ import {
 
 const HEALTHY: CheckResult = { heard: true, gossipOut: true, gossipIn: true, gossipSilentMs: 3000 };
 
-/** The verdict after each of a series of checks. */
+/** Returns the verdict on the connection after each of the given checks. */
 function verdicts(...looks: Partial<CheckResult>[]) {
   let failedChecks = NO_FAILED_CHECKS;
   return looks.map((look) => {

@@ -34,7 +34,7 @@ class FakeConnection {
   }
 }
 
-/** A watch over one member, whose id is larger (or smaller) than this node's. */
+/** Creates a connection watch with one member. `self` is this node's id; the default sorts before the member's id. */
 async function watching(self = '') {
   const peer = peerIdFromPrivateKey(await generateKeyPair('Ed25519'));
   const id = peer.toString();

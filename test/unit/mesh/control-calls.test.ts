@@ -15,7 +15,7 @@ import { FakeClock, settled } from '../../support/fake-clock.ts';
 const REQUEST = { type: 'held' } as const;
 const OK = { type: 'ok' } as const;
 
-/** Makes RPCs to a member that handles each stream with `serve`, and records the opened streams. */
+/** Creates an RPC client for a fake member that handles each stream with `serve`. Records the opened streams. */
 function callsTo(serve: (stream: Stream) => Promise<void>) {
   const clock = new FakeClock();
   const streams: Stream[] = [];

@@ -42,7 +42,7 @@ const LOOPBACK = ['127.0.0.1', '127.9.9.9', '::1', '::ffff:127.0.0.1'];
 test('webhooks cannot reach reserved, loopback or private addresses', () => {
   const inside = ['10.1.2.3', '172.16.0.1', '172.31.255.1', '192.168.1.10', '100.64.0.1', '198.18.0.1'];
   const disguised = ['::ffff:10.1.2.3', 'fc00::1', 'fd12::1', '64:ff9b::a01:203', '2002:a01:203::1'];
-  // This holds even for a node that listens on loopback and may dial members there.
+  // The addresses are blocked for webhooks even if the node listens on loopback and may dial members on loopback.
   const own = rules('/ip4/127.0.0.1/tcp/8300');
   for (const address of [...NO_MEMBER_IS_THERE, ...LOOPBACK, ...inside, ...disguised, 'example.com'])
     assert.equal(own.permitsOutside(address), false, address);

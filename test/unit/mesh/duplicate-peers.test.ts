@@ -48,7 +48,9 @@ test('a start record round-trips, and other user agents give null', () => {
 });
 
 describe('TwinWatch', () => {
-  /** Connections with one member's id. Each responds with its entry in `starts`. */
+  /**
+   * Creates a detector with one member. Each fake connection to that member reports its start record from `starts`.
+   */
   function setUp() {
     const clock = new FakeClock();
     const table = new PeerTable({ self: 'self' }, { clock });
@@ -106,7 +108,10 @@ describe('TwinWatch', () => {
 describe('a process with the key of a member', () => {
   const FRAME = Uint8Array.of(7);
 
-  /** Two members, and the requests that a duplicate of the second one receives. */
+  /**
+   * Starts two members. A test can then start a duplicate of the second member and see the requests sent to the
+   * duplicate.
+   */
   async function setUp() {
     const fleet = await Fleet.of(2);
     await fleet.form();

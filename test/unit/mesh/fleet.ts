@@ -129,7 +129,7 @@ export class Recorder implements MeshHandlers {
     this.#check();
   }
 
-  /** Resolves when `test` returns true. It is evaluated after each recorded event. */
+  /** Resolves when `test` returns true. `test` is called again after each recorded event. */
   until(test: () => boolean): Promise<void> {
     if (test()) return Promise.resolve();
     return new Promise((resolve) => this.#waiting.push({ test, resolve }));

@@ -96,7 +96,10 @@ function setUp() {
       { toString: () => id } as PeerId,
       arrival as unknown as MultiaddrConnection,
     );
-  /** Completes the Noise handshake as `id`. Returns null if the connection was refused before it. */
+  /**
+   * Connects from `host` and completes the Noise handshake as `id`. Returns null if the gate refused the connection
+   * before the handshake.
+   */
   const arrive = (host: string, id: string): Arrival | null => {
     const arrival = new Arrival(host);
     if (call(arrival) !== false) return null;

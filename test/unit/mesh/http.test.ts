@@ -9,7 +9,7 @@ import { Fleet, type Node } from './fleet.ts';
 
 const MEGABYTE = 1_000_000;
 
-/** Two members. `server` handles the HTTP streams that the second one receives over the mesh. */
+/** Starts two members. `server` handles the HTTP streams that the second member receives over the mesh. */
 async function serving(handle: Parameters<typeof createServer>[1]): Promise<{
   readonly fleet: Fleet;
   readonly server: Server;
@@ -75,7 +75,7 @@ test('a stalled reader applies backpressure to the writer', async () => {
   const outgoing = request({ createConnection: () => stream, path: '/' });
   outgoing.end();
   const [incoming] = (await once(outgoing, 'response')) as [IncomingMessage];
-  // These round trips give the writer ample time to run ahead.
+  // During these RPC round trips, a writer without backpressure would get far ahead of the reader.
   for (let round = 0; round < 20; round += 1) {
     await fleet.at(0).mesh.call(fleet.at(1).mesh.id, { type: 'held' });
   }

@@ -1,7 +1,7 @@
 /**
- * A test program that runs one mesh in its own process. Given a JSON member list, it prints its own member entry and
- * runs until it is killed. Given `stop`, it starts and stops a small cluster, prints "stopped", and exits only if
- * nothing is left that keeps the process alive.
+ * A test program that runs one mesh in its own process. Given a JSON member list, the program prints its own member
+ * entry and runs until it is killed. Given `stop`, the program starts and stops a small cluster and prints "stopped".
+ * It then exits only if no leftover timer or socket keeps the process alive.
  */
 import { Fleet, hostPort } from './fleet.ts';
 

@@ -1,4 +1,6 @@
-/** Authorization on open streams, which can outlive the removal or rejection of their peer. */
+/**
+ * Tests that messages on open streams are authorized. A stream can stay open after its peer is removed or rejected.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Connection, Libp2p, StreamHandler } from '@libp2p/interface';

@@ -107,7 +107,7 @@ test('when non-members fill all slots, a newcomer evicts the oldest', async () =
   };
   await using fleet = await Fleet.of(2, { clock });
   await using stranger = await UnauthenticatedPeer.arrive();
-  // Use one peer id for all, because the limit counts connections.
+  // All connections can use the same peer id, because the limit counts connections and not peers.
   const first = await arrive(stranger, fleet.at(0));
   const gone = once(first as unknown as EventTarget, 'close');
   const rest: Connection[] = [];
@@ -135,7 +135,7 @@ test('a non-member may open only a few streams, and a member many', async () => 
     const { muxer } = connection as Connection & { readonly muxer: { createStream(): Promise<Stream> } };
     const silent: Stream[] = [];
     for (let count = 0; count < 100; count += 1) silent.push(await muxer.createStream());
-    // Streams are handled in order, so this one completes after all of them.
+    // Streams are handled in order, so this stream completes after all of the raw streams.
     const last = await connection.newStream(INSPECT_PROTOCOL).catch(() => null);
     last?.abort(new Error('answered'));
     return silent.filter(({ status }) => status === 'open').length;
@@ -195,7 +195,8 @@ async function arrive(stranger: UnauthenticatedPeer, node: Node): Promise<Connec
 }
 
 test('a removed member is disconnected and its RPCs fail', async () => {
-  // A duplicate connection may arrive after the removal. It counts as unauthenticated and closes after this timeout.
+  // A second connection may arrive after the member's removal. That connection counts as unauthenticated and closes
+  // after this timeout.
   const clock: Clock = {
     ...systemClock,
     after: (delayMs, task) => systemClock.after(delayMs === UNAUTHENTICATED_TIMEOUT_MS ? 20 : delayMs, task),

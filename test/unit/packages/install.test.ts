@@ -19,7 +19,7 @@ import { after, before, describe, test } from 'node:test';
 
 const root = join(import.meta.dirname, '../../..');
 const SCRIPT = join(root, 'packaging/install.sh');
-/** The only tools that the script may rely on. */
+/** The only tools that install.sh may rely on. */
 const TOOLS =
   'basename cat chmod cp curl dirname env grep gzip id mkdir mktemp mv rm sed sha512sum sh tar uname';
 

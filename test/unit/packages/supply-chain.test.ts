@@ -28,7 +28,7 @@ const manifest: {
   readonly optionalDependencies: Readonly<Record<string, string>>;
 } = readJson('package.json');
 
-/** Installs a fresh clone with a fake npm, which fails noisily for the commands that contain `failing`. */
+/** Installs a fresh clone with a fake npm. The fake prints errors and fails if its arguments contain `failing`. */
 function install(failing: string) {
   const clone = mkdtempSync(join(folder, 'clone-'));
   const [tools, log] = [join(clone, 'tools'), join(clone, 'log')];

@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseCron } from '../../../node/lib/cron.ts';
 
-/** Returns the first firing times after `after`, and checks that `until` finds each of them too. */
+/**
+ * Returns the first `count` firing times after `after`, and checks that `until` also finds each time.
+ */
 function times(cron: string, after: string, count: number, timezone = 'Europe/Berlin'): readonly string[] {
   const read = parseCron({ cron, timezone });
   assert.ok(read.ok, JSON.stringify(read));

@@ -4,7 +4,7 @@ import { translateSchedule } from '../../../cli/projects/aws-schedule.ts';
 import { parseCron } from '../../../node/lib/cron.ts';
 import { scheduledEvent } from '../../../node/lib/scheduled-event.ts';
 
-/** The next times after Thursday, 1 January 2026, as MM-DD HH:MM. */
+/** Returns the expression's first `count` firing times after Thursday, 1 January 2026, as MM-DD HH:MM. */
 function times(expression: string, count: number): string[] {
   const timetable = parseCron({ cron: translateSchedule(expression), timezone: 'UTC' });
   assert.ok(timetable.ok);

@@ -17,7 +17,7 @@ function directoryWith(files: Record<string, string>) {
   return directory;
 }
 
-/** The files of the bundle. Packing twice must give the same bytes. */
+/** Bundles a project and returns the bundle's files. Also checks that packing twice gives the same bytes. */
 async function bundled(files: Record<string, string>, path: string, layers: Omit<Layer, 'origin'>[] = []) {
   using project = directoryWith(files);
   using scratch = directoryWith({});

@@ -42,9 +42,9 @@ export const variablesOf = (text: string | Buffer, options?: Options) =>
 export const refusal = (message: RegExp) => ({ name: 'ProjectError', message });
 
 /**
- * A template with the function Fn.
- * @param properties lines of its Properties.
- * @param rest more resources, then sections
+ * Returns a SAM template with one function, Fn.
+ * @param properties more lines for the function's Properties
+ * @param rest more resources, then more top-level sections
  */
 export const sam = (properties: readonly string[], rest = ''): string =>
   `Resources:
@@ -57,7 +57,11 @@ ${rest}`;
 export const samWith = (variables: readonly string[], rest = ''): string =>
   sam(['Environment:', '  Variables:', ...variables.map((line) => `    ${line}`)], rest);
 
-/** A service with the function fn. @param lines of that function. @param provider more lines of the provider */
+/**
+ * Returns a serverless.yml with one function, fn.
+ * @param lines more lines for the function
+ * @param provider more lines for the provider section
+ */
 export const serverless = (lines: readonly string[], provider: readonly string[] = [], rest = ''): string =>
   `service: shop
 provider:

@@ -1,4 +1,4 @@
-/** The project service over real tables, with functions that are prepared at once. */
+/** Tests the project service with a real state store. Functions are prepared immediately. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Prepared } from '../../../node/master/functions/deploy-types.ts';
@@ -25,7 +25,10 @@ const TICK = {
   paused: false,
 };
 
-/** The task of each function has the id NAME-RELEASE. The release "broken" fails for b. */
+/**
+ * Returns a deploy request for the functions a and b, whose tasks get the id NAME-RELEASE. Preparing b fails if the
+ * release is "broken".
+ */
 const requestOf = (release: string, changes: Partial<ProjectRequest> = {}): ProjectRequest => ({
   ...OWNER,
   by: 'ann',

@@ -5,7 +5,7 @@ import type { StateStore } from '../../../node/state/state-store.ts';
 import { memberOf, peerId } from '../../builders/entities.ts';
 import { assignment, spec, stateWithTask, TASK } from '../state/fixtures.ts';
 
-/** SHA-256 and content. */
+/** Blobs, as pairs of SHA-256 and content. */
 type Files = readonly (readonly [string, string])[];
 
 const CONTENT = 'print("sorted")';

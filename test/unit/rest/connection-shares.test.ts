@@ -53,7 +53,7 @@ test('tenants that compete converge on equal shares', () => {
   const [first, late] = [fill(shares, 'a', 'f'), fill(shares, 'b', 'f')];
   for (let turn = 0; turn < 5000; turn++) {
     for (const held of [first, late]) held.shift()?.();
-    // The earlier tenant always asks first.
+    // In each round, the tenant that arrived earlier requests connections first.
     first.push(...fill(shares, 'a', 'f'));
     late.push(...fill(shares, 'b', 'f'));
   }

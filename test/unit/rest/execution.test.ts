@@ -29,7 +29,7 @@ test('a run response has the fields of the original API, the added fields and th
       execution_time: { secs: 2, nanos: 15_000_001 },
       warm: null,
       prepared_at: '2025-01-31T12:00:00.008Z',
-      // Capped at the run's finish time, although its node reported a longer duration.
+      // `ended_at` is capped at the run's finish time, although the node reported a longer duration.
       ended_at: '2025-01-31T12:00:00.040Z',
       usage: {
         user_ns: 2_000_000_000,

@@ -147,7 +147,7 @@ test('a request forwarded to a deposed master is resent to its successor', async
   follower.backend.authorityNow = other(next, 'next');
   const reply = await pending;
   assert.deepEqual([reply.status, reply.headers['fsched-served-by']], [200, 'next']);
-  // The same applies if it is deposed while the run is in progress.
+  // The request is also resent if the master is deposed while the run is in progress.
   follower.backend.authorityNow = other(deposed, 'deposed');
   deposed.backend.authorityNow = { kind: 'self' };
   deposed.backend.onRun = async () => {

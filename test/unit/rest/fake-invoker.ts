@@ -5,7 +5,7 @@ import type { Call } from '../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { TASK } from '../state/fixtures.ts';
 
-/** Every name is a handler that returns its event. */
+/** A fake invoker in which every function name resolves to a handler that returns its event. */
 export class FakeInvoker implements DirectInvocations {
   isSupported = true;
   readonly calls: Call[] = [];

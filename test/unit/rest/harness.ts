@@ -58,7 +58,7 @@ export async function startRest(
   const { port } = await server.start();
   const send = (method: string, path: string, body: string | undefined, headers: Record<string, string>) =>
     new Promise<Reply>((resolve, reject) => {
-      // fetch does not let a test set Host or omit Content-Type.
+      // Use node:http, because fetch does not let a test set Host or omit Content-Type.
       const request = httpRequest({ port, host: '127.0.0.1', method, path, headers, agent: false });
       request.on('error', reject);
       request.on('response', (response) => {
@@ -127,7 +127,7 @@ export async function until(condition: () => boolean, what = 'condition'): Promi
   await eventually(what, condition);
 }
 
-/** The authority of a node whose master is `to`. The test can cut the streams that it opens. */
+/** Returns the authority of a node whose master is `to`. A test can cut the streams that are opened to that master. */
 export function other(
   to: Rest,
   name = 'node-m',

@@ -29,7 +29,10 @@ const CALLER = {
 } as const;
 const utf8 = (text: string): string => Buffer.from(text).toString('latin1');
 
-/** `shop` has the route set, and `url` the settings. A function returns its `x-return` header, or else its event. */
+/**
+ * Starts a server on which the host `shop` has the route set `set`, and the function `url` has `settings`. Every
+ * function returns the request's `x-return` header if present, and otherwise its event.
+ */
 async function start(set: Partial<RouteSet>, settings: Task['settings'] = {}) {
   const called: string[] = [];
   const resolve: Invoker['resolve'] = async (name, tenant) =>

@@ -1,4 +1,4 @@
-/** A REST server over a fake backend, and a client that signs its requests as AWS documents it. */
+/** A REST server with a fake backend, and a client that signs its requests as the AWS documentation describes. */
 import { createHmac, hash } from 'node:crypto';
 import { systemClock } from '../../../node/os/adapters.ts';
 import type { Principal } from '../../../node/rest/principal.ts';
@@ -16,7 +16,9 @@ export const SIGNER: Principal = {
 
 type Headers = Record<string, string>;
 
-/** The query of `url` must be encoded, with a value for each name. */
+/**
+ * Returns the signed headers for a request. The query of `url` must be encoded, and each parameter must have a value.
+ */
 export function sign(
   method: string,
   url: string,

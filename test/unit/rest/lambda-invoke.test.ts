@@ -17,7 +17,7 @@ const STREAM = '/2021-11-15/functions/f/response-streaming-invocations';
 const as = (type: string) => ({ 'x-amz-invocation-type': type });
 const MARK = { role: 'r', description: '', variables: [] };
 
-/** The headers, and each event as its type and its body. */
+/** Invokes a function with a streamed response. Returns the response headers, and the type and body of each event. */
 async function openStream(port: number, headers: Record<string, string> = {}) {
   const { promise, resolve } = Promise.withResolvers<import('node:http').IncomingMessage>();
   const options = { host: '127.0.0.1', port, method: 'POST', path: STREAM, agent: false };

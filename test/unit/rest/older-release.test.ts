@@ -1,4 +1,7 @@
-/** An older master, and an older command line. test/compat/clients-upgrade.test.ts uses the real ones. */
+/**
+ * Tests compatibility with a fake older master and a fake older CLI. test/compat/clients-upgrade.test.ts uses the real
+ * releases.
+ */
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { duplexPair } from 'node:stream';
@@ -7,7 +10,7 @@ import { other, startRest } from './harness.ts';
 
 const RELEASED_CLI = { accept: 'application/json, */*;q=0.5' };
 
-/** A follower whose master refuses every request like this. */
+/** Starts a follower whose master refuses every request with this status and message. */
 async function followerOf(status: number, message: string) {
   const master = createServer((_request, response) => {
     response.statusCode = status;

@@ -54,7 +54,7 @@ describe('a slow request body', () => {
     ],
   ] as const) {
     test(`is aborted with 408: ${what}`, async () => {
-      // With only Node's request timeout, it would hold its connection for 15 minutes.
+      // With only Node's request timeout, this client would hold its connection for 15 minutes.
       await using rest = await startRest(QUICK);
       const answer = await drip(connect(rest.port, '127.0.0.1'), head);
       assert.match(answer, /^HTTP\/1\.1 408 /);
@@ -101,7 +101,7 @@ describe('a slow request body', () => {
     const form = new FormData();
     form.set('file', new Blob([new Uint8Array(8 * 1024 * 1024)]), 'a.py');
     const asked = rest.form(form);
-    // A client may be silent for four checks.
+    // A client may be silent for four rate checks, so wait for many more.
     await until(() => checks >= 12, 'checks for slow clients');
     take();
     assert.equal((await asked).status, 200);

@@ -17,7 +17,7 @@ test('submit returns 202 with the location of the run', async () => {
   assert.equal(reply.headers.location, '/runs/q1');
   assert.deepEqual(reply.json, { run_id: 'q1', status_url: '/runs/q1', state: 'queued' });
   const [submission] = rest.backend.submissions;
-  // The node adds a key, so that it can resend the request if it loses the leadership.
+  // The node adds an idempotency key, so that the request can be resent if the node loses the leadership.
   assert.match(submission?.idempotencyKey ?? '', /^[0-9a-f]{32}$/);
   assert.deepEqual(rest.backend.submissions, [
     {

@@ -130,7 +130,7 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
     await using soon = await start(authority.issue({ days: 3 }));
     assert.match(soon.server.certificateWarning() ?? '', /expires at .*SIGHUP/);
     assert.equal(soon.logged.at(-1)?.level, 'warn');
-    // The node can still run functions, so it starts, but it logs an error.
+    // With an expired certificate, the server logs an error but starts, because the node can still run functions.
     await using late = await start(authority.issue({ days: -1 }));
     assert.match(late.server.certificateWarning() ?? '', /expired at/);
     assert.equal(late.logged.at(-1)?.level, 'error');

@@ -49,7 +49,10 @@ function present(call: Call, view: AliasView): object {
   };
 }
 
-/** An empty RoutingConfig removes the canary, and an absent one keeps it. */
+/**
+ * Converts a request to an alias change. An empty RoutingConfig removes the canary, and an absent RoutingConfig keeps
+ * it.
+ */
 function toChange({
   FunctionVersion: version,
   Description: description,
@@ -70,7 +73,8 @@ function toChange({
 
 async function create(call: Call): Promise<object> {
   const fields = parse(CreateAlias, call.body);
-  // Unlike fsched's own aliases, Lambda's do not inherit the URL of their version.
+  // Aliases created through the Lambda API do not inherit their version's URL, unlike those created through fsched's
+  // API.
   const change = { ...toChange(fields), url: 'none', ifRevision: null } as const;
   return present(call, resultOf(await call.service.putAlias(functionOf(call), fields.Name, change)));
 }

@@ -34,7 +34,10 @@ const Role = Type.String({
 const Architectures = Optional(listOf(oneOf(['x86_64', 'arm64']), 1));
 export const RevisionId = Optional(Type.String({ maxLength: 128 }));
 
-/** Tools send these fields empty to mean "none", which is the only value that fsched can honour. */
+/**
+ * The remedy to suggest for each unsupported field. Tools send these fields empty to mean "none", and fsched accepts
+ * only that value.
+ */
 const REMEDIES = {
   VpcConfig: 'functions use the network of their node',
   DeadLetterConfig: 'a failed asynchronous call stays listed as a run',
@@ -150,7 +153,10 @@ export function refuseUnsupported(fields: Fields, functionName: string): void {
       throw unsupported(`${field} other than ${only}`, 'use that, or leave it out');
 }
 
-/** Only the fields that the request sets. @throws ApiError */
+/**
+ * Converts the request's fields to a configuration. Fields that the request omits are absent.
+ * @throws ApiError
+ */
 export function toConfiguration(fields: Fields): Partial<Configuration> {
   const { Role, Runtime, Description, Timeout, MemorySize, Environment } = fields;
   const Handler = fields.ImageConfig?.Command?.[0] ?? fields.Handler;
@@ -177,7 +183,7 @@ export function toConfiguration(fields: Fields): Partial<Configuration> {
 export function checkPackageType(isImage: boolean, fields: Fields & Value<typeof UpdateCode>): void {
   const given: Readonly<Record<string, unknown>> = { ...fields, ...fields.Code };
   const foreign = isImage ? ['Runtime', 'Handler', 'ZipFile'] : ['ImageUri', 'ImageConfig'];
-  // A large ZipFile has been cut out of the body, which leaves it empty.
+  // An empty ZipFile counts as present, because the parser replaces a large ZipFile with an empty string.
   const field = foreign.find((key) => (key === 'ZipFile' ? given[key] !== undefined : !isEmpty(given[key])));
   if (field !== undefined)
     throw new ApiError(

@@ -38,7 +38,10 @@ const versionOf = ({ task, isLatest }: Found): string => (isLatest ? LATEST : St
 const orderOf = ({ task, isLatest }: Found): string =>
   `${task.name}\n${String(isLatest ? 0 : task.version).padStart(10, '0')}`;
 
-/** Changes are complete when their request returns, so a function is never Pending or InProgress. */
+/**
+ * Formats a function for a response. A change is complete when its request returns, so the function is never Pending
+ * or InProgress.
+ */
 function present(call: Call, found: Found, qualifier: string | null) {
   const { task, isLatest } = found;
   const configuration = resultOf(call.service.configurationOf(task));

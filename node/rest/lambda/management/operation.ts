@@ -23,9 +23,9 @@ export interface Call {
   readonly params: Readonly<Record<string, string | undefined>>;
   readonly query: URLSearchParams;
   readonly body: Readonly<Record<string, unknown>>;
-  /** The text of a large ZipFile field, which is empty in `body`. */
+  /** The base64 text of a large ZipFile field, or null. If this is set, the field in `body` is empty. */
   readonly zipText: Buffer | null;
-  /** Null: this node serves no function URLs. */
+  /** Returns the function URL for a host name label, or null if this node serves no function URLs. */
   readonly urlAt: (label: string) => string | null;
 }
 
@@ -33,7 +33,7 @@ export interface Operation {
   readonly name: string;
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
   readonly url: string;
-  /** Default: 200, or 204 without a response. */
+  /** The success status. Default: 200, or 204 if the operation returns no body. */
   readonly status?: 201;
   readonly takesCode?: true;
   /** @throws ApiError */
@@ -46,14 +46,17 @@ export const malformed = (message: string): LambdaError =>
 export const unsupported = (field: string, remedy: string): ApiError =>
   new ApiError('BAD_REQUEST', `${field} is not supported; ${remedy}`);
 
-/** Like `unwrap`, and keeps the name of a Lambda exception. */
+/** Like `unwrap`, but the thrown error keeps the name of a Lambda exception. */
 export function resultOf<T>(answer: Answer<T>): T {
   if (answer.ok || !('exception' in answer.error)) return unwrap(answer);
   const { code, exception, message } = answer.error as NamedFailure;
   throw new LambdaError(code, exception, message);
 }
 
-/** Refuses unknown fields at any depth, because one from a newer API version could change behaviour. */
+/**
+ * Validates a request body. Unknown fields are refused at any depth, because a field from a newer API version could
+ * change behaviour.
+ */
 export function parse<S extends TObject>(schema: S, body: unknown): Value<S> {
   const unknown = findUnknown(schema, body);
   if (unknown !== undefined) throw unsupported(printable(unknown).slice(0, 128), 'leave it out');
@@ -70,7 +73,7 @@ function findUnknown({ properties }: Partial<TObject>, value: unknown): string |
   }
 }
 
-/** The function in the path, with the qualifier of its name or of the query. */
+/** Returns the function that the path names. The qualifier comes from the function name or from the query. */
 export function targetOf({ tenant, params, query }: Call, functionName = params.name ?? ''): Target {
   const [, name, suffix] = FUNCTION_NAME.exec(functionName) ?? [];
   if (name === undefined)
@@ -84,7 +87,7 @@ export function targetOf({ tenant, params, query }: Call, functionName = params.
   return { tenant, name, qualifier };
 }
 
-/** For an operation on the whole function or on $LATEST. */
+/** Like `targetOf`, for an operation that applies to the whole function or to $LATEST. */
 export function functionOf(call: Call, functionName?: string): Target {
   const target = targetOf(call, functionName);
   if ((target.qualifier ?? '$LATEST') === '$LATEST') return { ...target, qualifier: null };

@@ -1,4 +1,7 @@
-/** Pagination. A marker holds the last key of its page, so changes between requests skip and repeat nothing. Pure. */
+/**
+ * Pagination. A marker holds the last key of its page, so no item is skipped or repeated if the list changes between
+ * requests. Pure.
+ */
 import { ApiError } from '../../errors.ts';
 import { malformed } from './operation.ts';
 
@@ -12,7 +15,11 @@ export interface Page<T> {
   readonly NextMarker: string | undefined;
 }
 
-/** @param keyOf a unique key; items are returned in its order @throws ApiError */
+/**
+ * Returns the requested page.
+ * @param keyOf returns an item's unique key; items are sorted by this key
+ * @throws ApiError
+ */
 export function pageOf<T>(all: readonly T[], query: URLSearchParams, keyOf: (item: T) => string): Page<T> {
   const wanted = Number(query.get('MaxItems') ?? PAGE_ITEMS);
   if (!Number.isInteger(wanted) || wanted < 1 || wanted > MAX_ITEMS)

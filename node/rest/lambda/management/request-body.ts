@@ -8,7 +8,10 @@ import { LambdaError } from '../errors.ts';
 /** Lambda's limit, which allows a ZipFile of 50 MiB. */
 export const MAX_CODE_REQUEST_BYTES = 70_167_211;
 export const MAX_JSON_BYTES = 256 * 1024;
-/** No variable or tag has a longer value, so one that is named ZipFile is never cut out. */
+/**
+ * Only a ZipFile value of at least this size is cut out of the JSON. Variables and tags are shorter, so a variable or
+ * tag named ZipFile is never cut out.
+ */
 const MIN_CUT_BYTES = 64 * 1024;
 const PIECE_BYTES = 256 * 1024;
 const FIELD = '"ZipFile"';

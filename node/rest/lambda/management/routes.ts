@@ -32,7 +32,7 @@ const OPERATIONS = [
 
 type Context = RouteContext & { readonly forwarder: Forwarder };
 
-/** @param app a scope whose content type parsers leave the body alone */
+/** @param app a Fastify scope whose content type parsers do not read the body */
 export function managementRoutes(app: App, context: Context, bodies: RawBodies): void {
   for (const operation of OPERATIONS) {
     const { method, url, status = 200 } = operation;
@@ -42,7 +42,7 @@ export function managementRoutes(app: App, context: Context, bodies: RawBodies):
       method,
       url,
       config: {
-        // Authentication has consumed the body, so these routes forward it themselves.
+        // Authentication has consumed the body, so these routes forward requests to the master themselves.
         local: true,
         scope: 'operate',
         isTenantScoped: true,
@@ -50,7 +50,7 @@ export function managementRoutes(app: App, context: Context, bodies: RawBodies):
         ...(method !== 'GET' && { subject: (request: FastifyRequest) => subjectOf(operation, request) }),
       },
       schema: { hide: true },
-      // This precedes the audit hook, which only the master can run.
+      // Forward in `preValidation`, because it runs before the audit hook, which only the master can run.
       preValidation: async (request, reply) => {
         const bytes = await bodies.read(reply, signedBody);
         if (await isAnsweredElsewhere(context, reply, bytes)) return reply;
@@ -63,7 +63,7 @@ export function managementRoutes(app: App, context: Context, bodies: RawBodies):
           ),
         );
         if (response === undefined) return reply.code(204).send();
-        // Responses contain the values of variables.
+        // Forbid caching, because responses contain the values of environment variables.
         reply.header('cache-control', 'no-store');
         return reply.code(status).type('application/json').send(JSON.stringify(response));
       },
@@ -71,7 +71,7 @@ export function managementRoutes(app: App, context: Context, bodies: RawBodies):
   }
 }
 
-/** Forwards the request, unless this node is the master. */
+/** Forwards the request unless this node is the master. Returns true if the master's response was relayed. */
 async function isAnsweredElsewhere(context: Context, reply: FastifyReply, body: Buffer): Promise<boolean> {
   const { backend, nextMaster, forwarder, senderOf } = context;
   const { request } = reply;

@@ -40,7 +40,7 @@ const UpdateUrl = Type.Object({
 });
 const CreateUrl = Type.Object({ ...UpdateUrl.properties, AuthType });
 
-/** An empty Cors removes the settings, and an absent one keeps them. */
+/** Converts a request to URL settings. An empty Cors removes the CORS settings, and an absent Cors keeps them. */
 function toSettings({
   AuthType: authType,
   Cors: given,
@@ -92,7 +92,7 @@ function present(call: Call, found: Found): object {
 async function create(call: Call): Promise<object> {
   const fields = parse(CreateUrl, call.body);
   const change = createUrl(fields.AuthType, toSettings(fields).cors ?? null, fields.InvokeMode);
-  // Without a listener, fail before anything is stored.
+  // If this node has no function URL listener, fail before anything is stored.
   hostedAt(call, '');
   return present(call, resultOf(await call.service.changeResource(urlTargetOf(call), change)));
 }
