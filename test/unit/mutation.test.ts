@@ -14,7 +14,7 @@ const SOURCE = `function pick(items, limit) {
   return items.filter((item) => item > limit && item !== 3);
 }`;
 
-test('every mutant is a different, valid program, and logging is left alone', () => {
+test('every mutant is a distinct, valid program, and logging calls are not mutated', () => {
   const mutants = mutantsOf('a.ts', SOURCE);
   for (const { start, end, original, replacement } of mutants) {
     assert.deepEqual([SOURCE.slice(start, end), replacement === original], [original, false]);
@@ -23,7 +23,7 @@ test('every mutant is a different, valid program, and logging is left alone', ()
   assert.deepEqual([...new Set(mutants.map(({ line }) => line))], [3, 4, 5]);
 });
 
-test('a sample depends on its seed, but not on names or on lines above', () => {
+test('the sample of mutants depends on the seed, but not on identifier names or line numbers', () => {
   const drawn = (source: string, seed: string) =>
     sample(mutantsOf('a.ts', source), seed, 5).map(({ shape }) => shape);
   assert.equal(drawn(SOURCE, '1').length, 5);

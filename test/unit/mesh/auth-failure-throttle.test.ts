@@ -23,7 +23,7 @@ function setUp() {
   return { clock, lines, wrong, wait };
 }
 
-test('the delay grows with each wrong proof from a source, but stays below the proof timeout', async () => {
+test('the delay grows with each wrong proof from an address, but stays below the proof timeout', async () => {
   const { wait } = setUp();
   const waits: number[] = [];
   for (let count = 0; count < 8; count += 1) waits.push(await wait('192.0.2.1', `id ${count}`));
@@ -35,7 +35,7 @@ test('the delay grows with each wrong proof from a source, but stays below the p
   assert.equal(await wait('192.0.2.2'), 250, 'others pay nothing for it');
 });
 
-test('wrong proofs count against a source for five minutes', async () => {
+test('the throttle counts wrong proofs against an address for five minutes', async () => {
   const { clock, wait } = setUp();
   for (let count = 0; count < 4; count += 1) await wait('192.0.2.1');
   clock.advance(300_000);

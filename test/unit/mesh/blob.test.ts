@@ -68,7 +68,7 @@ test('content with the wrong hash is rejected on push and fetch, and is not stor
   assert.equal(b.blobStore.blobs.size, 0);
 });
 
-test('content that is shorter or longer than its size is refused', async () => {
+test('a blob whose content is shorter or longer than its declared size is refused', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
@@ -82,7 +82,7 @@ test('content that is shorter or longer than its size is refused', async () => {
   assert.equal(b.blobStore.blobs.size, 0);
 });
 
-test('a missing blob, an invalid hash and a full disk are returned as failures', async () => {
+test('a blob transfer returns a failure for a missing blob, an invalid hash or a full disk', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
@@ -137,7 +137,7 @@ test('a stalled receiver applies backpressure to the sender', async () => {
   assert.equal((await pushed).ok, true);
 });
 
-test('a push that the receiver refuses sends no content', async () => {
+test('a blob push that the receiver refuses sends no content', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
@@ -184,7 +184,7 @@ test('a fetch rejects a blob that is larger than its size limit', async () => {
   assert.equal(fetched.ok ? '' : fetched.error.code, 'PROTOCOL');
 });
 
-test('a transfer that is too slow is aborted', async () => {
+test('a blob transfer that is too slow is aborted', async () => {
   const { clock, skip } = expiring();
   await using fleet = await Fleet.of(2, { clock });
   await fleet.form();

@@ -88,7 +88,7 @@ test('an RPC fails immediately for an unknown or disconnected peer, a throwing h
   assert.equal(await code(), 'STOPPED');
 });
 
-test('600 concurrent RPCs to one member all succeed or are refused', async () => {
+test('each of 600 concurrent RPCs to one member either succeeds or is refused', async () => {
   // On a loaded machine, opening 600 streams takes longer than the five-second timeout.
   const clock: Clock = { ...systemClock, after: (ms, task) => systemClock.after(20 * ms, task) };
   await using fleet = await Fleet.of(2, { clock });
@@ -119,7 +119,7 @@ test('Raft frames of all sizes arrive intact and in order during a blob transfer
   assert.equal((await pushed).ok, true);
 });
 
-test('the queue to one member is bounded: the newest frames are dropped, the others keep their order', async () => {
+test('a full frame queue to a member drops the newest frames and delivers the rest in order', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
@@ -142,7 +142,7 @@ test('the queue to one member is bounded: the newest frames are dropped, the oth
   );
 });
 
-test('frames to an invalid id, to the sender, to a non-member and after stop are not delivered', async () => {
+test('Raft frames to an invalid id, the sender or a non-member, or from a stopped mesh, are dropped', async () => {
   await using fleet = await Fleet.of(3);
   const [sender, member, outsider] = [fleet.at(0), fleet.at(1), fleet.at(2)];
   const received = () => fleet.nodes.map(({ recorder }) => recorder.frames.map(({ frame }) => frame[0]));

@@ -22,20 +22,20 @@ test('a peer is dead after three checks without traffic', () => {
   assert.deepEqual(verdicts({ heard: false }, { heard: false }, { heard: false }), ['fine', 'fine', 'dead']);
 });
 
-test('any traffic resets the count of silent checks', () => {
+test('any traffic from a peer resets its count of checks without traffic', () => {
   const silent = { heard: false };
   assert.deepEqual(new Set(verdicts(silent, silent, {}, silent, silent, {})), new Set(['fine']));
 });
 
 for (const lacking of ['gossipOut', 'gossipIn'] as const) {
-  test(`a peer is mute after four checks without ${lacking}`, () => {
+  test(`a peer is judged mute after four consecutive checks in which ${lacking} is false`, () => {
     const look = { [lacking]: false };
     assert.deepEqual(verdicts(look, look, look, look), ['fine', 'fine', 'fine', 'mute']);
     assert.deepEqual(new Set(verdicts(look, look, look, {}, look, look)), new Set(['fine']));
   });
 }
 
-test('a peer is mute after a minute without gossip, unless it never gossiped', () => {
+test('a peer that has gossiped before is judged mute after a minute without gossip', () => {
   assert.deepEqual(verdicts({ gossipSilentMs: 60_000 }), ['mute']);
   assert.deepEqual(verdicts({ gossipSilentMs: 59_999 }), ['fine']);
   assert.deepEqual(verdicts({ gossipSilentMs: null }), ['fine']);

@@ -76,7 +76,7 @@ async function watching(self = '') {
   return { id, clock, table, watch, pings, open, looks, muted, revived: () => revived };
 }
 
-test('a silent peer is disconnected, and a responsive one is not', async () => {
+test('the connection watch disconnects a silent peer and keeps a responsive peer', async () => {
   const { open, looks, pings } = await watching();
   const connection = open('outbound');
   looks(20, true);
@@ -123,7 +123,7 @@ test('a responsive peer whose gossip stopped is reconnected', async () => {
   assert.equal(connection.fate, 'aborted');
 });
 
-test('gossip relayed while a peer was disconnected does not count against its new connection', async () => {
+test("gossip relayed while a peer was disconnected does not count against the peer's new connection", async () => {
   const { id, open, looks, watch, clock } = await watching();
   watch.forget(id);
   watch.recordGossip(id);
@@ -133,7 +133,7 @@ test('gossip relayed while a peer was disconnected does not count against its ne
   assert.equal(connection.fate, 'open');
 });
 
-test('the smaller id closes the duplicate connection that the larger id dialled, once it is idle', async () => {
+test('if two nodes dialled each other, the one with the smaller id closes its idle inbound connection', async () => {
   for (const [self, closes] of [
     ['', true],
     ['~', false],

@@ -45,7 +45,7 @@ test('sequential RPCs share a stream, and concurrent RPCs use one each', async (
   assert.equal(streams.length, 70);
 });
 
-test('a stream is closed after ten idle seconds', async () => {
+test('a pooled RPC stream is closed after ten idle seconds', async () => {
   const { call, streams, clock } = callsTo(present);
   await call();
   clock.advance(9_999);
@@ -58,7 +58,7 @@ test('a stream is closed after ten idle seconds', async () => {
   assert.equal(streams.length, 2);
 });
 
-test('an RPC is retried on a new stream if the member closed the pooled one', async () => {
+test('an RPC is retried on a new stream if the member closed the pooled stream', async () => {
   for (const isLate of [false, true]) {
     const { call, streams } = callsTo(async (stream) => {
       const reader = new StreamReader(stream);

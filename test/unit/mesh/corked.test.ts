@@ -36,6 +36,6 @@ for (const side of ['secureInbound', 'secureOutbound'] as const) {
   });
 }
 
-test('a connection without a socket field throws an error', () => {
+test('the corking wrapper throws an error for a connection without a socket field', () => {
   assert.throws(() => wrap().secureInbound({} as never), /other connections/);
 });

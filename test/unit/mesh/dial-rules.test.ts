@@ -53,7 +53,7 @@ test('webhooks cannot reach reserved, loopback or private addresses', () => {
 
 describe('dial rules for untrusted addresses', () => {
   for (const address of [...NO_MEMBER_IS_THERE, ...LOOPBACK]) {
-    test(`${address} is blocked unless explicitly allowed`, () => {
+    test(`the dial rules block ${address} unless it is explicitly allowed`, () => {
       assert.equal(rules().permits(address), false);
       assert.equal(rules('/ip4/0.0.0.0/tcp/8300').permits(address), false, 'all interfaces are not loopback');
       const everything = rules('/ip4/192.0.2.1/tcp/1', '0.0.0.0/0', '::/0');
@@ -73,7 +73,7 @@ describe('dial rules for untrusted addresses', () => {
     '::ffff:10.0.0.1',
     '64:ff9b::a00:1',
   ]) {
-    test(`${address} is allowed`, () => assert.equal(rules().permits(address), true));
+    test(`the dial rules allow ${address}`, () => assert.equal(rules().permits(address), true));
   }
 
   test('a node that listens on loopback may dial loopback, but not the metadata service', () => {
@@ -83,7 +83,7 @@ describe('dial rules for untrusted addresses', () => {
     }
   });
 
-  test('an allowed network unblocks only its own addresses', () => {
+  test('allowing a network in the dial rules unblocks only the addresses in that network', () => {
     const some = rules('/ip4/192.0.2.1/tcp/1', '169.254.7.0/24');
     assert.equal(some.permits('169.254.7.9'), true);
     assert.equal(some.permits('169.254.169.254'), false);
@@ -99,7 +99,7 @@ describe('dial rules for untrusted addresses', () => {
 });
 
 describe('a host name', () => {
-  test('is resolved once, so DNS rebinding cannot bypass the rules', async () => {
+  test('a host name is resolved once, so DNS rebinding cannot bypass the rules', async () => {
     const answers = [['192.0.2.9', '169.254.169.254', '2001:db8::2', '127.0.0.1'], ['169.254.169.254']];
     let asked = 0;
     const resolve = async () => answers[asked++] ?? [];
@@ -109,7 +109,7 @@ describe('a host name', () => {
     assert.deepEqual(await dialable(multiaddr('/dns4/rebind.example/tcp/80'), rules(), resolve), []);
   });
 
-  test('with dns4 or dns6 resolves only to addresses of that family', async () => {
+  test('a dns4 or dns6 multiaddr resolves only to addresses of that IP version', async () => {
     const both = async () => ['192.0.2.9', '2001:db8::2'];
     for (const [written, dialled] of [
       ['/dns4/a.example/tcp/80', '/ip4/192.0.2.9/tcp/80'],
@@ -118,7 +118,7 @@ describe('a host name', () => {
       assert.deepEqual((await dialable(multiaddr(written), rules(), both)).map(String), [dialled]);
   });
 
-  test('keeps its peer id', async () => {
+  test('a multiaddr keeps its peer id when its host name is resolved', async () => {
     const peer = '12D3KooWPqKrzVDKy2kExtuhbUhXZ8bMJu8XxXVwvm65dFGY4tri';
     const given = await dialable(multiaddr(`/dns/a.example/tcp/80/p2p/${peer}`), rules(), async () => [
       '192.0.2.9',
@@ -152,7 +152,7 @@ async function victim(): Promise<Server & { readonly visits: () => number; reado
   return Object.assign(server, { visits: () => visits, port });
 }
 
-test('a loopback address in a member row or a join target is not dialled', async () => {
+test('a node does not dial a loopback address from a member record or a join target', async () => {
   const service = await victim();
   try {
     // The node listens on all interfaces, like a real cluster node, and could still reach its own loopback.

@@ -19,35 +19,35 @@ import { Fleet, type Node } from './fleet.ts';
 const startOf = (atMs: number, digit: string): ProcessStart => ({ atMs, nonce: digit.repeat(32) });
 const [A, B] = [startOf(1, 'a'), startOf(2, 'b')];
 
-describe('judge', () => {
-  test('reports duplicates only if the first process responds again after the second', () => {
+describe('compareStarts', () => {
+  test('compareStarts reports a duplicate only if the first process responds again after the second', () => {
     assert.equal(compareStarts(A, B, A), 'twins');
     assert.equal(compareStarts(B, A, B), 'twins');
   });
 
-  test('never mistakes a restart for a duplicate, even if the old connection appears open', () => {
+  test('compareStarts never mistakes a restart for a duplicate, even if the old connection appears open', () => {
     assert.equal(compareStarts(A, B, null), 'restarted');
     assert.equal(compareStarts(A, B, B), 'restarted', 'the address of the old process leads to the new one');
   });
 
-  test('recognizes two connections of the same process', () => {
+  test('compareStarts recognizes two connections of the same process', () => {
     assert.equal(compareStarts(A, { ...A }, A), 'same');
   });
 });
 
-test('start records are totally ordered, even with equal timestamps', () => {
+test('process start records are totally ordered, even with equal timestamps', () => {
   assert.deepEqual([isOlder(A, B), isOlder(B, A)], [true, false]);
   const atOnce = { ...B, atMs: A.atMs };
   assert.deepEqual([isOlder(A, atOnce), isOlder(atOnce, A), isOlder(A, A)], [true, false, false]);
 });
 
-test('a start record round-trips, and other user agents give null', () => {
+test('a process start record survives encoding as a user agent, and other user agents parse as null', () => {
   assert.deepEqual(readStart(writeStart(A)), A);
   for (const other of ['fsched', 'js-libp2p/3.0.0', 'fsched 1-a', undefined])
     assert.equal(readStart(other), null);
 });
 
-describe('TwinWatch', () => {
+describe('DuplicatePeerDetector', () => {
   /**
    * Creates a detector with one member. Each fake connection to that member reports its start record from `starts`.
    */
@@ -79,7 +79,7 @@ describe('TwinWatch', () => {
     return { watch, connect, starts, aborted };
   }
 
-  test('aborts the stale connection of a member that restarted', async () => {
+  test('the duplicate detector aborts the stale connection of a member that restarted', async () => {
     const { watch, connect, starts, aborted } = setUp();
     const old = connect('1', A);
     assert.ok(await watch.admits(old));
@@ -89,7 +89,7 @@ describe('TwinWatch', () => {
     assert.deepEqual([aborted, watch.seen()], [['1'], []]);
   });
 
-  test('rejects every connection of the newer process', async () => {
+  test('the duplicate detector rejects every connection of the newer of two processes with one id', async () => {
     const { watch, connect, aborted } = setUp();
     const [first, second] = [connect('1', B), connect('2', A)];
     assert.deepEqual([await watch.admits(first), await watch.admits(second)], [false, true]);
@@ -98,7 +98,7 @@ describe('TwinWatch', () => {
     assert.deepEqual(aborted, ['1', '3']);
   });
 
-  test('accepts members of older releases, which send no start record', async () => {
+  test('the duplicate detector accepts members of older releases, which send no start record', async () => {
     const { watch, connect, aborted } = setUp();
     for (const name of ['1', '2']) assert.ok(await watch.admits(connect(name, null)));
     assert.deepEqual(aborted, []);
@@ -129,7 +129,7 @@ describe('a process with the key of a member', () => {
     return { fleet, watcher, first, told, startTwin, enter };
   }
 
-  test("is rejected while that member runs: its frames are ignored and it is sent the member's addresses", async () => {
+  test("a duplicate of a running member has its frames ignored and is sent the member's addresses", async () => {
     const { fleet, watcher, first, told, startTwin, enter } = await setUp();
     await using _ = fleet;
     const twin = await startTwin();
@@ -152,7 +152,7 @@ describe('a process with the key of a member', () => {
     await watcher.recorder.until(() => watcher.recorder.frames.length > 0);
   });
 
-  test('is rejected if it is the newer process, even if it connected first', async () => {
+  test('the newer of two processes with one key is rejected, even if it connected first', async () => {
     await using fleet = await Fleet.of(1);
     const [older, newer, watcher] = [
       fleet.at(0),
@@ -168,7 +168,7 @@ describe('a process with the key of a member', () => {
     await watcher.recorder.until(() => watcher.recorder.frames.length > 0);
   });
 
-  test('is accepted if the member restarted, even at another address', async () => {
+  test('a restarted member is accepted with its old key, even at another address', async () => {
     const { fleet, watcher, first, told, startTwin, enter } = await setUp();
     await using _ = fleet;
     await first.mesh.stop();

@@ -9,8 +9,8 @@ import { sourceOf } from '../../../node/mesh/source.ts';
 import { TokenBucket } from '../../../node/mesh/token-bucket.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
-describe('FairRoom', () => {
-  test('evicts the oldest occupant of the source that has the most', () => {
+describe('ConnectionLimiter', () => {
+  test('a full connection limiter evicts the oldest connection of the source with the most connections', () => {
     const room = new ConnectionLimiter<string>(4);
     for (const name of ['b1', 'a1', 'a2', 'a3']) assert.equal(room.enter(name.slice(0, 1), name), null);
     assert.equal(room.enter('c', 'c1'), 'a1');
@@ -18,14 +18,14 @@ describe('FairRoom', () => {
     assert.equal(room.size, 4);
   });
 
-  test('admits a newcomer when every source has one slot', () => {
+  test('a full connection limiter admits a new connection even when every source has only one slot', () => {
     const room = new ConnectionLimiter<string>(2);
     room.enter('a', 'a1');
     room.enter('b', 'b1');
     assert.equal(room.enter('c', 'c1'), 'a1');
   });
 
-  test('frees a slot on leave, and ignores a repeated leave or enter', () => {
+  test('the connection limiter frees a slot on leave, and ignores a repeated leave or enter', () => {
     const room = new ConnectionLimiter<string>(1);
     room.enter('a', 'a1');
     room.leave('a', 'a1');
@@ -56,7 +56,7 @@ test('each key has its own token bucket, which empties and refills over time', (
   assert.equal(taken('key 0', 10), 3, 'the longest unused is forgotten');
 });
 
-test('a source is an IPv4 address, or the network of an IPv6 address', () => {
+test('the source of a connection is its IPv4 address, or the network of its IPv6 address', () => {
   for (const [address, source] of [
     ['/ip4/192.0.2.1/tcp/1', '192.0.2.1'],
     ['/ip4/192.0.2.1/tcp/2', '192.0.2.1'],
@@ -110,7 +110,7 @@ function setUp() {
 }
 
 describe('the gate', () => {
-  test('limits the handshake rate of one source without affecting others', () => {
+  test('the gate limits the handshake rate of one source without affecting other sources', () => {
     const { clock, call } = setUp();
     const begun = Array.from({ length: 2000 }, () => call(new Arrival('192.0.2.1')) === false);
     const count = begun.filter(Boolean).length;
@@ -120,7 +120,7 @@ describe('the gate', () => {
     assert.equal(call(new Arrival('192.0.2.1')), false, 'nobody is locked out');
   });
 
-  test('evicts stalled handshakes in favour of new ones', () => {
+  test('the gate evicts stalled handshakes in favour of new ones', () => {
     const { clock, call, arrive } = setUp();
     const silent: Arrival[] = [];
     while (silent.length < 2 * MAX_HANDSHAKES) {
@@ -137,7 +137,7 @@ describe('the gate', () => {
     assert.ok(arrive('192.0.2.2', 'member'));
   });
 
-  test('limits unauthenticated peers by connection count, not by peer id', () => {
+  test('the gate limits unauthenticated peers by connection count, not by peer id', () => {
     const { clock, arrive } = setUp();
     const arrivals: (Arrival | null)[] = [];
     for (let count = 0; count < 2 * MAX_UNAUTHENTICATED; count += 1) {
@@ -153,7 +153,7 @@ describe('the gate', () => {
     assert.equal(joiner?.aborted, false, 'one from another address keeps its place');
   });
 
-  test('evicts the oldest connections of a member that has too many, without affecting other members', () => {
+  test('the gate evicts the oldest connections of a member that has too many, and leaves other members alone', () => {
     const { arrive } = setUp();
     const other = arrive('192.0.2.3', 'member too');
     const members = Array.from({ length: 200 }, () => arrive('192.0.2.3', 'member'));
@@ -162,7 +162,7 @@ describe('the gate', () => {
     assert.deepEqual([open[0], open.at(-1), other?.aborted], [false, true, false]);
   });
 
-  test('disconnects a peer that sends too much data before it has proved a token', () => {
+  test('the gate disconnects a peer that sends too much data before it has proved a token', () => {
     const { gate, arrive } = setUp();
     const [flood, joiner, member] = ['flood', 'joiner', 'member'].map((id) => arrive('192.0.2.1', id));
     for (let count = 0; count < 10; count += 1) {
@@ -175,7 +175,7 @@ describe('the gate', () => {
     assert.deepEqual([joiner?.aborted, member?.aborted], [false, false]);
   });
 
-  test('frees the slot of a peer once it is authenticated', () => {
+  test("the gate frees a peer's connection slot once the peer is authenticated", () => {
     const { gate, clock, arrive } = setUp();
     const first = arrive('192.0.2.1', 'joiner');
     gate.liftLimits('joiner');

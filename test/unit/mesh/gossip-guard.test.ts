@@ -20,7 +20,7 @@ function setUp(authors = 3) {
 const times = (count: number, ask: () => boolean): number =>
   Array.from({ length: count }, ask).filter(Boolean).length;
 
-test('an author that sends 10,000 notices per second is throttled without affecting others', () => {
+test('a node that gossips 10,000 notices per second is throttled without affecting other nodes', () => {
   const { clock, guard } = setUp();
   let heard = 0;
   for (let second = 0; second < 10; second += 1) {
@@ -31,7 +31,7 @@ test('an author that sends 10,000 notices per second is throttled without affect
   assert.ok(heard > 100 && heard < 1000, `${heard} of 100,000`);
 });
 
-test('a notice of the maximum size is accepted only every few seconds', () => {
+test('a gossip notice of the maximum size is accepted only every few seconds', () => {
   const { clock, guard } = setUp();
   assert.equal(
     times(10, () => guard.mayAccept('a', MAX_MESSAGE_BYTES)),
@@ -59,7 +59,7 @@ test('receivers accept every message that the send limit allows', () => {
   }
 });
 
-test('a neighbour that relays the full budget of every author is never muted', () => {
+test('a neighbour is never muted for relaying the maximum gossip rate of every author', () => {
   const { clock, guard, mutes } = setUp(4);
   for (let second = 0; second < 120; second += 1) {
     for (let message = 0; message < 4 * 32; message += 1) {
@@ -92,7 +92,7 @@ test('a neighbour that floods raw bytes is muted', () => {
   assert.ok(guard.isMuted('flood'));
 });
 
-test('log lines about one author are rate-limited', () => {
+test('log lines about the gossip of one node are rate-limited', () => {
   const { guard } = setUp();
   assert.equal(
     times(1000, () => guard.mayLog('liar')),

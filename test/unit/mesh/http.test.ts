@@ -83,7 +83,7 @@ test('a stalled reader applies backpressure to the writer', async () => {
   incoming.destroy();
 });
 
-test('each direction of a stream can be closed independently', async () => {
+test('each direction of an HTTP stream over the mesh can be closed independently', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const there = fleet.at(1);
@@ -133,7 +133,7 @@ test('destroying one end of a stream destroys the other', async () => {
   }
 });
 
-test('a member that stops ends the streams that are open to it', async () => {
+test('stopping a member ends the HTTP streams that are open to that member', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const there = fleet.at(1);

@@ -73,7 +73,7 @@ test('a node without a token can neither join nor be invited', async () => {
 });
 
 for (const code of ['EXPIRED', 'REVOKED', 'USED_UP'] as const) {
-  test(`a token that is ${code} is refused with that code and a remedy, and reaches no handler`, async () => {
+  test(`a join with a token that is ${code} gets that code and a remedy, and reaches no handler`, async () => {
     const dead = { key: joinKey(TOKEN), refusal: code };
     await using fleet = await Fleet.of(1, { door: { ...authenticatorOf(TOKEN), known: () => dead } });
     const member = fleet.at(0);
@@ -118,7 +118,7 @@ test('each wrong token is rejected after a longer delay', async () => {
   assert.deepEqual(waits, [250, 500, 1000]);
 });
 
-test('the lookup for joins accepts join tokens but not node keys', () => {
+test('the credential lookup for joins accepts join tokens but not node keys', () => {
   const known = { key: joinKey(TOKEN), refusal: null };
   const lookUp = tokensOnly({ credential: null, known: () => known }, 'peer');
   const { id } = joinCredential(TOKEN).bearer;
@@ -126,7 +126,7 @@ test('the lookup for joins accepts join tokens but not node keys', () => {
   assert.equal(lookUp({ type: 'peer', id }), null);
 });
 
-test('wrong tokens do not lock out other peers at that address, or the same peer with the right token', async () => {
+test('a peer with the right token can join even after wrong tokens from its address or its own id', async () => {
   await using fleet = await Fleet.of(1);
   const member = fleet.at(0);
   const guesser = await fleet.add({ token: WRONG });
@@ -160,7 +160,7 @@ test('dialling this node itself fails with SELF, with or without the peer id', a
   }
 });
 
-test('a closed port or invalid target gives UNREACHABLE, and a web server or wrong peer id gives PROTOCOL', async () => {
+test('joining a closed port or bad target gives UNREACHABLE, and a web server or wrong id PROTOCOL', async () => {
   await using fleet = await Fleet.of(2);
   const [node, other] = [fleet.at(0), fleet.at(1)];
   const web = createServer((_request, response) => response.end());
@@ -184,7 +184,7 @@ test('a closed port or invalid target gives UNREACHABLE, and a web server or wro
   }
 });
 
-test('inspect returns the view only to a client with the right token', async () => {
+test("inspect returns a node's status only to a client with the right token", async () => {
   await using fleet = await Fleet.of(1);
   const node = fleet.at(0);
   assert.deepEqual(await inspectPeer(hostPort(node), joinCredential(TOKEN)), {

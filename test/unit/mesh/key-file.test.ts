@@ -15,7 +15,7 @@ async function inDirectory(use: (directory: string) => Promise<void>) {
   }
 }
 
-test('the key is generated once, readable only by its owner, and reused', () =>
+test('the node key is generated once, readable only by its owner, and reused', () =>
   inDirectory(async (directory) => {
     const path = join(directory, 'deep', 'key');
     const made = await loadKey(path);
@@ -29,7 +29,7 @@ for (const [what, bytes] of [
   ['text', 'this is no key'],
   ['half a key', Buffer.from([8, 1, 18, 64, 1, 2, 3])],
 ] as const) {
-  test(`${what} instead of a key gives an error with a remedy, and the file is unchanged`, () =>
+  test(`a key file that contains ${what} gives an error with a remedy, and is left unchanged`, () =>
     inDirectory(async (directory) => {
       const path = join(directory, 'key');
       await writeFile(path, bytes);
@@ -44,7 +44,7 @@ for (const [what, bytes] of [
     }));
 }
 
-test('a key file that is a directory is an error that names it', () =>
+test('loading a key file that is a directory fails with an error that names the path', () =>
   inDirectory(async (directory) => {
     await assert.rejects(loadKey(directory), (error: MeshError) => error.message.includes(directory));
   }));

@@ -80,7 +80,7 @@ test('a peer reaches gossipsub only after it becomes a member', async () => {
   assert.deepEqual(fixture.reached, ['connect', 'stream']);
 });
 
-test('only the newest stream of a non-member is held', async () => {
+test('the registrar holds only the newest gossip stream of a non-member', async () => {
   const fixture = await setUp();
   const streams: Stream[] = [await fixture.arrive(), await fixture.arrive(), await fixture.arrive()];
   assert.deepEqual(
@@ -91,7 +91,7 @@ test('only the newest stream of a non-member is held', async () => {
   assert.deepEqual(fixture.reached, ['connect', 'stream']);
 });
 
-test('a stream that closed while it was held is not passed on', async () => {
+test('a gossip stream that closed while the registrar held it is not passed to gossipsub', async () => {
   const fixture = await setUp();
   const stream = await fixture.arrive();
   stream.abort(new Error('the stranger left'));

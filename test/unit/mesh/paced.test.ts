@@ -43,7 +43,7 @@ test('all streams are accepted in order, four per event loop iteration', () => {
   pass();
 });
 
-test('streams that closed while waiting do not count against the limit', () => {
+test('streams that closed while waiting do not count against the limit per event loop iteration', () => {
   const { turns, take, pass } = setUp();
   const events = Array.from({ length: 10 }, (_, id) => opened(id));
   for (const event of events) take(event);

@@ -36,7 +36,7 @@ test('a member that restarts on the same address is found again', async () => {
   assert.equal(a.mesh.peers()[0]?.redial, null);
 });
 
-test('a member that restarts on another address is found by its peer id when it dials us', async () => {
+test('a member that restarts on another address is recognized by its peer id when it dials in', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];

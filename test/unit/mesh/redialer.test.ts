@@ -27,7 +27,7 @@ function redialing(random: number) {
   return { clock, dials, redialer, advance };
 }
 
-test('the first dial is immediate, and later ones back off but never stop', async () => {
+test('the redialer dials immediately at first, then backs off but never gives up', async () => {
   const { dials, redialer, advance } = redialing(0.999);
   redialer.redialNow('a');
   await advance(3_600_000, 250);
@@ -77,7 +77,7 @@ test('a connection that is closed again at once does not reset the back-off', as
   assert.equal(redialer.state('a')?.attempts, 0, 'one that lasted does');
 });
 
-test('stop leaves no timer behind', () => {
+test('stopping the redialer cancels all of its timers', () => {
   const { clock, redialer } = redialing(0.5);
   redialer.redialNow('a');
   redialer.lost('b');

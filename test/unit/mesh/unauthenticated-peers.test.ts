@@ -98,7 +98,7 @@ test('a non-member that does not join is disconnected after ten seconds', async 
   await closed;
 });
 
-test('when non-members fill all slots, a newcomer evicts the oldest', async () => {
+test('when non-members fill all connection slots, a new connection evicts the oldest', async () => {
   // Disable the timeout, so that only eviction can close a connection.
   const clock: Clock = {
     ...systemClock,
@@ -125,7 +125,7 @@ test('when non-members fill all slots, a newcomer evicts the oldest', async () =
   );
 });
 
-test('a non-member may open only a few streams, and a member many', async () => {
+test('a non-member may open only a few streams, but a member may open many', async () => {
   await using fleet = await Fleet.of(1);
   await using stranger = await UnauthenticatedPeer.arrive();
   const node = fleet.at(0);
@@ -147,7 +147,7 @@ test('a non-member may open only a few streams, and a member many', async () => 
   assert.equal(await openMany(), 100);
 });
 
-test('a member may open few links, joins and inspections at a time', async () => {
+test('a member may have only a few link, join and inspect streams open at a time', async () => {
   await using fleet = await Fleet.of(1);
   await using member = await UnauthenticatedPeer.arrive();
   const node = fleet.at(0);

@@ -60,7 +60,7 @@ describe('install.sh', () => {
     });
   const installed = (name: string): string => join(folder, 'prefix', name);
 
-  test('installs the program, manual pages and completions idempotently, and uninstalls them', async () => {
+  test('install.sh installs the program, manual pages and completions idempotently, and uninstalls them', async () => {
     for (const time of ['first', 'second']) {
       const { code, said } = await install('with-node', [join(folder, 'fsched.tgz')]);
       assert.deepEqual(
@@ -80,7 +80,7 @@ describe('install.sh', () => {
     );
   });
 
-  test('refuses a Node download with the wrong checksum, and leaves nothing behind', async () => {
+  test('install.sh refuses a Node download with the wrong checksum, and leaves nothing behind', async () => {
     await using server = createServer((_request, response) => response.end('something else'));
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const registry = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
@@ -90,7 +90,7 @@ describe('install.sh', () => {
     assert.deepEqual([existsSync(installed('bin/fsched')), readdirSync(installed('lib'))], [false, []]);
   });
 
-  test('downloads the same Node version that the npm package carries', () => {
+  test('install.sh downloads the same Node version that the npm package carries', () => {
     const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
     assert.ok(readFileSync(SCRIPT, 'utf8').includes(`\nnode_version=${dependencies.node}\n`));
   });

@@ -86,14 +86,14 @@ describe('install scripts of packages', () => {
     );
   });
 
-  test('a failed optional package adds one line with the command to retry, and the installation succeeds', () => {
+  test('if an optional package fails, the installation succeeds and prints one line with the command to retry', () => {
     const { status, output } = install('tfjs-node');
     assert.equal(status, 0);
     assert.deepEqual(output.slice(0, -1), install('no-such-package').output);
     assert.match(output.at(-1) ?? '', /npm rebuild @tensorflow\/tfjs-node/);
   });
 
-  test('a failed required package shows the errors of npm, and fails the installation', () => {
+  test('if a required package fails, the installation fails and shows the errors of npm', () => {
     const { status, output } = install('classic-level');
     assert.equal(status, 1);
     assert.equal(output.filter((line) => line.startsWith('npm error')).length, 2);

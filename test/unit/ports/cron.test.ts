@@ -19,7 +19,7 @@ function times(cron: string, after: string, count: number, timezone = 'Europe/Be
   return found;
 }
 
-test('a daily time fires when the clocks jump past it in spring, and only once when it repeats in autumn', () => {
+test('a daily schedule still fires when daylight saving skips its time, and fires once when its time repeats', () => {
   assert.deepEqual(times('30 2 * * *', '2025-03-29T00:00Z', 3), [
     '03-29T01:30',
     '03-30T01:00',
@@ -32,7 +32,7 @@ test('a daily time fires when the clocks jump past it in spring, and only once w
   ]);
 });
 
-test('a time in a list of hours also fires only once when daylight saving time ends', () => {
+test('a schedule with a list of hours fires only once in the hour that repeats when daylight saving time ends', () => {
   assert.deepEqual(times('30 2,14 * * *', '2025-10-26T00:00Z', 2), ['10-26T00:30', '10-26T13:30']);
 });
 
@@ -43,7 +43,7 @@ test('a half-hourly schedule keeps its interval across daylight saving changes',
   assert.deepEqual(times('*/30 * * * *', '2025-10-26T00:00Z', 4), autumn);
 });
 
-test('day names, nicknames and the last day of the month are supported, and UTC has no daylight saving time', () => {
+test('cron supports day names, nicknames and the last day of the month, and UTC has no daylight saving', () => {
   assert.deepEqual(times('0 9 * * MON-FRI', '2025-03-28T12:00Z', 2, 'UTC'), ['03-31T09:00', '04-01T09:00']);
   assert.deepEqual(times('@monthly', '2025-03-28T12:00Z', 1, 'UTC'), ['04-01T00:00']);
   assert.deepEqual(times('0 0 L * *', '2025-02-01T00:00Z', 2, 'UTC'), ['02-28T00:00', '03-31T00:00']);

@@ -39,7 +39,7 @@ function spaceOf(sizeBytes: number, freeBytes = sizeBytes, freeFiles = 1e6): Dis
 }
 
 describe('the disk reserve', () => {
-  test('is a share of the disk, with a minimum size', async () => {
+  test('the disk reserve is a share of the disk, with a minimum size', async () => {
     for (const [size, reserveBytes] of [
       [100 * GIB, 5 * GIB],
       [GIB, 64 * MIB],
@@ -51,7 +51,7 @@ describe('the disk reserve', () => {
     }
   });
 
-  test('blocks runs and uploads when space is low, until free space is clearly above the reserve', async () => {
+  test('the disk reserve blocks runs and uploads until free space is well above the reserve again', async () => {
     const fixture = new Fixture();
     await fixture.reserve.start();
     assert.deepEqual([fixture.reserve.shortage, fixture.changes], [null, 0]);
@@ -72,7 +72,7 @@ describe('the disk reserve', () => {
     assert.deepEqual(fixture.clock.pending(), []);
   });
 
-  test('also covers inodes, and every disk that the node uses', async () => {
+  test('the disk reserve also covers inodes, and every disk that the node uses', async () => {
     const fixture = new Fixture();
     fixture.disks.set('/data', spaceOf(100 * GIB, 100 * GIB, 1000));
     await fixture.reserve.check();
@@ -84,7 +84,7 @@ describe('the disk reserve', () => {
     assert.match(fixture.reserve.shortage ?? '', /the disk of \/work is full/);
   });
 
-  test('blocks nothing if the free space is unknown', async () => {
+  test('the disk reserve blocks nothing if the free space is unknown', async () => {
     const fixture = new Fixture();
     fixture.disks.clear();
     await fixture.reserve.check();
@@ -110,7 +110,7 @@ describe('the ballast', () => {
       { readSpace: async () => spaceOf(GIB, free), logger: silentLogger },
     );
 
-  test('is created only if space exceeds the reserve, and is released only once', () =>
+  test('the ballast file is created only if free space exceeds the reserve, and is released only once', () =>
     inDirectory(async (path) => {
       const ballast = open(path);
       await ballast.start();
@@ -127,7 +127,7 @@ describe('the ballast', () => {
       assert.equal(statSync(path).size, 3 * MIB + 5);
     }));
 
-  test('survives a restart, is recreated if a crash truncated it, and is released on a full disk', () =>
+  test('the ballast survives a restart, is recreated if truncated, and is deleted on a full disk', () =>
     inDirectory(async (path) => {
       await writeFile(path, 'half');
       const first = open(path);

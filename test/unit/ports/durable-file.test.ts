@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { writeDurably } from '../../../node/os/durable-file.ts';
 
-test('a durable write replaces the file, and creates it and its directories for the owner only', async () => {
+test('a durable write replaces the file, and only the owner can access the file and new directories', async () => {
   await using directory = await mkdtempDisposable(join(tmpdir(), 'fsched-durable-'));
   const path = join(directory.path, 'deep', 'file');
   await writeDurably(path, 'one');

@@ -23,7 +23,7 @@ test('a pause lasts for the requested time', async () => {
   await ended;
 });
 
-test('an abort before or during a pause ends it and removes its listener', async () => {
+test('aborting before or during a pause ends the pause and removes its abort listener', async () => {
   const clock = new FakeClock(1000);
   await pause(clock, 1000, AbortSignal.abort());
   const controller = new AbortController();

@@ -30,7 +30,7 @@ async function listening(listener: RequestListener) {
   return { seen, post, port, [Symbol.asyncDispose]: stop };
 }
 
-test('a 2xx response counts as delivered, whatever its body', async () => {
+test('a POST with a 2xx response counts as delivered, whatever the response body', async () => {
   await using server = await listening((_, response) => {
     response.writeHead(204).end();
   });
@@ -40,7 +40,7 @@ test('a 2xx response counts as delivered, whatever its body', async () => {
   assert.equal(await endless.post('127.0.0.1'), 'taken');
 });
 
-test('a redirect is not followed, and a missing response times out', async () => {
+test('a POST does not follow redirects, and times out if no response arrives', async () => {
   await using server = await listening((_, response) => {
     response.writeHead(302, { location: '/elsewhere' }).end();
   });
@@ -50,7 +50,7 @@ test('a redirect is not followed, and a missing response times out', async () =>
   assert.match(await silent.post('127.0.0.1', LOOPBACK, 50), /\b50 ms/);
 });
 
-test('a private address is refused in any notation or by name, unless it is allowed', async () => {
+test('a POST to a private address is refused, in any notation or by name, unless the address is allowed', async () => {
   await using server = await listening((_, response) => {
     response.end();
   });
@@ -60,7 +60,7 @@ test('a private address is refused in any notation or by name, unless it is allo
   assert.equal(await server.post('localhost'), 'taken');
 });
 
-test('a refused connection is returned as a failure', async () => {
+test('a POST returns a failure if the connection is refused', async () => {
   const send = postBy({ timeoutMs: 60_000 }, new DialRules({ listen: [LISTEN], allowed: LOOPBACK }));
   const outcome = await send('http://127.0.0.1:1/', {}, '');
   assert.match(outcome.ok ? '' : outcome.error.message, /ECONNREFUSED/);

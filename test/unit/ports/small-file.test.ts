@@ -28,7 +28,7 @@ const READERS = [
 
 for (const [name, read] of READERS) {
   describe(name, () => {
-    test('reads a regular file, including an empty one', async () => {
+    test('the file reader reads a regular file, including an empty one', async () => {
       const path = join(folder, 'file');
       await writeFile(path, 'secret\n');
       assert.equal(await read(path), 'secret\n');
@@ -37,7 +37,7 @@ for (const [name, read] of READERS) {
       assert.equal(await read('/dev/null'), '');
     });
 
-    test('reads a FIFO to its end if the writer opens it and writes late', async () => {
+    test('the file reader reads a whole FIFO even if the writer opens it and writes late', async () => {
       const path = fifo();
       const writer = spawn('sh', [
         '-c',
@@ -49,7 +49,7 @@ for (const [name, read] of READERS) {
       writer.kill();
     });
 
-    test('times out on a FIFO that has no writer, or whose writer sends nothing', async () => {
+    test('the file reader times out on a FIFO that has no writer, or whose writer sends nothing', async () => {
       const lonely = fifo();
       await assert.rejects(read(lonely, { patienceMs: 60 }), /timed out waiting/);
       const silent = fifo();
@@ -58,11 +58,11 @@ for (const [name, read] of READERS) {
       writer.kill();
     });
 
-    test('rejects an endless file', async () => {
+    test('the file reader rejects an endless file', async () => {
       await assert.rejects(read('/dev/zero'), /wrong file/);
     });
 
-    test('passes on the system error for a directory or a missing file', async () => {
+    test('the file reader passes on the system error for a directory or a missing file', async () => {
       await assert.rejects(read(folder), { code: 'EISDIR' });
       await assert.rejects(read(join(folder, 'nothing')), { code: 'ENOENT' });
     });

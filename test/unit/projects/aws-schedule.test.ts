@@ -16,7 +16,7 @@ function times(expression: string, count: number): string[] {
   });
 }
 
-test('an expression is due at the times that EventBridge defines', () => {
+test('a translated AWS schedule expression fires at the times that EventBridge defines', () => {
   for (const [expression, ...expected] of [
     ['cron(0 12 * * ? *)', '01-01 12:00', '01-02 12:00'],
     ['cron(0 9 ? * 1 *)', '01-04 09:00', '01-11 09:00'],
@@ -40,7 +40,7 @@ test('an expression is due at the times that EventBridge defines', () => {
     assert.deepEqual(times(expression, expected.length), expected, expression);
 });
 
-test('an expression without an exact equivalent is refused', () => {
+test('an AWS schedule expression without an exact cron equivalent is refused', () => {
   for (const expression of [
     'cron(0 12 * * ? 2030)',
     'cron(0 12 * * *)',
@@ -55,7 +55,7 @@ test('an expression without an exact equivalent is refused', () => {
     assert.throws(() => translateSchedule(expression), { name: 'ProjectError' }, expression);
 });
 
-test('the scheduled event has its due time, and the same id on every master', () => {
+test('a scheduled event contains its due time, and has the same id on every master', () => {
   const eventAt = (ms: number) => JSON.parse(scheduledEvent({ id: 's1', name: 'nightly' }, ms));
   assert.equal(eventAt(60_000).time, '1970-01-01T00:01:00Z');
   assert.equal(eventAt(60_000).id, eventAt(60_000).id);

@@ -38,7 +38,7 @@ async function bundled(files: Record<string, string>, path: string, layers: Omit
   return Object.fromEntries(names.map((name) => [name, tar('xzOf', archive, name)]));
 }
 
-test("a bundle leaves out the project's own files", async () => {
+test("a bundle omits the project's template, configuration, build output and .env file", async () => {
   const files = {
     'app.py': 'a',
     'template.yaml': '',
@@ -49,7 +49,7 @@ test("a bundle leaves out the project's own files", async () => {
   assert.deepEqual(await bundled(files, '.'), { 'app.py': 'a' });
 });
 
-test('the function overrides its layers, a later layer an earlier one, and their requirements are joined', async () => {
+test('function files override layers, later layers override earlier ones, and requirements are merged', async () => {
   const files = {
     'src/app.py': 'own',
     'src/.env': '',
@@ -73,7 +73,7 @@ test('the function overrides its layers, a later layer an earlier one, and their
   });
 });
 
-test("a Node layer's packages and dependencies join the function's", async () => {
+test("a Node layer's packages and dependencies are merged with those of the function", async () => {
   const files = {
     'src/package.json': '{"dependencies": {"a": "1"}}',
     'one/nodejs/node_modules/x/index.js': 'x',

@@ -21,7 +21,7 @@ test('functions inherit the top-level settings, and routes need a token by defau
   ]);
 });
 
-test('an unknown key is refused at every level', () => {
+test('an unknown key is refused at every level of fsched.json', () => {
   for (const config of [
     { typo: 1, functions: { a: {} } },
     { functions: { a: { typo: 1 } } },

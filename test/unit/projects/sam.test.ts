@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { planOf, read, refusal, sam, samWith, variablesOf } from './read.ts';
 
-test('a function gets the globals, and its events go to its alias', () => {
+test('a SAM function inherits the Globals section, and its events invoke its alias', () => {
   const events = [
     'Get: {Type: Api, Properties: {Path: "/items/{id}/", Method: get}}',
     'Rest: {Type: HttpApi}',
@@ -83,7 +83,7 @@ Conditions:
   IsDev: !Equals [!Ref Stage, dev]
   IsProd: !And [!Not [!Condition IsDev], !Or [false, true]]`;
 
-test('intrinsic functions and conditions follow the parameters', () => {
+test("intrinsic functions and conditions are evaluated with the template's parameters", () => {
   const template = samWith(
     [
       'A: !Ref Table',
@@ -109,7 +109,7 @@ test('intrinsic functions and conditions follow the parameters', () => {
   );
 });
 
-test('one pass asks for every value in use that only AWS knows, and secrets are sealed', () => {
+test('reading a template lists all used values that only AWS knows, and treats the secret values as secrets', () => {
   const template = samWith(
     [
       `A: !Sub "\${Queue}@\${Queue.Arn}"`,
@@ -131,7 +131,7 @@ test('one pass asks for every value in use that only AWS knows, and secrets are 
   assert.throws(() => planOf(samWith(['A:'])), refusal(/Variables.A: it has no value/));
 });
 
-test('samconfig.toml gives the name, the region and parameters', () => {
+test('samconfig.toml supplies the project name, the region and parameter values', () => {
   const toml = `[default.global.parameters]\nstack_name = "Store"\n[default.deploy.parameters]\nregion = "eu-west-1"\nparameter_overrides = 'Stage="prod" Hosts="x y"'`;
   const plan = planOf(samWith(['A: !Ref Table', 'B: !Select [0, !Ref Hosts]'], SECTIONS), {
     files: { 'samconfig.toml': toml },
@@ -145,7 +145,7 @@ test('samconfig.toml gives the name, the region and parameters', () => {
   });
 });
 
-test('every resource and property without an equivalent is listed', () => {
+test('every SAM resource and property that fsched does not support is reported', () => {
   const { findings } = read(
     sam(
       [
@@ -169,7 +169,7 @@ test('every resource and property without an equivalent is listed', () => {
   ]);
 });
 
-test('a route that anything restricts is never public', () => {
+test('a SAM route with any kind of access restriction is never public', () => {
   const accessOf = (api: string, event = '', rest = '') =>
     planOf(
       sam(
@@ -206,7 +206,7 @@ test('a route that anything restricts is never public', () => {
     assert.equal(planOf(sam([`FunctionUrlConfig: {AuthType: ${type}}`])).functions[0]?.config.url, url);
 });
 
-test('an image in a registry is a Runtime API client, and its command is the handler', () => {
+test('a function with a registry image runs as a Runtime API client, with its command as the handler', () => {
   const [planned] = planOf(
     sam(['PackageType: Image', 'ImageUri: a.example/b:1', 'ImageConfig: {Command: [x.y]}']),
   ).functions;
@@ -216,7 +216,7 @@ test('an image in a registry is a Runtime API client, and its command is the han
   );
 });
 
-test('what would change the meaning of the file is refused', () => {
+test('a template is refused if ignoring an unsupported feature would change its meaning', () => {
   const route = '{Type: Api, Properties: {Path: /, Method: get}}';
   for (const [template, message] of [
     [sam(['PackageType: Image']), /container images/],
@@ -247,7 +247,7 @@ test("the handler of an esbuild function is mapped from the bundle's layout to t
   assert.equal(handlerOf('app.run', 'src/a/app.ts, src/app.ts'), 'src/app.run');
 });
 
-test('an esbuild option is reported if it only shapes the bundle, and refused otherwise', () => {
+test('an esbuild option that only affects bundling is reported, and any other esbuild option is refused', () => {
   const harmless = {
     Format: 'esm',
     External: '[pg]',
@@ -278,7 +278,7 @@ test('an esbuild option is reported if it only shapes the bundle, and refused ot
     );
 });
 
-test('a template that sam build wrote has finished bundles, so its esbuild options no longer apply', () => {
+test('esbuild options are ignored in a template written by sam build, because its code is already bundled', () => {
   const source = bundled('app.run', 'EntryPoints: [src/app.ts], Loader: [.sql=text]');
   const { plan, findings } = read(source.replace('Metadata: {', 'Metadata: {SamResourceId: Fn, '));
   assert.deepEqual([plan?.functions[0]?.config.handler, findings], ['app.run', []]);

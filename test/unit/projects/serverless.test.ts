@@ -7,7 +7,7 @@ import { planOf, read, refusal, serverless, variablesOf } from './read.ts';
 const withVariable = (value: string, rest = ''): string =>
   serverless(['environment:', `  A: ${value}`], [], rest);
 
-test('a service gives functions, routes and schedules', () => {
+test('a serverless.yml service is translated into functions, routes and schedules', () => {
   const plan = planOf(
     serverless(
       [
@@ -46,7 +46,7 @@ test('a service gives functions, routes and schedules', () => {
   ]);
 });
 
-test('variables resolve from each source, nested and with fallbacks', () => {
+test('serverless.yml variables resolve from every source, and support nesting and fallbacks', () => {
   const rest = `useDotenv: true
 custom: {dev: {size: 3}, list: [x, y], more: "\${file(./more.yml)}"}
 params: {default: {a: default, b: default}, dev: {a: dev}}
@@ -80,7 +80,7 @@ resources: {Resources: {Table: {Type: AWS::DynamoDB::Table, Properties: {TableNa
     );
 });
 
-test('a variable without a value is asked for, and never becomes an empty string', () => {
+test('a variable without a value becomes a question for the user, and never an empty string', () => {
   for (const [written, key] of [
     ['${env:MISSING}', 'env:MISSING'],
     ['${env:EMPTY}', 'env:EMPTY'],
@@ -102,7 +102,7 @@ test('a variable without a value is asked for, and never becomes an empty string
   assert.deepEqual(planOf(stored, { answers }).functions[0]?.secretEnvironment, { A: 'p' });
 });
 
-test('cycles and exponential variables are refused', () => {
+test('variables that form a cycle or expand exponentially are refused', () => {
   assert.throws(
     () => planOf(withVariable('${self:custom.a}', 'custom:\n  a: x${self:custom.a}')),
     refusal(/cycle/),
@@ -115,7 +115,7 @@ test('cycles and exponential variables are refused', () => {
   assert.throws(() => planOf(withVariable('${self:custom.a40}', rest)), refusal(/expands to more than/));
 });
 
-test('a route that anything restricts is never public', () => {
+test('a serverless.yml route with any kind of access restriction is never public', () => {
   const accessOf = (event: string, provider: string[] = [], rest = '') =>
     planOf(serverless([`events: [${event}]`], provider, rest)).http?.routes[0]?.access;
   for (const event of [
@@ -139,7 +139,7 @@ test('a route that anything restricts is never public', () => {
   assert.throws(() => accessOf('{http: GET a, authorizer: auth}'), refusal(/indent authorizer under http/));
 });
 
-test('plugins, resources, events and keys without an equivalent are listed', () => {
+test('plugins, resources, events and keys that fsched does not support are reported', () => {
   const rest =
     'plugins: [serverless-offline, other]\nresources: {Resources: {Queue: {Type: AWS::SQS::Queue}}}';
   const { findings } = read(serverless(['onError: x', 'events: [s3: bucket]'], ['iam: {}'], rest));
@@ -152,7 +152,7 @@ test('plugins, resources, events and keys without an equivalent are listed', () 
   ]);
 });
 
-test('the last matching package pattern decides, and manifests always stay', () => {
+test('the last matching package pattern decides whether a file is bundled, but manifests always are', () => {
   const files = ['app.py', 'package.json', 'src/a.py', 'src/.key', 'src/test/b.py', 'docs/.hidden/c'];
   const kept = (...patterns: string[]) => files.filter((file) => !excludedBy(patterns)(file));
   assert.deepEqual(kept('!./**', 'src/**', '!src/test'), ['package.json', 'src/a.py', 'src/.key']);

@@ -90,7 +90,7 @@ function setUp(level = 4) {
   return { stateStore, apply, service, deploy, live, proposed, disposed, race };
 }
 
-test('one entry commits versions, aliases, schedules and routes, and the next removes those that were dropped', async () => {
+test('one log entry deploys versions, aliases, schedules and routes, and removes dropped objects', async () => {
   const { stateStore, deploy, live, proposed } = setUp();
   assert.equal(await deploy('1'), 'ok');
   assert.deepEqual(
@@ -107,7 +107,7 @@ test('one entry commits versions, aliases, schedules and routes, and the next re
   );
 });
 
-test("an unchanged schedule keeps its state and an operator's pause, and a changed one follows the file", async () => {
+test('redeploying keeps the state and pause of an unchanged schedule, and updates a changed schedule', async () => {
   const { stateStore, apply, deploy } = setUp();
   await deploy('1');
   const stored = () => stateStore.schedules.named('tick', 'default');
@@ -134,13 +134,13 @@ test('moving an alias ends its canary and keeps its URL setting', async () => {
   assert.deepEqual([after?.taskId, after?.canary, after?.url], ['a-2', undefined, 'none']);
 });
 
-test('a function that fails discards the others and proposes nothing', async () => {
+test("if one function fails to deploy, the project's other functions are discarded without a commit", async () => {
   const { deploy, proposed, disposed } = setUp();
   assert.equal(await deploy('broken'), 'UNPROCESSABLE');
   assert.deepEqual([proposed, disposed], [[], ['a-broken']]);
 });
 
-test('an entry that loses a race changes nothing', async () => {
+test('a project deployment that conflicts with a concurrent change has no effect', async () => {
   const rivals: Command[] = [
     { type: 'schedule-put', schedule: scheduleOf('other') },
     { type: 'project-delete', ...OWNER },
@@ -156,7 +156,7 @@ test('an entry that loses a race changes nothing', async () => {
   }
 });
 
-test('an unchanged function that is replaced meanwhile stops the entry', async () => {
+test('a project deployment fails if one of its unchanged functions is replaced concurrently', async () => {
   const { deploy, race } = setUp();
   await deploy('1');
   race.push({ type: 'task-create', task: handlerTask('b') });
@@ -177,7 +177,7 @@ test('a project cannot take over objects that it does not own, and refers only t
   assert.equal(await setUp(3).deploy('1'), 'CONFLICT');
 });
 
-test('a change of aliases that cannot be audited is not made', async () => {
+test('a project deployment does not change aliases if the change cannot be audited', async () => {
   const { deploy, proposed } = setUp();
   assert.equal(
     await deploy('1', { audit: async () => fail({ code: 'UNAVAILABLE', message: 'busy' }) }),
@@ -188,7 +188,7 @@ test('a change of aliases that cannot be audited is not made', async () => {
 
 const setOf = (name: string) => aRouteSet({ name, routes: [aRoute('GET /', { functionName: 'c' })] });
 
-test("a project's alias gets no host name that routes have", async () => {
+test("a project's alias and a route set cannot have the same host name", async () => {
   const { apply, deploy } = setUp();
   assert.equal(await deploy('1', { name: 'a--live' }), 'BAD_REQUEST');
   apply({ type: 'task-create', task: handlerTask('c') });
@@ -196,7 +196,7 @@ test("a project's alias gets no host name that routes have", async () => {
   assert.equal(await deploy('1'), 'CONFLICT');
 });
 
-test('a tenant has a limited number of route sets and projects, and can still replace them', async () => {
+test('a tenant at its limit of route sets or projects cannot add more, but can replace existing ones', async () => {
   const { apply, deploy } = setUp();
   apply({ type: 'task-create', task: handlerTask('c') });
   const put = (name: string) => apply({ type: 'routes-put', routeSet: setOf(name) }).ok;

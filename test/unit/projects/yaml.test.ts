@@ -5,7 +5,7 @@ import { planOf, refusal, sam, samWith, serverless, variablesOf } from './read.t
 
 const parse = (text: string) => parseYaml(Buffer.from(text), 'a.yaml', '1.1');
 
-test('a file reads the same with a byte order mark, CRLF, UTF-16 and document markers', () => {
+test('a YAML file parses identically with a byte order mark, CRLF, UTF-16 or document markers', () => {
   const text = samWith(['A: größe', 'B: |', '  two', '  lines']);
   const crlf = text.replaceAll('\n', '\r\n');
   for (const saved of [
@@ -17,12 +17,12 @@ test('a file reads the same with a byte order mark, CRLF, UTF-16 and document ma
     assert.deepEqual(variablesOf(saved), { A: 'größe', B: 'two\nlines\n' });
 });
 
-test('own keys override merged ones, and an earlier merge a later one', () => {
+test("in a YAML merge, a mapping's own keys override merged keys, and earlier sources override later ones", () => {
   const { c } = parse('a: &a {x: 1, y: 1}\nb: &b {x: 2, z: 2}\nc: {y: 3, <<: [*a, *b]}') as { c: unknown };
   assert.deepEqual(c, { x: 1, y: 3, z: 2 });
 });
 
-test('numbers keep their digits, and a scalar with two meanings is refused where it is used as text', () => {
+test('YAML numbers keep their digits, and an ambiguous scalar such as NO is refused where text is expected', () => {
   assert.deepEqual(
     variablesOf(samWith(['A: 1.10', 'B: 12345678901234567890', 'C: "010"', 'D: True', 'E: 2020-01-01'])),
     {
@@ -50,7 +50,7 @@ test('numbers keep their digits, and a scalar with two meanings is refused where
   assert.equal(planOf(paused).schedules[0]?.paused, true);
 });
 
-test('mistakes are refused with their line', () => {
+test('invalid YAML is refused with the line number of the mistake', () => {
   for (const [text, message] of [
     ['a: 1\na: 2', /line 2: the key a appears twice/],
     ['a:\n\tb: 1', /line 2 .*Tabs/],
@@ -66,7 +66,7 @@ test('mistakes are refused with their line', () => {
     assert.throws(() => parse(text), refusal(message));
 });
 
-test('size, depth and alias expansion are limited', () => {
+test('the YAML parser limits file size, nesting depth and alias expansion', () => {
   const doubling = Array.from({ length: 40 }, (_, n) => `a${n + 1}: &a${n + 1} [*a${n}, *a${n}]`);
   const deepening = Array.from({ length: 70 }, (_, n) => `a${n + 1}: &a${n + 1} [*a${n}]`);
   assert.throws(() => parse(['a0: &a0 x', ...doubling].join('\n')), refusal(/more than 100000 values/));

@@ -40,26 +40,26 @@ test('a backup contains the state from the moment it began', async () => {
   assert.equal((await readBackup(content)).stateStore.fingerprint(), before);
 });
 
-test('the summary names tasks whose file is missing', async () => {
+test('the backup summary names tasks whose file is missing', async () => {
   const { stateStore } = stateWithFile();
   const backup = await readBackup(backupOf(stateStore, []));
   assert.deepEqual(summaryOf(backup).withoutFile, ['sort']);
 });
 
-describe('readBackup rejects', () => {
+describe('invalid backups', () => {
   const whole = async () => {
     const { stateStore, files } = stateWithFile();
     return bytesOf(backupOf(stateStore, files));
   };
 
-  test('a backup truncated at any position', async () => {
+  test('readBackup rejects a backup truncated at any position', async () => {
     const bytes = await whole();
     for (let length = 0; length < bytes.length; length += 1)
       await refuses(bytes.subarray(0, length), undefined, `after ${length} bytes`);
     await refuses(bytes.subarray(0, -1), /truncated \(unexpected end of file\)/);
   });
 
-  test('a backup with any one byte changed', async () => {
+  test('readBackup rejects a backup with any one byte changed', async () => {
     const bytes = await whole();
     for (let at = 0; at < bytes.length; at += 1) {
       const changed = Buffer.from(bytes);
@@ -68,7 +68,7 @@ describe('readBackup rejects', () => {
     }
   });
 
-  test('a blob with the wrong hash, trailing data, and a file that is not a backup', async () => {
+  test('readBackup rejects a blob with the wrong hash, trailing data, and a file that is not a backup', async () => {
     const { stateStore, files } = stateWithFile();
     const other: BackupFile = {
       sha256: createHash('sha256').digest('hex'),
@@ -81,7 +81,7 @@ describe('readBackup rejects', () => {
     await refuses(Buffer.from('fsched'), /not a backup/);
   });
 
-  test('a backup with a later format, snapshot version or feature level', async () => {
+  test('readBackup rejects a backup with a later format, snapshot version or feature level', async () => {
     const bytes = Buffer.from(await whole());
     bytes[14] = '2'.charCodeAt(0);
     await refuses(bytes, /made by a later fsched/);

@@ -6,7 +6,7 @@ import { outlineOf } from '../../../node/recovery/released-backup.ts';
 import { decodeRows } from '../../../node/state/snapshot.ts';
 import { stateWithFile } from './fixtures.ts';
 
-test('a backup for a released command line restores the real state, and not its outline', async () => {
+test('a backup for an older CLI restores the real state, and not the placeholder snapshot', async () => {
   const { stateStore } = stateWithFile();
   const head = { clusterId: null, version: '1', index: 42, term: 7, takenAtMs: 1 };
   const outline = [...outlineOf(stateStore)(new Set())];

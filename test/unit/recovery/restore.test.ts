@@ -60,7 +60,7 @@ test('restore turns an empty directory into a single-node cluster with the state
   assert.notEqual(newClusterId, clusterId);
 });
 
-test('a damaged backup leaves the file system unchanged', async () => {
+test('restoring a damaged backup leaves the file system unchanged', async () => {
   const changed = Buffer.from(bytes);
   const at = changed.length - 30;
   changed[at] = (changed[at] ?? 0) ^ 1;
@@ -69,7 +69,7 @@ test('a damaged backup leaves the file system unchanged', async () => {
   await assert.rejects(readdir(dataDir), { code: 'ENOENT' });
 });
 
-test('a non-empty directory is refused and left unchanged', async () => {
+test('restore refuses a non-empty directory and leaves it unchanged', async () => {
   await mkdir(join(folder, 'full'));
   await writeFile(join(folder, 'full', 'peer-key'), 'of another');
   const { dataDir, restored } = await attempt('full', bytes);

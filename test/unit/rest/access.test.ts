@@ -41,7 +41,7 @@ test('a caller is counted by its IPv4 address or its IPv6 /64', () => {
     assert.equal(networkOf(address), network, address);
 });
 
-test('a port that is in use fails with LISTEN_FAILED', async () => {
+test('starting the REST server on a port that is in use fails with LISTEN_FAILED', async () => {
   await using rest = await startRest();
   await using second = createRestServer({ port: rest.port }, dependencies());
   await assert.rejects(second.start(), { code: 'LISTEN_FAILED', message: /in use.*--rest/ });
@@ -126,7 +126,7 @@ test('a client that sends its headers too slowly gets 408', async () => {
   assert.match(answer, /^HTTP\/1\.1 408 /);
 });
 
-test('stop lets a request finish, refuses new connections, and can be called twice', async () => {
+test('stopping the server lets a request finish, refuses new connections, and is idempotent', async () => {
   const rest = await startRest({ stopTimeoutMs: 5_000 });
   let finish = () => {};
   const gate = new Promise<void>((resolve) => {
@@ -148,7 +148,7 @@ test('stop lets a request finish, refuses new connections, and can be called twi
   await Promise.all([stopped, rest.server.stop()]);
 });
 
-test('stop aborts requests that do not finish in time', async () => {
+test('stopping the server aborts requests that do not finish in time', async () => {
   const rest = await startRest({ stopTimeoutMs: 20 });
   rest.backend.onRun = () => new Promise(() => {});
   const pending = rest.call('POST', '/controller/task/run', { command: 'x', task_id: 't1', input_size: 1 });

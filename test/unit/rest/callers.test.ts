@@ -51,7 +51,7 @@ describe('tokens', () => {
     assertUntouched(rest);
   });
 
-  test('every route enforces its scope, and a 403 names the missing one', async () => {
+  test('every route enforces its scope, and a 403 names the missing scope', async () => {
     await using rest = await startUntrusting();
     const headers = Object.fromEntries(SCOPES.map((scope) => [scope, rest.backend.addToken(scope, scope)]));
     for (const { route, method, path, needed, isOpen } of ROUTES) {
@@ -72,7 +72,7 @@ describe('tokens', () => {
     }
   });
 
-  test('an invalid token gets 401 even from root and on routes that need none', async () => {
+  test('an invalid token gets 401, even from root and even on routes that need no token', async () => {
     await using rest = await startRest();
     rest.backend.authenticator.set('gone', fail('REVOKED'));
     rest.backend.authenticator.set('late', fail('EXPIRED'));
@@ -117,7 +117,7 @@ describe('tokens', () => {
 });
 
 describe('local users', () => {
-  test('only root and the daemon user are trusted, and the latter only if runs are isolated from it', () => {
+  test("root is trusted, and so is the daemon's user, but each only if programs cannot run as that user", () => {
     const users = (own: number, asDaemon: boolean) => [...trustedUsers(own, asDaemon)];
     assert.deepEqual(users(1000, false), [0, 1000]);
     assert.deepEqual(users(0, false), [0]);
@@ -229,7 +229,7 @@ describe('local users', () => {
       );
   });
 
-  test('a trusted user has no more than the scope of its node', async () => {
+  test('a trusted local user is limited to the scope of the node', async () => {
     await using rest = await startRest();
     rest.backend.scopes.set('node-a', 'submit');
     assert.equal((await rest.call('POST', '/submit', SUBMIT)).status, 202);
@@ -274,7 +274,7 @@ describe('requests forwarded over the mesh', () => {
     return { master, follower, sent: () => sent, [Symbol.asyncDispose]: close };
   }
 
-  test('a member is limited to its scope: a worker may submit but not remove members', async () => {
+  test('a forwarding member is limited to its scope: a worker may submit but not remove members', async () => {
     await using nodes = await pair('node-b');
     const { follower, master } = nodes;
     assert.equal((await follower.call('POST', '/submit', SUBMIT)).status, 202);
@@ -325,7 +325,7 @@ describe('requests forwarded over the mesh', () => {
     assert.doesNotMatch(sent(), /authorization/i);
   });
 
-  test("no header can make a local request pass as a member's", async () => {
+  test('no header can make a local request look as if a member had forwarded it', async () => {
     await using rest = await startUntrusting();
     const headers = { 'fsched-served-by': 'node-a', 'fsched-not-master': '1', from: 'node-a' };
     assert.equal((await rest.call('POST', '/submit', SUBMIT, headers)).status, 401);

@@ -21,7 +21,7 @@ function fill(
   }
 }
 
-test('a function leaves connections for its tenant and for others, and gets all of its share back', () => {
+test('one function cannot take all connections, and regains its full share when they are released', () => {
   const shares = new ConnectionShares(restDefaults);
   const held = [fill(shares, 'a', 'f'), fill(shares, 'a', 'g'), fill(shares, 'b', 'f')];
   assert.deepEqual(
@@ -32,7 +32,7 @@ test('a function leaves connections for its tenant and for others, and gets all 
   assert.equal(fill(shares, 'a', 'f').length, 1024);
 });
 
-test('neither many functions nor many sub-tenants let a tenant take the pool', () => {
+test('a tenant cannot take the whole connection pool by using many functions or many sub-tenants', () => {
   for (const [tenantOf, left] of [
     [() => 'a', 205],
     [(index: number) => `a.t${index}`, 114],
@@ -48,7 +48,7 @@ test('any number of tenants leave a quarter of the connections for probes and op
   assert.equal(Array.from({ length: 100 }, (_, index) => fill(shares, `t${index}`, 'f')).flat().length, 1536);
 });
 
-test('tenants that compete converge on equal shares', () => {
+test('competing tenants converge on equal shares of the connections', () => {
   const shares = new ConnectionShares(restDefaults);
   const [first, late] = [fill(shares, 'a', 'f'), fill(shares, 'b', 'f')];
   for (let turn = 0; turn < 5000; turn++) {
@@ -67,7 +67,7 @@ test('the connection limit of one remote address is shared between tenants too',
   assert.equal(fill(shares, 'a', 'f', '192.0.2.2').length, 256);
 });
 
-test('durable waits and streams count against the shares of the node that they entered', async () => {
+test('waits for runs and output streams count against the connection shares of the entry node', async () => {
   const backend = new FakeBackend();
   const gate = Promise.withResolvers<void>();
   let waiting = 0;

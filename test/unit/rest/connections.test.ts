@@ -51,7 +51,7 @@ function setUp({ tls = false, maxConnections = 1000, maxConnectionsPerAddress = 
 }
 
 describe('the per-network connection limit', () => {
-  test('counts all addresses of an IPv6 /64 together', () => {
+  test('the per-network limit counts all addresses of an IPv6 /64 together', () => {
     const { arrive } = setUp();
     const response = ['2001:db8::1', '2001:db8::2', '2001:db8:0:0:3::1', '2001:db8:0:1::1', '2001:db8::'].map(
       (address) => arrive(address).response.slice(0, 12),
@@ -59,7 +59,7 @@ describe('the per-network connection limit', () => {
     assert.deepEqual(response, ['', '', 'HTTP/1.1 503', '', 'HTTP/1.1 503']);
   });
 
-  test('counts a TLS connection before its handshake and sends the refusal after it', () => {
+  test('the per-network limit counts a TLS connection before its handshake, and refuses it afterwards', () => {
     const { arrive, server, connections } = setUp({ tls: true });
     const held = [arrive('192.0.2.1'), arrive('192.0.2.1')];
     const refused = arrive('192.0.2.1');
@@ -75,7 +75,7 @@ describe('the per-network connection limit', () => {
     assert.equal(speaks.response, '');
   });
 
-  test('evicts the longest-idle connection of the same network, never a busy one', () => {
+  test('the per-network limit evicts the longest-idle connection of the same network, never a busy one', () => {
     const { arrive, connections } = setUp({ maxConnectionsPerAddress: 3 });
     const held = ['192.0.2.9', '192.0.2.1', '192.0.2.1', '192.0.2.1'].map(arrive);
     const [endOther, , endSecond, endThird] = held.map((each) =>
@@ -91,7 +91,7 @@ describe('the per-network connection limit', () => {
     assert.match(arrive('192.0.2.1').response, /^HTTP\/1\.1 503 /);
   });
 
-  test('bounds pending refusals and does not count them against other networks', async () => {
+  test('the number of pending refusals is bounded, and they do not count against other networks', async () => {
     const { arrive, clock } = setUp();
     const all = Array.from({ length: 2 + 64 + 36 }, () => arrive('192.0.2.1'));
     await settled();
@@ -108,7 +108,7 @@ describe('the per-network connection limit', () => {
 });
 
 describe('at the connection limit', () => {
-  test('a trusted local user can still connect, but other local users cannot', async () => {
+  test('at the connection limit, a trusted local user can still connect, but other local users cannot', async () => {
     let asks = 'somebody';
     const trusts = async () => (asks === 'root' ? 'root' : null);
     await using rest = await startRest({ maxConnections: 3 }, new FakeBackend(), { trusts });
@@ -120,7 +120,7 @@ describe('at the connection limit', () => {
     for (const socket of held) socket.destroy();
   });
 
-  test('a probe evicts an idle keep-alive connection', async () => {
+  test('at the connection limit, a probe evicts an idle keep-alive connection', async () => {
     await using rest = await startRest({ maxConnections: 2 }, new FakeBackend(), { trusts: nobodyTrusted });
     const held: Socket[] = [];
     while (held.length < 2) {
@@ -150,7 +150,7 @@ describe('at the connection limit', () => {
       return String(answer).slice(0, 12);
     };
 
-    test('count towards the connection limit', async () => {
+    test('stalled TLS handshakes count towards the connection limit', async () => {
       using authority = new Authority();
       const options = { maxConnections: 3, tls: authority.issue() };
       await using rest = await startRest(options, new FakeBackend(), { trusts: nobodyTrusted });
@@ -159,7 +159,7 @@ describe('at the connection limit', () => {
       for (const socket of stalled) socket.destroy();
     });
 
-    test('are closed after the header timeout', async () => {
+    test('stalled TLS handshakes are closed after the header timeout', async () => {
       using authority = new Authority();
       const options = { maxConnections: 3, headersTimeoutMs: 100, tls: authority.issue() };
       await using rest = await startRest(options, new FakeBackend(), { trusts: nobodyTrusted });
@@ -173,7 +173,7 @@ describe('pipelined requests', () => {
   const follow = 'GET /runs/r1/output?follow=true HTTP/1.1\r\nHost: localhost\r\n\r\n';
   const health = 'GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n';
 
-  test('start one at a time, and never after their connection has closed', async () => {
+  test('pipelined requests start one at a time, and never after their connection has closed', async () => {
     const backend = new FakeBackend();
     const followed: Readable[] = [];
     backend.onOutput = async () => {
@@ -189,14 +189,16 @@ describe('pipelined requests', () => {
     assert.equal(followed.length, 1, 'a disconnect leaves no request running');
   });
 
-  test('get their responses in order', async () => {
+  test('pipelined requests get their responses in order', async () => {
     await using rest = await startRest();
     const close = health.replace('\r\n\r\n', '\r\nConnection: close\r\n\r\n');
     const received = await sendRaw(rest.port, health.repeat(7) + close);
     assert.equal(received.match(/HTTP\/1\.1 200 /g)?.length, 8);
   });
 
-  test('close the connection when too many are waiting', { timeout: 60_000 }, async () => {
+  test('the server closes a connection on which too many pipelined requests are waiting', {
+    timeout: 60_000,
+  }, async () => {
     const backend = new FakeBackend();
     const stream = new Readable({ read() {} });
     backend.onOutput = async () => ({ ok: true, value: stream });

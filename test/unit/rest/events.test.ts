@@ -55,7 +55,7 @@ class EventClient {
 }
 
 describe('the event stream', () => {
-  test('sends new events even without a master, and resumes after Last-Event-ID', async () => {
+  test('the event stream sends new events even without a master, and resumes after Last-Event-ID', async () => {
     const backend = new FakeBackend();
     backend.authorityNow = noMasterAuthority;
     await using rest = await startRest({}, backend);
@@ -77,14 +77,14 @@ describe('the event stream', () => {
     assert.deepEqual(await other.receives(1), ['r4']);
   });
 
-  test('waits until a lagging node reaches the requested id', async () => {
+  test('the event stream waits until a lagging node reaches the requested event id', async () => {
     await using rest = await startRest();
     const ahead = await EventClient.of(rest, '?after=3');
     queue(rest.backend, 'r1', 'r2', 'r3');
     assert.deepEqual(await ahead.receives(1), ['r3']);
   });
 
-  test('reports events that the node has discarded', async () => {
+  test('the event stream tells the client when requested events have been discarded', async () => {
     await using rest = await startRest();
     const ids = Array.from({ length: 9 }, (_, index) => `r${index}`);
     queue(rest.backend, ...ids);
@@ -93,7 +93,7 @@ describe('the event stream', () => {
     assert.deepEqual(late.events, [{ type: 'events-missed', id: 6, at: null, after: 1 }]);
   });
 
-  test('refuses invalid parameters', async () => {
+  test('the event stream refuses invalid parameters', async () => {
     await using rest = await startRest();
     assert.equal((await rest.call('GET', '/events?node=host.example&task=a%20b')).status, 200);
     for (const [query, headers, message] of [
@@ -107,14 +107,14 @@ describe('the event stream', () => {
     }
   });
 
-  test('ends when the node stops', async () => {
+  test('the event stream ends when the node stops', async () => {
     const rest = await startRest({ stopTimeoutMs: 60_000 });
     const follower = await EventClient.of(rest);
     await rest.server.stop();
     await until(() => follower.ended, 'the end of the answer');
   });
 
-  test('sends nothing after its token is revoked', async () => {
+  test('the event stream sends nothing after its token is revoked', async () => {
     await using rest = await startRest({}, undefined, { trusts: nobodyTrusted });
     const headers = rest.backend.addToken('given', 'read');
     const follower = await EventClient.of(rest, '', headers);
@@ -127,7 +127,7 @@ describe('the event stream', () => {
     assert.equal((await rest.call('GET', '/events', undefined, headers)).status, 401);
   });
 
-  test('is limited per caller, and frees its slot when it closes', async () => {
+  test('event streams are limited per caller, and a closed stream frees its slot', async () => {
     await using rest = await startRest({ maxEventStreams: 5 }, undefined, { trusts: nobodyTrusted });
     const callers = ['a', 'b', 'c'].map((name) => rest.backend.addToken(name, 'read'));
     const follow = async (caller: number) => (await EventClient.of(rest, '', callers[caller])).response;
@@ -183,7 +183,7 @@ test('a removed node sends its remaining events and the reason, then ends the st
   await until(() => again.ended, 'the end of a second stream');
 });
 
-test('an event id from another log is distinguished from one that the node has not reached yet', async () => {
+test("the event stream does not mistake another log's id for an id that the node has yet to reach", async () => {
   const backend = new FakeBackend();
   const clock = new FakeClock();
   queue(backend, 'r1');

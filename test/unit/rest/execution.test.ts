@@ -329,7 +329,7 @@ for (const path of [RUN, BENCHMARK]) {
   });
 }
 
-test('other content types are 415, large bodies 413, and the connection stays usable', async () => {
+test('an unsupported content type gets 415, an oversized body gets 413, and the connection stays usable', async () => {
   await using rest = await startRest({ maxBodyBytes: 2000 });
   const wrong = await rest.call('POST', RUN, '<x/>', { 'content-type': 'application/xml' });
   assert.deepEqual([wrong.status, wrong.json.code], [415, 'UNSUPPORTED_MEDIA_TYPE']);
@@ -365,7 +365,7 @@ test('each backend failure maps to its status, with Retry-After if a retry can h
   }
 });
 
-test('an exception of the backend is 500 and leaks nothing', async () => {
+test('an exception in the backend gives a 500 that reveals no details', async () => {
   await using rest = await startRest();
   rest.backend.onRun = async () => {
     throw new Error('secret path /var/lib/x');
@@ -376,7 +376,7 @@ test('an exception of the backend is 500 and leaks nothing', async () => {
   assert.doesNotMatch(reply.text, /secret/);
 });
 
-test('a benchmark whose program fails is 422', async () => {
+test('a benchmark whose program fails gets 422', async () => {
   await using rest = await startRest();
   rest.backend.benchmarkAnswer = fail({ code: 'UNPROCESSABLE', message: 'exited with status 1' });
   assert.equal((await rest.call('POST', BENCHMARK, body)).status, 422);

@@ -10,7 +10,7 @@ const RUN = '/controller/task/run';
 const body = { command: 'python3', task_id: 't1', input_size: 1 };
 const MiB = 1024 * 1024;
 
-test('if the master is lost before it responds, the request is resent to the next one with the same key', async () => {
+test('if the master is lost before responding, its successor gets the request with the same key', async () => {
   await using first = await startRest();
   await using second = await startRest();
   await using follower = await startRest();
@@ -53,7 +53,7 @@ test('a request to an unresponsive master is resent when another is elected', as
   assert.equal((await pending).headers['fsched-served-by'], 'next');
 });
 
-test('any request is resent to the next master if no stream to the old one opened', async () => {
+test('any request is resent to the next master if no stream to the old master could be opened', async () => {
   await using next = await startRest();
   await using follower = await startRest();
   let opened = 0;
@@ -237,7 +237,7 @@ test('two nodes that consider each other the master do not forward a request in 
   assert.equal(back.streams.length, 0);
 });
 
-test('the wait for the next master starts when the old one is lost, however long the request had run', async () => {
+test('the wait for the next master is timed from the loss of the old master, not from the request', async () => {
   await using first = await startRest();
   await using second = await startRest();
   const masterWaitMs = 60_000;

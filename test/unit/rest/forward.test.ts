@@ -13,7 +13,7 @@ const NEW = '/controller/task/new';
 const body = { command: 'python3', task_id: 't1', input_size: 1 };
 const MiB = 1024 * 1024;
 
-test('a follower relays the response of the master and names it in a header', async () => {
+test("a follower relays the master's response and names the master in a header", async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master);

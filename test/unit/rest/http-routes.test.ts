@@ -88,7 +88,7 @@ test('the most specific route wins, in whatever order the routes are written', (
     }
 });
 
-test('format 1.0 reads the path as a REST API, and 2.0 as an HTTP API', () => {
+test("payload format 1.0 matches paths like API Gateway's REST APIs, and format 2.0 like its HTTP APIs", () => {
   for (const [key, path, v1, v2] of [
     ['GET /a/{id}', '/a/x%20%C3%A9', { id: 'x%20%C3%A9' }, { id: 'x é' }],
     ['GET /a/{id}', '/a/x%2Fy', { id: 'x%2Fy' }, undefined],
@@ -102,7 +102,7 @@ test('format 1.0 reads the path as a REST API, and 2.0 as an HTTP API', () => {
   }
 });
 
-test('routes that are malformed or ambiguous are refused', () => {
+test('malformed or ambiguous routes are refused', () => {
   const problemOf = (...keys: string[]) => routeSetProblem({ routes: keys.map((key) => aRoute(key)) });
   assert.equal(problemOf('GET /', 'GET /{a}', 'GET /{a+}', 'ANY /{a}', 'GET /{a}/{b}', 'ANY $default'), null);
   for (const path of ['a', '/a/', '/a//b', '/x{a}', '/{}', '/{a+}/b', '/{a}/{a}', '/*', '/a?b', '$default'])
@@ -110,7 +110,7 @@ test('routes that are malformed or ambiguous are refused', () => {
   assert.ok(problemOf('GET /x/{a}', 'GET /x/{b}')?.includes('/x/{b}'));
 });
 
-test('each route has its own function and access', async () => {
+test('each route has its own function and access setting', async () => {
   const routes = [
     aRoute('GET /open', { functionName: 'a@live' }),
     aRoute('POST /open', { functionName: 'b', access: 'token' }),
@@ -135,7 +135,7 @@ test('each route has its own function and access', async () => {
   assert.deepEqual(rest.called, ['a@live', 'b']);
 });
 
-test('a route gives events of format 2.0 its key and parameters', async () => {
+test('an event of payload format 2.0 contains the route key and the path parameters', async () => {
   await using rest = await start({ routes: [aRoute('GET /items/{id}')], stage: 'Prod' });
   const event = (await rest.ask('GET shop/items/a%20b', { cookie: 'a=1' })).json();
   assert.partialDeepStrictEqual(event, {
@@ -183,7 +183,7 @@ test('a request becomes an event of format 1.0', async () => {
   });
 });
 
-test('a return value is read in the format of its route', async () => {
+test("a function's return value is interpreted in the payload format of its route", async () => {
   await using rest = await start({ routes: [aRoute('GET /1', V1), aRoute('GET /2')] });
   const value = {
     statusCode: 201,
@@ -248,7 +248,7 @@ test('responses without a body have the length and type that HTTP prescribes', a
   }
 });
 
-test('CORS settings answer preflights without credentials, and replace the headers of responses', async () => {
+test("with CORS settings, preflights need no credentials and a function's CORS headers are replaced", async () => {
   const cors = {
     allowOrigins: ['https://*.example.com'],
     allowMethods: ['get', 'PUT'],
@@ -287,7 +287,7 @@ test('CORS settings answer preflights without credentials, and replace the heade
     assert.equal(corsOf(await rest.ask(line, { origin: PAGE }))['allow-origin'], PAGE);
 });
 
-test("a route's preflight settings leave its responses alone, and an OPTIONS route overrides them", async () => {
+test("a route's preflight settings apply only to preflights, and an OPTIONS route overrides them", async () => {
   const preflight: Route['preflight'] = { allowOrigins: ['*'] };
   const routes = ['PUT /a', 'PUT /b', 'OPTIONS /b'].map((key) => aRoute(key, { preflight }));
   await using rest = await start({ routes });
@@ -303,7 +303,7 @@ test("a route's preflight settings leave its responses alone, and an OPTIONS rou
   });
 });
 
-test('a wildcard matches the whole text', () => {
+test('a CORS wildcard pattern must match the whole value', () => {
   const matches = ['*', 'a*c', 'A*b*C', 'abc', 'ab*bc', 'ab', '*b', 'a*x*c'].map((each) =>
     matchesWildcard(each, 'abc'),
   );

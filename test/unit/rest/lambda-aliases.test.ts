@@ -9,7 +9,7 @@ const URL = '/2021-10-31/functions/f/url';
 const INVALID = '400 InvalidParameterValue';
 const MISSING = '404 ResourceNotFound';
 
-test('an alias keeps its version and canary until an update names them', async () => {
+test('updating an alias keeps its version and canary unless the update sets them', async () => {
   await using rest = await startManaged();
   await rest.create({ ...ZIP, Publish: true });
   await rest.send('PUT', `${F}/code`, { ZipFile: btoa('PK two'), Publish: true });
@@ -48,7 +48,7 @@ test('an alias keeps its version and canary until an update names them', async (
   assert.equal(await rest.outcome('GET', `${ALIASES}/live`), MISSING);
 });
 
-test('a function and each alias have at most one URL, whose CORS settings stay until they are emptied', async () => {
+test('a function or alias has at most one URL, which keeps its CORS settings until they are cleared', async () => {
   await using rest = await startManaged(true);
   await rest.create({ ...ZIP, Publish: true });
   for (const Name of ['live', 'dev']) await rest.send('POST', ALIASES, { Name, FunctionVersion: '1' });
@@ -66,7 +66,7 @@ test('a function and each alias have at most one URL, whose CORS settings stay u
   assert.deepEqual([await rest.outcome('DELETE', URL), await rest.outcome('GET', URL)], ['204', MISSING]);
 });
 
-test('a master without a URL listener stores no URL', async () => {
+test('a master without a function URL listener refuses to store a URL configuration', async () => {
   await using rest = await startManaged();
   await rest.create();
   for (const method of ['POST', 'PUT'])
@@ -74,7 +74,7 @@ test('a master without a URL listener stores no URL', async () => {
   assert.equal(await rest.outcome('GET', URL), MISSING);
 });
 
-test('a policy lists its statements, and changes only at its current revision', async () => {
+test('a function policy lists its statements, and refuses a change with an outdated revision id', async () => {
   await using rest = await startManaged();
   await rest.create();
   const policy = `${F}/policy`;

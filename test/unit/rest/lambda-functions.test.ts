@@ -113,7 +113,7 @@ test('published versions keep their code, and are listed after $LATEST', async (
   assert.deepEqual([await rest.outcome('DELETE', F), await rest.outcome('GET', F)], ['204', MISSING]);
 });
 
-test('an image function reports its digest, and takes no archive', async () => {
+test('a container image function reports its digest, and refuses a ZIP archive', async () => {
   await using rest = await startManaged();
   const image = { PackageType: 'Image', Code: { ImageUri: 'app:1' }, ImageConfig: { Command: ['app.main'] } };
   for (const fields of [
@@ -155,7 +155,7 @@ test('tags and reserved concurrency belong to the function, not to its versions'
   assert.deepEqual(await rest.json('GET', '/2019-09-30/functions/f/concurrency'), {});
 });
 
-test('only a current master answers, and it audits changes without their values', async () => {
+test('only the current master serves management requests, and audit entries omit field values', async () => {
   await using master = await startManaged();
   await using entry = await startLambda();
   entry.backend.authorityNow = other(master);

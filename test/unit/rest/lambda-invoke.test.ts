@@ -32,7 +32,7 @@ async function openStream(port: number, headers: Record<string, string> = {}) {
   return { headers: response.headers, events };
 }
 
-test('each fault of an access key has its exception, and a large body is verified like a small one', async () => {
+test('invalid access keys give the matching AWS exception, and large bodies are verified too', async () => {
   await using rest = await startLambda();
   const large = JSON.stringify('x'.repeat(300_000));
   assert.equal((await rest.send('POST', INVOKE, large)).text, large);
@@ -56,7 +56,7 @@ test('each fault of an access key has its exception, and a large body is verifie
   assert.equal(rest.backend.invoker.calls.length, 1);
 });
 
-test('STS answers GetCallerIdentity in XML, only to a POST that is signed for it', async () => {
+test('GetCallerIdentity responds in XML, and only to a POST that is signed for STS', async () => {
   await using rest = await startLambda();
   const ask = (body: string, method = 'POST', url = '/', service = 'sts') =>
     rest.call(method, url, body, sign(method, url, body, {}, service));
@@ -70,7 +70,7 @@ test('STS answers GetCallerIdentity in XML, only to a POST that is signed for it
     assert.deepEqual([reply.status >= 400, reply.headers['x-amzn-requestid']], [true, undefined]);
 });
 
-test('the executed version is $LATEST only for what Lambda has not published or was not asked for by number', async () => {
+test('Invoke reports $LATEST only for an unpublished version or an unqualified Lambda function', async () => {
   await using rest = await startLambda();
   for (const [state, qualifier, expected] of [
     [undefined, undefined, '2'],
@@ -103,7 +103,7 @@ test('a dry run starts nothing, and only a repeated invocation id counts as a re
   assert.equal(outcomeOf(await rest.send('POST', STREAM, '', as('Event'))), '400 InvalidParameterValue');
 });
 
-test("an Event becomes a run with Lambda's retries, also through another node", async () => {
+test("an Event invocation becomes a run with Lambda's retry policy, even when another node forwards it", async () => {
   await using master = await startLambda();
   await using entry = await startLambda();
   entry.backend.authorityNow = other(master);

@@ -25,7 +25,7 @@ const refusal =
   (error: ApiError) =>
     error.headers['x-amzn-errortype'] === type && error.statusCode < 500 && error.message.includes(field);
 
-test('a field that would change behaviour is refused by name, and its neutral value is accepted', () => {
+test('an unsupported field that would change behaviour is refused by name, but its neutral value is accepted', () => {
   for (const [field, refused, neutral] of [
     ['Layers', ['arn'], []],
     ['VpcConfig', { SubnetIds: ['s'] }, { SubnetIds: [], Ipv6AllowedForDualStack: false }],
@@ -51,7 +51,7 @@ test('a field that would change behaviour is refused by name, and its neutral va
     assert.throws(() => create(fields), refusal('ValidationException', Object.keys(fields)[0]));
 });
 
-test('a permission is refused unless it makes a URL public without a condition', async () => {
+test('only a permission that makes a URL public without a condition is accepted', async () => {
   const open = {
     StatementId: 's',
     Principal: '*',
@@ -69,7 +69,7 @@ test('a permission is refused unless it makes a URL public without a condition',
   }
 });
 
-test('a configured URL needs its permission, and never opens a version that asks for a token', () => {
+test('a configured URL is public only with a permission, and never for a version that requires a token', () => {
   const url = { label: 'f', authType: 'NONE', createdAtMs: 1, updatedAtMs: 1 } as const;
   const closed = { tenant: 'default', functionName: 'f', alias: null, tags: [], url, statements: [] };
   const open = { ...closed, statements: [{ id: 's', action: 'lambda:InvokeFunctionUrl' }] } as const;
@@ -83,7 +83,7 @@ test('a configured URL needs its permission, and never opens a version that asks
   }
 });
 
-test('a function is named alone, by a partial ARN or by an ARN', () => {
+test('a function can be identified by its name, a partial ARN or a full ARN', () => {
   const target = (name: string, query = '') =>
     targetOf({ tenant: 't', params: {}, query: new URLSearchParams(query) } as Call, name);
   for (const name of [
@@ -97,7 +97,7 @@ test('a function is named alone, by a partial ARN or by an ARN', () => {
   assert.throws(() => target('a:b:c'), refusal('ValidationException'));
 });
 
-test('a page continues after the last key, even if that item is gone', () => {
+test('the next page starts after the last key of the previous page, even if that item was deleted', () => {
   const page = (items: readonly string[], query: Record<string, string>) =>
     pageOf(items, new URLSearchParams(query), String);
   const first = page(['c', '', 'b', 'd'], { MaxItems: '2' });
@@ -111,7 +111,7 @@ test('a page continues after the last key, even if that item is gone', () => {
   assert.throws(() => page([], { Marker: 'x' }), refusal(undefined, 'Marker'));
 });
 
-test('a large ZipFile is decoded apart from the JSON, also with escaped slashes and beside a variable of that name', async () => {
+test('a large ZipFile is decoded separately, even with escaped slashes or a variable named ZipFile', async () => {
   const zip = Buffer.concat([Buffer.from('PK'), randomBytes(700_001)]);
   const Environment = { Variables: { ZipFile: 'größe' } };
   const json = JSON.stringify(

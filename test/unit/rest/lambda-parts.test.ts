@@ -41,7 +41,7 @@ test('Invoke takes its qualifier from the name or the query, and refuses what it
     assert.throws(refused, { code: 'BAD_REQUEST' });
 });
 
-test("a failure has Lambda's error type, and the log tail is Lambda's report cut at a character", () => {
+test("a failed call has Lambda's error type, and a log tail in Lambda's format with whole characters", () => {
   const error = { type: 'KeyError', message: 'm', stack: 'a\n\nb\n' };
   for (const [failure, errorType] of [
     ['timeout', 'Sandbox.Timedout'],
@@ -65,7 +65,7 @@ test("a failure has Lambda's error type, and the log tail is Lambda's report cut
   assert.ok(tails.every((tail) => String(tail).startsWith('é')));
 });
 
-test('bodies have a limit each and a budget together, which a finished response returns', async () => {
+test('request bodies have a size limit and count against a memory budget until the response ends', async () => {
   const bodies = new RawBodies();
   const limit = { maxBytes: 4 * MIB, tooLarge: () => ({ code: 'TOO_LARGE' }) as never };
   const start = (headers = {}, destroyed = false) => {
@@ -110,7 +110,7 @@ test('a collected stream cancels its handler once, at the first byte over the li
   });
 });
 
-test('an event stream tells its handler when the client has caught up or gone', () => {
+test('an event stream notifies its handler when the client has caught up or has disconnected', () => {
   for (const [destroyed, expected] of [
     [false, ['drain', 'cancel']],
     [true, ['cancel', 'drain']],
@@ -124,7 +124,7 @@ test('an event stream tells its handler when the client has caught up or gone', 
   }
 });
 
-test('a finished call is not repeated, whether or not its client was still there', async () => {
+test('an SDK retry does not repeat a finished call, even if the first client had disconnected', async () => {
   const guard = new RetryGuard<number>();
   for (const isAbandoned of [true, false]) {
     const key = String(isAbandoned);

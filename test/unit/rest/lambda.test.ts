@@ -101,7 +101,7 @@ test('an SDK retry takes over the call that its first attempt left in the queue'
   assert.deepEqual(await retry, succeed(false));
 });
 
-test('the URL listener serves only functions that opted in, and trusts no local user', async () => {
+test('the function URL listener serves only functions that enabled a URL, and trusts no local user', async () => {
   await using rest = await start();
   rest.backend.authenticator.set('reader', succeed({ ...CALLER, scope: 'read' }));
   rest.backend.authenticator.set('acme', succeed({ ...CALLER, tenant: 'acme' }));
@@ -198,7 +198,7 @@ test('a return value cannot break the HTTP response or affect other hosts', asyn
   }
 });
 
-test('after a rollback, a queued request is checked against the earlier version', async () => {
+test("after a rollback, a queued URL request is authorized with the earlier version's settings", async () => {
   await using rest = await start(async (task) => {
     rest.backend.invoker.resolve = async () => succeed({ ...task, settings: SETTINGS.locked });
     rest.backend.invoker.invoke = echo;
@@ -207,7 +207,7 @@ test('after a rollback, a queued request is checked against the earlier version'
   assert.equal((await requestUrl(rest.urlOf('open'))).status, 401);
 });
 
-test('every front end reports the cache of a call, and a function cannot forge it', async () => {
+test("every endpoint reports a call's cache allocation in a header that the function cannot forge", async () => {
   const value = Buffer.from('{"statusCode": 200, "headers": {"fsched-cache": "forged"}}');
   const caches = [
     [
@@ -235,7 +235,7 @@ test('every front end reports the cache of a call, and a function cannot forge i
     }
 });
 
-test('calls beyond their share of the connections get 429 on every front end, and others are served', async () => {
+test("calls beyond a function's connection share get 429 on every endpoint, but other calls succeed", async () => {
   const gate = Promise.withResolvers<void>();
   let waiting = 0;
   const invoke: Invoker['invoke'] = async (task, call) => {

@@ -26,7 +26,7 @@ async function followerOf(status: number, message: string) {
   return follower;
 }
 
-test('a route that the master lacks gives 409 with the members to upgrade', async () => {
+test('a request for a route that the master lacks gets a 409 that names the members to upgrade', async () => {
   await using current = await startRest();
   for (const [status, message] of [
     [404, 'there is nothing at GET /triggers; GET /openapi.json describes this API'],
@@ -44,7 +44,7 @@ test('a route that the master lacks gives 409 with the members to upgrade', asyn
   }
 });
 
-test('a key that only the master lacks gives 409, and a misspelt or misplaced one stays a 400', async () => {
+test('a key that only an older master rejects gives 409, but a misspelt or misplaced key gives 400', async () => {
   for (const [key, allowed, status] of [
     ['verify', 'sha256, file_name', 409],
     ['verfy', 'sha256, file_name', 400],
@@ -59,7 +59,7 @@ test('a key that only the master lacks gives 409, and a misspelt or misplaced on
   }
 });
 
-test("a missing object stays a 404, and so does the command line's probe for an older master", async () => {
+test("a follower relays the 404 for a missing object and for the CLI's check for an older master", async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master);
@@ -70,7 +70,7 @@ test("a missing object stays a 404, and so does the command line's probe for an 
   assert.equal((await ofOlder.call('GET', '/functions/f')).status, 409);
 });
 
-test('only a released command line gets a backup with an outline, and only above feature level 3', async () => {
+test('a backup has a placeholder snapshot only if the CLI requests it and the feature level is above 3', async () => {
   await using rest = await startRest();
   const view = rest.backend.cluster();
   const backups = mock.method(rest.backend, 'backUp');

@@ -64,7 +64,7 @@ test('the OpenAPI document covers every route', async () => {
   }
 });
 
-test('the document is a well-formed OpenAPI 3.1 document', async () => {
+test('the API description is a well-formed OpenAPI 3.1 document', async () => {
   await using rest = await startRest();
   const document = await load(rest);
   assert.match(document.openapi, /^3\.1\.\d+$/);
@@ -153,7 +153,7 @@ test('repeatable routes document the Idempotency-Key header', async () => {
   );
 });
 
-test('every example in the document fits its schema', async () => {
+test('every example in the OpenAPI document fits its schema', async () => {
   await using rest = await startRest();
   let checked = 0;
   for (const { path, method, operation } of operations(await load(rest))) {
@@ -240,7 +240,7 @@ test('responses match their documented schemas', async () => {
   }
 });
 
-test('the document says which scope each route needs, and which need no token', async () => {
+test('the OpenAPI document says which scope each route needs, and which need no token', async () => {
   await using rest = await startRest();
   const { json } = await rest.call('GET', '/openapi.json');
   assert.deepEqual(json.security, [{ token: [] }]);
@@ -252,7 +252,7 @@ test('the document says which scope each route needs, and which need no token', 
   }
 });
 
-test('every route that documents Idempotency-Key rejects an invalid one', async () => {
+test('every route that documents Idempotency-Key rejects an invalid key', async () => {
   await using rest = await startRest();
   const keyed = operations(await load(rest)).filter(({ operation }) =>
     operation.parameters?.some(({ name }) => name === 'Idempotency-Key'),

@@ -79,7 +79,7 @@ test('training returns 202 with a summary of its data, or 409 with the reason', 
   );
 });
 
-test('an explanation has the measured points, curve, uncertainty band and choice', async () => {
+test("a prediction's explanation has the measured points, curve, uncertainty band and chosen ways", async () => {
   await using rest = await startRest();
   const reply = await rest.call('GET', '/predictor/explain?task_id=t1&input_size=1024&max_slowdown=1.2');
   assert.equal(reply.status, 200);

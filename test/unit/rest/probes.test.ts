@@ -5,7 +5,7 @@ import { nobodyTrusted, noMasterAuthority, other, startRest, until } from './har
 
 const startUntrusting = (options = {}) => startRest(options, undefined, { trusts: nobodyTrusted });
 
-test('a node is live in any state, and ready only while it should get traffic', async () => {
+test('the probes report a node as live in any state, but as ready only while it should get traffic', async () => {
   await using rest = await startUntrusting();
   const { backend } = rest;
   const ask = async (path: string) => {
@@ -26,7 +26,7 @@ test('a node is live in any state, and ready only while it should get traffic', 
   assert.deepEqual([await ask('/livez'), await ask('/readyz')], [good, [503, noMaster, '1']]);
 });
 
-test('probes ignore their headers and are not rate-limited', async () => {
+test('health probes ignore request headers and are not rate-limited', async () => {
   await using rest = await startUntrusting({ rateLimit: 1 });
   for (const path of ['/livez', '/readyz/'])
     for (const headers of [

@@ -38,7 +38,7 @@ describe('rate limits', () => {
     assert.equal((await rest.call('GET', '/healthz', undefined, greedy)).status, 429, 'which is counted too');
   });
 
-  test('an anonymous flood behind a proxy does not fail its health checks', async () => {
+  test("an anonymous flood through a proxy does not make the proxy's health checks fail", async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     assert.deepEqual(await statuses(rest, 3 * LIMIT, {}, '/healthz'), times(3 * LIMIT, 200));
     const wrong = { authorization: `Bearer ${'x'.repeat(20)}` };
@@ -67,7 +67,7 @@ describe('rate limits', () => {
     assert.deepEqual(await statuses(rest, LIMIT, right), times(LIMIT, 200), 'from the same address');
   });
 
-  test('an unknown token is counted once, before the node waits for it to replicate', async () => {
+  test('an unknown token counts once against the rate limit, before the wait for its replication', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     let waited = 0;
     rest.backend.bearer = async (_token, mayWait) => {
@@ -87,7 +87,7 @@ describe('rate limits', () => {
     assert.deepEqual([reply.status, reply.headers['retry-after']], [503, '1']);
   });
 
-  test('requests for unknown paths are counted too', async () => {
+  test('requests for unknown paths count against the rate limit', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     const token = rest.backend.addToken('a'.repeat(32), 'read');
     assert.deepEqual(await statuses(rest, LIMIT + 1, token, '/nowhere'), [...times(LIMIT, 404), 429]);
@@ -107,7 +107,7 @@ describe('rate limits', () => {
     assert.match(text, /request_duration_seconds_count\{method="GET",route="unknown",status="400"\} 5/);
   });
 
-  test('trusted local users are exempt, and a null limit exempts everyone', async () => {
+  test('trusted local users are exempt from the rate limit, and a null limit exempts everyone', async () => {
     await using rest = await startRest(FEW);
     assert.deepEqual(await statuses(rest, 3 * LIMIT), times(3 * LIMIT, 200));
     await using free = await startRest({ rateLimit: null }, new FakeBackend(), { trusts: nobodyTrusted });
@@ -116,7 +116,7 @@ describe('rate limits', () => {
   });
 });
 
-test('the limit can be changed while the server runs', async () => {
+test('the rate limit can be changed while the server runs', async () => {
   await using rest = await startRest({ rateLimit: null }, new FakeBackend(), { trusts: nobodyTrusted });
   const token = rest.backend.addToken('a'.repeat(32), 'read');
   rest.server.limitRate(FEW.rateLimit);

@@ -6,7 +6,7 @@ import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { aTask, NOW } from './fixtures.ts';
 import { startRest, until } from './harness.ts';
 
-test('tasks are listed newest first, one task includes its profiles, and an unknown id gets 404', async () => {
+test('tasks are listed newest first, fetching a task includes its profiles, and an unknown id gets 404', async () => {
   await using rest = await startRest();
   const list = await rest.call('GET', '/tasks');
   assert.deepEqual(
@@ -214,7 +214,7 @@ test('a run has its result once it has ended', async () => {
   assert.equal((await rest.call('GET', '/runs/nope')).status, 404);
 });
 
-test('cancelling returns the run, or 404 or 409', async () => {
+test('cancelling a run returns the run, or fails with 404 or 409', async () => {
   await using rest = await startRest();
   const reply = await rest.call('DELETE', '/runs/q1');
   assert.deepEqual([reply.status, reply.json.state], [200, 'cancelled']);
@@ -241,7 +241,7 @@ test('output is returned byte for byte, and unknown runs and streams are refused
   assert.equal((await rest.call('GET', '/runs/r1/output?follow=maybe')).status, 400);
 });
 
-test('follow sends headers at once and bytes as they come, and ends with the run', async () => {
+test("following a run's output sends the headers at once, streams the bytes, and ends when the run ends", async () => {
   await using rest = await startRest();
   const program = new PassThrough();
   rest.backend.onOutput = async () => succeed(program);

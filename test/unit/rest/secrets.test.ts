@@ -41,7 +41,7 @@ const waysIn = ({ backend, call, form }: Rest): readonly Way[] => [
 ];
 
 describe('secrets', () => {
-  test('reach the backend as bytes, sorted by name', async () => {
+  test('secrets reach the backend as bytes, sorted by name', async () => {
     await using rest = await startRest();
     for (const [what, send, given] of waysIn(rest)) {
       const binary = Uint8Array.of(0, 255, 10);
@@ -60,7 +60,7 @@ describe('secrets', () => {
     }
   });
 
-  test('are refused by name if they are invalid, without echoing their value', async () => {
+  test('an invalid secret is refused with an error that gives its name but not its value', async () => {
     await using rest = await startRest();
     const many = Object.fromEntries(Array.from({ length: 33 }, (_, at) => [`S${at}`, '']));
     const much = Object.fromEntries(Array.from({ length: 5 }, (_, at) => [`S${at}`, b64(KiB64)]));
@@ -90,7 +90,7 @@ describe('secrets', () => {
     assert.match(String(broken.json.message), /"secrets".*JSON/);
   });
 
-  test('fit into a JSON body and a form at their maximum number and size', async () => {
+  test('the maximum number of secrets of the maximum size fits into a JSON body and into a form', async () => {
     await using rest = await startRest();
     const most = Object.fromEntries(
       Array.from({ length: 32 }, (_, at) => [`S${at}`.padEnd(64, 'x'), b64(new Uint8Array(8192))]),
@@ -98,7 +98,7 @@ describe('secrets', () => {
     for (const [what, send] of waysIn(rest)) assert.ok((await send(most)).status < 300, what);
   });
 
-  test('appear in responses only by name', async () => {
+  test('secrets appear in responses only by name', async () => {
     const secrets = [{ name: 'PASSWORD', size: 7, sealed: { keyId: 'e'.repeat(32), box: 'c2VhbGVk' } }];
     await using rest = await startRest();
     rest.backend.stateStore.tasks.splice(0, 2, { ...aTask('t1'), secrets });

@@ -53,7 +53,7 @@ describe('a slow request body', () => {
       `${JSON_HEAD.slice(0, -1).replace('Content-Length: 900000', 'Transfer-Encoding: chunked')}fffff\r\n{`,
     ],
   ] as const) {
-    test(`is aborted with 408: ${what}`, async () => {
+    test(`a slow request body is aborted with 408: ${what}`, async () => {
       // With only Node's request timeout, this client would hold its connection for 15 minutes.
       await using rest = await startRest(QUICK);
       const answer = await drip(connect(rest.port, '127.0.0.1'), head);
@@ -63,7 +63,7 @@ describe('a slow request body', () => {
     });
   }
 
-  test('is aborted by the entry node while it is being forwarded', async () => {
+  test('a slow request body is aborted by the entry node while it is being forwarded', async () => {
     await using master = await startRest();
     const backend = new FakeBackend();
     backend.authorityNow = other(master);
@@ -72,7 +72,7 @@ describe('a slow request body', () => {
     assert.match(answer, /^HTTP\/1\.1 408 /);
   });
 
-  test('is aborted over HTTPS too', { skip: noCertificates }, async () => {
+  test('a slow request body is aborted over HTTPS too', { skip: noCertificates }, async () => {
     using authority = new Authority();
     await using rest = await startRest({ ...QUICK, tls: authority.issue() });
     const socket = connectByTls({ port: rest.port, host: '127.0.0.1', ca: authority.ca });
@@ -80,7 +80,7 @@ describe('a slow request body', () => {
     assert.match(await drip(socket, JSON_HEAD), /^HTTP\/1\.1 408 /);
   });
 
-  test('is not aborted if the node is the one that is not reading', async () => {
+  test('a request body is not aborted when the delay is caused by the node not reading', async () => {
     const backend = new FakeBackend();
     let take = () => {};
     const gate = new Promise<void>((resolve) => {
@@ -116,7 +116,7 @@ describe('a response that the client does not read', () => {
       })(),
     );
 
-  test('is aborted', async () => {
+  test('a response that the client does not read is aborted', async () => {
     const backend = new FakeBackend();
     const stream = endless();
     backend.onOutput = async () => ({ ok: true, value: stream });
@@ -129,7 +129,7 @@ describe('a response that the client does not read', () => {
     socket.destroy();
   });
 
-  test('is aborted for an event stream too, which reads no further events meanwhile', async () => {
+  test('an event stream that the client does not read stops reading events and is aborted', async () => {
     const backend = new FakeBackend();
     const about = { runId: 'r', taskId: 't', functionName: 'f'.repeat(255), purpose: 'run' } as const;
     const one = { type: 'run-queued', id: 1, atMs: null, ...about } as const;
@@ -153,7 +153,7 @@ describe('a response that the client does not read', () => {
     socket.destroy();
   });
 
-  test('is not aborted while there is no data to send, since a run may be silent for long', async () => {
+  test('a response with no data to send stays open, because a run may be silent for a long time', async () => {
     const backend = new FakeBackend();
     let say = (_text: string | null) => {};
     const stream = new Readable({ read() {} });
@@ -170,7 +170,7 @@ describe('a response that the client does not read', () => {
 });
 
 describe('connections', () => {
-  test('beyond the limit get a refusal while the others are served', async () => {
+  test('connections beyond the limit get 503, while connections within the limit are served', async () => {
     await using rest = await startRest({ maxConnections: 3 }, new FakeBackend(), { trusts: nobodyTrusted });
     const held = [1, 2, 3].map(() => connect(rest.port, '127.0.0.1'));
     await Promise.all(held.map((socket) => once(socket, 'connect')));

@@ -27,7 +27,7 @@ function finished(enforcement: Enforcement, spec: Partial<RunSpec> = {}, ways = 
   return presentRunDetail({ run, stdout: null, stderr: null });
 }
 
-test('a run reports the choice for the cache that it was placed on', () => {
+test('a run reports the ways that were chosen for the cache on which it was placed', () => {
   const { choice, result, ways_reason: reason } = finished('enforced');
   assert.ok(choice);
   assert.deepEqual([choice.needed, choice.at_most, choice.guaranteed], [12, 1.04, true]);
@@ -36,7 +36,7 @@ test('a run reports the choice for the cache that it was placed on', () => {
   assert.match(describeChoice(choice), /1\.04/);
 });
 
-test('an unenforced, shared, best-effort or undersized run shows no bound', () => {
+test('an unenforced, shared, best-effort or undersized run shows no slowdown bound', () => {
   const runs = [
     finished('unenforced'),
     finished('shared'),
@@ -51,20 +51,20 @@ test('an unenforced, shared, best-effort or undersized run shows no bound', () =
   assert.doesNotMatch(finished('unenforced').ways_reason ?? '', /%/);
 });
 
-test('a run whose target no partition meets is not reported as guaranteed', () => {
+test('a run is not reported as guaranteed if no partition meets its slowdown target', () => {
   const run = finished('enforced', {}, 12, { ...placed, expectedSlowdown: 1.08, atMost: 1.08 });
   assert.equal(run.choice?.guaranteed, false);
   assert.match(run.ways_reason ?? '', /^no partition.* 8 %/);
 });
 
-test('a prediction for an unenforced cache has no bound', () => {
+test('a prediction for an unenforced cache has no slowdown bound', () => {
   const shown = presentExplanation({ ...anExplanation, isEnforced: false });
   assert.deepEqual([shown.expected_slowdown, shown.at_most], [1.01, null]);
   assert.match(shown.why, /not enforced/);
   assert.doesNotMatch(describeExplanation(shown).join('\n'), /p90/);
 });
 
-test('a timing-only benchmark is shown without a curve or a bound', () => {
+test('a timing-only benchmark is shown without a curve or a slowdown bound', () => {
   const timed = {
     ...anExplanation,
     choice: null,

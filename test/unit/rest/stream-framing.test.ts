@@ -9,7 +9,7 @@ import { TASK } from '../state/fixtures.ts';
 
 const withPrelude = (json: string, body = ''): Buffer => Buffer.from(`${json}${'\0'.repeat(8)}${body}`);
 
-test('a prelude is found wherever its chunks are split', () => {
+test('the prelude of a streamed response is parsed wherever the chunk boundaries fall', () => {
   const bytes = withPrelude('{"statusCode":404,"headers":{"X-A":"1","Transfer-Encoding":"gzip"}}', '\0a');
   for (let at = 0; at < bytes.length - 2; at++) {
     const reader = new PreludeReader();
@@ -25,13 +25,13 @@ test('a prelude is found wherever its chunks are split', () => {
   }
 });
 
-test('an invalid or endless prelude is refused', () => {
+test('an invalid or endless prelude of a streamed response is refused', () => {
   for (const json of ['', '[]', '{', '{"statusCode":101}', '{"headers":{"a":"b\\nc"}}'])
     assert.equal(new PreludeReader().read(withPrelude(json))?.ok, false, json);
   assert.equal(new PreludeReader().read(Buffer.alloc(20_000, ' '))?.ok, false);
 });
 
-test('a stream has the body and length that HTTP allows', () => {
+test('a streamed response has a body and a Content-Length only where HTTP allows them', () => {
   const framingOf = (status: number, method: string, length: string) => {
     const framing = frameStream(status, [['content-length', length]], method);
     return [framing.hasBody, framing.length];
@@ -42,7 +42,7 @@ test('a stream has the body and length that HTTP allows', () => {
   assert.deepEqual(framingOf(204, 'GET', '5'), [false, null]);
 });
 
-test('Invoke returns the bytes of a stream only if it has ended', () => {
+test("Invoke returns the bytes of a handler's stream only if the stream has ended", () => {
   const returned = { type: 'value', value: Buffer.from('null'), durationMs: 1 } as const;
   const stream = new CollectedStream();
   assert.equal(stream.resultOf(returned), returned);
@@ -53,7 +53,7 @@ test('Invoke returns the bytes of a stream only if it has ended', () => {
   assert.deepEqual(stream.resultOf(returned), { ...returned, value: Buffer.of(255, 0, 1) });
 });
 
-test('no call has a stream while the cluster may have older nodes', () => {
+test('calls are not streamed while the cluster may have older nodes', () => {
   assert.deepEqual(
     [3, 4].map((featureLevel) => mayStream({ featureLevel }, TASK)),
     [false, true],

@@ -101,7 +101,7 @@ test('a batch is submitted in order, and a retry with its key is idempotent', as
   );
 });
 
-test('a full queue or unknown function refuses single batch items, and a lost master fails the batch', async () => {
+test('a full queue or unknown function fails single batch items, but a lost master fails the batch', async () => {
   await using rest = await startRest();
   const runs = Array.from({ length: 100 }, () => ({ function_name: 'f' }));
   const batch = async (refusal: (count: number) => ApiFailure | null) => {
@@ -184,7 +184,7 @@ test('parameters are passed on byte for byte', async () => {
   );
 });
 
-test('an unknown key is refused by name and changes nothing', async () => {
+test('a request with an unknown key is refused with the name of the key, and changes nothing', async () => {
   await using rest = await startRest();
   const body = { function_name: 'f', colour: 1 };
   const cases = [
@@ -199,7 +199,7 @@ test('an unknown key is refused by name and changes nothing', async () => {
   assert.deepEqual(rest.backend.submissions, []);
 });
 
-test('submit with wait answers 200 with the run when it ended, else 202', async () => {
+test('submit with wait returns 200 and the run if the run finishes in time, and 202 otherwise', async () => {
   await using rest = await startRest();
   const waited: number[] = [];
   rest.backend.onAwait = async (id, waitMs) => {

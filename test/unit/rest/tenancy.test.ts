@@ -13,7 +13,7 @@ function attempt(action: () => unknown): unknown {
   }
 }
 
-test("a request acts for the tenant of its header, if that lies within its token's tenant", () => {
+test('a request acts for the tenant in its Fsched-Tenant header, if its token may access that tenant', () => {
   for (const [tenant, header, expected] of [
     [null, undefined, { own: 'default', within: null }],
     [null, 'red', { own: 'red', within: 'red' }],
@@ -38,7 +38,7 @@ test("a request acts for the tenant of its header, if that lies within its token
   );
 });
 
-test("a tenant's token may operate and administer only what belongs to tenants", () => {
+test('a token restricted to a tenant may use the operate and admin scopes only on tenant-scoped routes', () => {
   const refused = (tenant: string | null, isOfTenants: boolean) =>
     (['read', 'submit', 'operate', 'admin'] as const).filter(
       (scope) => attempt(() => checkTenant({ tenant } as Principal, scope, isOfTenants)) === 'FORBIDDEN',

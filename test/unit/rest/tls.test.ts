@@ -59,7 +59,7 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
   };
   const reload = (server: RestServer) => server.reloadTls();
 
-  test('serves clients that trust its CA, and reports an https URL', async () => {
+  test('the HTTPS server serves clients that trust its CA, and reports an https URL', async () => {
     await using rest = await start(authority.issue());
     assert.equal(rest.server.url, `https://127.0.0.1:${rest.port}`);
     const socket = await open(rest.port);
@@ -68,7 +68,7 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
     await assert.rejects(open(rest.port, { ca: [] }), { code: 'UNABLE_TO_VERIFY_LEAF_SIGNATURE' });
   });
 
-  test('refuses TLS before 1.2 and plain HTTP', async () => {
+  test('the HTTPS server refuses TLS before 1.2 and plain HTTP', async () => {
     await using rest = await start(authority.issue());
     const old = { minVersion: 'TLSv1', maxVersion: 'TLSv1.1', ciphers: 'ALL:@SECLEVEL=0' } as const;
     await assert.rejects(open(rest.port, old), /alert protocol version|unsupported protocol/);
@@ -76,7 +76,7 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
     assert.doesNotMatch(plain, /200/);
   });
 
-  test('uses a renewed certificate for new connections and keeps existing ones open', async () => {
+  test('the HTTPS server uses a renewed certificate for new connections and keeps existing ones open', async () => {
     const live = authority.issue();
     await using rest = await start(live);
     const old = await open(rest.port);
@@ -91,7 +91,7 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
     old.destroy();
   });
 
-  test('keeps the old certificate if the new one is invalid, and logs why', async () => {
+  test('the HTTPS server keeps the old certificate if the new one is invalid, and logs why', async () => {
     const live = authority.issue();
     await using rest = await start(live);
     const first = await shown(rest.port);
@@ -120,13 +120,13 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
     }
   });
 
-  test('does not start with a mismatched certificate and key', async () => {
+  test('the HTTPS server does not start with a mismatched certificate and key', async () => {
     const [one, other] = [authority.issue(), authority.issue()];
     await assert.rejects(start({ certFile: one.certFile, keyFile: other.keyFile }), { code: 'TLS' });
     await assert.rejects(start({ certFile: '/nowhere', keyFile: other.keyFile }), { code: 'TLS' });
   });
 
-  test('warns before its certificate expires', async () => {
+  test('the HTTPS server warns before its certificate expires', async () => {
     await using soon = await start(authority.issue({ days: 3 }));
     assert.match(soon.server.certificateWarning() ?? '', /expires at .*SIGHUP/);
     assert.equal(soon.logged.at(-1)?.level, 'warn');
