@@ -34,7 +34,10 @@ function setUp(options: WarmPoolOptions = {}) {
         living.delete(pid);
         ended.resolve(null);
       });
-      const program = { warmed: Promise.resolve(world.canWarm), ask: (text: string) => requests.push(text) };
+      const program = {
+        warmed: Promise.resolve(world.canWarm),
+        resume: (text: string) => requests.push(text),
+      };
       return { pid, program, ended: ended.promise } as unknown as NativeProcess;
     },
     variablesOf: ({ runId }) => ({ RUN: runId }),
