@@ -40,7 +40,7 @@ const filesIn = (folder) =>
   readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name));
-/** Without the name and time of the file, so that equal contents give equal packages. */
+/** Compresses a file without recording its name and time, so that equal contents give equal packages. */
 const compress = (path) => run('gzip', '-9n', path);
 
 function layOutProgram() {
@@ -53,7 +53,10 @@ function layOutProgram() {
   cpSync(join(here, 'debian/fsched'), at('usr/bin/fsched'));
 }
 
-/** Removes files for other architectures and for compiling, which would be most of the package apart from Node. */
+/**
+ * Removes binaries for other architectures, and native source code. Apart from Node, they would be most of the
+ * package.
+ */
 function dropForeign(folder) {
   const level = join(folder, 'node_modules/classic-level');
   for (const name of ['deps', 'binding.cc', 'binding.gyp']) rmSync(join(level, name), { recursive: true });
@@ -129,7 +132,9 @@ function layOutControl() {
     cpSync(join(here, 'debian', name), join(root, 'DEBIAN', name));
 }
 
-/** Normalizes the modes, regardless of the umask and of the source files' modes. */
+/**
+ * Sets fixed file permissions, so that the package does not depend on the umask or on the source files' permissions.
+ */
 function setModes() {
   const programs = new Set([
     'usr/bin/fsched',

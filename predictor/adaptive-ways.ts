@@ -2,8 +2,8 @@ import { mean } from '../protocols/schema/statistics.ts';
 /**
  * Chooses the way count that a benchmark measures next, so that it needs fewer executions than one per way. Pure.
  *
- * More cache never slows a program down, because an LRU cache of k ways contains everything that one of k - 1 ways
- * does (Mattson et al., 1970). The true time between two measured points therefore lies between their times, which
+ * More cache never slows a program down, because an LRU cache of k ways contains everything that a cache of k - 1 ways
+ * contains (Mattson et al., 1970). The true time between two measured points therefore lies between their times, which
  * bounds the error of linear interpolation. Flat parts need no further points, and a cliff is found by bisection. By
  * that bound alone a slope would need every point, so an interval also counts as resolved if it is collinear with its
  * neighbours and its bound is small.
@@ -28,9 +28,15 @@ export interface AdaptiveOptions {
 
 /** Two samples are too few for a reliable estimate of a point's variance. */
 const MIN_SAMPLES = 3;
-/** The largest error bound of an interval between collinear points, in tolerances. It is the worst-case error. */
+/**
+ * An interval between collinear points counts as resolved only if its error bound is at most this many times the
+ * tolerance. That product is the curve's worst-case error.
+ */
 const MAX_BOUND_TOLERANCES = 6;
-/** An interval whose ends exceed this ratio is split at its geometric mean, because curves bend most at few ways. */
+/**
+ * If the ratio of an interval's way counts exceeds this, the interval is split at its geometric mean, because curves
+ * bend most at low way counts.
+ */
 const WIDE = 4;
 /** The default slowdown limit of a run. */
 const DECISIVE_LEVEL = 1.05;
@@ -97,7 +103,9 @@ function toCurve(points: readonly SampledPoint[], deterministic: boolean): Point
   }));
 }
 
-/** Of the points that need another sample and may have one, returns the one with the fewest samples. */
+/**
+ * Returns the point with the fewest samples among those that need another sample and are below `maxSamples`, or null.
+ */
 function leastCertain(curve: readonly Point[], maxSamples: number, tolerance: number): Point | null {
   const candidates = curve.filter(
     ({ samples, error, level }) =>
@@ -114,7 +122,8 @@ function intervals(curve: readonly Point[]): Interval[] {
     const from = curve[index] as Point;
     const gap = to.ways - from.ways;
     if (gap < 2) return [];
-    // The part of the difference that noise explains does not count towards the bound.
+    // Subtract the measurement noise from the difference between the two points, so that noise does not raise the
+    // bound.
     const drop = Math.max(0, Math.abs(from.level - to.level) - 2 * Math.hypot(from.error, to.error));
     return [{ from, to, bound: (drop * (1 - 1 / gap)) / Math.min(from.level, to.level) }];
   });
@@ -127,7 +136,7 @@ function isKnown(interval: Interval, curve: readonly Point[], tolerance: number)
   return bends.length > 0 && Math.max(...bends) <= tolerance;
 }
 
-/** A point's relative distance from the line between its neighbours. Null for the first and last points. */
+/** Returns a point's relative distance from the line between its neighbours, or null for the first and last points. */
 function bendAt(point: Point, curve: readonly Point[]): number | null {
   const index = curve.indexOf(point);
   const left = curve[index - 1];
@@ -142,7 +151,7 @@ function between(from: number, to: number): number {
   return Math.min(to - 1, Math.max(from + 1, Math.round(middle)));
 }
 
-/** Returns Infinity for a single sample, whose variance is unknown. */
+/** Returns the standard error of the mean, or Infinity for a single sample, whose variance is unknown. */
 function standardError(values: readonly number[]): number {
   if (values.length < 2) return Number.POSITIVE_INFINITY;
   const centre = mean(values);

@@ -11,7 +11,7 @@ import { printable } from '../protocols/schema/text.ts';
 export const L1_CACHE = '32768,8,64';
 export const LINE_BYTES = 64;
 
-/** Totals of one process. */
+/** Cachegrind's total counts for one process. */
 export interface CachegrindSummary {
   /** The last-level cache that valgrind actually simulated. */
   readonly llBytes: number;
@@ -32,7 +32,10 @@ export const CYCLES_PER_SECOND = 1e9;
 /** The command is truncated to this length for display. */
 const MAX_COMMAND_CHARACTERS = 120;
 
-/** Parses the output of --cache-sim=yes without --branch-sim. Returns null if it is truncated or from another tool. */
+/**
+ * Parses a cachegrind output file, written with --cache-sim=yes and without --branch-sim. Returns null if the file is
+ * truncated or comes from another tool.
+ */
 export function parseSummary(file: {
   readonly head: string;
   readonly tail: string;

@@ -3,18 +3,20 @@ import { expectedAbove, probabilityAbove } from './slowdown-tail.ts';
 import { allocatableTarget, reserveSlowdown } from './system-reserve.ts';
 import type { Prediction } from './types.ts';
 
-/** Generosity stops shrinking below this many free ways in the cluster. The value is the original Fsched's. */
+/**
+ * `generosity` treats a cluster with fewer free ways as if it had this many. The value is from the original Fsched.
+ */
 const SCARCE_WAYS = 20;
-/** The slowdown limit, relative to the full cache, of a request that sets none. */
+/** The slowdown limit, relative to the time with the full cache, for a request that does not set a limit. */
 export const DEFAULT_MAX_SLOWDOWN = 1.05;
-/** The confidence level of `atMost`. */
+/** The default confidence level of `WayChoice.atMost`. */
 export const DEFAULT_CONFIDENCE = 0.9;
 /**
  * The cost of exceeding the slowdown limit, in units of the whole cache. It must be above 1, so that a way count that
  * is certainly too slow is never chosen. `npm run predictor:trade-off` plots other values.
  */
 export const DEFAULT_RISK = 2;
-/** The further cost per unit of slowdown beyond the limit, in units of the whole cache. */
+/** The additional cost per unit of slowdown beyond the limit, in units of the whole cache. */
 const EXCESS_RISK = 1.25;
 
 /**
@@ -27,17 +29,20 @@ export function generosity(freeWays: number): number {
 }
 
 export interface ChoiceOptions {
-  /** At least 1. @default DEFAULT_MAX_SLOWDOWN */
+  /** The slowdown limit, which must be at least 1. @default DEFAULT_MAX_SLOWDOWN */
   readonly maxSlowdown?: number;
   /** The slope that justifies a spare way (see `generosity`). @default no spare ways */
   readonly price?: number;
-  /** Above 1; see `DEFAULT_RISK`. @default DEFAULT_RISK */
+  /** The cost of exceeding the slowdown limit, in units of the whole cache. Must be above 1. @default DEFAULT_RISK */
   readonly risk?: number;
   /** The confidence level of `atMost`, in (0, 1). @default DEFAULT_CONFIDENCE */
   readonly confidence?: number;
-  /** A cap on the ways, for functions of which only the run time is known. @default no cap */
+  /** The most ways to choose. Used for functions whose run time is the only thing known. @default no limit */
   readonly most?: number;
-  /** Makes `maxSlowdown`, `expected` and `atMost` relative to a cache with this many more ways. @default 0 */
+  /**
+   * The ways of the system reserve. `maxSlowdown`, `expected` and `atMost` are relative to a cache that also includes
+   * these ways. @default 0
+   */
   readonly reservedWays?: number | undefined;
 }
 
@@ -47,7 +52,7 @@ export interface WayChoice {
   readonly needed: number;
   /** Expected slowdown with `ways`. */
   readonly expected: number;
-  /** The slowdown is at most this with probability `confidence`. It equals `expected` if no uncertainty is known. */
+  /** An upper bound on the slowdown that holds with probability `confidence`. Equals `expected` for an exact curve. */
   readonly atMost: number;
   /** The probability that the slowdown with `ways` exceeds the target. It is 0 or 1 if no uncertainty is known. */
   readonly risk: number;
@@ -59,7 +64,8 @@ type PredictedCurve = Pick<Prediction, 'slowdown' | 'quantiles'> &
   Partial<Pick<Prediction, 'tail' | 'calibration'>>;
 
 /**
- * The target that keeps the slowdown within `maxSlowdown`. It is stricter while the cost of a miss is uncalibrated.
+ * Returns the slowdown to aim for in order to stay within `maxSlowdown`. This target is stricter than the limit while
+ * the cost of a cache miss is uncalibrated.
  */
 export const aimedSlowdown = (
   maxSlowdown: number,
@@ -67,9 +73,9 @@ export const aimedSlowdown = (
 ): number => 1 + (maxSlowdown - 1) * (calibration?.aim ?? 1);
 
 /**
- * Chooses the ways that meet the slowdown limit. For an exact curve these are the fewest. For an uncertain one, they
- * minimize the share of the cache plus the cost of the risk of being too slow. Spare ways are then added as long as
- * they save at least `price` each.
+ * Chooses a way count that meets the slowdown limit. For an exact curve, this is the smallest such count. For an
+ * uncertain curve, it is the count that minimizes the share of the cache used plus the cost of the risk of being too
+ * slow. Spare ways are then added as long as each saves at least `price`.
  * @param prediction must cover at least one way
  */
 export function chooseWays(prediction: PredictedCurve, options: ChoiceOptions = {}): WayChoice {
@@ -106,8 +112,8 @@ export function exceedProbabilities({ slowdown, tail }: PredictedCurve, maxSlowd
 }
 
 /**
- * The `level` quantile of the slowdown, for 1..n ways. It interpolates linearly between the known quantiles and is
- * clamped to the outermost. Without quantiles, it is the expected curve.
+ * Returns the `level` quantile of the slowdown for 1..n ways, interpolated linearly between the known quantiles and
+ * clamped to their range. Returns the expected curve if the prediction has no quantiles.
  */
 export function quantileCurve(
   { slowdown, quantiles }: Pick<Prediction, 'slowdown' | 'quantiles'>,

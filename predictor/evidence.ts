@@ -21,7 +21,7 @@ export interface EvidenceProfile extends Pick<MeasuredCurve, 'hierarchy' | 'reus
   readonly beyond?: MeasuredCurve['points'];
   /** The memory pages that the program faulted in without profiling. Absent if unknown. */
   readonly pages?: number;
-  /** Present if its times are of a handler call, without start-up. */
+  /** The number of handler calls profiled. If present, the times are those of one call and exclude start-up. */
   readonly calls?: number;
 }
 
@@ -37,29 +37,41 @@ export interface Evidence {
 }
 
 /**
- * The most curves that the predictor gets. Times of unenforced runs are dropped first, then the lightest and oldest.
+ * The most curves that are passed to the predictor. Curves from runs without enforced ways are dropped first, then the
+ * curves with the lowest weight, then the oldest.
  */
 export const MAX_CURVES = 64;
 /** Only this many of a point's latest samples are used. */
 export const MAX_SAMPLES = 16;
 
 const DAY_MS = 86_400_000;
-/** The weight of a measurement from before a change halves after this time, and after this many runs. */
+/**
+ * A measurement from before a change of behaviour loses half its weight per `HALF_LIFE_MS` and per `HALF_LIFE_RUNS`.
+ */
 const HALF_LIFE_MS = DAY_MS;
 const HALF_LIFE_RUNS = 16;
 /** Curves with less weight than this are dropped. */
 const MIN_WEIGHT = 1 / 8;
-/** Without enforced ways, a drift may come from other runs and not from the task, so cache curves keep this weight. */
+/**
+ * The minimum weight of cache curves after a drift that was seen without enforced ways. Other runs that share the
+ * cache may have caused such a drift.
+ */
 const MIN_UNENFORCED_CACHE_WEIGHT = 1 / 2;
-/** This many runs of a size without a drift show that a drift at another size does not affect it. */
+/** An input size that has this many runs without drifting is considered unaffected by a drift at another size. */
 const UNCHANGED_RUNS = 3;
-/** A run's time includes the round trip to the runtime, which would make a shorter call look as if it had changed. */
+/**
+ * Handler calls shorter than this are not compared with their benchmark. A run's time includes the round trip to the
+ * runtime, which would make a short call look as if it had slowed down.
+ */
 const MIN_COMPARED_CALL_SECONDS = 0.05;
 
-/** The profiler whose times are comparable to those of runs with or without enforced ways. */
+/** Returns the profiler whose times are comparable to a run's time. `held` is whether the run's ways were enforced. */
 const profilerFor = (held: boolean): string => (held ? 'resctrl' : 'wallclock');
 
-/** @param runs one entry per input size and command. Results are cached by identity, so do not mutate the entries */
+/**
+ * Returns the weighted curves for the predictor, and the latest drift that no benchmark has followed.
+ * @param runs one entry per input size and command. Results are cached by identity, so do not mutate the entries.
+ */
 export function evidenceOf(
   profiles: readonly EvidenceProfile[],
   runs: readonly EvidenceRuns[],
@@ -112,7 +124,10 @@ function compare(left: unknown, right: unknown): number {
 const latestFirst = (left: Drift, right: Drift): number =>
   right.sinceMs - left.sinceMs || left.inputSize - right.inputSize || compare(left, right);
 
-/** The latest drift, either within the run times or between them and a benchmark with comparable times. */
+/**
+ * Returns the latest drift, or null. A drift is a change within the run times, or a difference between the run times
+ * and a comparable benchmark.
+ */
 function driftOf(
   { inputSize, change, warm, isCpuTime, series }: GroupedRuns,
   profiles: readonly EvidenceProfile[],
@@ -147,7 +162,9 @@ function changeSince(
 /** The time of a change, and the weights of the measurements from before it. */
 interface Decay {
   readonly sinceMs: number;
-  /** The weights of curves that give only the duration, and of those that depend on the cache. */
+  /**
+   * `timeWeight` applies to curves that give only a duration, and `cacheWeight` to curves that depend on the cache.
+   */
   readonly timeWeight: number;
   readonly cacheWeight: number;
 }
@@ -182,7 +199,9 @@ interface AgedCurve extends Pick<MeasuredCurve, 'hierarchy' | 'reuse'> {
   readonly atMs: number;
 }
 
-/** Times without cache information sort last, however new, because there is one such curve for every size that ran. */
+/**
+ * Duration-only curves sort last, however new they are, because every input size that has run produces such a curve.
+ */
 const isDurationOnly = ({ origin, profiler }: AgedCurve): number =>
   Number(origin === 'run' && !seesCache({ profiler }));
 
@@ -212,7 +231,10 @@ const agedCache = new WeakMap<
   { readonly sinceMs: number | null; readonly curves: readonly AgedCurve[] }
 >();
 
-/** Returns one curve for each machine, enforcement and side of the change. */
+/**
+ * Returns weighted curves of the run times. Runs go into separate curves by machine, by whether their ways were
+ * enforced, and by whether they ran before or after the change of behaviour.
+ */
 function agedRuns(grouped: GroupedRuns, decay: Decay | null): AgedCurve[] {
   const sinceMs = decay?.sinceMs ?? null;
   const known = agedCache.get(grouped);

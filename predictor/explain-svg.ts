@@ -56,7 +56,7 @@ export function explainSvg(picture: ExplainedPicture): string {
   const dots = measuredDots(picture).filter(({ ways }) => ways <= geometry.ways);
   const band = quantiles.length === 0 ? null : [quantileCurve(picture, 0.05), quantileCurve(picture, 0.95)];
   const heights = [MIN_AXIS_TOP, ...slowdown, ...(band?.[1] ?? []), ...dots.map((dot) => dot.slowdown)];
-  // Leave out a limit far above the curve, because including it would flatten the curve.
+  // If the slowdown limit is far above the curve, do not extend the y axis to it, because the curve would look flat.
   const tallest = Math.max(...heights);
   const top = maxSlowdown <= 1 + 2 * (tallest - 1) ? Math.max(tallest, maxSlowdown) : tallest;
   const scale = scaleOf(geometry.ways, top);

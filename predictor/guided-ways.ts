@@ -1,23 +1,25 @@
 /**
- * Chooses the way count that a benchmark with a small budget measures next, to improve the choice of ways most. Pure.
+ * For a benchmark with few executions, picks the next way count to measure so that the final choice of ways improves
+ * most. Pure.
  */
 import { DEFAULT_MAX_SLOWDOWN, DEFAULT_RISK, exceedProbabilities } from './choose-ways.ts';
 import type { Prediction } from './types.ts';
 
-/** A way count whose risk is this close to 0 or 1 is not worth an execution. */
+/** A way count is not worth measuring if its probability of exceeding the slowdown limit is this close to 0 or 1. */
 const CERTAIN = 1e-4;
 
 export interface GuideOptions {
-  /** The executions that the benchmark has left, including this one. */
+  /** The executions that the benchmark has left, including the execution that is being planned. */
   readonly executionsLeft: number;
   /** @default DEFAULT_MAX_SLOWDOWN */
   readonly maxSlowdown?: number;
 }
 
 /**
- * A way count either meets the slowdown limit or not. More cache never hurts, so either result settles all counts on
- * one side of it. If the remaining executions suffice for a bisection, only candidates that keep it possible are
- * considered. The candidate with the least expected cost of the final choice wins.
+ * Returns the way count to measure next. More cache never slows a program down, so measuring one count also decides
+ * whether all larger, or all smaller, counts meet the slowdown limit. If enough executions remain for a bisection,
+ * only candidates that still allow the bisection to finish are considered. The candidate that minimizes the expected
+ * cost of the final choice wins.
  * @param measured the way counts that are already known
  * @returns null if no execution would change the choice
  */

@@ -3,7 +3,7 @@ import { mean } from '../protocols/schema/statistics.ts';
 import { type CacheGeometry, type MeasuredCurve, seesCache } from './types.ts';
 
 export interface MeasuredDot {
-  /** In ways of the predicted cache, so it may be fractional. */
+  /** The point's cache size in ways of the predicted cache, so it may be fractional. */
   readonly ways: number;
   readonly slowdown: number;
   readonly profiler: string;
@@ -19,7 +19,7 @@ export interface DotsQuestion {
 
 /**
  * Returns the cache-dependent points at this input size, as slowdowns. The time with the full cache is derived from
- * the point with the most ways and the predicted slowdown there.
+ * the point with the most ways and the predicted slowdown at that point.
  */
 export function measuredDots({ curves, geometry, inputSize, slowdown }: DotsQuestion): MeasuredDot[] {
   return curves
@@ -38,7 +38,7 @@ export function measuredDots({ curves, geometry, inputSize, slowdown }: DotsQues
     });
 }
 
-/** Interpolates linearly between way counts. Returns 1 if there is no prediction. */
+/** Returns the slowdown at a possibly fractional way count, by linear interpolation. Returns 1 for an empty curve. */
 export function slowdownAt(slowdown: readonly number[], ways: number): number {
   const at = Math.min(Math.max(ways, 1), Math.max(1, slowdown.length)) - 1;
   const low = slowdown[Math.floor(at)] ?? 1;
@@ -46,7 +46,7 @@ export function slowdownAt(slowdown: readonly number[], ways: number): number {
   return low + (at - Math.floor(at)) * (high - low);
 }
 
-/** The legend for the dots of these curves, which must not present a simulation as a measurement. */
+/** Returns the legend label for the dots of these curves. Simulated points are never labelled "measured". */
 export function dotLabel(curves: readonly { readonly profiler?: string }[]): string {
   if (!curves.some(({ profiler }) => profiler === 'cachegrind')) return 'measured';
   return curves.some(({ profiler }) => profiler === 'resctrl' || profiler === 'run')

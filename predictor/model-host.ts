@@ -7,10 +7,12 @@ export interface ModelHost extends Predictor {
   load(version: number, weights: Uint8Array): Outcome<PredictorInfo, string>;
   /** Switches back to the bundled weights (version 0). */
   loadShipped(): PredictorInfo;
-  /** Trains new weights from the current ones, without switching to them. Settles soon after an abort. */
+  /**
+   * Trains new weights, starting from the current weights, and does not switch to them. Settles soon after an abort.
+   */
   train(request: TrainingRequest, signal: AbortSignal): Promise<Outcome<TrainingResult, string>>;
   /**
-   * Runs the prediction code once, in small steps, so that the first real prediction is not much slower than others.
+   * Warms up the prediction code in small steps, so that the first real prediction is not much slower than later ones.
    */
   warmUp(): Promise<void>;
   /** Aborts any training in progress. */

@@ -24,7 +24,9 @@ function mix(value: number): number {
   return (mixed ^ (mixed >>> 16)) >>> 0;
 }
 
-/** Standard normal numbers from uniform ones (Box and Muller, 1958). The second number of each pair is discarded. */
+/**
+ * Returns a generator of standard normal numbers (Box and Muller, 1958). The second number of each pair is discarded.
+ */
 export function normalFrom(random: () => number): () => number {
   return () => Math.sqrt(-2 * Math.log(1 - random())) * Math.cos(2 * Math.PI * random());
 }

@@ -5,7 +5,7 @@ export interface EvidenceTime {
   readonly seconds: number;
   readonly ways: number;
   readonly llc: { readonly ways: number; readonly wayBytes: number; readonly cpuModel: string };
-  /** Only `enforced` means that the run had exactly these ways. */
+  /** How the run's ways were enforced. Only the value `enforced` means that the run had exactly `ways` ways. */
   readonly enforcement: string;
   readonly atMs: number;
 }
@@ -26,7 +26,7 @@ export interface EvidenceRuns {
 
 export const isPositive = (value: number): boolean => Number.isFinite(value) && value > 0;
 
-/** The times with one machine, way count and enforcement, oldest first. */
+/** Run times that share a machine, a way count and whether the ways were enforced (`held`), oldest first. */
 export interface RunSeries {
   readonly machine: string;
   readonly llc: EvidenceTime['llc'];
@@ -44,7 +44,8 @@ export interface GroupedRuns {
 }
 
 /**
- * A cache by identity. Every run reads all of its task's evidence, of which usually only one input size has changed.
+ * Caches `groupRuns` by object identity. Every run reads all of its task's evidence, and usually only one input size
+ * has changed since the previous run.
  */
 const groupedCache = new WeakMap<EvidenceRuns, GroupedRuns>();
 

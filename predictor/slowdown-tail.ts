@@ -6,7 +6,10 @@
 export interface SlowdownTail {
   /** Ascending, and all above 1. */
   readonly thresholds: readonly number[];
-  /** Indexed by way count (1 to all), and then by threshold. It is non-increasing in both. */
+  /**
+   * The probabilities of exceeding, indexed by way count (1 to all) and then by threshold. They never rise along
+   * either index.
+   */
   readonly exceeds: readonly (readonly number[])[];
 }
 
@@ -25,7 +28,7 @@ export function probabilityAbove(
   return from + ((slowdown - start) / ((thresholds[right] ?? 1) - start)) * (to - from);
 }
 
-/** The expected excess over `slowdown`, which is the area under the tail from there on. */
+/** Returns the expected amount by which the slowdown exceeds `slowdown`: the area under the tail beyond that value. */
 export function expectedAbove(
   thresholds: readonly number[],
   exceeds: readonly number[],

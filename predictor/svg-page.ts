@@ -41,7 +41,7 @@ const ENTITIES: Readonly<Record<string, string>> = {
   "'": '&#39;',
 };
 
-/** Also replaces bidirectional control characters, and the characters that XML forbids. */
+/** Escapes text for XML, and replaces bidirectional control characters and the characters that XML forbids. */
 export function escapeXml(text: string): string {
   return printable(text)
     .replace(/[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/gu, '\ufffd')

@@ -5,9 +5,9 @@ const SLOPE_WAYS = 3;
 
 /**
  * Estimates the slowdown with all allocatable ways, relative to the physical cache. No partition can be measured
- * beyond the allocatable ways, so the curve is continued at its final slope. A cliff just before the end is not a
- * slope: the estimate never exceeds what twice the last step implies.
- * @param slowdown for 1, 2, … allocatable ways, relative to the last
+ * beyond the allocatable ways, so the curve is extrapolated with its final slope. That slope is capped at twice the
+ * slope of the last step, so that a cliff just before the end is not extrapolated.
+ * @param slowdown the slowdown with 1, 2, … allocatable ways, relative to all allocatable ways
  */
 export function reserveSlowdown(slowdown: readonly number[], reservedWays = 0): number {
   const span = Math.min(SLOPE_WAYS, slowdown.length - 1);
@@ -16,6 +16,6 @@ export function reserveSlowdown(slowdown: readonly number[], reservedWays = 0): 
   return Math.min(perWay(span), perWay(1) ** 2) ** reservedWays;
 }
 
-/** The target relative to the allocatable ways that keeps `maxSlowdown` relative to the physical cache. */
+/** Converts `maxSlowdown`, which is relative to the physical cache, to a limit relative to all allocatable ways. */
 export const allocatableTarget = (maxSlowdown: number, reserve: number): number =>
   Math.max(1, maxSlowdown / reserve);

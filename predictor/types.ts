@@ -19,20 +19,29 @@ export interface MeasuredCurve {
    * The profiler, or `run` for runs with enforced ways. `wallclock` times do not depend on ways. @default wallclock
    */
   readonly profiler?: string;
-  /** The size of one way on the machine where it was measured. */
+  /** The size of one way on the machine that measured the curve. */
   readonly wayBytes: number;
   /**
-   * Whether it comes from a benchmark or from runs. Only a benchmark makes a size `BENCHMARKED`. @default benchmark
+   * Whether the curve comes from a benchmark or from runs. Only a benchmark makes a size `BENCHMARKED`. @default
+   * benchmark
    */
   readonly origin?: 'benchmark' | 'run';
-  /** Its weight as evidence, in (0, 1]. It decays after the task's behaviour has changed. @default 1 */
+  /**
+   * The curve's weight as evidence, in (0, 1]. The weight decays after the task's behaviour has changed. @default 1
+   */
   readonly weight?: number;
   /** The program's memory pages at this input size. Absent if they were not measured. */
   readonly pages?: number;
-  /** Absent if the curve was timed, or simulated without an L2 at a flat cost per miss. */
+  /**
+   * The simulated cache hierarchy. Absent if the curve was timed, or was simulated without an L2 at a fixed cost per
+   * miss.
+   */
   readonly hierarchy?: Hierarchy;
   readonly reuse?: Reuse;
-  /** Seconds lost if all accesses at each distance of `BIN_BYTES` miss. `projected` derives it from `reuse`. */
+  /**
+   * For each reuse distance in `BIN_BYTES`, the seconds lost if all its accesses miss. `projected` derives this from
+   * `reuse`.
+   */
   readonly stalls?: Float64Array | undefined;
 }
 
@@ -49,7 +58,9 @@ export interface CacheGeometry {
   readonly l2Bytes?: number;
   /** Whether the last-level cache keeps a copy of every line in L2. Absent if unknown. */
   readonly inclusive?: boolean;
-  /** Ways that the cache has beyond `ways`, and that its node reserves for the rest of the system. Absent if none. */
+  /**
+   * Further ways, not included in `ways`, that the node reserves for the rest of the system. Absent if there are none.
+   */
   readonly reservedWays?: number;
 }
 
@@ -83,7 +94,7 @@ export interface Prediction {
   readonly fullCacheSeconds: number | null;
   /** Whether `fullCacheSeconds` comes from a simulated curve. */
   readonly isSimulated?: boolean;
-  /** Null or absent if the price of a miss is irrelevant. */
+  /** The estimated real cost of a miss. Null or absent if no curve was simulated or ways are not enforced. */
   readonly calibration?: Calibration | null;
 }
 

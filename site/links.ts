@@ -21,7 +21,7 @@ export interface Known {
   /** Documents that have a page. */
   readonly documents: ReadonlySet<string>;
   readonly exists: (file: string) => boolean;
-  /** Called for each file other than a page that the site must include. */
+  /** Called for each linked file that is not a page, such as an image, so that the site can include the file. */
   readonly needs: (file: string) => void;
 }
 
@@ -42,7 +42,7 @@ export function relink(text: string, from: string, page: string, known: Known): 
     if (file.endsWith('.md')) throw new Error(`${from}: ${file} has no page; add it to site/navigation.ts`);
     known.needs(file);
     if (label.startsWith('!')) return `${label}(/files/${file})`;
-    // Other files are downloads. VitePress does not rewrite such a link, so it must be relative.
+    // Other files are downloads. VitePress does not rewrite download links, so the link must be relative.
     return `${label}(${relative(dirname(page), `files/${file}`)}){download}`;
   });
 }

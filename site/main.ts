@@ -26,7 +26,7 @@ async function run(file: string, args: readonly string[]): Promise<void> {
   if (status !== 0) process.exit(status ?? 1);
 }
 
-/** Whether npm's record of the last installation is newer than the lock file. */
+/** Whether the dependencies are up to date: npm's record of the last installation is not older than the lock file. */
 function isInstalled(): boolean {
   const noted = join(SITE, 'node_modules/.package-lock.json');
   return existsSync(noted) && statSync(noted).mtimeMs >= statSync(join(SITE, 'package-lock.json')).mtimeMs;
@@ -46,7 +46,7 @@ function followDocuments(): void {
   for (const folder of folders)
     watch(folder, (_event, file) => {
       if (!/\.(md|svg|png)$/.test(file ?? '')) return;
-      // An editor writes a file in several steps.
+      // Debounce the events, because an editor writes a file in several steps.
       clearTimeout(due);
       due = setTimeout(restage, 100);
     });

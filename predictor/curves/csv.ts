@@ -29,8 +29,10 @@ interface Row {
 class BadCell extends Error {}
 
 /**
- * Rows and columns may be in any order, and points may be missing. Repeated rows of one point are averaged.
- * @param sidecar JSON with `geometry: {ways, wayBytes}`, and `mostWays` if rows exceed it. Null: 16 ways of 128 KiB
+ * Parses curves from CSV. Rows and columns may be in any order, and points may be missing. Repeated rows of one point
+ * are averaged.
+ * @param sidecar JSON with `geometry: {ways, wayBytes}`, plus `mostWays` if some rows have more ways than the cache.
+ *   Null means 16 ways of 128 KiB.
  * @returns the curves sorted by name, input size and ways; or an error that names the line and column
  */
 export function parseCurves(text: string, sidecar: string | null): CsvOutcome {
@@ -65,8 +67,8 @@ export function parseCurves(text: string, sidecar: string | null): CsvOutcome {
 }
 
 /**
- * Sorts the rows by name, input size and ways. Seconds have nine decimals, which is exact for cycles at 1 GHz. A curve
- * without points produces no rows.
+ * Formats curves as CSV, with the rows sorted by name, input size and ways. Seconds have nine decimals, which is exact
+ * for cycles at 1 GHz. A curve without points produces no rows.
  */
 export function formatCurves({ curves }: CurveSet): string {
   const rows = [...curves]
@@ -84,7 +86,7 @@ const quote = (cell: string): string => (/[",\n]/.test(cell) ? `"${cell.replaceA
 function parseRow(cells: readonly string[], mark: DecimalMark | null, maxWays: number): Row {
   const [name = '', size = '', cos = '', time = ''] = cells;
   if (name === '') throw new BadCell('column name: it is empty');
-  // A size has no decimals, so `25.000` is suspect even where the point is the decimal mark.
+  // An input size is an integer, so `25.000` may mean 25000 even in a file whose decimal mark is the point.
   const isSuspect = mark !== null && size.includes(mark) && isAmbiguousNumber(size);
   const inputSize = numberIn('input_size', size, isSuspect ? null : mark);
   if (!Number.isSafeInteger(inputSize) || inputSize <= 0) {
@@ -101,7 +103,7 @@ function parseRow(cells: readonly string[], mark: DecimalMark | null, maxWays: n
   return { name, inputSize, ways, seconds };
 }
 
-/** A second spelling of a name would silently split its curves. */
+/** Throws if an earlier row spelled this name differently, which would silently split one function's curves in two. */
 function checkSpelling(name: string, spellings: Map<string, string>): void {
   const key = name.normalize('NFKC').toLowerCase().replace(/\.$/, '');
   const earlier = spellings.get(key) ?? name;

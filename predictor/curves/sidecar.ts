@@ -1,4 +1,6 @@
-/** The JSON file beside a curve table, which records the cache and the tools of the measurement. Pure. */
+/**
+ * The sidecar is the JSON file beside a curve CSV. It records the cache and tools used to measure the curves. Pure.
+ */
 import { FORMULA, L1_CACHE } from '../cachegrind.ts';
 import type { CacheGeometry } from '../types.ts';
 import type { CurveSet } from './types.ts';
@@ -15,9 +17,7 @@ export interface Tools {
   readonly python: string;
   readonly node: string;
   readonly libc: string;
-  /**
-   * The vector extension of the CPU that valgrind presents to programs, by which glibc selects its implementations.
-   */
+  /** The vector extension of the CPU that valgrind emulates. glibc selects its implementations by this extension. */
   readonly cpu: string;
 }
 
@@ -29,7 +29,7 @@ export interface SidecarFacts {
   readonly sources: Readonly<Record<string, string>>;
 }
 
-/** The sidecar has no date or host name, so the same programs and tools give the same bytes. */
+/** Formats the sidecar's JSON. It has no date or host name, so the same programs and tools give the same bytes. */
 export function formatSidecar(
   { geometry, curves }: CurveSet,
   { tools, recipe, sources }: SidecarFacts,

@@ -15,7 +15,7 @@ export interface FunctionCurve {
   readonly beyond?: readonly CurvePoint[];
   /** The memory pages that the program uses. Absent if unknown. */
   readonly pages?: number;
-  /** See `MeasuredCurve.stalls`. */
+  /** The time lost to cache misses, by reuse distance. See `MeasuredCurve.stalls`. */
   readonly stalls?: Float64Array;
 }
 

@@ -1,4 +1,6 @@
-/** Approximates a hierarchy with plain cachegrind, which has no L2 and needs a power of two of sets. Pure. */
+/**
+ * Approximates a cache hierarchy with plain cachegrind, which has no L2 and requires a power-of-two set count. Pure.
+ */
 import { CYCLES_PER_SECOND, type CycleEstimate, LINE_BYTES } from '../cachegrind.ts';
 import type { CacheGeometry } from '../types.ts';
 import { cyclesOf } from './miss-cost.ts';
@@ -6,7 +8,10 @@ import { privateBytes } from './miss-odds.ts';
 
 const CAPACITY_TOLERANCE = 0.03;
 
-/** One cache with the capacity of the ways and a non-inclusive L2. Fewer sets of more ways make the size fit. */
+/**
+ * Returns a single cache for cachegrind whose capacity is that of the LLC ways plus any non-inclusive L2. The set
+ * count is halved and the way count raised until the capacity is within `CAPACITY_TOLERANCE`.
+ */
 export function cachegrindCache(geometry: CacheGeometry): { readonly bytes: number; readonly ways: number } {
   const capacity = geometry.ways * geometry.wayBytes + privateBytes(geometry);
   for (let wayBytes = Math.max(LINE_BYTES, 2 ** Math.floor(Math.log2(geometry.wayBytes))); ; wayBytes /= 2) {
@@ -17,7 +22,10 @@ export function cachegrindCache(geometry: CacheGeometry): { readonly bytes: numb
   }
 }
 
-/** Takes every miss as scattered and every other access as an L2 hit, so the slowdown errs on the high side. */
+/**
+ * Converts cachegrind's counts to a time. Every LLC miss counts as scattered (not prefetched) and every other L1 miss
+ * as an L2 hit, so the slowdown errs on the high side.
+ */
 export function priceCounts({ iRefs, l1Misses, llMisses }: CycleEstimate['counts']): CycleEstimate {
   const cycles = Math.round(
     cyclesOf({ instructions: iRefs, l1Misses, llcAccesses: 0, streamedMisses: 0, scatteredMisses: llMisses }),

@@ -1,15 +1,15 @@
 /** Converts event counts to cycles. `npm run predictor:hardware` fits the constants to hardware curves. Pure. */
 
-/** In cycles, except for `window`. */
+/** The cost of each kind of event, in cycles. `window` is a number of instructions. */
 export interface CostModel {
   readonly instruction: number;
-  /** A scattered access that misses the L2. */
+  /** The cost of a scattered (not prefetched) access that misses the L2. */
   readonly llcAccess: number;
-  /** A scattered LLC miss that fully overlaps with others. */
+  /** The cost of a scattered LLC miss that fully overlaps with other misses. */
   readonly overlapped: number;
-  /** The additional cost of one that does not overlap. */
+  /** The additional cost of a scattered LLC miss that overlaps with no other miss. */
   readonly isolated: number;
-  /** At one miss in this many instructions, half of `isolated` is hidden. */
+  /** When misses are this many instructions apart, overlapping hides half of the `isolated` cost. */
   readonly window: number;
 }
 
@@ -21,7 +21,7 @@ export const COSTS: CostModel = {
   window: 1450,
 };
 
-/** Assumed, because the hardware curves count neither L1 misses nor prefetches. */
+/** These two costs are assumed and not fitted, because the hardware curves count neither L1 misses nor prefetches. */
 const L1_MISS_CYCLES = 1;
 export const STREAMED_MISS_CYCLES = 2;
 
@@ -34,7 +34,7 @@ export interface Events {
   readonly scatteredMisses: number;
 }
 
-/** The denser the misses are, the more of them overlap. */
+/** Returns the cycles lost to scattered LLC misses. Frequent misses overlap more, so each costs less. */
 export const scatteredCycles = (misses: number, instructions: number, costs = COSTS): number =>
   misses * (costs.overlapped + costs.isolated / (1 + (costs.window * misses) / Math.max(1, instructions)));
 

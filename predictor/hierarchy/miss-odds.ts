@@ -1,6 +1,6 @@
 /**
- * The probability that an access misses, by reuse distance, under random page placement: a line is evicted once as
- * many other lines as there are ways have entered its set, and that number has a Poisson distribution.
+ * The probability that an access misses, by reuse distance, under random page placement: with k ways, a line is
+ * evicted once k other lines have entered its set. The number of lines that enter a set has a Poisson distribution.
  *
  * A non-inclusive LLC is a victim cache. An access reaches it only after missing the L2, and competes only with lines
  * that the L2 has evicted. An inclusive LLC evicts lines from the L2 as well, so the L2 saves it no misses.
@@ -17,7 +17,9 @@ export const BIN_BYTES = Float64Array.from(
   { length: 23 * BINS_PER_DOUBLING + 1 },
   (_, bin) => NEAREST_BYTES * 2 ** (bin / BINS_PER_DOUBLING),
 );
-/** Servers have 8 to 20. Fewer ways have more conflicts, which is the safe assumption. */
+/**
+ * The assumed L2 associativity. Servers have 8 to 20 ways. The lowest value is safe, as it gives the most conflicts.
+ */
 const L2_WAYS = 8;
 const MAX_TABLES = 256;
 
@@ -25,7 +27,9 @@ const MAX_TABLES = 256;
 export const binOf = (bytes: number): number =>
   Math.min(BIN_BYTES.length - 1, Math.log2(Math.max(1, bytes / NEAREST_BYTES)) * BINS_PER_DOUBLING);
 
-/** An LLC of unknown kind counts as inclusive, which never asks for too few ways. */
+/**
+ * Fills in defaults. An LLC of unknown kind is treated as inclusive, so that the ways needed are never underestimated.
+ */
 export const hierarchyOf = ({ l2Bytes = 0, inclusive = true }: Partial<Hierarchy>): Hierarchy => ({
   l2Bytes,
   inclusive,
@@ -37,7 +41,9 @@ export function privateBytes(geometry: Partial<Hierarchy>): number {
   return inclusive ? 0 : l2Bytes;
 }
 
-/** The sum of `counts` times `odds`, after the distances have doubled the given number of times. */
+/**
+ * Returns the sum of `counts` weighted by the miss probabilities `odds`, with all distances scaled by 2^`doublings`.
+ */
 export function weighted(counts: Float64Array, odds: Float64Array, doublings = 0): number {
   const shift = Math.round(doublings * BINS_PER_DOUBLING);
   let sum = 0;
@@ -52,7 +58,10 @@ export class MissOdds {
   /** Expected competing lines per LLC set. */
   readonly #means: Float64Array;
   readonly #byWays: Float64Array[];
-  /** The odds that one more way than `#byWays` covers would turn the access into a hit. */
+  /**
+   * For each bin, the probability that an access misses with the last way count in `#byWays` but hits with one more
+   * way.
+   */
   readonly #saved: Float64Array;
 
   static of(geometry: CacheGeometry): MissOdds {
@@ -69,7 +78,8 @@ export class MissOdds {
     const isVictim = privateBytes(geometry) > 0;
     const atLeast = (lines: number, bytes: number): number =>
       l2WayBytes < LINE_BYTES ? 1 : poissonTail(lines, bytes / l2WayBytes);
-    // The expected overflow of a set, E[max(0, N - ways)], in bytes of the whole L2.
+    // The bytes that the L2 evicts over this reuse distance: a set's expected overflow, E[max(0, N - ways)], for all
+    // sets.
     const evicted = (bytes: number): number =>
       Math.max(0, bytes * atLeast(L2_WAYS, bytes) - L2_WAYS * l2WayBytes * atLeast(L2_WAYS + 1, bytes));
     this.l2 = BIN_BYTES.map((bytes) => atLeast(L2_WAYS, bytes));

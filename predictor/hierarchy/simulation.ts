@@ -60,7 +60,10 @@ export class Simulation {
     return this.#estimate(BIN_BYTES.map((_, bin) => Number(bin >= firstMissing)));
   }
 
-  /** See `MeasuredCurve.stalls`. When a bin misses, all further bins miss too, and overlap with it. */
+  /**
+   * Returns the seconds lost per distance bin if its accesses miss (see `MeasuredCurve.stalls`). When a bin misses,
+   * all bins with greater distances miss too, so the cost allows for the overlap with their misses.
+   */
   stalls(): Float64Array {
     const { instructions, scattered } = this.#reuse;
     const stalls = new Float64Array(BIN_BYTES.length);

@@ -5,20 +5,23 @@ import type { ReferenceCurves } from './reference-curves.ts';
 import { scaleSlowdown } from './scales.ts';
 
 /**
- * For each of these costs, relative to the time with the whole cache, the network gets the distance beyond which
- * misses would cost at most that much.
+ * Miss costs, relative to the time with the whole cache. For each cost, one network input is the reuse distance beyond
+ * which misses would cost at most that much.
  */
 const EDGES = [0.5, 0.2, 0.1, 0.05, 0.02, 0.01, 0.003, 0.001];
 /** Powers of the input size by which distances may grow. */
 const POWERS = [0.5, 0.85, 1, 1.15, 2];
-/** The histogram bins that the network gets, in doublings from a row's way count, assuming linear growth. */
+/**
+ * The histogram bins that are network inputs, as log2 offsets from a row's way count. Distances are assumed to grow
+ * linearly with the input size.
+ */
 const WINDOW = Array.from({ length: 12 }, (_, i) => i / 2 - 2);
-/** The cost of a single bin is small, so it is multiplied by this before it is scaled like a slowdown. */
+/** A single bin's cost is small, so the cost is multiplied by this factor before `scaleSlowdown` is applied. */
 const GAIN = 10;
 
 /** The numbers of columns for one curve: those shared by all rows, and those that depend on the way count. */
 const CURVE_COLUMNS = { shared: 1 + EDGES.length, byWays: POWERS.length + 2 + WINDOW.length } as const;
-/** The numbers of columns for both curves. */
+/** The numbers of columns for the two reference curves together. */
 export const DISTANCE_COLUMNS = {
   shared: 2 * CURVE_COLUMNS.shared,
   byWays: 2 * CURVE_COLUMNS.byWays,
@@ -35,8 +38,8 @@ const NONE: Columns = {
 };
 
 /**
- * Columns are 0 where the data is missing.
- * @param power the power of the input size by which the working set grew between the two curves
+ * Returns the input columns that are derived from estimated reuse distances. Columns are 0 where data is missing.
+ * @param power the exponent of the input size with which the working set grew between the two curves
  */
 export function byDistances(
   { first, second, pages }: ReferenceCurves,

@@ -1,6 +1,6 @@
 /**
- * Network inputs from recorded reuse distances. Unlike the points of a curve, they resolve working sets that fit in
- * one way or in the L2, and can be stretched to another input size while the L2 keeps its size. Pure.
+ * Network inputs from recorded reuse distances. Unlike the points of a curve, distances resolve working sets that fit
+ * in one way or in the L2. They can also be scaled to another input size while the L2 keeps its size. Pure.
  */
 import { BIN_BYTES, MissOdds, privateBytes, weighted } from '../hierarchy/miss-odds.ts';
 import type { CacheGeometry } from '../types.ts';
@@ -10,13 +10,17 @@ import { clamp, scaleSlowdown } from './scales.ts';
 
 /** Powers of the input size by which distances may grow. */
 const POWERS = [0.5, 0.85, 1, 1.15, 2];
-/** An edge is the distance beyond which misses could cost at most this share of the time. */
+/**
+ * Shares of the run time. A share's "edge" is the reuse distance beyond which misses could cost at most that share.
+ */
 const EDGES = [0.2, 0.05, 0.01];
 const MIN_WORK = 0.05;
 const PER_CURVE = 2 + 2 * EDGES.length + POWERS.length + 2;
 export const HIERARCHY_COLUMNS = 2 + EDGES.length + 2 * PER_CURVE;
 
-/** In log2 bytes. */
+/**
+ * Returns the reuse distance, in log2 bytes, for each of `EDGES`. Returns null if the curve has no recorded distances.
+ */
 function edgesOf({ stalls, fullSeconds }: KnownCurve): number[] | null {
   if (stalls === null) return null;
   return EDGES.map((share) => {
@@ -26,7 +30,7 @@ function edgesOf({ stalls, fullSeconds }: KnownCurve): number[] | null {
   });
 }
 
-/** Columns are 0 for a curve without recorded distances. */
+/** Returns a function from a way count to its input columns. A curve without recorded distances gives columns of 0. */
 export function byHierarchy(
   { first, second, pages }: ReferenceCurves,
   size: number,

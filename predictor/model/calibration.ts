@@ -1,8 +1,8 @@
 /**
- * Calibrates a simulated curve to a real machine. The simulator charges the same price for every miss. Real misses
- * cost almost nothing when they are prefetched, and many times more when each depends on the previous one. The real
- * time with k ways is still linear in the simulated one, `t(k) = A + c M(k)`, so runs with enforced ways reveal the
- * price. Pure.
+ * Calibrates a simulated curve to a real machine. The simulator assumes a fixed cost per miss. Real misses cost almost
+ * nothing when they are prefetched, and many times more when each depends on the previous miss. The real time with k
+ * ways is still linear in the simulated time, `t(k) = A + c M(k)`. Runs with enforced ways therefore reveal the
+ * "price" of a miss: its real cost relative to its simulated cost. Pure.
  */
 import { projected } from '../hierarchy/simulation.ts';
 import {
@@ -16,16 +16,21 @@ import {
 import { KnownCurve } from './known-curve.ts';
 import { widened } from './widen.ts';
 
-/** The prior standard deviation of the log price, which allows for about two orders of magnitude. */
+/**
+ * The prior standard deviation of the log of a miss's price. It lets the price vary by about two orders of magnitude.
+ */
 const SPREAD = 1.2;
-/** The uncertainty that no number of runs removes, because the price varies along a curve and between sizes. */
+/**
+ * The smallest standard deviation of the log price. More runs cannot reduce it, because the price of a miss varies
+ * along a curve and between input sizes.
+ */
 const MIN_SPREAD = 0.25;
 /** The grid of log prices: steps of a tenth of `SPREAD`, up to three times `SPREAD` on either side. */
 const LOG_PRICES = Array.from({ length: 61 }, (_, i) => (SPREAD * (i - 30)) / 10);
 /** The relative noise of one run's time, and the systematic error that does not average out over many runs. */
 const NOISE = 0.01;
 const BIAS = 0.003;
-/** Without calibration runs, the target is half of the allowed slowdown. */
+/** Without calibration runs, the choice of ways aims at half of the allowed slowdown. */
 const UNCALIBRATED: Calibration = { price: 1, aim: 0.5, runs: 0 };
 const CAUTION = -Math.log(UNCALIBRATED.aim) / SPREAD;
 /** Runs with less weight than this predate a change of behaviour, and are ignored. */
@@ -41,7 +46,10 @@ interface Point {
   readonly runs: number;
 }
 
-/** Returns null if the price is irrelevant: nothing was simulated, or the runs show that ways are not enforced. */
+/**
+ * Estimates the price of a miss from runs with enforced ways. Returns null if the price is irrelevant: no curve was
+ * simulated, or the runs show that ways are not enforced.
+ */
 export function calibrationOf(known: readonly MeasuredCurve[], geometry: CacheGeometry): Calibration | null {
   const simulated = known.filter(isSimulated);
   const held = known.filter((curve) => isEnforced(curve, geometry));
@@ -56,7 +64,8 @@ export function calibrationOf(known: readonly MeasuredCurve[], geometry: CacheGe
 }
 
 /**
- * Predicts from curves that are repriced for the target machine, and widens the band by the uncertainty of the price.
+ * Predicts from simulated curves that are rescaled to the target machine's price of a miss. The prediction interval is
+ * widened by the uncertainty of that price.
  */
 export function predictOnMachine(
   predictor: Pick<Predictor, 'predict'>,
@@ -79,7 +88,8 @@ export function predictOnMachine(
 }
 
 /**
- * Profiles of earlier releases price misses differently. Mixing both kinds would look like a change with input size.
+ * Drops simulated curves whose cost model differs from that of the simulated curve nearest to `inputSize`. Earlier
+ * releases priced misses differently, and mixing both models would look like an effect of the input size.
  */
 function ofOneCostModel(known: readonly MeasuredCurve[], inputSize: number): readonly MeasuredCurve[] {
   const distance = (curve: MeasuredCurve): number =>
@@ -88,7 +98,7 @@ function ofOneCostModel(known: readonly MeasuredCurve[], inputSize: number): rea
   return known.filter((curve) => !isSimulated(curve) || !curve.hierarchy === !nearest?.hierarchy);
 }
 
-/** Multiplies by `price` the time that is lost with less cache, or gained with more. */
+/** Returns the curve with every time's difference from the full-cache time multiplied by `price`. */
 function repriced(curve: MeasuredCurve, geometry: CacheGeometry, price: number): MeasuredCurve {
   const full = KnownCurve.of(curve, geometry)?.fullSeconds;
   if (price === 1 || full === undefined) return curve;
@@ -108,7 +118,7 @@ const isEnforced = ({ profiler, wayBytes, weight = 1 }: MeasuredCurve, geometry:
 const isUnenforced = ({ profiler, origin }: MeasuredCurve): boolean =>
   origin === 'run' && profiler === 'wallclock';
 
-/** Pairs timed points with simulated ones. Returns none if the input size was not simulated. */
+/** Pairs each point of `held` with the simulated time at the same ways. Empty if that input size was not simulated. */
 function pointsOf(
   held: MeasuredCurve,
   simulated: readonly MeasuredCurve[],

@@ -1,8 +1,8 @@
 /**
- * Estimates the reuse distances behind a curve. Under random page placement, a curve is their histogram blurred by a
- * Poisson distribution, and the blur is stronger at fewer ways. Simply stretching a small input's curve would
- * therefore be too smooth for a large input. This module removes the blur (Richardson, 1972; Lucy, 1974), stretches
- * the distances, and applies the blur again. Pure.
+ * Estimates the reuse distances behind a curve. Under random page placement, a curve is the histogram of the
+ * distances, blurred by a Poisson distribution, and the blur is stronger at fewer ways. Simply stretching a small
+ * input's curve would therefore be too smooth for a large input. This module removes the blur (Richardson, 1972; Lucy,
+ * 1974), stretches the distances, and applies the blur again. Pure.
  */
 import type { KnownCurve } from './known-curve.ts';
 import { clamp } from './scales.ts';
@@ -13,9 +13,9 @@ const BINS_PER_DOUBLING = 4;
 const MAX_BINS = 12 * BINS_PER_DOUBLING;
 /** The Richardson-Lucy iterations. Each one sharpens the histogram. */
 const ROUNDS = 40;
-/** A bin is ignored for a step to more ways that turns less than this share of its accesses into hits. */
+/** A step between two way counts ignores a bin if it turns less than this share of the bin's accesses into hits. */
 const MIN_SHARE = 1e-3;
-/** With fewer points, the estimate adds nothing to the curve itself. */
+/** Distances are estimated only from curves with at least this many points. With fewer, the estimate adds nothing. */
 const MIN_POINTS = 8;
 /** Miss probabilities are tabulated for distances from 2^-6 to 2^10 ways, with 16 steps per doubling. */
 const TABLE = { from: -6, steps: 16, length: 16 * 16 + 1, mostWays: 512 } as const;
@@ -32,7 +32,7 @@ export class Distances {
   readonly #all: number;
   readonly #work: number;
 
-  /** Returns null if the curve has too few points. */
+  /** Estimates the reuse distances of a curve. Returns null if the curve has too few points. */
   static of(curve: KnownCurve, all: number): Distances | null {
     return curve.ways.length < MIN_POINTS ? null : new Distances(curve, all);
   }
@@ -47,7 +47,7 @@ export class Distances {
     this.#work = Math.max(MIN_WORK, 1 - this.#lost(all, 0));
   }
 
-  /** The log slowdown by way count, after all distances have doubled this many times. */
+  /** Returns a function from a way count to the log slowdown, with all distances scaled by 2^`doublings`. */
   stretched(doublings: number): (ways: number) => number {
     const full = this.#work + this.#lost(this.#all, doublings);
     return (ways) => Math.log((this.#work + this.#lost(ways, doublings)) / full);
@@ -112,7 +112,8 @@ function stepsOf({ ways, wayShare, levels }: KnownCurve, bins: number): Step[] {
 }
 
 /**
- * Finds the bin costs that explain each step's saving, by scaling up the bins of steps that saved more than expected.
+ * Returns the bin costs that explain the time saved by each step between way counts. Each round scales up the bins of
+ * the steps that saved more time than the current costs predict.
  */
 function sharpened(curve: KnownCurve): Float64Array {
   const furthest = Math.log2((curve.ways.at(-1) ?? 1) / curve.wayShare);
@@ -156,7 +157,8 @@ const tails = [MEANS.map(() => 1)];
 const exactly = MEANS.map((mean) => Math.exp(-mean));
 
 /**
- * `poissonTail`, indexed by `placeOf`. Each table is derived from the previous one, to keep the first prediction fast.
+ * Returns the miss probabilities (`poissonTail`) for a way count, indexed by `placeOf`. Each table is derived from the
+ * table for one way fewer, to keep the first prediction fast.
  */
 function oddsOfMiss(ways: number): Float64Array {
   const whole = Math.max(1, clamp(Math.round(ways), 1, TABLE.mostWays));

@@ -1,8 +1,8 @@
 /**
  * Generates training examples from curves. An example reveals some points at one or two input sizes, and asks for the
- * curve at one size. Augmentation multiplies the few functions: smaller caches are prefixes of the measured one,
- * larger caches use the simulated points beyond it, cache-independent work is added or removed, points are revealed as
- * a benchmark would or at random, and some get noise. Pure.
+ * curve at one size. There are few measured functions, so the data is augmented. Smaller caches use a prefix of the
+ * measured curve, and larger caches use the simulated points beyond it. Cache-independent work is added or removed.
+ * Points are revealed in a benchmark's order or at random, and some get noise. Pure.
  */
 import { nextWays } from '../adaptive-ways.ts';
 import { normalFrom, pick, randomFrom } from '../random.ts';
@@ -20,7 +20,10 @@ export interface Family {
   readonly curves: readonly MeasuredCurve[];
 }
 
-/** A question and its answer, which is the log slowdown for 1..ways - 1 ways, with NaN where it is unknown. */
+/**
+ * The inputs of a prediction and the correct result. `truth` is the log slowdown for 1..ways - 1 ways, or NaN where
+ * the slowdown is unknown.
+ */
 export interface Example {
   readonly known: readonly MeasuredCurve[];
   readonly inputSize: number;
@@ -29,18 +32,20 @@ export interface Example {
 }
 
 const FEWEST_WAYS = 8;
-/** An example's cache may be up to this many times the measured one, if the curves extend that far. */
+/** An example's cache may have up to this many times the ways of the measured cache, if the curves extend that far. */
 const LARGEST = 2;
 /** The share of examples that include a run, and thus a footprint, at the requested size. */
 const RAN_SHARE = 0.6;
-/** The share of examples with footprints. The others have none, as with huge pages or imported curves. */
+/**
+ * The share of examples with memory footprints. Real curves lack a footprint if they are imported or use huge pages.
+ */
 const FOOTPRINT_SHARE = 0.7;
-/** The share of one-pass curves with reuse distances. The others have none, like the profiles of earlier releases. */
+/** The share of one-pass curves that keep their reuse distances. Profiles from earlier releases have no distances. */
 const STALLS_SHARE = 0.7;
 /** A curve counts as known between two points whose log times differ by at most this. */
 const TIGHT = 0.03;
 
-/** @returns up to `count` examples */
+/** Returns up to `count` random examples from the families. */
 export function makeExamples(families: readonly Family[], count: number, seed: number): Example[] {
   const random = randomFrom(seed);
   const usable = families.filter(({ curves }) => curves.length > 0);
@@ -127,7 +132,7 @@ function pickWays({ geometry, curves }: Family, random: () => number): number {
   return least + Math.floor(random() * (most - least + 1));
 }
 
-/** Returns null if the curve does not reach the full cache. */
+/** Returns the log slowdowns for `Example.truth`, or null if the curve does not reach the full cache. */
 function truthOf(curve: MeasuredCurve, geometry: CacheGeometry): number[] | null {
   const known = KnownCurve.of(curve, geometry);
   if (known === null || (known.ways.at(-1) ?? 0) < geometry.ways) return null;
@@ -157,7 +162,10 @@ function amplify(curve: MeasuredCurve, geometry: CacheGeometry, amplitude: numbe
 /** A one-pass benchmark reveals every way count, including those beyond the cache. */
 const ONE_PASS = 'one pass';
 
-/** Draws one way of revealing points for all curves of an example: one pass, a budget of executions, or at random. */
+/**
+ * Returns a function that selects which points of a curve an example reveals. The method is drawn once per example:
+ * all points (one pass), the points of a benchmark with limited executions, or random points.
+ */
 function revealer(random: () => number, noise: number) {
   const normal = normalFrom(random);
   const budget = pick([...Array<typeof ONE_PASS>(16).fill(ONE_PASS), 2, 3, 4, 5, 6, 99, 99, 0, 0, 0], random);

@@ -21,7 +21,10 @@ export const FEATURE_VERSION = 5;
 
 const POWERS = [0, 0.5, 1, 1.5, 2, 3];
 const LINE_POWERS = [0, 1, 2];
-/** The log slowdowns, relative to the most cache, for which the network gets the necessary cache size. */
+/**
+ * Log slowdowns, relative to the largest measured cache. For each, one input is the cache size needed to stay below
+ * it.
+ */
 const NEEDS = [0.02, 0.05, 0.2];
 const OUTLINE = 3 * NEEDS.length + 2;
 
@@ -31,7 +34,10 @@ const SHARED_PAIR_COLUMNS = OUTLINE + POWERS.length + 5;
 /** The numbers of columns that depend on the way count: for the first curve, and for the second curve and the pair. */
 const WAY_COLUMNS = 3 * POWERS.length + DECIDING + 4 + 2 * LINE_POWERS.length;
 const WAY_PAIR_COLUMNS = 3 * POWERS.length + DECIDING + 6;
-/** Version 3 added the columns of footprints at the end, and version 4 those of distances at both ends. */
+/**
+ * The column counts of earlier feature versions. Version 3 appended the footprint columns, and version 4 added reuse
+ * distance columns at both ends of the row.
+ */
 export const FEATURE_COUNT_2 = SHARED_COLUMNS + SHARED_PAIR_COLUMNS + WAY_COLUMNS + WAY_PAIR_COLUMNS;
 export const FEATURE_COUNT_3 = FEATURE_COUNT_2 + FOOTPRINT_COLUMNS;
 const FEATURE_COUNT_4 = DISTANCE_COLUMNS.shared + FEATURE_COUNT_3 + DISTANCE_COLUMNS.byWays;
@@ -44,7 +50,8 @@ const OLDER_COUNTS: Readonly<Record<number, number>> = {
 };
 
 /**
- * Gives the later columns zero weight, so that weights of versions 2 to 4 predict what they did and can be trained.
+ * Converts weights of feature versions 2 to 4 to the current version. The newer columns get zero weight, so
+ * predictions are unchanged and training can continue. Other weights are returned as they are.
  */
 export function upgraded(weights: ModelWeights): ModelWeights {
   const { featureVersion, mean, deviation, ensemble } = weights;
@@ -68,10 +75,10 @@ export function upgraded(weights: ModelWeights): ModelWeights {
   };
 }
 
-/** A curve as evidence for another input size. */
+/** A measured curve, prepared for predicting the curve at another input size. */
 interface View {
   readonly curve: KnownCurve;
-  /** The requested size divided by the curve's. */
+  /** The requested input size divided by the curve's input size. */
   readonly ratio: number;
   readonly all: number;
   /** See `decidingPowers`. */
@@ -120,8 +127,8 @@ export function featuresOf(
 const zeros = (count: number): number[] => new Array<number>(count).fill(0);
 
 /**
- * The shared columns of the first curve. The bytes per unit of input, and per its square, show whether the input size
- * is an element count or the side of a matrix.
+ * Returns the first curve's columns that are the same in all rows. The bytes per unit of input size, and per squared
+ * input size, show whether the input size is an element count or the side of a matrix.
  */
 function ofQuestion({ curve, ratio }: View, size: number, geometry: CacheGeometry): number[] {
   const { ways: all, wayBytes } = geometry;
@@ -147,7 +154,10 @@ function ofQuestion({ curve, ratio }: View, size: number, geometry: CacheGeometr
   ];
 }
 
-/** The cache that the curve needs for each of `NEEDS` (also per unit of input and per its square), and its height. */
+/**
+ * Returns columns that summarize a curve: the cache size needed for each of `NEEDS` (in ways, per unit of input size
+ * and per squared input size), and the curve's height.
+ */
 function outline(curve: KnownCurve, { ways: all, wayBytes }: CacheGeometry): number[] {
   const units = Math.log2(curve.inputSize);
   const needs = NEEDS.flatMap((level) => {
@@ -162,13 +172,16 @@ function outline(curve: KnownCurve, { ways: all, wayBytes }: CacheGeometry): num
   ];
 }
 
-/** 0 for a cliff, and negative for a gradual slope. */
+/** Returns how steeply the curve falls: 0 for a cliff, and negative for a gradual slope. */
 function steepness(curve: KnownCurve): number {
   const height = (curve.levels[0] ?? 0) - curve.end;
   return Math.log2(curve.waysFor(height / 2) / curve.waysFor(height / 20));
 }
 
-/** How abruptly the curve flattens, at most. Random page placement keeps this small; placement by address does not. */
+/**
+ * Returns how abruptly the curve flattens at its sharpest bend. The value is small under random page placement, and
+ * can be large when cache sets are selected by virtual address.
+ */
 function sharpness({ ways, levels }: KnownCurve): number {
   const slope = (i: number): number =>
     0.002 + ((levels[i - 1] ?? 0) - (levels[i] ?? 0)) / ((ways[i] ?? 1) - (ways[i - 1] ?? 0));
@@ -177,7 +190,7 @@ function sharpness({ ways, levels }: KnownCurve): number {
   return clamp(most / 2, 0, 3);
 }
 
-/** Two curves, and the extrapolation that assumes that the working set keeps growing as it did between them. */
+/** Two reference curves. `growth` is how the working set grew between them, and `law` extrapolates that growth. */
 interface Pair {
   readonly first: View;
   readonly second: View;
@@ -198,7 +211,7 @@ function ofPair({ first, second, growth }: Pair, geometry: CacheGeometry): numbe
   );
 }
 
-/** For each power, the mean difference between the second curve and the first one shifted to its size. */
+/** For each of `POWERS`, shifts the first curve to the second curve's input size and returns their mean difference. */
 function mismatches(first: KnownCurve, second: KnownCurve, all: number): number[] {
   const step = second.inputSize / first.inputSize;
   return POWERS.map((power) => {

@@ -17,8 +17,8 @@ const MIN_SHARE = 0.05;
 const FURTHEST = 2;
 
 /**
- * The program's pages at an input size: the measured value, or else a log-log interpolation between the nearest sizes
- * that have run. Returns null if there is too little data.
+ * Returns the program's footprint in pages at an input size: the measured value, or else a log-log interpolation
+ * between the nearest sizes that have run. Returns null if there is too little data.
  */
 export function pagesAt(known: readonly MeasuredCurve[], size: number): number | null {
   const runs = new Map(
@@ -37,7 +37,10 @@ export function pagesAt(known: readonly MeasuredCurve[], size: number): number |
   return low * (high / low) ** (Math.log(size / from) / Math.log(to / from));
 }
 
-/** Returns null, which leaves the columns 0, if a footprint is unknown or the curve has the requested size. */
+/**
+ * Returns a function from a way count to its footprint columns. Returns null if a footprint is unknown or the curve
+ * was measured at the requested input size. The columns are then 0.
+ */
 export function byFootprints(
   { first, pages }: { readonly first: KnownCurve; readonly pages: number | null },
   size: number,
@@ -46,7 +49,7 @@ export function byFootprints(
   if (pages === null || first.pages === null || first.inputSize === size) return null;
   const [known, asked] = [Math.log2(first.pages * PAGE_BYTES), Math.log2(pages * PAGE_BYTES)];
   const cache = Math.log2(all * wayBytes);
-  // The growth in ways. Taking the difference removes constant parts, such as an interpreter.
+  // The growth of the footprint, in ways. Taking the difference removes constant parts, such as an interpreter.
   const more = ((pages - first.pages) * PAGE_BYTES) / wayBytes;
   const needed = Math.max(MIN_SHARE, 1 + more / first.waysFor(0.05));
   const shared = [
@@ -68,7 +71,10 @@ export function byFootprints(
 
 export const OWN_FOOTPRINT_COLUMNS = 5;
 
-/** A flat curve has a working set below one way or beyond the cache. Its own footprint shows which. */
+/**
+ * Returns the columns for the curve's own footprint. A flat curve means that the working set is either smaller than
+ * one way or larger than the cache, and the footprint distinguishes these cases.
+ */
 export function byOwnFootprint(
   { pages, inputSize }: KnownCurve,
   size: number,
@@ -87,7 +93,10 @@ export function byOwnFootprint(
   ];
 }
 
-/** @param from maps a way count at the requested size to the equivalent way count of the measured curve */
+/**
+ * Returns a function from a way count to the scaled slowdown at the requested input size.
+ * @param from maps a way count at the requested size to the equivalent way count of the measured curve
+ */
 function levelBy(curve: KnownCurve, all: number, from: (ways: number) => number): (ways: number) => number {
   const full = curve.middleAt(from(all));
   return (ways) => scaleSlowdown(curve.middleAt(from(ways)) - full);

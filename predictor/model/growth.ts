@@ -1,14 +1,14 @@
 /**
- * Estimates how a working set grows with the input size: the power that fits two curves, and the power from which on a
- * way count would be too small. Pure.
+ * Estimates how a working set grows, as a power of the input size. It finds the exponent that fits two curves, and the
+ * exponent at which a way count would become too small. Pure.
  */
 import type { KnownCurve } from './known-curve.ts';
 import { clamp, scaleSlowdown } from './scales.ts';
 
-/** Powers from 0 to this one are tried, in steps of 1/8. */
+/** Exponents from 0 to this value are tried, in steps of 1/8. */
 const MAX_POWER = 3;
 const TRIED = Array.from({ length: 8 * MAX_POWER + 1 }, (_, i) => i / 8);
-/** The value for a way count at which none of the tried powers is decisive. */
+/** What `decidingPowers` reports if none of the tried exponents moves a way count across the slowdown threshold. */
 const NO_POWER = MAX_POWER + 0.5;
 
 /** The log slowdowns above which a way count is considered too small. */
@@ -16,9 +16,9 @@ const TOO_SLOW: readonly number[] = [0.02, 0.05, 0.15];
 export const DECIDING = TOO_SLOW.length;
 
 /**
- * For 1..all - 1 ways and each of `TOO_SLOW`, the least power at which a larger input becomes too slow, or a smaller
- * input becomes fast enough.
- * @param ratio the requested size divided by the curve's
+ * Returns, for 1..all - 1 ways and each of `TOO_SLOW`, the smallest growth exponent at which a larger input becomes
+ * too slow, or a smaller input becomes fast enough.
+ * @param ratio the requested input size divided by the curve's input size
  */
 export function decidingPowers(curve: KnownCurve, ratio: number, all: number): number[][] {
   const isLarger = ratio >= 1;
@@ -41,7 +41,7 @@ export interface Growth {
   readonly power: number;
   /** The difference between the curves that remains after the best shift. */
   readonly mismatch: number;
-  /** The width of the range of powers that fit nearly as well. */
+  /** The width of the range of exponents that fit nearly as well as the best exponent. */
   readonly width: number;
 }
 
@@ -74,12 +74,12 @@ export function growthBetween(first: KnownCurve, second: KnownCurve, all: number
 const LEVELS = [1.003, 1.01, 1.02, 1.03, 1.05, 1.08, 1.15, 1.25, 1.5, 2, 3, 5, 8].map(Math.log);
 
 /**
- * The log slowdown by way count at another size, assuming that the cache needed for each level follows its own power
- * of the size. One part of a working set may stay constant while another grows.
+ * Returns a function from a way count to the log slowdown at input size `size`. The cache needed for each of `LEVELS`
+ * grows with its own power of the input size, because one part of a working set may stay constant while another grows.
  */
 export function levelByLaw(first: KnownCurve, second: KnownCurve, size: number): (ways: number) => number {
   const step = Math.log(second.inputSize / first.inputSize);
-  // Extrapolate from the second curve if the size lies beyond it.
+  // Extrapolate from the second curve if the requested input size lies beyond that curve's size.
   const from = Math.log(size / first.inputSize) / step > 1 ? second : first;
   const needed = LEVELS.map((level) => {
     const growth = Math.log(second.waysFor(level) / first.waysFor(level)) / step;

@@ -14,18 +14,18 @@ export interface Level {
   readonly fromRight: number;
 }
 
-/** Below the fewest measured ways, the log slowdown may be this much higher. */
+/** With fewer ways than were measured, the log slowdown may exceed that of the first point by this much. */
 const UNMEASURED = 1;
 
-/** A need below the fewest measured ways is assumed to be this fraction of them. */
+/** If even the smallest measured way count is enough, the program is assumed to need this fraction of that count. */
 const UNSEEN_SHARE = 0.7;
 
 export class KnownCurve {
-  /** At least 1. */
+  /** The input size of the measurement, raised to at least 1. */
   readonly inputSize: number;
   /** The time with all ways, or with the most measured ways if the curve ends earlier. */
   readonly fullSeconds: number;
-  /** Ascending. They are ways of the target cache, so they may be fractional. */
+  /** The measured way counts in ascending order. They are converted to the target cache, so they may be fractional. */
   readonly ways: readonly number[];
   /** The size of one way of the measured cache, in ways of the target cache. */
   readonly wayShare: number;
@@ -33,7 +33,7 @@ export class KnownCurve {
   readonly levels: readonly number[];
   /** The last of `levels`. It is negative if the curve keeps falling beyond the cache's way count. */
   readonly end: number;
-  /** Whether its times depend on the ways at all. */
+  /** Whether the profiler's times depend on the way count at all. */
   readonly seesCache: boolean;
   readonly isSimulated: boolean;
   readonly weight: number;
@@ -62,7 +62,10 @@ export class KnownCurve {
     this.end = this.levels.at(-1) ?? 0;
   }
 
-  /** Returns null if the curve has no usable point. Cache-independent times become one point at all ways. */
+  /**
+   * Converts a curve to the target cache, or returns null if it has no usable point. Times that do not depend on the
+   * cache become a single point at the full way count.
+   */
   static of(curve: MeasuredCurve, geometry: CacheGeometry): KnownCurve | null {
     if (!isPositive(curve.wayBytes) || !(curve.inputSize >= 0 && curve.inputSize <= Number.MAX_SAFE_INTEGER))
       return null;
@@ -79,7 +82,7 @@ export class KnownCurve {
     return new KnownCurve(curve, points, geometry);
   }
 
-  /** @param ways any positive number */
+  /** Returns the log slowdown and its bounds at `ways`, which may be any positive number. */
   at(ways: number): Level {
     const { levels } = this;
     const last = levels.length - 1;
@@ -103,7 +106,7 @@ export class KnownCurve {
     };
   }
 
-  /** A faster `at(ways).middle`, because it is called hundreds of times per prediction. */
+  /** Equals `at(ways).middle` but is faster, which matters because one prediction makes hundreds of calls. */
   middleAt(ways: number): number {
     const right = this.#firstWith(ways);
     const to = this.levels[right];
@@ -114,7 +117,7 @@ export class KnownCurve {
     return from + ((ways - start) / ((this.ways[right] ?? 0) - start)) * (to - from);
   }
 
-  /** The ways from which on the log time is within `level` of that with the most ways. */
+  /** Returns the fewest ways, possibly fractional, at which the log slowdown is within `level` of the last point's. */
   waysFor(level: number): number {
     const { levels, end } = this;
     let right = 0;
@@ -164,7 +167,7 @@ const flat = (level: number): Level => ({
   fromRight: level,
 });
 
-/** Also excludes values so small or large that their quotients would be meaningless. */
+/** Whether a value is positive, and neither so small nor so large that quotients would be meaningless. */
 const isPositive = (value: number): boolean => value >= 1e-12 && value <= 1e18;
 
 /** The closest non-increasing sequence (pool adjacent violators: Ayer et al., 1955). */
@@ -182,7 +185,7 @@ function fallingFit(values: readonly number[]): number[] {
   return pools.flatMap(({ sum, count }) => new Array<number>(count).fill(sum / count));
 }
 
-/** Interpolates linearly, and is constant beyond the outermost points. */
+/** Returns y at `x` by linear interpolation. Beyond the outermost points, returns the y of the nearest point. */
 function interpolate(xs: readonly number[], ys: readonly number[], x: number): number {
   const right = xs.findIndex((each) => each >= x);
   if (right < 0) return ys.at(-1) ?? 0;
@@ -191,6 +194,6 @@ function interpolate(xs: readonly number[], ys: readonly number[], x: number): n
   if (from === undefined) return to;
   const start = xs[right - 1] ?? 0;
   const share = (x - start) / ((xs[right] ?? 0) - start);
-  // Not `from + share * (to - from)`: a small `to` would be lost beside a large `from`.
+  // The form `from + share * (to - from)` would lose a small `to` to rounding when `from` is large.
   return (1 - share) * from + share * to;
 }

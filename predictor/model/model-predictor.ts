@@ -23,7 +23,7 @@ export class ModelPredictor {
   readonly #weights: ModelWeights;
   readonly #networks: PlainNetworks;
 
-  /** @throws when the weights are for other features than this program computes */
+  /** @throws if the weights were trained for a feature version that this build cannot use */
   constructor(given: ModelWeights) {
     const weights = upgraded(given);
     if (weights.featureVersion !== FEATURE_VERSION || weights.mean.length !== FEATURE_COUNT) {
@@ -61,7 +61,10 @@ export class ModelPredictor {
 
 const isBenchmark = ({ origin = 'benchmark' }: MeasuredCurve): boolean => origin === 'benchmark';
 
-/** Without a benchmark, the mode is `ASSISTED` only if the runs make the model confident, and otherwise `INOP`. */
+/**
+ * Returns the prediction mode. Without a benchmark, it is `ASSISTED` if the task's runs make the model confident that
+ * few ways suffice, and otherwise `INOP`.
+ */
 function modeOf(
   known: readonly MeasuredCurve[],
   inputSize: number,
@@ -77,8 +80,8 @@ function modeOf(
 }
 
 /**
- * Extrapolates the time with the power that fits the two curves, or linearly from one curve. The result is only
- * displayed, and affects no decision.
+ * Estimates the time with the full cache at `inputSize`, by a power law through two curves or linearly from one curve.
+ * The result is only displayed, and affects no decision.
  */
 function fullSeconds({ first, second }: ReferenceCurves, inputSize: number): number {
   const steps = Math.log(Math.max(1, inputSize) / first.inputSize);

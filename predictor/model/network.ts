@@ -1,6 +1,6 @@
 /**
- * Trains the network with TensorFlow.js. It has dense layers with ReLU between them. An input row is one way count of
- * one question, and each output is the log odds of exceeding one slowdown threshold.
+ * Trains the network with TensorFlow.js. The network has dense layers with ReLU between them. An input row is one way
+ * count of one example, and each output is the log odds of exceeding one slowdown threshold.
  */
 import { setImmediate } from 'node:timers/promises';
 import type * as core from '@tensorflow/tfjs-core';
@@ -18,7 +18,9 @@ export interface Matrix {
   readonly shared?: number;
 }
 
-/** He initialisation (He et al., 2015): keeps the variance of signals through layers with max(0, x). */
+/**
+ * Returns a network with He initialisation (He et al., 2015), which preserves the signal variance through ReLU layers.
+ */
 export function randomNetwork(sizes: readonly number[], random: () => number): Network {
   const normal = normalFrom(random);
   return sizes.slice(1).map((outputs, depth): DenseLayer => {
@@ -63,7 +65,7 @@ export async function fitNetwork(
   }));
   const optimizer = tf.train.adam(options.learningRate);
   for (let step = 0; step < options.steps && !signal?.aborted; step++) {
-    // Yield to the event loop, or the signal could never be aborted.
+    // Yield to the event loop, so that an abort can be delivered during the training.
     if (signal) await setImmediate();
     const batch = drawBatch(dataAt(step), options.batchSize, random);
     const rate = options.learningRate * schedule(step / options.steps);

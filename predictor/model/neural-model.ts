@@ -25,7 +25,10 @@ import { decodeWeights } from './weights-file.ts';
 const DESCRIPTION =
   'a neural network over measured points, in bytes of cache, with a 90 % prediction interval';
 
-/** Until V8 has compiled the code, a prediction takes up to 20 ms. The pause gives its compiler time. */
+/**
+ * Until V8 has compiled the code, a prediction takes up to 20 ms. Warm-up pauses between predictions to let V8
+ * compile.
+ */
 const WARM_UP = { predictions: 16, pauseMs: 10 } as const;
 
 /** A decoded model version. */

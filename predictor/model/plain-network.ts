@@ -96,8 +96,8 @@ function withShared(layer: DenseLayer, { values, shared = 0 }: Matrix): DenseLay
 }
 
 /**
- * Applies one layer to all rows, whose shared columns are already in the bias. Computing four outputs at once is more
- * than twice as fast as one at a time (`npm run bench:model`).
+ * Applies one layer to all rows. The shared columns must already be folded into the bias. Computing four outputs at
+ * once is more than twice as fast as computing them singly (`npm run bench:model`).
  */
 function apply(
   { inputs, outputs, weights, bias }: DenseLayer,

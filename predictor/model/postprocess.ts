@@ -8,6 +8,7 @@ const LEVELS = [0.05, 0.25, 0.5, 0.75, 0.9, 0.95];
 const MIN_BINDING_WEIGHT = 0.5;
 
 /**
+ * Returns the expected slowdown, its quantiles and its tail probabilities for each way count.
  * @param probabilities the probability of exceeding each threshold, with one row for each of 1..ways - 1 ways
  * @param measured the curve at the requested input size, or null if that size was not measured
  */
@@ -51,7 +52,7 @@ function toTail(
       if (!Number.isFinite(value)) value = 1;
       if (level !== undefined && level.low > log) value = 1;
       else if (level !== undefined && bounded && level.high <= log) value = 0;
-      // More cache never hurts, and a higher threshold is never exceeded more often.
+      // Enforce monotonicity: the probability cannot rise with more ways or with a higher threshold.
       least = Math.min(least, value, exceeds[row - 1]?.[column] ?? 1);
       return least;
     });

@@ -1,8 +1,8 @@
 /**
  * Generates synthetic functions: random reuse distance histograms that resemble those of real programs, at several
- * input sizes. The network would memorize a hundred measured functions, but it can have any number of these, on caches
- * of any size (prior-fitted networks: Müller et al., ICLR 2022). Each part's distances grow with their own power of
- * the input size (Ding and Zhong, PLDI 2003). Pure.
+ * input sizes. The network would memorize a mere hundred measured functions, but synthetic functions can be generated
+ * in any number, for caches of any size (prior-fitted networks: Müller et al., ICLR 2022). Each part's distances grow
+ * with their own power of the input size (Ding and Zhong, PLDI 2003). Pure.
  */
 import { BIN_BYTES, BINS_PER_DOUBLING, binOf, weighted } from '../hierarchy/miss-odds.ts';
 import { normalFrom, pick, randomFrom } from '../random.ts';
@@ -18,22 +18,28 @@ const SIZES = 6;
 /** A region of memory that is accessed repeatedly. */
 interface Part {
   readonly fixedBytes: number;
-  /** The additional bytes when the function's data fills the cache. They scale with the data to the power `growth`. */
+  /**
+   * The bytes added to `fixedBytes` when the function's data exactly fills the cache. They scale with the data size to
+   * the power `growth`.
+   */
   readonly bytes: number;
   readonly growth: number;
-  /** The share of accesses within x times its size is x to this power: 1 if uniform, and less if skewed. */
+  /**
+   * The share of accesses that fall in a fraction x of the region is x to this power: 1 is uniform, and less is
+   * skewed.
+   */
   readonly shape: number;
-  /** The time lost if all its accesses miss, relative to the cache-independent work. */
+  /** The time lost if all accesses to the region miss, relative to the cache-independent work. */
   readonly cost: number;
   /** The cost grows with the data to this power. */
   readonly drift: number;
 }
 
-/** A shape at which nearly all accesses have the same distance, as in a repeated scan. */
+/** The `Part.shape` at which nearly all accesses have the same reuse distance, as in a repeated scan. */
 const SWEEP = 60;
 
 interface Program {
-  /** The size of its data is `unitBytes` times the input size to this power. */
+  /** The program's data size is `unitBytes` times the input size to this power. */
   readonly power: number;
   readonly unitBytes: number;
   readonly parts: readonly Part[];
@@ -41,13 +47,16 @@ interface Program {
   readonly start: { readonly work: number; readonly part: Part };
   /** The work of the function grows with its data to this power. */
   readonly effort: number;
-  /** Bytes that it touches for each byte of its data. */
+  /** The bytes that the program touches for each byte of its data. */
   readonly touched: number;
-  /** The log noise of each size around the power laws, which models table resizing and garbage collection. */
+  /**
+   * The standard deviation of log-normal noise around the power laws. It models hash table resizing and garbage
+   * collection.
+   */
   readonly noise: number;
 }
 
-/** The same seed gives the same functions. */
+/** Generates the curves of `count` synthetic functions. The same seed gives the same functions. */
 export function syntheticFamilies(count: number, seed: number): Family[] {
   const random = randomFrom(seed);
   return Array.from({ length: count }, (_, i) => {
@@ -65,8 +74,8 @@ export function syntheticFamilies(count: number, seed: number): Family[] {
 }
 
 /**
- * Draws sizes around the cache's capacity, where the choice matters. Some are smaller, because users do not enlarge
- * their inputs for a large cache.
+ * Draws input sizes whose data is near the cache's capacity, where the choice of ways matters. Some functions get
+ * smaller inputs, because users do not enlarge their inputs for a large cache.
  */
 function drawSizes(
   { unitBytes, power }: Program,
@@ -113,7 +122,7 @@ function drawProgram(cache: number, random: () => number): Program {
     : between(30 * KIB, 600 * KIB, random);
   return {
     power,
-    // Large inputs are sometimes counted in large units.
+    // On a large cache, one unit of input size sometimes stands for proportionally more bytes.
     unitBytes:
       (random() < 0.7 ? 1 : fixedUnit / KIB) *
       (power === 1 ? between(isInterpreted ? 50 : 3, 2000, random) : between(1, 40, random)),
@@ -136,7 +145,10 @@ function drawProgram(cache: number, random: () => number): Program {
   };
 }
 
-/** @returns for each of `BIN_BYTES`, the cost if its accesses miss, relative to the cache-independent work */
+/**
+ * Simulates a synthetic program at one input size. Returns its footprint in pages and, for each of `BIN_BYTES`, the
+ * time lost if the bin's accesses miss, relative to the cache-independent work.
+ */
 function execute(
   { power, unitBytes, parts, start, effort, touched, noise }: Program,
   inputSize: number,

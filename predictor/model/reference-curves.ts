@@ -3,7 +3,7 @@ import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 import { pagesAt } from './footprints.ts';
 import { KnownCurve } from './known-curve.ts';
 
-/** The reference curves of a prediction: those at the nearest input size and at one more. */
+/** The curves that a prediction is based on: `first` at the nearest input size, and `second` at another size. */
 export interface ReferenceCurves {
   readonly first: KnownCurve;
   readonly second: KnownCurve | null;
@@ -12,9 +12,9 @@ export interface ReferenceCurves {
 }
 
 /**
- * Selects the best curve at the nearest input size (by ratio), and at the next nearest. The second is preferably on
- * the other side of the requested size, because interpolation is safer than extrapolation. Returns null without
- * curves.
+ * Selects the best curve at the nearest input size (by ratio), and the best curve at the next nearest size. The second
+ * size is preferably on the other side of the requested size, because interpolation is safer than extrapolation.
+ * Returns null if there is no usable curve.
  */
 export function chooseReferenceCurves(
   known: readonly MeasuredCurve[],
@@ -30,7 +30,7 @@ export function chooseReferenceCurves(
   }
   const size = Math.max(1, inputSize);
   const distance = (curve: KnownCurve): number => Math.abs(Math.log(curve.inputSize / size));
-  // A curve that depends on the cache always ranks above one that does not.
+  // A curve whose times depend on the cache always ranks above a duration-only curve.
   const [first, ...others] = [...best.values()].sort(
     (left, right) =>
       Number(right.seesCache) - Number(left.seesCache) ||

@@ -16,14 +16,14 @@ export async function shippedWeights(): Promise<Uint8Array> {
   return readFile(WEIGHTS_FILE);
 }
 
-/** @throws if the file is missing or damaged */
+/** Reads and decodes a weights file. Throws if the file is missing or damaged. */
 export async function readWeights(file: URL): Promise<ModelWeights> {
   const decoded = decodeWeights(await readFile(file));
   if (!decoded.ok) throw new Error(`${file.pathname}: ${decoded.error}`);
   return decoded.value;
 }
 
-/** @throws if the files are missing or damaged */
+/** Reads the bundled training curves, grouped by function. Throws if the files are missing or damaged. */
 export async function shippedFamilies(): Promise<Family[]> {
   const sets = await Promise.all(CURVES.map(readCurves));
   return sets.flatMap(toFamilies);

@@ -15,10 +15,11 @@ export interface TensorBackend {
   readonly tf: typeof core;
 }
 
-/** The name is in a variable, because whether the package is installed is known only at run time. */
+/** The package is optional, so its name is in a variable and is resolved only at run time. */
 const NATIVE_PACKAGE: string = '@tensorflow/tfjs-node';
 
 /**
+ * Opens the first backend that works.
  * @param only restricts the choice to one backend, for comparisons
  * @throws if no backend works
  */
@@ -41,7 +42,7 @@ async function open(name: BackendName): Promise<typeof core> {
     const util = load('node:util');
     util.isNullOrUndefined ??= (value: unknown): boolean => value === null || value === undefined;
     util.isArray = Array.isArray;
-    // Load it as CommonJS, so that it and its dependencies share one instance of the core.
+    // Load tfjs-node as CommonJS, so that it shares one instance of tfjs-core with its dependencies.
     const tf: typeof core = load(NATIVE_PACKAGE);
     await use(tf, 'tensorflow');
     return tf;
@@ -51,7 +52,8 @@ async function open(name: BackendName): Promise<typeof core> {
   if (name === 'wasm') {
     const wasm = await import('@tensorflow/tfjs-backend-wasm');
     wasm.setWasmPaths(wasmFolder());
-    // One thread sums in a fixed order, so that a seed gives the same weights, and leaves the other CPUs to functions.
+    // A single thread sums in a fixed order, so a seed always gives the same weights. It also leaves the other CPUs
+    // free for functions.
     wasm.setThreadsCount(1);
   } else {
     await import('@tensorflow/tfjs-backend-cpu');
@@ -60,7 +62,7 @@ async function open(name: BackendName): Promise<typeof core> {
   return tf;
 }
 
-/** A build has no packages, so the WebAssembly files are beside the bundle. */
+/** Returns the directory of the WebAssembly files. In a build, they are beside the bundle and not in node_modules. */
 function wasmFolder(): string {
   if (!import.meta.url.endsWith('.ts')) return fileURLToPath(new URL('./tensorflow/', import.meta.url));
   return dirname(createRequire(import.meta.url).resolve('@tensorflow/tfjs-backend-wasm')) + sep;

@@ -15,7 +15,9 @@ import { THRESHOLDS } from './thresholds.ts';
 import { encodeWeights, type ModelWeights } from './weights-file.ts';
 
 export interface PriorOptions {
-  /** The number of times that new functions are drawn, so that the network memorizes none. */
+  /**
+   * The number of times that a fresh set of synthetic functions is drawn, so that the network cannot memorize them.
+   */
   readonly lessons: number;
   /** The number of examples per draw. */
   readonly questions: number;
@@ -23,7 +25,7 @@ export interface PriorOptions {
 }
 
 export interface TrainOptions {
-  /** The number of examples from measured functions. As many synthetic examples are added. */
+  /** The number of examples from measured functions. The same number of synthetic examples is added. */
   readonly questions: number;
   readonly fit: FitOptions;
 }
@@ -43,7 +45,7 @@ const PRIOR: PriorOptions = {
   questions: 25_000,
   fit: { steps: 105_000, batchSize: 512, learningRate: 3e-3, weightDecay: 6e-5 },
 };
-/** Continues from earlier weights after the features or the synthetic functions have changed. */
+/** Options for continuing from earlier weights after the features or the synthetic functions have changed. */
 export const ADAPTATION: PriorOptions = {
   lessons: 24,
   questions: 16_000,
@@ -54,7 +56,8 @@ const MEASURED: TrainOptions = {
   fit: { steps: 2000, batchSize: 512, learningRate: 7e-4, weightDecay: 1e-4 },
 };
 /**
- * A cluster's fine-tuning is shorter, has a lower rate and mostly replays known data, so that nothing is forgotten.
+ * Fine-tuning on a cluster is shorter, has a lower learning rate and mostly replays known data, so that the network
+ * does not forget its earlier training.
  */
 const FURTHER: FurtherOptions = {
   questions: 2000,
@@ -64,7 +67,7 @@ const FURTHER: FurtherOptions = {
 /** The mean number of examples per synthetic function. */
 const QUESTIONS_PER_FUNCTION = 4;
 const JUDGED_QUESTIONS = 400;
-/** The share of tasks that are held out of a training to score it. */
+/** The share of tasks that are excluded from training and used to score the result. */
 const HELD_OUT_SHARE = 1 / 4;
 
 /**
@@ -214,7 +217,8 @@ function momentsOf({ inputs }: TrainingData): {
     let squares = 0;
     for (let row = 0; row < rows; row++) squares += ((values[row * columns + column] ?? 0) - centre) ** 2;
     mean[column] = centre;
-    // The offset keeps a column that is constant in training from exploding when it varies later.
+    // Add an offset, so that a column that is constant in training does not get huge normalized values if it varies
+    // later.
     deviation[column] = Math.sqrt(squares / rows) + 1e-3;
   }
   return { mean, deviation };

@@ -11,7 +11,10 @@ export interface TrainingOrder {
 
 const CANCELLED = fail('the training was cancelled');
 
-/** The thread has exited when this settles, which happens soon after an abort. */
+/**
+ * Runs one training in a worker thread. The promise settles only after the thread has exited, which happens soon after
+ * an abort.
+ */
 export async function trainInThread(
   order: TrainingOrder,
   signal: AbortSignal,

@@ -1,4 +1,7 @@
-/** The thread of one training. TensorFlow is loaded only here, so a daemon uses its memory only while it trains. */
+/**
+ * The worker thread that runs one training. Only this thread loads TensorFlow, so TensorFlow uses memory only while
+ * the daemon trains.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { TrainingResult } from '../types.ts';

@@ -8,7 +8,8 @@ const MAGIC = 'FSCHEDW1';
 const LENGTH_BYTES = 4;
 const DIGEST_BYTES = 32;
 /**
- * Several times the bundled model's size. Even the largest model blocks the event loop for only a few milliseconds.
+ * The size limit of a weights file, several times the bundled model's size. A model of this size blocks the event loop
+ * for only a few milliseconds.
  */
 export const MAX_WEIGHTS_BYTES = 1024 * 1024;
 const MAX_NETWORKS = 16;
@@ -32,7 +33,7 @@ export interface ModelWeights {
   readonly thresholds: readonly number[];
   /** Subtracted from the inputs before the first layer. */
   readonly mean: Float32Array;
-  /** The inputs are then divided by this. */
+  /** The inputs are divided by this after `mean` has been subtracted. */
   readonly deviation: Float32Array;
   /** Independently trained networks, whose probabilities are averaged. */
   readonly ensemble: readonly Network[];

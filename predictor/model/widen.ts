@@ -1,10 +1,11 @@
-/** Widens a prediction's band by the uncertain price of a miss. Pure. */
+/** Widens a prediction interval to allow for the uncertain cost of a cache miss. Pure. */
 import { quantileCurve } from '../choose-ways.ts';
 import type { Prediction, Quantile } from '../types.ts';
 
 /**
- * The lost time is the product of the simulated loss and the price. Their log errors are independent, so a quantile's
- * distances from the median add in quadrature. The curves stay non-increasing.
+ * Returns the widened quantiles, whose curves stay non-increasing. The lost time is the simulated loss times the price
+ * of a miss. The log errors of these two factors are independent, so their contributions to a quantile's distance from
+ * the median add in quadrature.
  * @param spread the standard deviation of the log price
  * @param error the standard deviation of the slowdown that misses do not explain
  */

@@ -1,15 +1,19 @@
 /** Separates a warm handler call from start-up, warm-up and exit. Pure. */
 import type { ProcessCounts } from './counts.ts';
 
-/** The first half of the calls is warm-up. The median of the rest skips an occasional compilation or collection. */
+/**
+ * Returns the call with the median cost, ignoring the first half of the calls as warm-up. The median avoids calls with
+ * an occasional JIT compilation or garbage collection.
+ */
 export function typicalCall<Call>(calls: readonly Call[], costOf: (call: Call) => number): Call | undefined {
   const warm = calls.slice(Math.floor(calls.length / 2)).toSorted((a, b) => costOf(a) - costOf(b));
   return warm[Math.floor((warm.length - 1) / 2)];
 }
 
 /**
- * The records of a typical call and of the processes that ended during it, or all records if no call was marked.
- * A process that outlives the calls, such as a pool worker, may have done their work and is counted whole.
+ * Returns the records of a typical call and of the processes that ended during that call, or all records if no call
+ * was marked. A process that outlives the calls, such as a pool worker, may have done work for the calls and is
+ * counted in full.
  * @param records in the order in which they were written
  */
 export function measuredPart(records: readonly ProcessCounts[]): {

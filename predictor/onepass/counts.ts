@@ -40,7 +40,7 @@ const ProcessCounts = Type.Object({
     Type.Literal(true, { description: 'The process failed after an illegal instruction.' }),
   ),
 });
-/** The counts of one process, or of one program that it ran before an exec. */
+/** The counts of one process. A process that calls exec has a separate record for each program. */
 export type ProcessCounts = Value<typeof ProcessCounts>;
 
 export const ILLEGAL_INSTRUCTION =
@@ -72,7 +72,7 @@ function parseLine(line: string): ProcessCounts | null {
 /** The multiples of the cache size at which a curve is also simulated, to predict the needs of larger inputs. */
 const BEYOND = [1.125, 1.25, 1.5, 1.75, 2, 2.5, 3, 3.5, 4];
 
-/** The way counts of a curve: all of the cache's, and some beyond it up to `most`. */
+/** Returns the way counts to simulate: 1 to `ways`, and the `BEYOND` multiples of `ways` up to `most`. */
 export function simulatedWayCounts(ways: number, most: number): number[] {
   const own = Array.from({ length: ways }, (_, i) => i + 1);
   const beyond = BEYOND.map((factor) => Math.round(ways * factor)).filter(
@@ -81,7 +81,10 @@ export function simulatedWayCounts(ways: number, most: number): number[] {
   return [...own, ...new Set(beyond)];
 }
 
-/** The misses of a cache that selects sets by address, as cachegrind does. Null if its sets were not recorded. */
+/**
+ * Returns the misses of a cache that selects sets by address, as cachegrind does, or null if the tool did not record
+ * this geometry.
+ */
 export function simulatedMisses(
   { stacks }: Pick<ProcessCounts, 'stacks'>,
   { ways, wayBytes }: CacheGeometry,
@@ -94,7 +97,7 @@ type Distanced = Pick<ProcessCounts, 'streamed' | 'scattered'>;
 
 /**
  * The expected misses of a real cache with random page placement. A line is evicted once at least `ways` other lines
- * have entered its set since its last use, and that number has a Poisson distribution.
+ * have entered its set since its last use. The number of lines that enter a set has a Poisson distribution.
  */
 export const expectedMisses = (counts: Distanced, { ways, wayBytes }: CacheGeometry): number =>
   missesWhere(counts, (distance) => poissonTail(ways, distance / (wayBytes / LINE_BYTES)));
@@ -114,11 +117,11 @@ function missesWhere(
   return sum(misses);
 }
 
-/** Each distance below this has its own bucket. Above it, there are eight buckets per doubling. */
+/** Each distance below this value has its own bucket. Larger distances have eight buckets per doubling. */
 const EXACT = 16;
 export const BUCKETS_PER_DOUBLING = 8;
 
-/** The middle of a bucket, in lines. */
+/** Returns the reuse distance at the middle of a bucket, in cache lines. */
 export function distanceOf(bucket: number): number {
   if (bucket < EXACT) return bucket;
   const doubling = Math.floor((bucket - EXACT) / BUCKETS_PER_DOUBLING);

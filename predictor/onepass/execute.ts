@@ -13,11 +13,11 @@ const COUNTS_FD = 3;
 const KEPT_BYTES = 2000;
 
 export interface Execution {
-  /** The counts of each process, or why there are none. */
+  /** The counts of each process, or an error message if there are no counts. */
   readonly processes: Outcome<readonly ProcessCounts[], string>;
-  /** Exit status, or the signal that ended it. */
+  /** The program's exit status, or the signal that ended the program. */
   readonly ending: number | NodeJS.Signals;
-  /** The end of its standard error; empty if it was attached. */
+  /** The end of the program's standard error. Empty if the program inherited the standard streams (`attached`). */
   readonly stderr: string;
 }
 

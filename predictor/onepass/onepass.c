@@ -39,7 +39,7 @@ extern XArray *VG_(args_for_valgrind);
 #define LINE_SHIFT 6
 #define PAGE_SHIFT 12
 #define PAGE_LINES (1 << (PAGE_SHIFT - LINE_SHIFT))
-/* No further lines are written once the output exceeds this size. */
+/* No further records are written once the output exceeds this size. */
 #define MAX_OUTPUT_BYTES (16 << 20)
 
 /* ---- First-level caches: 32 KiB in 8 ways ---- */
@@ -93,7 +93,7 @@ static UInt depth_of(struct geometry *geometry, UWord line) {
     UWord here = stack[depth];
     stack[depth] = above;
     if (here == line) return depth;
-    /* All slots below an empty one are empty too. */
+    /* An empty slot ends the stack, because all deeper slots are empty too. */
     if (here == 0) break;
     above = here;
   }
@@ -103,8 +103,9 @@ static UInt depth_of(struct geometry *geometry, UWord line) {
 /* ---- Reuse distances: the number of other lines used since a line's last use ---- */
 
 /*
- * Uses are numbered, and a bitmap marks the last use of each line. A distance is the number of set bits above that
- * use, summed over blocks by a Fenwick tree. When the numbers run out, the last uses are renumbered in order.
+ * Uses of cache lines are numbered, and a bitmap marks the last use of each line. A line's reuse distance is the
+ * number of set bits after its last use. A Fenwick tree sums the bits by block. When the numbers run out, the last
+ * uses are renumbered in order.
  */
 #define BLOCK_WORDS 8
 #define BLOCK_SHIFT 9 /* a block has 512 uses */
@@ -183,7 +184,7 @@ static struct page *page_of(UWord line) {
   return last_page = pages[place];
 }
 
-/* Renumbers the last uses in order. The range grows until they occupy at most half of it. */
+/* Renumbers the last uses consecutively, and doubles the range of numbers until at least half of the range is free. */
 static void renumber(void) {
   UInt **before = users;
   UInt kept = 0, count = next_use;
@@ -208,7 +209,7 @@ static void renumber(void) {
 
 #define NEVER 0xffffffffu
 
-/* Returns NEVER for the first use of a line. */
+/* Records a use of the line and returns its reuse distance, or NEVER for the line's first use. */
 static UInt distance_of(UWord line) {
   if (next_use == uses) renumber();
   UInt *last = &page_of(line)->last[line % PAGE_LINES];
@@ -253,12 +254,18 @@ static Bool is_streamed(UWord line) {
 
 static ULong instructions, accesses, code_misses, data_misses;
 
-/* Set at an instruction that valgrind cannot decode. Cleared if the program recovers, as after probing the CPU. */
+/*
+ * Set at an instruction that valgrind cannot decode. Cleared if the program recovers, for example from a CPU feature
+ * probe.
+ */
 static ULong undecoded;
 
 static inline UInt deeper(UInt a, UInt b) { return a > b ? a : b; }
 
-/* Records an access that missed the L1. An access that spans two lines counts as the deeper of them. */
+/*
+ * Records an access that missed the L1. An access that spans two lines counts once, with the greater depth and
+ * distance.
+ */
 static void record_l1_miss(UWord line, UWord last) {
   for (UInt i = 0; i < geometry_count; i++) {
     struct geometry *geometry = &geometries[i];
@@ -383,7 +390,7 @@ static void add_accesses(struct draft *draft, const IRStmt *statement) {
     }
     case Ist_Dirty: {
       const IRDirty *helper = statement->Ist.Dirty.details;
-      /* A longer access counts as one line. */
+      /* An access that is longer than a cache line counts as one line. */
       Int size = helper->mSize > 1 << LINE_SHIFT ? 1 << LINE_SHIFT : helper->mSize;
       if (helper->mFx == Ifx_Read || helper->mFx == Ifx_Modify) add_read(draft, helper->mAddr, size);
       if (helper->mFx == Ifx_Write || helper->mFx == Ifx_Modify) add_write(draft, helper->mAddr, size);
@@ -397,7 +404,10 @@ static void add_accesses(struct draft *draft, const IRStmt *statement) {
 static IRSB *instrument(VgCallbackClosure *closure, IRSB *given, const VexGuestLayout *layout,
                         const VexGuestExtents *extents, const VexArchInfo *architecture, IRType guest, IRType host) {
   struct draft draft = {.block = deepCopyIRSBExceptStmts(given)};
-  /* The line fetched last. It is on top of its set, so an instruction within it needs no simulated fetch. */
+  /*
+   * The cache line fetched last. That line is on top of its set, so further instructions in it need no simulated
+   * fetch.
+   */
   UWord line = 0;
   Int at = 0;
   tl_assert(guest == host);
@@ -509,8 +519,8 @@ static void begin_child(ThreadId thread) { reset_counts(); }
 #define COUNTS_FD "--counts-fd="
 
 /*
- * An exec restarts valgrind, whose own descriptors are close-on-exec and get new numbers at each start. Keep the
- * output descriptor open, and pass its current number in the options.
+ * An exec restarts valgrind. Valgrind's descriptors are close-on-exec and get new numbers each time it starts. Keep
+ * the output descriptor open, and pass its current number in the options.
  */
 static void before_exec(void) {
   undecoded = 0;

@@ -9,7 +9,8 @@ import { distanceOf, missesOfSize, type ProcessCounts } from './counts.ts';
 /** The default slowdown limit of a run. */
 const ALLOWED = 1.05;
 /**
- * A drop counts as a step if it is at least this high and spans at most this factor in size. Otherwise it is a slope.
+ * A drop in the curve is a step if the slowdown falls by at least `MIN_STEP_HEIGHT` while the cache size grows by at
+ * most the factor `MAX_STEP_RATIO`. Any other drop is a slope.
  */
 const MIN_STEP_HEIGHT = 0.1;
 const MAX_STEP_RATIO = 4;
@@ -24,7 +25,7 @@ export interface SizePoint {
   readonly slowdown: number;
 }
 
-/** A sharp drop in the curve: a working set of the program fits from `toBytes` on. */
+/** A sharp drop in the curve, where one of the program's working sets starts to fit in a cache of `toBytes`. */
 export interface Step {
   readonly fromBytes: number;
   readonly toBytes: number;
@@ -33,21 +34,21 @@ export interface Step {
 }
 
 export interface ProfileSummary {
-  /** Null for a command that was given no size. */
+  /** The input size, or null if the command was given no size. */
   readonly inputSize: number | null;
-  /** Null if the program was a single process. */
+  /** The number of processes and the busiest process, or null if the program was a single process. */
   readonly processes: ProcessCensus | null;
   readonly instructions: number;
   /** All memory that the program touched, in whole cache lines. */
   readonly touchedBytes: number;
-  /** The smallest cache with which the program takes at most 5 % longer. */
+  /** The smallest cache with which the program takes at most 5 % longer than with an unlimited cache. */
   readonly workingSetBytes: number;
   /** Sorted by size. */
   readonly curve: readonly SizePoint[];
   readonly steps: readonly Step[];
-  /** The slowdown on this machine with 1, 2, … ways, relative to all of them. */
+  /** The slowdown on this machine with 1, 2, … ways, relative to the time with all ways. */
   readonly ways: readonly number[];
-  /** The fewest ways with which the program takes at most 5 % longer than with all. */
+  /** The fewest ways with which the program takes at most 5 % longer than with all ways. */
   readonly neededWays: number;
 }
 
@@ -120,7 +121,10 @@ function stepsOf(curve: readonly SizePoint[]): Step[] {
   return steps;
 }
 
-/** The power of the input size with which a value grows, from a log-log regression. Null for fewer than two sizes. */
+/**
+ * Returns the exponent of the input size with which a value grows, from a log-log regression. Returns null for fewer
+ * than two input sizes.
+ */
 export function growthOf(
   points: readonly { readonly inputSize: number; readonly value: number }[],
 ): number | null {

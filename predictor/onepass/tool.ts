@@ -34,7 +34,10 @@ const PLATFORMS: Readonly<Record<string, Platform>> = {
   x64: { name: 'amd64-linux', define: 'amd64', triple: 'x86_64-linux-gnu' },
   arm64: { name: 'arm64-linux', define: 'arm64', triple: 'aarch64-linux-gnu' },
 };
-/** The flags of valgrind's own tools, which have no C library. The load address avoids the program's address range. */
+/**
+ * The compiler flags of valgrind's own tools, which have no C library. The load address is outside the address range
+ * of the profiled program.
+ */
 const FLAGS = [
   ...[
     '-std=gnu11',
@@ -55,7 +58,9 @@ const INSTALL = 'install valgrind and gcc, for example with: apt-get install val
 
 export interface OnePassTool {
   readonly valgrind: string;
-  /** The value for VALGRIND_LIB. It contains `program`, and links to `others`, which belong to valgrind. */
+  /**
+   * The directory for VALGRIND_LIB. It contains the tool (`program`) and symlinks to valgrind's own files (`others`).
+   */
   readonly folder: string;
   readonly program: string;
   readonly others: readonly string[];
@@ -63,7 +68,7 @@ export interface OnePassTool {
 
 /**
  * Finds the tool in the cache, and builds it if it is missing.
- * @param valgrind its path without symlinks, because its libraries are searched relative to it
+ * @param valgrind valgrind's path with symlinks resolved, because the libraries are searched relative to that path
  * @param cache a directory for built tools
  * @returns the tool, or an error that gives the cause and the remedy
  */
@@ -88,7 +93,8 @@ export async function findOnePass(valgrind: string, cache: string): Promise<Outc
 }
 
 /**
- * Returns why the tool is unavailable and the remedy, or null. It avoids a build if the compiler and libraries exist.
+ * Returns a message with the cause and the remedy if the tool is unavailable, and otherwise null. If the compiler and
+ * valgrind's libraries exist, the tool is assumed to be buildable and is not built.
  */
 export async function whyNoOnePass(valgrind: string): Promise<string | null> {
   const platform = PLATFORMS[process.arch];
@@ -130,7 +136,7 @@ async function findParts(valgrind: string, platform: Platform): Promise<Parts> {
     throw new Error(`${headers} has no headers for tools`);
   const find = (name: string) => findValgrindFile(valgrind, `${name}-${platform.name}.a`, platform);
   const [core, vex] = await Promise.all([find('libcoregrind'), find('libvex')]);
-  // It provides the C library functions that libgcc needs, at least on arm64. Older valgrind versions lack it.
+  // libgcc-sup provides the C library functions that libgcc needs, at least on arm64. Older valgrind versions lack it.
   const support = await find('libgcc-sup').catch(() => null);
   return { headers, libraries: [core, vex, '-lgcc', ...(support === null ? [] : [support])] };
 }
@@ -177,7 +183,7 @@ async function make(valgrind: string, platform: Platform, folder: string): Promi
       await testPrebuilt(valgrind, draft);
     });
     await rename(draft, folder).catch(async (error: unknown) => {
-      // Another process may have built it first.
+      // Another process may have built the tool first.
       if (!(await exists(folder))) throw error;
     });
   } finally {
@@ -210,7 +216,10 @@ export interface OnePassOptions {
 /** Escapes a file name for valgrind, which expands %p to a process id and %% to a percent sign. */
 export const verbatim = (path: string): string => path.replaceAll('%', '%%');
 
-/** The arguments that precede the program's. Set VALGRIND_LIB to the `folder` of the `OnePassTool`. */
+/**
+ * Returns the valgrind command line that precedes the program and its arguments. The caller must also set VALGRIND_LIB
+ * to `OnePassTool.folder`.
+ */
 export const onePassArgs = (
   valgrind: string,
   { stacks = [], countsFd, log }: OnePassOptions,

@@ -1,18 +1,18 @@
 /** Finds the optimal division of ways among functions or groups, each of which gets dedicated ways. Pure. */
 
 export interface Shares {
-  /** The ways for each curve, in order. Each is at least 1. */
+  /** The ways assigned to each curve, in the order of the curves. Each curve gets at least one way. */
   readonly shares: readonly number[];
   readonly cost: number;
 }
 
-/** Between equal costs, the division with fewer ways wins. */
+/** Costs that differ by less than this are equal. The division with fewer ways then wins. */
 const TIE = 1e-12;
 
 /**
- * Minimizes the total cost by dynamic programming over the curves, because cliffs mislead a greedy search. Ways that
- * bring no benefit stay free.
- * @param curves the cost of each with 1, 2, … ways. Infinity forbids a way count
+ * Divides `ways` among the curves so that the total cost is minimal. It uses dynamic programming, because cliffs
+ * mislead a greedy search. Ways that bring no benefit stay free.
+ * @param curves each function's or group's cost with 1, 2, … ways. Infinity forbids a way count.
  * @returns null if there are too few ways
  */
 export function bestShares(curves: readonly ArrayLike<number>[], ways: number): Shares | null {

@@ -3,8 +3,8 @@
  *
  * Functions that benefit from cache share most of it. Streaming functions, which insert many lines and reuse few, are
  * confined to a few ways, as in LFOC. Small partitions waste capacity, so one partition per function pays off only if
- * there are few functions or one has a guarantee. A greedy search repeatedly confines the function whose removal from
- * the shared partition helps most.
+ * there are few functions or a function has guaranteed ways. A greedy search repeatedly confines the function whose
+ * removal from the shared partition helps most.
  */
 
 import { bestShares, type Shares } from './best-shares.ts';
@@ -18,7 +18,7 @@ export interface Demand {
   readonly maxSlowdown: number;
   /** See `waitingShare`. @default 0 */
   readonly waiting?: number;
-  /** Its guaranteed ways. It gets its own partition with at least this many. @default none */
+  /** The function's guaranteed ways. It gets its own partition with at least this many ways. @default no guarantee */
   readonly promised?: number;
 }
 
@@ -45,17 +45,23 @@ export interface Divided {
 
 /**
  * The cost of a function exceeding its slowdown limit, in units of slowdown. A higher value keeps more functions
- * within their limits and slows down the others. This one costs almost no throughput in `npm run bench:policy`.
+ * within their limits and slows down the remaining functions. This value costs almost no throughput in `npm run
+ * bench:policy`.
  */
 export const DEFAULT_VIOLATION_COST = 0.1;
 
 /** The rounding tolerance. A smaller improvement does not count. */
 const TIE = 1e-9;
-/** The first two rounds try every function. Later rounds try only the best few of the previous round. */
+/**
+ * The first two rounds of the greedy search try every function. Later rounds try only the best `FAVOURITES` functions
+ * of the previous round.
+ */
 const THOROUGH_ROUNDS = 2;
 const FAVOURITES = 3;
 
-/** @returns null if the guarantees need more ways or classes of service than there are */
+/**
+ * Divides the cache among `demands`. Returns null if the guarantees need more ways or classes of service than exist.
+ */
 export function divideWays(demands: readonly Demand[], options: DivideOptions): Divided | null {
   const { ways, classes = Number.POSITIVE_INFINITY, promise = DEFAULT_VIOLATION_COST } = options;
   const utilities = demands.map(({ predictedCurve, maxSlowdown, waiting = 0 }) =>

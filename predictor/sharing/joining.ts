@@ -2,24 +2,26 @@
  * Decides whether a new run should start on a cache that has too few free ways for it, or wait. Pure.
  *
  * Best-effort runs give up their ways when cache is scarce, and share all ways that are not dedicated. Admitting the
- * new run slows them down, but lets it make progress. The criterion is the predicted total throughput from now on,
- * because the remaining time of the other runs is unknown.
+ * new run slows the best-effort runs down, but adds the new run's own progress. The criterion is the predicted total
+ * throughput from now on, because the remaining time of the other runs is unknown.
  */
 import { type CacheBehaviour, progressTogether } from './sharing-cost.ts';
 
-/** A best-effort run, and the ways that it has now or would have if there were enough. */
+/**
+ * A best-effort run. `ways` is the way count that the run has now, or would have if the cache had enough free ways.
+ */
 export interface BestEffortRun extends CacheBehaviour {
   readonly ways: number;
 }
 
 export interface Newcomer extends CacheBehaviour {
-  /** The dedicated ways that it needs. Null for a best-effort run. */
+  /** The dedicated ways that the new run needs, or null for a best-effort run. */
   readonly promised: number | null;
 }
 
 /**
- * The gain in total throughput if the new run starts now, in units of one run with a whole cache to itself. It should
- * wait unless the gain is positive.
+ * The gain in total throughput if the new run starts now, in units of one run with a whole cache to itself. The new
+ * run should wait unless the gain is positive.
  * @param ways the ways that are not dedicated to any run
  */
 export function gainOfJoining(running: readonly BestEffortRun[], newcomer: Newcomer, ways: number): number {
@@ -30,7 +32,7 @@ export function gainOfJoining(running: readonly BestEffortRun[], newcomer: Newco
   return 1 / slowdownWith(predictedCurve, promised) + progressTogether(running, ways - promised) - before;
 }
 
-/** The throughput before the new run starts. Each run can have its own ways if there are enough. */
+/** Returns the throughput before the new run starts. Runs may have separate partitions if there are enough ways. */
 function progressOf(running: readonly BestEffortRun[], ways: number): number {
   const together = progressTogether(running, ways);
   if (running.reduce((sum, each) => sum + each.ways, 0) > ways) return together;

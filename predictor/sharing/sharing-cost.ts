@@ -1,6 +1,6 @@
 /**
- * Estimates the cost of functions that share ways. Starting from an empty partition, each gains capacity in proportion
- * to its insertion rate. The research code's `slowdownsWithin` is the slower, more exact model. Pure.
+ * Estimates the cost of functions that share ways. Starting from an empty partition, each function gains capacity in
+ * proportion to its insertion rate. The research code's `slowdownsWithin` is the slower, more exact model. Pure.
  */
 import {
   effectiveCapacity,
@@ -32,8 +32,9 @@ export interface CacheBehaviour {
 }
 
 /**
- * The total throughput of the members when they share `ways` ways, in units of one function with the whole cache. It
- * is a lower bound, because the ways are partitioned only if that does at least as well.
+ * Returns the total throughput of the members when they share `ways` ways, in units of one function with the whole
+ * cache. This is a lower bound on the real throughput, because a node partitions the ways only if that does at least
+ * as well as sharing.
  */
 export function progressTogether(members: readonly CacheBehaviour[], ways: number): number {
   if (members.length === 0 || ways < 1) return 0;
@@ -48,7 +49,10 @@ export function progressTogether(members: readonly CacheBehaviour[], ways: numbe
 
 const utilities = new WeakMap<PredictedCurve, Map<number, UtilityCurve>>();
 
-/** The utility curve from the slowdown alone. Predictions are immutable, so it is cached by identity. */
+/**
+ * Returns the utility curve without any cost for exceeded limits. Predictions are immutable, so it is cached by
+ * identity.
+ */
 function utilityCurveFor({ predictedCurve, waiting = 0 }: CacheBehaviour): UtilityCurve {
   const known = utilities.get(predictedCurve) ?? new Map<number, UtilityCurve>();
   utilities.set(predictedCurve, known);
@@ -57,7 +61,7 @@ function utilityCurveFor({ predictedCurve, waiting = 0 }: CacheBehaviour): Utili
   return found;
 }
 
-/** For each of 1..`ways` ways, passes every member's effective capacity, in steps, to the callback. */
+/** Calls `onWay` for each way count from 1 to `ways`, with every member's effective capacity in 1/`STEPS` ways. */
 function fill(
   members: readonly UtilityCurve[],
   ways: number,

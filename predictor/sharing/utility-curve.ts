@@ -11,20 +11,21 @@ export type PredictedCurve = Pick<Prediction, 'slowdown' | 'quantiles' | 'tail'>
 export interface UtilityCurve {
   /** The function's cost by its effective capacity, at 0, 1/4, 2/4 … ways. */
   readonly costs: Float64Array;
-  /** The rate at which it inserts cache lines, by its effective capacity. */
+  /** The rate at which the function inserts cache lines, by its effective capacity. */
   readonly flows: Float64Array;
-  /** Its cost with 1..all dedicated ways. */
+  /** The function's cost with 1..all dedicated ways. */
   readonly alone: readonly number[];
 }
 
 /** The number of capacity steps per way. */
 export const STEPS = 4;
-/** Every function inserts at least some lines. */
+/** The minimum insertion rate, because every function inserts at least some cache lines. */
 const MIN_FLOW = 1e-6;
 /** Below one way, a curve is assumed to be this many times as steep as between one and two ways. */
 const STEEPER = 2;
 
 /**
+ * Builds a function's utility curve from its predicted slowdown curve.
  * @param waiting the fraction of its time that the function stalls on memory even with the whole cache
  * @param promise the cost of exceeding `maxSlowdown`; see `DEFAULT_VIOLATION_COST`
  */
@@ -43,7 +44,7 @@ export function utilityCurveOf(
   return { costs, flows, alone };
 }
 
-/** Resamples a curve over 1..all ways to one over effective capacity, starting at zero. */
+/** Resamples a curve that is indexed by way count (1..all) so that it is indexed by effective capacity, from zero. */
 function byCapacity(curve: readonly number[]): Float64Array {
   const [one = 1, two = one] = curve;
   const none =
@@ -76,10 +77,10 @@ function scaleOf(all: number): Float64Array {
 const scales: Float64Array[] = [];
 
 /**
- * The effective capacity of a partition, in ways. Pages map to sets at random, so some sets overflow while others have
- * space, and a function can use fewer than k of k ways. This is the occupancy at which a line finds its set full one
- * time in four; that probability gave the best divisions of those tried. One large partition wastes less than many
- * small ones.
+ * Returns the effective capacity of a partition, in ways. Pages map to sets at random, so some sets overflow while
+ * others have space, and a function cannot use the full size of its partition. The effective capacity is the occupancy
+ * at which a line finds its set full one time in four. Of the probabilities tried, 1/4 gave the best divisions. One
+ * large partition wastes less capacity than many small partitions.
  */
 export function effectiveCapacity(ways: number): number {
   const known = capacities[ways];

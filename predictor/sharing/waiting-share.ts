@@ -3,9 +3,10 @@ import { chooseReferenceCurves } from '../model/reference-curves.ts';
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 
 /**
- * The fraction of its time that a function stalls, even with the whole cache, on lines that a larger cache would hold.
- * Its slowdown curve does not show this, but these misses evict other functions' lines from a shared cache. The
- * estimate uses the nearest measured input size and assumes linear growth. It is 0 without data on larger caches.
+ * Returns the fraction of its time that a function stalls on misses that only a cache larger than the whole cache
+ * would avoid. The slowdown curve does not show these misses, but they evict other functions' lines from a shared
+ * cache. The estimate uses the nearest measured input size and assumes linear growth. It is 0 without data on larger
+ * caches.
  */
 export function waitingShare(
   known: readonly MeasuredCurve[],

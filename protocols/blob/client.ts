@@ -19,7 +19,10 @@ export interface BlobClientDependencies {
   readonly timers: Timers;
 }
 
-/** Succeeds once the blob is on the peer's disk. @throws WireError */
+/**
+ * Sends a local blob to the peer. Succeeds once the blob is on the peer's disk.
+ * @throws WireError
+ */
 export async function pushBlob(
   stream: Stream,
   sha256: string,
@@ -52,7 +55,10 @@ export async function pushBlob(
   }
 }
 
-/** Succeeds once the blob is in the local store. A blob above `maxBytes` is refused. @throws WireError */
+/**
+ * Fetches a blob from the peer, and succeeds once it is in the local store. A blob larger than `maxBytes` is refused.
+ * @throws WireError
+ */
 export function fetchBlob(
   stream: Stream,
   { sha256, maxBytes }: { readonly sha256: string; readonly maxBytes: number },

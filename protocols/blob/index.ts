@@ -21,7 +21,7 @@ export const MIN_PROGRESS_BYTES = 4 * 1024 ** 2;
 /** The part of a node's blob store that transfers use. */
 export interface BlobTransferStore {
   has(sha256: string): Promise<boolean>;
-  /** Returns null if the blob is not stored here. */
+  /** Opens a blob for reading. Returns null if this node does not store the blob. */
   open(sha256: string): Promise<{ readonly size: number; readonly content: Readable } | null>;
   /** Stores the blob and syncs it to disk. Stores nothing if the content does not match `sha256` and `size`. */
   put(
@@ -33,7 +33,10 @@ export interface BlobTransferStore {
 
 /** Decides which pushes this node accepts. */
 export interface PushGate {
-  /** Returns null to accept the push. The caller must then call `settle` once, with whether the blob is now stored. */
+  /**
+   * Returns the reason to refuse a push, or null to accept it. After an accepted push, the caller must call `settle`
+   * exactly once to report whether the blob was stored.
+   */
   refuse(from: string, sha256: string, size: number): Promise<BlobFailure | null>;
   settle(sha256: string, stored: boolean): void;
 }
@@ -41,9 +44,9 @@ export interface PushGate {
 /** A store for the blobs that this node creates. */
 export interface WritableBlobStore extends Pick<BlobTransferStore, 'open'> {
   /**
-   * Stores content whose hash is not known yet. If it exceeds the limit, `content` is closed (a Readable is
-   * destroyed). `mayUseReserve` allows use of the node's disk reserve, for data such as a run's output that has
-   * nowhere else to go.
+   * Stores content whose hash is not known yet. If the content exceeds `limitBytes`, `content` is closed (a Readable
+   * is destroyed). `mayUseReserve` allows use of the node's disk reserve, for data that cannot be stored elsewhere,
+   * such as a run's output.
    */
   ingest(
     content: AsyncIterable<Uint8Array>,
@@ -54,7 +57,7 @@ export interface WritableBlobStore extends Pick<BlobTransferStore, 'open'> {
 
 /** The node's local store, in which each blob is a file. */
 export interface LocalBlobStore extends WritableBlobStore {
-  /** Returns null if `sha256` is not a valid hash. */
+  /** Returns the path of the blob's file, or null if `sha256` is not a valid hash. */
   path(sha256: string): string | null;
 }
 

@@ -23,12 +23,15 @@ export class ControlCaller {
     this.#timers = dependencies.timers;
   }
 
-  /** False once the stream has failed or the peer has closed it. Older versions close it after each response. */
+  /** False once the stream has failed or the peer has closed it. Older peers close the stream after each response. */
   get isOpen(): boolean {
     return this.#stream.status === 'open' && this.#stream.remoteWriteStatus === 'writable';
   }
 
-  /** @throws WireError, with the code TRUNCATED if the peer closed the stream without reading the request */
+  /**
+   * Sends a request and returns the peer's response.
+   * @throws WireError, with the code TRUNCATED if the peer closed the stream without reading the request
+   */
   call(
     request: ControlRequest,
     { timeoutMs = CALL_LIMIT_MS, signal }: CallOptions,

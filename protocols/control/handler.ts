@@ -12,7 +12,7 @@ export async function serveControl(
   stream: Stream,
   dependencies: {
     readonly timers: Timers;
-    /** The calling peer's budget, shared by all of its calls. */
+    /** The calling peer's memory budget for incoming frames, shared by all of that peer's calls. */
     readonly budget?: ByteBudget;
     readonly onRequest: (request: ControlRequest) => Promise<ControlResponse>;
   },

@@ -1,11 +1,13 @@
 /**
  * RPCs between members: one `ControlRequest` frame, then one `ControlResponse` frame. The caller may reuse the stream
- * for further calls. Older versions close it after each response, which is also supported.
+ * for further calls. Older peers close the stream after each response, which is also supported.
  */
 export const CONTROL_PROTOCOL = '/fsched/control/1.0.0';
-/** A report carries both output streams of a run, of at most 3 MiB each. */
+/** Large enough for a worker's report, which carries a run's standard output and error of up to 3 MiB each. */
 export const MAX_FRAME_BYTES = 8 * 1024 * 1024;
 /** The default time limit of a call. */
 export const CALL_LIMIT_MS = 5000;
-/** The server's limit for handling a call and for waiting for the next one. It exceeds every caller's limit. */
+/**
+ * The server's time limit for handling a call and for waiting for the next call. It exceeds every caller's time limit.
+ */
 export const SERVE_LIMIT_MS = 60_000;

@@ -1,7 +1,7 @@
 /**
- * Gossip of `CapacityNotice` and `ClusterDigest`. Each message replaces the previous one and is only a hint. It is
- * signed by its author (gossipsub's StrictSign), and is accepted only if the author is a member and is the node that
- * the message describes.
+ * Gossip of `CapacityNotice` and `ClusterDigest`. Each message replaces its author's previous message and is only a
+ * hint. A message is signed by its author (gossipsub's StrictSign), and is accepted only if the author is a member and
+ * is the node that the message describes.
  *
  * Keep the messages small and coalesced: gossipsub sends without back-pressure.
  */
@@ -19,7 +19,10 @@ export const digestTopic = (clusterId: string): string => `fsched/1/${clusterId}
 
 export type GossipVerdict<T> =
   | { readonly verdict: 'accept'; readonly message: T }
-  /** Dropped without penalizing the sender, because members learn about a new member at different times. */
+  /**
+   * The author is not a known member. The sender is not penalized, because members learn of a new member at different
+   * times.
+   */
   | { readonly verdict: 'ignore' }
   /** The message is malformed, or describes a node other than its author. */
   | { readonly verdict: 'reject'; readonly reason: string };

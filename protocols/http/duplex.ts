@@ -19,7 +19,7 @@ export class StreamDuplex extends Duplex {
     this.#stream = stream;
     this.#reader = new StreamReader(stream);
     // The connection may fail before the owner has attached an error listener, which must not crash the process. Other
-    // listeners still get the error, and `errored` retains it.
+    // listeners still get the error, and the `errored` property retains it.
     this.on('error', () => {});
     stream.addEventListener('close', (event) => {
       if (event.error !== undefined) this.destroy(asWireError(event.error));
@@ -37,7 +37,7 @@ export class StreamDuplex extends Duplex {
   }
 
   override _write(chunk: Uint8Array, _encoding: BufferEncoding, done: (error?: Error) => void): void {
-    // Waiting after the write (not only before it) is what lets `write()` return false in time.
+    // Also wait for buffer space after the write, so that the Duplex's `write()` signals back-pressure in time.
     write(this.#stream, chunk)
       .then(() => writable(this.#stream))
       .then(() => done(), done);

@@ -10,11 +10,11 @@ export interface CsvRow {
 
 export interface CsvTable {
   readonly delimiter: string;
-  /** Counted from 1. */
+  /** The header's line number, counted from 1. */
   readonly headerLine: number;
-  /** As written. A column without a name, such as a pandas index, has an empty one. */
+  /** The column names as written. An unnamed column, such as a pandas index, has the empty string as its name. */
   readonly columns: readonly string[];
-  /** Each has one cell per column. Empty rows and repetitions of the header are omitted. */
+  /** The data rows, each with one cell per column. Empty rows and repetitions of the header are omitted. */
   readonly rows: readonly CsvRow[];
 }
 
@@ -25,12 +25,12 @@ const MAX_HEADER_LINE = 50;
 export const columnKey = (name: string): string => name.toLowerCase().replace(/[\s_-]/g, '');
 
 /**
- * The delimiter is the one that splits the header into the most columns.
- * @param required the header is the first line with these columns, so titles may precede it; without any, it is the
- *   first line that is not empty
+ * Parses a CSV table. The delimiter is the character that splits the header into the most columns.
+ * @param required columns that identify the header line, so that title lines may precede it. If this is empty, the
+ *   header is the first non-empty line.
  */
 export function readCsv(written: string, required: readonly string[] = []): Outcome<CsvTable, string> {
-  // Concatenated files have a byte order mark each. Excel's `sep=;` line is not data.
+  // Strip byte order marks on any line, because concatenated files have one each. Also strip Excel's `sep=;` line.
   const text = written
     .replace(/\r*\n|\r/g, '\n')
     .replace(/^\uFEFF/gm, '')

@@ -1,4 +1,4 @@
-/** Reads numbers as people write them. An error is a clause that quotes the text. Pure. */
+/** Parses numbers in the forms that people write. Error messages are sentence fragments that quote the input. Pure. */
 import { fail, type Outcome, succeed } from '../schema/outcome.ts';
 
 /** Regular expression source for an unsigned number: `1000`, `100_000`, `1.5`, `.5` or `1e6`. */
@@ -10,14 +10,17 @@ const quoted = (text: string): string => JSON.stringify(text.slice(0, 40));
 /** Whether the text is like `5.000` or `5,000`, which is five or five thousand depending on the writer's locale. */
 export const isAmbiguousNumber = (text: string): boolean => /^[+-]?[1-9]\d{0,2}[.,]\d{3}$/.test(text);
 
-/** A finite number in which a point is the decimal mark. */
+/** Parses a finite number whose decimal mark is a point. */
 export function readNumber(written: string): Outcome<number, string> {
   const text = written.trim();
   const value = NUMBER.test(text) ? Number(text.replaceAll('_', '')) : Number.NaN;
   return Number.isFinite(value) ? succeed(value) : fail(`${quoted(text)} is not a number`);
 }
 
-/** A safe integer: `1000`, `-5`, `100_000`, `1.5e6` or `1000.0`. Nothing is rounded, and `5.000` is refused. */
+/**
+ * Parses a safe integer such as `1000`, `-5`, `100_000`, `1.5e6` or `1000.0`. Fractions and the ambiguous `5.000` are
+ * refused.
+ */
 export function readInteger(written: string): Outcome<number, string> {
   const text = written.trim();
   if (isAmbiguousNumber(text)) return ambiguous(text);
@@ -38,7 +41,10 @@ const GROUPED = {
   ',': /^[+-]?[1-9]\d{0,2}(?:[.'’\s]\d{3})+(?:,\d+)?$/,
 };
 
-/** The decimal mark that the cells of a table prove; null if they prove none, or both. */
+/**
+ * Infers the decimal mark from cells that parse with only one of the marks. Returns null if there is no such cell, or
+ * if the cells disagree.
+ */
 export function decimalMarkOf(cells: readonly string[]): DecimalMark | null {
   const proves = (mark: DecimalMark, other: DecimalMark): boolean =>
     cells.some((cell) => readCellNumber(cell, mark).ok && !readCellNumber(cell, other).ok);
@@ -46,7 +52,9 @@ export function decimalMarkOf(cells: readonly string[]): DecimalMark | null {
   return point === comma ? null : point ? '.' : ',';
 }
 
-/** A number as a spreadsheet formats it, such as `1.234,5`. Without a decimal mark, `1.234` is refused. */
+/**
+ * Parses a number as a spreadsheet formats it, such as `1.234,5`. If `mark` is null, the ambiguous `1.234` is refused.
+ */
 export function readCellNumber(cell: string, mark: DecimalMark | null): Outcome<number, string> {
   if (mark === null) {
     if (isAmbiguousNumber(cell)) return ambiguous(cell);

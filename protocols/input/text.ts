@@ -1,4 +1,7 @@
-/** Decodes text and JSON as editors, shells and spreadsheets save them. Errors complete "the file …". Pure. */
+/**
+ * Decodes text and JSON as editors, shells and spreadsheets save them. Error messages are worded to follow "the file",
+ * as in "is empty". Pure.
+ */
 import { fail, type Outcome, succeed } from '../schema/outcome.ts';
 
 const REMEDY = 'save it as UTF-8';
@@ -11,8 +14,8 @@ export function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 
 }
 
 /**
- * UTF-8 or UTF-16 text without its byte order mark; line ends are unchanged. Legacy code pages are refused, because
- * their bytes do not say which one was used.
+ * Decodes UTF-8 or UTF-16 text and drops the byte order mark. Line ends are unchanged. Legacy code pages are refused,
+ * because the bytes do not identify the code page.
  */
 export function readText(bytes: Uint8Array): Outcome<string, string> {
   const start = Buffer.from(bytes.subarray(0, 4)).toString('hex');
@@ -39,7 +42,9 @@ function firstInvalidLine(bytes: Uint8Array): number {
 }
 
 export interface Json {
-  /** As written, without surrounding white space. Large numbers keep all their digits here. */
+  /**
+   * The JSON text as written, without surrounding white space. Unlike `value`, it keeps all digits of large numbers.
+   */
   readonly text: string;
   readonly value: unknown;
 }
@@ -50,7 +55,7 @@ export function readJson(bytes: Uint8Array): Outcome<Json, string> {
   return text.ok ? parseJson(text.value) : text;
 }
 
-/** One JSON value. The error names the common mistakes of hand-written JSON. */
+/** Parses one JSON value. For common mistakes in hand-written JSON, the error includes a remedy. */
 export function parseJson(written: string): Outcome<Json, string> {
   const text = written.trim();
   if (text === '') return fail('is empty');
@@ -77,7 +82,9 @@ const MISTAKES: readonly (readonly [RegExp, string])[] = [
 ];
 const MAX_EXAMINED_CHARACTERS = 65_536;
 
-/** The likely remedy for invalid JSON, or null. It never quotes the text, which may contain secrets. */
+/**
+ * Returns the likely remedy for invalid JSON, or null. The remedy never quotes the input, which may contain secrets.
+ */
 export function jsonMistake(text: string): string | null {
   const structure = text.slice(0, MAX_EXAMINED_CHARACTERS).replace(/"(?:[^"\\\n]|\\.)*"?/g, '""');
   return MISTAKES.find(([pattern]) => pattern.test(structure))?.[1] ?? null;

@@ -9,15 +9,16 @@ import { finishWriting } from '../wire/writer.ts';
 import { INSPECT_LIMIT_MS, INSPECT_PURPOSE, MAX_FRAME_BYTES, MAX_REQUEST_BYTES } from './index.ts';
 
 export interface InspectClientOptions {
-  /** Null if this node is a member, which needs no proof. */
+  /** The credential to prove to the peer. Null if this node is a member, because members need no proof. */
   readonly credential: Credential | null;
   readonly self: string;
   readonly peer: string;
 }
 
 /**
- * Requests the peer's view over a new stream, and closes the stream. The view is only displayed, so it is not
- * validated; it is an `Inspection` if the peer runs this version. @throws WireError
+ * Requests the peer's view of itself over a new stream, and closes the stream. The view is only displayed, so it is
+ * not validated. It is an `Inspection` if the peer runs this version.
+ * @throws WireError
  */
 export async function requestInspection(
   stream: Stream,

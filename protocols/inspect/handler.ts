@@ -23,7 +23,10 @@ export interface InspectHandlerDependencies {
   readonly view: () => Inspection;
 }
 
-/** Serves one stream. @throws WireError */
+/**
+ * Responds to one inspection request. A non-member must first prove its credential.
+ * @throws WireError
+ */
 export async function serveInspection(
   stream: Stream,
   options: InspectHandlerOptions,

@@ -20,7 +20,7 @@ export async function serveInvocations(
   const reader = new StreamReader(stream, budget);
   const send = batchWriter(stream, soon);
   for (;;) {
-    // A caller that does not read its responses gets no more calls started.
+    // Apply back-pressure: start no more calls while the caller is not reading its responses.
     await writable(stream);
     const bytes = await reader.frame(MAX_FRAME_BYTES);
     if (bytes === null) return finishWriting(stream);

@@ -18,7 +18,9 @@ export const InvokeResponse = Type.Object({ id: whole(), result: CallResult });
 /** Runs a task at the end of this turn of the event loop. */
 export type Soon = (task: () => void) => void;
 
-/** Sends the frames of one turn of the event loop together, because each write is encrypted separately. */
+/**
+ * Returns a send function that combines the frames of one event loop turn, because each write is encrypted separately.
+ */
 export function batchWriter(stream: Stream, soon: Soon): (message: Uint8Array) => void {
   const frames: Uint8Array[] = [];
   let isFlushing = false;

@@ -11,7 +11,7 @@ import { finishWriting } from '../wire/writer.ts';
 import { MAX_FRAME_BYTES, PROOF_LIMIT_MS, purposeOf, RESPONSE_LIMIT_MS } from './index.ts';
 
 export interface JoinClientOptions {
-  /** The credential for joining. If it is null, this node can only invite. */
+  /** The credential for joining. If it is null, this node can only invite other nodes. */
   readonly credential: Credential | null;
   /** Looks up the token of an invited node. */
   readonly lookUp: CredentialLookup;
@@ -22,7 +22,10 @@ export interface JoinClientOptions {
 
 export interface JoinAnswer {
   readonly response: JoinResponse;
-  /** The token that the responder proved for an invitation. Null if the dialler proved its own. */
+  /**
+   * For an invitation, the id of the token that the invited node proved. Null if the dialler proved its own
+   * credential.
+   */
   readonly tokenId: TokenId | null;
 }
 

@@ -67,7 +67,7 @@ async function prove(
   return refusal === null ? succeed(null) : fail(refusal);
 }
 
-/** Reads the request, and verifies that its type and content are those that the proof covers. */
+/** Reads the join request, and throws unless its type and content match what the proof signed. */
 async function readRequest(
   reader: StreamReader,
   { purpose, about, bearer }: ProofHello,

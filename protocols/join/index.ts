@@ -9,12 +9,18 @@ import { encode } from '../wire/codec.ts';
 export const JOIN_PROTOCOL = '/fsched/join/2.0.0';
 /** Large enough for the member list of a cluster with thousands of members. */
 export const MAX_FRAME_BYTES = 2 * 1024 * 1024;
-/** The limit from opening the stream to the end of the proof. */
+/** The time limit from opening the stream to the end of the proof. */
 export const PROOF_LIMIT_MS = 10_000;
-/** The limit from the end of the proof to the response, which waits until the new member is committed. */
+/**
+ * The time limit from the end of the proof to the response. The response is sent only after the new member is
+ * committed.
+ */
 export const RESPONSE_LIMIT_MS = 30_000;
 
-/** Binds a proof to its request, so that a member that forwards the request to the master cannot alter it. */
+/**
+ * Returns the data that a proof signs for this request, so that a member that forwards the request to the master
+ * cannot alter it.
+ */
 export const purposeOf = (
   request: JoinRequest,
 ): { readonly purpose: string; readonly about: Uint8Array } => ({

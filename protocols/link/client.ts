@@ -2,7 +2,10 @@ import type { Stream } from '@libp2p/interface';
 import { frame, isWritable } from '../wire/writer.ts';
 import { FrameKind, MAX_PAYLOAD_BYTES, MAX_QUEUED_BYTES } from './index.ts';
 
-/** The sending end of a link. Frames wait in a bounded queue until a stream is attached and while it is full. */
+/**
+ * The sending end of a link. Frames wait in a bounded queue while no stream is attached or the stream's buffer is
+ * full.
+ */
 export class LinkSender {
   readonly #onBroken: () => void;
   readonly #queue: Uint8Array[] = [];
@@ -30,11 +33,13 @@ export class LinkSender {
     else this.#break();
   }
 
-  /** Returns false if the frame was dropped: the queue is full, the frame is too long or the stream has failed. */
+  /**
+   * Queues a frame. Returns false and drops it if the queue is full, the frame is too long or the stream has failed.
+   */
   send(kind: FrameKind, payload: Uint8Array): boolean {
     if (this.#broken || payload.length > MAX_PAYLOAD_BYTES) return false;
     const waiting = this.#queuedBytes + (this.#stream?.writeBufferLength ?? 0);
-    // Pings are few and tiny, and a peer must not look dead because its queue is full.
+    // Only Raft frames are dropped. Pings and pongs are few and tiny, and a full queue must not make a node look dead.
     if (kind === FrameKind.RAFT && waiting > 0 && waiting + payload.length > MAX_QUEUED_BYTES) return false;
     const bytes = frame(Uint8Array.of(kind), payload);
     this.#queue.push(bytes);

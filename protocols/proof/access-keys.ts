@@ -1,7 +1,8 @@
 /**
- * AWS-style credentials of an API token. SigV4 is symmetric, so a node needs the secret key to verify a request. It
- * derives the secret from two parts: a salt in the replicated state, and the random part of the access key id, which
- * the request brings and the cluster does not store. Neither a backup nor a recorded request alone reveals the secret.
+ * AWS-style credentials of an API token. SigV4 is symmetric, so a node needs the secret key to verify a request. The
+ * node derives the secret from a salt in the replicated state and from the random part of the access key id. The
+ * request carries that id, and the cluster does not store it. Neither a backup nor a recorded request alone reveals
+ * the secret.
  */
 import { createHmac, hash } from 'node:crypto';
 import type { AccessKeyVerifier, TokenId } from '../schema/token.ts';
@@ -24,10 +25,10 @@ export function issueAccessKey(token: string): { key: AccessKey; verifier: Acces
   return { key: { id, secret: deriveSecret(id, salt) }, verifier: { sha256: digest('hash', id), salt } };
 }
 
-/** Null: fsched does not issue ids of this form. */
+/** Returns the token id that is embedded in an access key id, or null if the id does not have fsched's format. */
 export const tokenIdOfAccessKey = (id: string): TokenId | null =>
   /^FS([0-9A-F]{16})[0-9A-F]{32}$/.exec(id)?.[1]?.toLowerCase() ?? null;
 
-/** Null: the verifier belongs to another access key id. */
+/** Returns the secret key for an access key id, or null if the verifier belongs to another access key id. */
 export const secretOfAccessKey = (id: string, { sha256, salt }: AccessKeyVerifier): string | null =>
   digest('hash', id) === sha256 ? deriveSecret(id, salt) : null;

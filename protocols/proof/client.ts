@@ -16,9 +16,10 @@ import { type Credential, type CredentialLookup, MAX_FRAME_BYTES, type ProofPart
 import { isMac, isSignature, macOf, publicKeyOf, signatureOf, transcriptOf } from './signature.ts';
 
 /**
- * The dialler's side of the proof, when the dialler has the credential. Returns null if both ends know the token, and
- * otherwise the refusal, which is also WRONG_TOKEN if the responder's proof was invalid. The caller sets the time
- * limit, with `within`. @throws WireError
+ * Runs the dialler's side of the proof, when the dialler has the credential. Returns null if both ends know the token,
+ * and otherwise the refusal code. An invalid proof from the responder also gives WRONG_TOKEN. The caller sets the time
+ * limit, with `within`.
+ * @throws WireError
  */
 export async function proveAsDialler(
   stream: Stream,

@@ -18,8 +18,8 @@ import { type CredentialLookup, MAX_FRAME_BYTES, type ProofParties, type TokenCr
 import { isMac, isSignature, macOf, publicKeyOf, signatureOf, transcriptOf } from './signature.ts';
 
 /**
- * Given whether the proof was valid, returns the refusal to send, or null. It may delay its result. It is not called
- * for a valid proof of a token that is revoked, expired or used up.
+ * Decides the response to a proof. Given whether the proof was valid, it returns the refusal to send, or null,
+ * possibly after a delay. It is not called for a valid proof of a token that is revoked, expired or used up.
  */
 export type ProofJudge = (isValid: boolean) => Promise<ProofRefusal | null>;
 
@@ -27,21 +27,25 @@ export type ProofJudge = (isValid: boolean) => Promise<ProofRefusal | null>;
 type Ends = Pick<ProofParties, 'dialler' | 'answerer'>;
 
 /**
- * A public key whose private key is unknown. The proof of an unknown bearer is verified against it, so that
+ * A public key whose private key is unknown. A proof from an unknown bearer is verified against this key, so that
  * verification takes as long as for a known bearer.
  */
 const DUMMY_KEY = Uint8Array.from(
   Buffer.from('c24eadc79b70a8fabdd5bf32f4536d90f0f718dce45b59487a8b8cc5bec1b243', 'hex'),
 );
 
-/** @throws WireError */
+/**
+ * Reads the first message of a proof.
+ * @throws WireError
+ */
 export const readHello = (reader: StreamReader): Promise<ProofHello> =>
   readMessage(reader, ProofHello, MAX_FRAME_BYTES);
 
 /**
  * The responder's side of the proof, when the dialler has the credential. If the dialler's proof is valid, sends this
- * node's proof and returns the dialler's. Otherwise sends and returns a refusal. Only a dialler that has proved its
- * token learns why the token is no longer valid. @throws WireError
+ * node's proof and returns the dialler's proof. Otherwise sends and returns a refusal. Only a dialler that has proved
+ * its token learns why the token is no longer valid.
+ * @throws WireError
  */
 export async function proveAsResponder(
   stream: Stream,
@@ -67,8 +71,8 @@ export async function proveAsResponder(
 }
 
 /**
- * The responder's side of the proof, when a member invites this node. Returns null if the dialler belongs to a cluster
- * that knows this node's token and has been sent this node's proof. Otherwise returns the refusal that was sent.
+ * Runs the responder's side of the proof, when a member invites this node. If the dialler's cluster knows this node's
+ * token, sends this node's proof and returns null. Otherwise sends and returns a refusal.
  * @throws WireError
  */
 export async function inviteAsResponder(

@@ -35,7 +35,7 @@ export interface ProofParties {
   readonly dialler: string;
   readonly answerer: string;
   readonly purpose: string;
-  /** The SHA-256 of the request that follows. Empty if there is none. */
+  /** The SHA-256 of the request that follows the proof. Empty if no request follows. */
   readonly about: Uint8Array;
 }
 
@@ -53,9 +53,12 @@ export type TokenCredential = Credential & { readonly bearer: Extract<Bearer, { 
 export interface KnownCredential {
   /** The 32-byte Ed25519 public key. */
   readonly key: Uint8Array;
-  /** Why the credential is no longer valid, or null. It is disclosed only after a valid proof. */
+  /** Why the credential is no longer valid, or null if it is valid. The peer learns this only after a valid proof. */
   readonly refusal: ProofRefusal | null;
 }
 
-/** Returns null for an unknown bearer, and `not-ready` while this node's state lags behind the cluster's. */
+/**
+ * Looks up a bearer's credential. Returns null for an unknown bearer, and `not-ready` while this node's state lags
+ * behind the cluster's.
+ */
 export type CredentialLookup = (bearer: Bearer) => KnownCredential | null | 'not-ready';

@@ -52,7 +52,7 @@ export const signatureOf = ({ seed }: Credential, transcript: Uint8Array): Uint8
 export const macOf = (key: Uint8Array, transcript: Uint8Array): Uint8Array =>
   createHmac('sha256', key).update(transcript).digest();
 
-/** Compares in constant time. */
+/** Whether `received` is the correct MAC of the transcript. The comparison takes constant time. */
 export const isMac = (key: Uint8Array, transcript: Uint8Array, received: Uint8Array): boolean => {
   const expected = macOf(key, transcript);
   return expected.length === received.length && timingSafeEqual(expected, received);
@@ -63,7 +63,7 @@ export function isSignature(key: Uint8Array, transcript: Uint8Array, received: U
   return verify(null, transcript, createPublicKey({ key: der, format: 'der', type: 'spki' }), received);
 }
 
-/** Verifies a forwarded proof: whether the dialler of `parties` signed it for their responder. */
+/** Whether a forwarded proof was signed by `parties.dialler` for `parties.answerer`. */
 export const isProof = (
   key: Uint8Array,
   parties: ProofParties,

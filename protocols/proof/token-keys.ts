@@ -6,7 +6,10 @@ import { publicKeyOf } from './signature.ts';
 
 const sha256 = (purpose: string, token: string): Buffer => hash('sha256', `${purpose}\0${token}`, 'buffer');
 
-/** The id and the key are hashed with different prefixes, so the id reveals nothing about the key. */
+/**
+ * Derives a token's public id. The id and the key are hashed with different prefixes, so the id reveals nothing about
+ * the key.
+ */
 export const tokenId = (token: string): TokenId =>
   sha256('fsched token id', token).toString('hex').slice(0, 16);
 /** The credential with which the holder of a join token signs. */
@@ -14,6 +17,6 @@ export const joinCredential = (token: string): TokenCredential => ({
   bearer: { type: 'token', id: tokenId(token) },
   seed: Uint8Array.from(sha256('fsched join key', token)),
 });
-/** The public key of a join token. It lets members verify the holder's signatures, but not create them. */
+/** Derives a join token's public key, with which members can verify the holder's signatures but cannot create them. */
 export const joinKey = (token: string): Uint8Array => publicKeyOf(joinCredential(token).seed);
 export const apiTokenHash = (token: string): string => hash('sha256', `fsched api token\0${token}`);

@@ -5,7 +5,7 @@ import { TenantName } from './tenant.ts';
 
 export const MAX_ALIASES_PER_FUNCTION = 100;
 
-/** Lambda's rule. A name of digits alone would be a version. */
+/** The same rule as in AWS Lambda. A name that has only digits would be mistaken for a version number. */
 const NAME_PATTERN = '^(?![0-9]+$)[A-Za-z0-9_-]{1,128}$';
 const NAME = new RegExp(NAME_PATTERN);
 export const ALIAS_NAME_RULE = '1 to 128 letters, digits, dashes and underscores, and not only digits';
@@ -39,13 +39,13 @@ export type AliasUrl = Value<typeof AliasUrl>;
 
 export const Alias = Type.Object({
   ...AliasKey.properties,
-  /** Null: the newest version, whichever that is. Such an alias has no canary. */
+  /** The main version. If null, the alias always follows the function's newest version and has no canary. */
   taskId: nullable(TaskId),
   canary: Type.Optional(Type.Object({ taskId: TaskId, weight: CanaryWeight })),
   description: AliasDescription,
-  /** Absent: the URL setting of the main version applies. */
+  /** The access setting of the alias's URL. If absent, the main version's URL setting applies. */
   url: Type.Optional(AliasUrl),
-  /** A random id, so that a deleted and recreated alias never repeats one. */
+  /** A random id, so that a deleted and recreated alias never repeats an earlier revision. */
   revision: AliasRevision,
   createdAtMs: moment(),
   updatedAtMs: moment(),
@@ -54,11 +54,12 @@ export type Alias = Value<typeof Alias>;
 
 export const ALIAS_COMMANDS = [
   /**
-   * `STALE` unless the stored alias has the revision `replaces` (null: there is none). `NOT_FOUND` unless its versions
-   * belong to its function. `FULL` if the function has too many aliases.
+   * Creates or updates an alias. Fails with `STALE` unless the stored alias has the revision `replaces` (null means
+   * that no alias is stored), with `NOT_FOUND` unless its versions belong to its function, and with `FULL` if the
+   * function has too many aliases.
    */
   Type.Object({ type: Type.Literal('alias-put'), alias: Alias, replaces: nullable(AliasRevision) }),
-  /** `STALE` unless the stored alias has this revision. */
+  /** Fails with `STALE` unless the stored alias has this revision. */
   Type.Object({ type: Type.Literal('alias-delete'), key: AliasKey, revision: AliasRevision }),
 ] as const;
 
@@ -72,7 +73,7 @@ export function parseAlias(reference: string): Pick<AliasKey, 'functionName' | '
 export const referenceOf = (alias: Pick<AliasKey, 'functionName' | 'name'>): string =>
   `${alias.functionName}@${alias.name}`;
 
-/** Null: the alias has no function URL. */
+/** Returns the access mode of the alias's function URL, or null if the alias has no URL. */
 export function urlAccessOf(
   { url }: Pick<Alias, 'url'>,
   main: { readonly settings?: { readonly url?: 'token' | 'public' } } | undefined,
@@ -80,10 +81,10 @@ export function urlAccessOf(
   return url === 'none' ? null : (url ?? main?.settings?.url ?? null);
 }
 
-/** It takes the place of a function's name in the host name of the alias's URL. */
+/** Returns the label that replaces the function name in the host name of an alias's URL. */
 export const hostLabelOf = (alias: Pick<AliasKey, 'functionName' | 'name'>): string =>
   `${alias.functionName}--${alias.name.toLowerCase()}`;
 
-/** Whether a draw, uniform in [0, 1), selects the canary. */
+/** Whether a random number `draw`, uniform in [0, 1), sends a call to the canary version. */
 export const selectsCanary = (canary: { readonly weight: number }, draw: number): boolean =>
   draw < canary.weight;

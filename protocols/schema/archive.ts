@@ -7,7 +7,7 @@ import { TenantName } from './tenant.ts';
 
 export const MAX_SEGMENT_RUNS = 500;
 export const HASH_BYTES = 4;
-/** The default of --keep-runs. About as many expired ids are remembered for each tenant. */
+/** The default of --keep-runs. The archive also remembers about this many ids of expired runs for each tenant. */
 export const DEFAULT_KEPT_RUNS = 1_000_000;
 
 /** Sorted 32-bit hashes; see `node/state/hash-list.ts`. */
@@ -16,24 +16,24 @@ export const HashList = bytes(MAX_SEGMENT_RUNS * HASH_BYTES);
 export const Segment = Type.Object({
   ...BlobRef.properties,
   tenant: TenantName,
-  /** One hash for each run. */
+  /** The hash of each run's id. */
   ids: HashList,
   /** One hash for each idempotency key. */
   keys: HashList,
-  /** The runs that appear in listings, so that totals and filters need no disk access. */
+  /** Counts of the runs that appear in listings, by task and state, so that totals and filters need no disk access. */
   listed: listOf(Type.Object({ taskId: TaskId, state: RunState, count: whole() }), MAX_SEGMENT_RUNS),
   minSerial: whole(),
   maxSerial: whole(),
   minCreatedAtMs: moment(),
   minFinishedAtMs: moment(),
   maxFinishedAtMs: moment(),
-  /** The records alone, uncompressed. */
+  /** The uncompressed size of the run records alone. */
   memoryBytes: whole(),
-  /** What counts for retention: records, logs and return values. */
+  /** The size that counts towards the retention limit: run records, logs and return values. */
   retainedBytes: whole(),
-  /** What counts for the storage quota: distinct output files. */
+  /** The size that counts towards the storage quota: the runs' distinct output files. */
   fileBytes: whole(),
-  /** Whether any of its runs refers to another blob. */
+  /** Whether any run in the segment refers to a blob. */
   hasBlobs: Type.Boolean(),
 });
 /** What every node keeps in memory about a segment. */
@@ -45,12 +45,12 @@ export const ArchiveChange = Type.Object({
   tenant: TenantName,
   /** Finished runs that leave the run table. */
   runIds: listOf(RunId, MAX_SEGMENT_RUNS),
-  /** The sum of their revisions, which reveals a record that changed after the master read it. */
+  /** The sum of the runs' revisions. A mismatch reveals that a run changed after the master read it. */
   revisions: whole(),
-  /** Those of them that stay in memory as pinned copies, because unfinished runs depend on them. */
+  /** The archived runs that stay in memory as pinned copies, because unfinished runs depend on them. */
   pin: listOf(RunId, MAX_SEGMENT_RUNS),
   remove: nullable(Sha256),
-  /** Already stored at a quorum. It takes the position of the removed segment. */
+  /** The new segment, whose blob is already stored on a quorum. It takes the position of the removed segment. */
   add: nullable(Segment),
   /** The runs that this change deletes. */
   expired: HashList,

@@ -24,14 +24,14 @@ import { SealedSecrets } from './secret.ts';
 import { TenantName } from './tenant.ts';
 
 export const MAX_ARRAY_ITEMS = 100_000;
-/** The parameters of all items of one array. */
+/** The size limit for the parameters of all items of one array together. */
 export const MAX_ARRAY_BYTES = 32 * 1024 ** 2;
-/** A chunk of items is one log entry. */
+/** The limits for one chunk of items. Each chunk is committed as one log entry. */
 export const MAX_CHUNK_ITEMS = 10_000;
 export const MAX_CHUNK_BYTES = 768 * 1024;
 export const MAX_ARRAY_RETRIES = 100;
 
-/** Snapshots store positions in this list: append only. `pending` items have no run yet. */
+/** Only append to this list, because snapshots store indexes into it. A `pending` item has no run yet. */
 export const ITEM_STATES = ['pending', 'queued', 'running', ...TERMINAL_STATES] as const;
 export type ItemState = (typeof ITEM_STATES)[number];
 
@@ -58,16 +58,18 @@ export const ArraySpec = Type.Object({
   id: ArrayId,
   tenant: TenantName,
   functionName: FunctionName,
-  /** The alias that the submission named. All items run the version that was its main one then. */
+  /**
+   * The alias that the submission named. All items run the version that was the alias's main version at submission.
+   */
   alias: Type.Optional(AliasName),
   taskId: TaskId,
   size: Position,
-  /** Null: the items are uploaded in chunks. */
+  /** The number range from which the items are generated. Null if the items are uploaded in chunks. */
   range: nullable(Type.Object({ first: whole(), step: whole(), parameters: Parameters })),
   template: RunTemplate,
   secrets: SealedSecrets,
   idempotencyKey: Key,
-  /** Identifies the request, so that a reused key is detected. */
+  /** A hash of the request, which detects an idempotency key that is reused for a different request. */
   digest: Sha256,
   createdAtMs: moment(),
 });
@@ -83,11 +85,11 @@ export type ArrayChunk = Value<typeof ArrayChunk>;
 
 export const ArrayHeader = Type.Object({
   spec: ArraySpec,
-  /** Nothing runs until this reaches the size. */
+  /** The number of items uploaded so far. No item runs until this reaches the array's size. */
   uploaded: Position,
   cancelled: Type.Boolean(),
   retries: listOf(Type.Object({ key: Key, count: Position }), MAX_ARRAY_RETRIES),
-  /** The latest reason why an item got no run. */
+  /** Why the master most recently failed to create a run for an item, or null. */
   error: nullable(sentence()),
   updatedAtMs: moment(),
 });
@@ -99,13 +101,13 @@ export const ItemBytes = bytes(MAX_ARRAY_ITEMS);
 const command = <const T extends string, const P extends Type.TProperties>(type: T, properties: P) =>
   Type.Object({ type: Type.Literal(type), arrayId: ArrayId, atMs: moment(), ...properties });
 
-/** All need the feature `arrays`. */
+/** The log commands for arrays. All of them need the feature `arrays`. */
 export const ARRAY_COMMANDS = [
-  /** `EXISTS` if the tenant has an array with this idempotency key. */
+  /** Fails with `EXISTS` if the tenant has an array with this idempotency key. */
   Type.Object({ type: Type.Literal('array-create'), array: ArraySpec }),
-  /** `STALE` unless the chunk continues the upload. */
+  /** Fails with `STALE` unless the chunk starts where the upload so far ends. */
   command('array-append', { chunk: ArrayChunk }),
-  /** Ends pending items without a run. Null `indexes` means all of them. */
+  /** Ends pending items without creating runs for them. A null `indexes` means all pending items. */
   command('array-reject', {
     indexes: nullable(listOf(Position, MAX_CHUNK_ITEMS)),
     state: oneOf(['failed', 'timed_out']),
@@ -113,11 +115,11 @@ export const ARRAY_COMMANDS = [
   }),
   /** Ends the pending items. The master then cancels the runs. */
   command('array-cancel', {}),
-  /** Makes failed items pending again. `STALE` while the array is being cancelled. */
+  /** Makes failed items pending again. Fails with `STALE` while the array is being cancelled. */
   command('array-retry', { key: Key, taskId: TaskId, includeCancelled: Type.Boolean() }),
-  /** The same secrets, sealed under the current key. */
+  /** Replaces the array's secrets with the same values, sealed under the current cluster key. */
   command('array-secrets', { secrets: SealedSecrets }),
-  /** `IN_USE` while the array is active. */
+  /** Fails with `IN_USE` while the array is active. */
   command('array-delete', {}),
 ] as const;
 export type ArrayCommand = Value<(typeof ARRAY_COMMANDS)[number]>;

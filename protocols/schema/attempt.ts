@@ -1,4 +1,7 @@
-/** Attempts: the master's dispatch, the worker's record of it, and its report. All are fenced by (term, attempt). */
+/**
+ * The messages about an attempt: the master's dispatch, the worker's record and the worker's report. All are fenced by
+ * (term, attempt).
+ */
 
 import Type from 'typebox';
 import { Qualifier } from './alias.ts';
@@ -53,7 +56,7 @@ export const Dispatch = Type.Object({
   entry: Type.Optional(ArchivePath),
   environment: Type.Optional(Variables),
   deployment: Type.Optional(Deployment),
-  /** The tenant's, for the registry of the function's image. The function never sees them. */
+  /** The tenant's credentials for the registry of the function's image. The function never sees them. */
   registryCredentials: Type.Optional(RegistryCredentials),
   /** Name and version of a deployed function, for the context of its handler. */
   function: Type.Optional(Type.Object({ name: FunctionName, version: whole() })),
@@ -65,7 +68,7 @@ export const Dispatch = Type.Object({
   outputs: Type.Optional(OutputPaths),
   network: FunctionSettings.properties.network,
   graceMs: FunctionSettings.properties.graceMs,
-  /** Absent: DEFAULT_SCALING. */
+  /** The function's scaling settings. If absent, DEFAULT_SCALING applies. */
   scaling: FunctionSettings.properties.scaling,
   /** The run may use a resident process. Never set for a benchmark, or for a run with secrets of its own. */
   reuseProcess: Type.Optional(Type.Boolean()),
@@ -90,19 +93,28 @@ export const Dispatch = Type.Object({
   memoryBytes: Needs.properties.memoryBytes,
   /** The CPU time limit, in CPUs. Absent: only the node's limit applies. */
   cpuLimit: Needs.properties.cpus,
-  /** The run leaves the CPU to direct calls. Absent: it has the same priority as they do. */
+  /** If set, the run has a lower CPU priority than direct calls. Otherwise it has the same priority. */
   lowPriority: Type.Optional(Type.Literal(true)),
-  /** With one weight for each level of its name, outermost first. Absent: the default tenant, with weight 1. */
+  /**
+   * The run's tenant, with one weight for each level of the tenant's name, outermost first. If absent, the run belongs
+   * to the default tenant, with weight 1.
+   */
   tenant: Type.Optional(Type.Object({ name: TenantName, weights: listOf(Tenant.properties.weight, 4) })),
-  /** The worker executes the attempts of one lane one at a time, and answers each dispatch when its turn comes. */
+  /**
+   * Attempts with the same lane id execute one at a time. The worker responds to each dispatch when that attempt's
+   * turn comes.
+   */
   lane: Type.Optional(RunId),
   /** The memory bandwidth that the run may need. Absent if unknown. */
   bandwidthBytesPerSecond: Type.Optional(amount()),
   /** Expected slowdowns with 1, 2, … ways, relative to the whole cache. Absent if more ways would not help. */
   slowdowns: Type.Optional(listOf(amount(), MAX_WAYS)),
-  /** It needs a partition of its own: the node refuses it rather than putting it in the pool. */
+  /** The run needs its own cache partition. The node refuses the run rather than putting it in the shared pool. */
   exclusive: Type.Optional(Type.Boolean()),
-  /** Present for a best-effort run, which shares its ways when cache is scarce. Absent: its ways are dedicated. */
+  /**
+   * Present for a best-effort run, which shares its ways when cache is scarce. If absent, the run's ways are
+   * dedicated.
+   */
   yields: Type.Optional(
     Type.Object({
       /** The ways that the run would get if enough were free. */
@@ -137,7 +149,7 @@ const AttemptResult = Type.Object({
   stdout: CapturedOutput,
   stderr: CapturedOutput,
 });
-/** Like `RunResult`, but with the output as raw bytes. */
+/** An attempt's result. It is like `RunResult`, but has the output as raw bytes. */
 export type AttemptResult = Value<typeof AttemptResult>;
 
 export const AttemptReport = Type.Object({
@@ -145,7 +157,7 @@ export const AttemptReport = Type.Object({
   state: ReportedState,
   result: nullable(AttemptResult),
   error: nullable(sentence()),
-  /** The program never started because this node lacks something, so another node may be able to run it. */
+  /** The program never started because this node lacks a requirement. Another node may be able to run the program. */
   elsewhere: Type.Optional(Type.Literal(true)),
   atMs: moment(),
 });

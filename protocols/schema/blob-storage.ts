@@ -1,10 +1,13 @@
-/** Where the cluster stores its blobs. Anything but the voters' disks needs the feature `blobStores`. */
+/** Where the cluster stores its blobs. Any location other than the voters' disks needs the feature `blobStores`. */
 import Type from 'typebox';
 import { listOf, name, nullable, type Value, whole } from './fields.ts';
 
 /** The setting for the embedded store: a quorum of the voters' disks. */
 export const QUORUM = 'quorum';
-/** A master begins no further migration at this number. The schema leaves room for recoveries. */
+/**
+ * The master starts no further migration once `BlobStorage.sources` has this many entries. The schema allows more
+ * entries, because a cluster recovery also adds one.
+ */
 export const MAX_SOURCES = 16;
 const MAX_RETIRED = 16;
 
@@ -16,10 +19,15 @@ export const BucketUrl = Type.String({
 
 export const BucketLocation = Type.Object({
   url: BucketUrl,
-  /** For nodes that have no setting for this URL. Null: the default of the AWS SDK. It never contains credentials. */
+  /**
+   * The S3 endpoint for nodes that have no setting of their own for this bucket URL. Null selects the AWS SDK's
+   * default. The endpoint never contains credentials.
+   */
   endpoint: nullable(Type.String({ maxLength: 1024, pattern: '^https?://[^@?#\\s]+$' })),
   region: nullable(name(64)),
-  /** A random folder below the prefix. Only one cluster ever writes to it, and it is never chosen a second time. */
+  /**
+   * A random folder name below the prefix. Only one cluster ever writes to the folder, and the name is never reused.
+   */
   namespace: Type.String({ pattern: '^[0-9a-z]{1,64}$' }),
   /** The namespace was chosen offline, and the master has yet to create it. */
   isPlanned: Type.Optional(Type.Literal(true)),
@@ -34,9 +42,11 @@ export const BlobStorage = Type.Object({
   revision: whole(),
   /** Where new blobs are stored. */
   current: BlobLocation,
-  /** Earlier locations that may still have the only copy of a blob. Not empty means that a migration is under way. */
+  /**
+   * Earlier locations that may still have the only copy of a blob. The list is empty unless a migration is under way.
+   */
   sources: listOf(BlobLocation, 2 * MAX_SOURCES),
-  /** Earlier buckets that the cluster no longer reads, for the operator to delete. */
+  /** Earlier buckets that the cluster no longer reads. The operator can delete them. */
   retired: listOf(BucketLocation, MAX_RETIRED),
 });
 export type BlobStorage = Value<typeof BlobStorage>;
@@ -58,12 +68,12 @@ export const addressOf = (location: BlobLocation): string =>
 export const bucketsOf = ({ current, sources }: BlobStorage): readonly BucketLocation[] =>
   [current, ...sources].filter((location) => location !== QUORUM);
 
-/** Whether a node's disk may hold the only copies of committed blobs. Otherwise it is a cache. */
+/** Whether a node's disk may hold the only copies of committed blobs. If not, the disk is only a cache. */
 export const usesVoters = ({ current, sources }: BlobStorage): boolean =>
   current === QUORUM || sources.includes(QUORUM);
 
 export function beginMigration(storage: BlobStorage, target: BlobLocation): BlobStorage {
-  // A namespace that was never created has no objects, and would never pass a check.
+  // Drop planned namespaces. They were never created, so they have no objects and would never pass a check.
   const sources = [storage.current, ...storage.sources].filter(
     (source) => source !== target && (source === QUORUM || !source.isPlanned),
   );
@@ -77,14 +87,18 @@ export function finishMigration(storage: BlobStorage): BlobStorage {
 }
 
 /**
- * The storage of a cluster that is recovered from another's log, or null if it needs no change. The original cluster
- * may return, so the recovered one only reads the old namespace, and copies its blobs to a new one.
+ * Returns the storage settings for a cluster that is recovered from another cluster's log, or null if they need no
+ * change. The original cluster may come back, so the recovered cluster only reads the old namespace, and copies the
+ * blobs to a new namespace.
  */
 export function afterRecovery(storage: BlobStorage, namespace: string): BlobStorage | null {
   const { current } = storage;
   return current === QUORUM ? null : beginMigration(storage, { ...current, namespace, isPlanned: true });
 }
 
-/** The same for a restored cluster. A backup contains the blobs, so it has no use for the original's buckets. */
+/**
+ * Returns the storage settings for a cluster that is restored from a backup, or null if they need no change. The
+ * backup contains the blobs, so the restored cluster does not use the original cluster's buckets.
+ */
 export const afterRestore = ({ revision }: BlobStorage): BlobStorage | null =>
   revision === 0 ? null : { ...DEFAULT_STORAGE, revision: revision + 1 };

@@ -1,4 +1,4 @@
-/** The direct calls of all functions at a glance, and the instances that serve them. */
+/** A summary of the direct calls of all functions, and of the instances that serve those calls. */
 import Type from 'typebox';
 import { amount, listOf, moment, nullable, TaskId, type Value, whole } from './fields.ts';
 import {
@@ -14,7 +14,10 @@ import {
 import { CallCache } from './invocation.ts';
 import { TenantName } from './tenant.ts';
 
-/** With the bounds of their fields, these keep a report within the number of values that a message may have. */
+/**
+ * These limits, with the limits of each entry's fields, keep an overview below the codec's limit of values per
+ * message.
+ */
 export const MAX_OVERVIEW_FUNCTIONS = 1024;
 export const MAX_OVERVIEW_CLASSES = 4096;
 
@@ -30,7 +33,7 @@ export type RecentCalls = Value<typeof RecentCalls>;
 const Interval = Type.Object({ atMs: moment(), ...CallCounts.properties });
 const heldWays = { domain, ...CallCache.properties, instances: whole() };
 
-/** One node's part: the calls that entered there, and the cache classes of the processes that it hosts. */
+/** One node's part of the overview: the calls that entered at that node, and the cache classes of its processes. */
 export const NodeOverview = Type.Object({
   intervals: listOf(Interval, KEPT_INTERVALS),
   functions: listOf(

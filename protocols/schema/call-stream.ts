@@ -1,9 +1,14 @@
-/** The bodies of a direct call that pass between its client and its process while it executes. */
+/**
+ * The request and response bodies that stream between a direct call's client and its process while the call executes.
+ */
 import type { Readable } from 'node:stream';
 import Type from 'typebox';
 import { listOf, whole } from './fields.ts';
 
-/** HTTP's bytes as Latin-1. Node's parser has bounded a whole head to 16 KiB. */
+/**
+ * A field of an HTTP head, with its bytes decoded as Latin-1. Node's parser has already limited the whole head to 16
+ * KiB.
+ */
 const Field = Type.String({ maxLength: 65_536 });
 /** End-to-end headers only. */
 const Headers = listOf(Type.Tuple([Field, Field]), 8192);
@@ -24,7 +29,10 @@ export const RequestHead = Type.Object({
   input: Type.Enum(['none', 'body', 'websocket']),
 });
 
-/** The status and headers of a response; for a handler, 200 and a content type. Header names are in lower case. */
+/**
+ * The status and headers of a response, with lower-case header names. A handler's response has the status 200 and only
+ * a content type.
+ */
 export interface ResponseHead {
   readonly status: number;
   readonly headers: readonly Header[];
@@ -34,29 +42,32 @@ export const ResponseHead = Type.Object({ status: whole({ minimum: 101, maximum:
 export interface StreamProducer {
   /** Called when the consumer can accept more data. */
   onDrain(): void;
-  /** The consumer has gone before the end. The producer must end the call soon. */
+  /** Called if the consumer disconnects before the end of the stream. The producer must then end the call soon. */
   onCancel(): void;
 }
 
 /**
- * The client's end of a streamed call. The producer calls `begin`, `write` and `end` in this order, and none of them
- * after the call's result. A handler that does not stream calls none, and its result has the value as usual. A stream
- * that began and did not end before the result has failed. A call that did not start has not touched its stream, so it
- * can be sent again.
+ * The client's end of a streamed call. The producer calls `begin`, `write` and `end` in this order, and only before
+ * the call's result. A handler that does not stream calls none of these methods, and returns its value in the result
+ * as usual. A stream has failed if it began but did not end before the result. A call that never started has not used
+ * its stream, so the call can be sent again.
  */
 export interface CallStream {
-  /** For a web server, which gets this in place of the event. */
+  /** The HTTP request, which a web server function receives instead of an event. Null for a handler. */
   readonly request: RequestHead | null;
   /**
    * When the client got the head of the response, in monotonic time. Known only on the node where the call entered.
    */
   readonly beganAtMs?: number | undefined;
-  /** Replaces the previous producer. If the consumer has already gone, `onCancel` is called at once. */
+  /**
+   * Sets the stream's producer, replacing any previous producer. If the consumer has already disconnected, `onCancel`
+   * is called at once.
+   */
   attach(producer: StreamProducer): void;
-  /** At most once. The producer must not destroy it. */
+  /** Opens the request body. The producer may call this at most once, and must not destroy the returned stream. */
   openInput(): Readable;
   begin(head: ResponseHead): void;
-  /** False: wait for `onDrain`. The stream may retain the chunk. */
+  /** Sends a chunk of the response. If this returns false, wait for `onDrain`. The stream may retain the chunk. */
   write(chunk: Uint8Array): boolean;
   end(): void;
 }

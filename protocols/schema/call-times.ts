@@ -3,7 +3,7 @@ import Type from 'typebox';
 import { InputSize, listOf, TaskId, type Value } from './fields.ts';
 import { RunTime } from './run.ts';
 
-/** Per entry of the log. */
+/** The most series of call times in one log entry. */
 export const MAX_CALL_SERIES = 64;
 export const MAX_CALL_TIMES = 8;
 

@@ -145,12 +145,14 @@ export const CapacityNotice = Type.Refine(
     {
       node: NodeId,
       name: name(64),
-      /** Increases with each notice, and restarts with the daemon. `startedAtMs` distinguishes the restarts. */
+      /**
+       * Increases with each notice, and starts over when the daemon restarts. A new `startedAtMs` reveals a restart.
+       */
       sequence: whole(),
       startedAtMs: moment(),
       /** The time on the sender's clock. Older versions omit it. */
       atMs: Type.Optional(moment()),
-      /** The highest level that the node supports. Absent at level 1. */
+      /** The highest feature level that the node supports. Absent at level 1. */
       featureLevel: Type.Optional(FeatureLevel),
       ...legacyFlags,
       /** The largest memory limit that a run can have on the node. Null: unlimited. Older versions omit it. */
@@ -161,13 +163,15 @@ export const CapacityNotice = Type.Refine(
       missingInterpreters: Type.Optional(listOf(name(32), 32)),
       /** The platform of each language runtime. Older versions omit it. */
       platforms: Type.Optional(Platforms),
-      /** Every interpreter, the default of each language first. Absent below feature level 4. */
+      /** All interpreters on the node, with each language's default first. Absent below feature level 4. */
       interpreters: Type.Optional(listOf(OfferedInterpreter, MAX_OFFERED_INTERPRETERS)),
-      /** Whether a function that requests network access gets it. Older versions omit it. */
+      /** Whether the node grants network access to functions that request it. Older versions omit this field. */
       allowsNetwork: Type.Optional(Type.Boolean()),
-      /** The architecture of the images that it runs, such as amd64. Absent if it runs none. */
+      /**
+       * The architecture of the container images that the node can run, such as amd64. Absent if it cannot run images.
+       */
       imageArchitecture: Type.Optional(name(32)),
-      /** Its `--blob-store`. Absent if it has none. */
+      /** The node's `--blob-store` setting. Absent if the option is not set. */
       blobStore: Type.Optional(name(512)),
       ...machine,
       domains: listOf(DomainCapacity, MAX_DOMAINS),
@@ -213,5 +217,5 @@ export const ClusterDigest = Type.Object({
   /** Older versions omit it. */
   checksum: Type.Optional(TableChecksum),
 });
-/** Gossiped by the master. */
+/** The master's summary of the cluster, which the master gossips to all members. */
 export type ClusterDigest = Value<typeof ClusterDigest>;

@@ -2,8 +2,8 @@
  * Detects from run times that a task's behaviour has changed.
  *
  * THIS RULE IS FROZEN. The replicated state records detected changes (`node/state/run-times.ts`), so every node must
- * detect the same ones. This is rule 1, which applies to commands of format 1 (`node/state/commands.ts`). To tune it,
- * add a second rule for the next format. `test/unit/protocols/change.test.ts` pins its results.
+ * detect the same changes. This is rule 1, which applies to commands of format 1 (`node/state/commands.ts`). To tune
+ * it, add a second rule for the next format. `test/unit/protocols/change.test.ts` pins its results.
  */
 import Type from 'typebox';
 import { amount, moment, type Value, Ways } from './fields.ts';
@@ -33,7 +33,7 @@ export interface Series {
 interface Rule {
   /** The number of latest runs that must all show the shift. */
   readonly recent: number;
-  /** The minimum number of earlier runs, which form the baseline. */
+  /** The minimum number of earlier runs needed to form the baseline. */
   readonly believed: number;
   /** The minimum relative difference from the baseline. */
   readonly share: number;
@@ -48,8 +48,8 @@ const NOISE_DEVIATIONS = 3;
 export const changeRule = (held: boolean): Rule => (held ? ENFORCED_RULE : UNENFORCED_RULE);
 
 /**
- * Returns how the latest times differ from the baseline, or null if they do not. The baseline is the second argument,
- * which comes from another measurement, or else the earlier times of the series.
+ * Returns how the latest times differ from the baseline, or null if they do not differ. `baseline` holds times from
+ * another measurement. If it is null, the earlier times of the series are the baseline.
  */
 export function changeOf(series: Series, baseline: readonly number[] | null = null): Change | null {
   const rule = changeRule(series.held);
@@ -81,8 +81,8 @@ function differs(before: number, after: number, share: number): boolean {
 }
 
 /**
- * Merges a new change into the known one. Returns null if the times have returned to the original baseline. A shift in
- * the same direction that is later seen at another way count is the same change.
+ * Merges a new change into the known change. Returns null if the times have returned to the original baseline. A shift
+ * in the same direction that is later seen at another way count is treated as the same change.
  */
 export function mergeChanges(known: Change | null, next: Change): Change | null {
   if (known === null) return next;

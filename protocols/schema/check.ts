@@ -27,7 +27,7 @@ interface Shape {
 
 const validators = new WeakMap<TSchema, Validator>();
 
-/** Compiles a schema on first use, because a process never uses most of them. */
+/** Compiles a schema on first use, because a process never uses most schemas. */
 function validatorOf(schema: TSchema): Validator {
   const known = validators.get(schema);
   if (known !== undefined) return known;
@@ -64,7 +64,7 @@ interface Violation {
   readonly missing?: boolean;
 }
 
-/** Finds the first innermost part that fails its schema. In a union, it descends into the intended variant. */
+/** Finds the first innermost part of `value` that fails its schema. In a union, the search uses `variantOf`. */
 function find(shape: Shape, value: unknown, path: readonly string[]): Violation | null {
   const variant = shape.anyOf && variantOf(shape.anyOf, value);
   if (variant) return find(variant, value, path);
@@ -89,7 +89,10 @@ function find(shape: Shape, value: unknown, path: readonly string[]): Violation 
 const isRequired = (shape: Shape, key: string): boolean =>
   (shape as { readonly required?: readonly string[] }).required?.includes(key) ?? false;
 
-/** The union variant that a value is meant to be: null, the only non-null variant, or the one with the value's tag. */
+/**
+ * Returns the union variant that the value was meant to match: the null variant, the only non-null variant, or the
+ * variant with the value's tag.
+ */
 function variantOf(variants: readonly Shape[], value: unknown): Shape | undefined {
   const isNull = (shape: Shape): boolean => shape.type === 'null';
   if (value === null) return variants.find(isNull);
@@ -98,7 +101,10 @@ function variantOf(variants: readonly Shape[], value: unknown): Shape | undefine
   return isObject(value) ? others.find((shape) => hasTag(shape, value)) : undefined;
 }
 
-/** A variant's tag is its first property. A variant without a tag must accept the whole value. */
+/**
+ * Whether the value has this variant's tag, which is the variant's first property. A variant without a tag matches
+ * only if it accepts the whole value.
+ */
 function hasTag(shape: Shape, value: Readonly<Record<string, unknown>>): boolean {
   for (const key in shape.properties) {
     const tag = shape.properties[key]?.const;

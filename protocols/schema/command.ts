@@ -47,22 +47,28 @@ const command = <const T extends string, const P extends Type.TProperties>(type:
   Type.Object({ type: Type.Literal(type), ...properties });
 
 export const Command = Type.Union([
-  /** Adds the first member, or updates the name or addresses of an existing one. */
+  /** Adds the cluster's first member, or updates the name or addresses of an existing member. */
   command('member-put', { member: Member }),
-  /** Admits a node that proved a join token, and counts a use of the token. Refused if it is not valid at `atMs`. */
+  /**
+   * Admits a node that proved a join token, and counts a use of the token. Fails if the token is not valid at `atMs`.
+   */
   command('member-admit', {
     member: Member,
     tokenId: TokenId,
     atMs: moment(),
-    /** The node's level, absent at level 1. `OUTDATED` if the cluster's level is higher when this is applied. */
+    /**
+     * The node's feature level, absent at level 1. Fails with `OUTDATED` if the cluster's level is higher when the
+     * command is applied.
+     */
     featureLevel: Type.Optional(FeatureLevel),
   }),
   /**
-   * Raises the feature level. `members` are known to support it. `STALE` if the level would not rise, or if another
-   * member was admitted first: then it has no effect on any node, whether or not the node can read it.
+   * Raises the feature level. `members` lists the members known to support the new level. Fails with `STALE` if the
+   * level would not rise, or if another member was admitted first. A stale command has no effect on any node,
+   * including nodes that cannot decode it.
    */
   command('feature-level', { level: FeatureLevel, members: listOf(NodeId, MAX_MEMBERS) }),
-  /** Also revokes the join token that the member used, so that it cannot rejoin by itself. */
+  /** Removes a member. Also revokes the join token that the member used, so that the node cannot rejoin by itself. */
   command('member-remove', { id: NodeId, atMs: moment() }),
   /**
    * A drained member gets no new runs and does not lead. Older builds reject this command as malformed, so an older
@@ -71,10 +77,10 @@ export const Command = Type.Union([
   command('member-drain', { id: NodeId, drained: Type.Boolean(), atMs: moment() }),
   /**
    * Records a new master for the event stream, and changes no state. Older builds reject this command as malformed,
-   * which has the same effect.
+   * which also changes no state.
    */
   command('master-begin', { id: NodeId, term: Term, atMs: moment() }),
-  /** This and the next command revoke `replaces` in the same step, which rotates a token. */
+  /** Both token commands also revoke the token `replaces`, so that a token can be rotated in one step. */
   command('join-token-put', { token: JoinToken, replaces: nullable(TokenId) }),
   command('api-token-put', { token: ApiToken, replaces: nullable(TokenId) }),
   /** Revokes a join token or an API token. */
@@ -82,31 +88,36 @@ export const Command = Type.Union([
   command('audit', { entry: AuditEntry }),
   /** Creates or updates a tenant. */
   command('tenant-put', { tenant: Tenant }),
-  /** `IN_USE` while the tenant has sub-tenants, tasks or runs. */
+  /** Fails with `IN_USE` while the tenant has sub-tenants, tasks or runs. */
   command('tenant-delete', { name: TenantName }),
-  /** Records that a majority has the key on disk. `STALE` if a member was removed since its creation (`removals`). */
+  /**
+   * Records that a majority has the new cluster key on disk. `removals` is the count of member removals when the key
+   * was created. Fails with `STALE` if a member has been removed since.
+   */
   command('cluster-key-put', { id: KeyId, removals: whole() }),
   /**
-   * `STALE` if the secrets are not sealed under the current key; the same applies to `run-create`. `replacesStaged`
-   * needs the feature `verifiedDeploys`.
+   * Fails with `STALE` if the secrets are not sealed under the current cluster key, as does `run-create`.
+   * `replacesStaged` needs the feature `verifiedDeploys`.
    */
   command('task-create', { task: Task, replacesStaged: Type.Optional(Type.Literal(true)) }),
   /**
-   * Also deletes the task's profiles and run times. `IN_USE` while it has unfinished runs or an alias points to it.
-   * Older builds reject this command as malformed, and retain the task until they are upgraded and replay their log.
+   * Deletes a task with its profiles and run times. Fails with `IN_USE` while the task has unfinished runs or an
+   * alias. Older builds reject this command as malformed, and retain the task until they are upgraded and replay their
+   * log.
    */
   command('task-delete', {
     taskId: TaskId,
-    /** Later versions of the function keep their numbers. Absent in logs of older releases. */
+    /** If set, later versions of the function are not renumbered. Absent in logs of older releases. */
     keepsVersions: Type.Optional(Type.Literal(true)),
     atMs: Type.Optional(moment()),
   }),
-  /** The same secrets, sealed under the current key. */
+  /** Replaces the task's secrets with the same values, sealed under the current cluster key. */
   command('task-secrets', { taskId: TaskId, secrets: SealedSecrets }),
-  /** Sets the concurrency limit for all versions of the task's function. Null removes it. */
+  /** Sets the concurrency limit for all versions of the task's function. Null removes the limit. */
   command('task-limit', { taskId: TaskId, maxRunning: nullable(MaxRunning) }),
   /**
-   * The dependencies of a task, installed for one more platform. This and the next four need the feature `functions`.
+   * Records a task's dependencies as installed for another platform. This command and the next four need the feature
+   * `functions`.
    */
   command('task-environment', { taskId: TaskId, environment: BuiltEnvironment }),
   command('file-put', { file: StoredFile }),
@@ -114,7 +125,10 @@ export const Command = Type.Union([
   command('files-expire', { uploadedBeforeMs: moment() }),
   command('run-files-delete', { runId: RunId }),
   command('profile-put', { profile: Profile }),
-  /** For a speculative attempt, `STALE` if the original run already has one or is no longer placed. */
+  /**
+   * For a speculative attempt, fails with `STALE` if the original run is no longer placed or already has such an
+   * attempt.
+   */
   command('run-create', { spec: RunSpec, assignment: nullable(Assignment) }),
   command('run-assign', { runId: RunId, assignment: Assignment }),
   command('run-start', { runId: RunId, term: Term, attempt: Attempt, atMs: moment() }),
@@ -126,12 +140,14 @@ export const Command = Type.Union([
     result: nullable(RunResult),
     error: nullable(sentence()),
     atMs: moment(),
-    /** Present if this speculative attempt produced the result. `term` and `attempt` are then its fence. */
+    /**
+     * The id of the speculative attempt, if that attempt produced the result. `term` and `attempt` then refer to it.
+     */
     rival: Type.Optional(RunId),
   }),
   /**
-   * Requeues a run whose attempt was refused or lost its node, or marks it `lost` if it has no attempts left. With
-   * `excused`, the node shut down gracefully and the attempt does not count. Older builds ignore that field.
+   * Requeues a run whose attempt was refused or lost its node, or marks it `lost` if it has no attempts left.
+   * `excused` means that the node shut down gracefully and the attempt does not count. Older builds ignore that field.
    */
   command('run-requeue', {
     runId: RunId,
@@ -141,15 +157,15 @@ export const Command = Type.Union([
     excused: Type.Optional(Type.Literal(true)),
     /** The node could not start the run, and is avoided for further attempts. */
     unfit: Type.Optional(Type.Literal(true)),
-    /** The node died soon after the run had started there. */
+    /** The node died soon after the run started on it. */
     died: Type.Optional(Type.Literal(true)),
   }),
   command('run-cancel', { runId: RunId, atMs: moment() }),
-  /** Records the partial result of a cancelled run. `STALE` if the run already has a result. */
+  /** Records the partial result of a cancelled run. Fails with `STALE` if the run already has a result. */
   command('run-result', { runId: RunId, term: Term, attempt: Attempt, result: RunResult }),
   /**
-   * Ends a queued run that can no longer start. `STALE` if it has been placed. Runs that can expire are created only
-   * once every member supports this command.
+   * Ends a queued run that can no longer start. Fails with `STALE` if the run has been placed. Runs that can expire
+   * are created only once every member supports this command.
    */
   command('run-expire', {
     runId: RunId,
@@ -158,33 +174,40 @@ export const Command = Type.Union([
     atMs: moment(),
   }),
   /**
-   * Deletes the finished runs that ended before `endedBeforeMs`, and the oldest ones beyond `keep`. Older builds
-   * reject this command as malformed and retain the runs, so upgrade all nodes before shortening the retention.
+   * Deletes the finished runs that ended before `endedBeforeMs`, and then the oldest until at most `keep` remain.
+   * Older builds reject this command as malformed and retain the runs, so upgrade all nodes before shortening the
+   * retention.
    */
   command('runs-forget', { endedBeforeMs: moment(), keep: whole() }),
-  /** Feature `runHistory`, like the next two. `STALE` if a run or segment changed after the master read it. */
+  /**
+   * Fails with `STALE` if a run or segment changed after the master read it. This command and the next two need the
+   * feature `runHistory`.
+   */
   command('runs-archive', ArchiveChange.properties),
   /** Brings a copy of an archived run into memory, for runs that depend on it. */
   command('run-pin', { run: KeptRun }),
   command('runs-unpin', { runIds: listOf(RunId, MAX_SEGMENT_RUNS) }),
   /**
-   * `EXISTS` if the name is taken. Older builds reject the schedule commands as malformed, so every member must
-   * support them. A `run-create` with a schedule's idempotency key also settles that occurrence.
+   * Fails with `EXISTS` if the name is taken. Older builds reject the schedule commands as malformed, so every member
+   * must support them. A `run-create` with an occurrence's idempotency key also marks that occurrence as settled.
    */
   command('schedule-put', { schedule: Schedule }),
   /** `paused: false` resumes the schedule, and drops the occurrences before `atMs`. */
   command('schedule-pause', { id: ScheduleId, paused: Type.Boolean(), atMs: moment() }),
-  /** Settles an occurrence without a run. `STALE` if it is already settled. */
+  /** Marks a schedule's occurrence as settled without creating a run. Fails with `STALE` if it is already settled. */
   command('schedule-skip', { id: ScheduleId, dueAtMs: moment(), reason: sentence() }),
   command('schedule-delete', { id: ScheduleId }),
-  /** `EXISTS` if the name is taken. `STALE` if the secret is not sealed under the current key. */
+  /** Fails with `EXISTS` if the name is taken, and with `STALE` if the secret is not sealed under the current key. */
   command('webhook-put', { webhook: Webhook }),
-  /** The same secrets, sealed under the current key. */
+  /** Replaces the webhook's secrets with the same values, sealed under the current cluster key. */
   command('webhook-secrets', { id: WebhookId, secrets: SealedSecrets }),
   /** Records that the run's event was delivered or, with `failure`, that delivery was abandoned. */
   command('webhook-settle', { id: WebhookId, runId: RunId, atMs: moment(), failure: nullable(sentence()) }),
   command('webhook-delete', { id: WebhookId }),
-  /** Makes the model the current version, with the next number. `STALE` unless it was trained from the current one. */
+  /**
+   * Makes the model the current version, with the next version number. Fails with `STALE` unless the model was trained
+   * from the version that is current now.
+   */
   command('model-put', { model: NewModel }),
   command('model-drop', { model: DroppedModel }),
   /** Selects any known model version. Version 0 is the bundled model. */
@@ -197,10 +220,13 @@ export const Command = Type.Union([
   ...ALIAS_COMMANDS,
   ...LAMBDA_COMMANDS,
   ...BLOB_STORAGE_COMMANDS,
-  /** Feature `instances`, like the next two. `STALE` unless it has the next generation. */
+  /**
+   * Fails with `STALE` unless the instance has the next generation. This command and the next two need the feature
+   * `instances`.
+   */
   command('instance-put', { instance: Instance, atMs: moment() }),
   command('instance-remove', { ...InstanceFence.properties, atMs: moment() }),
-  /** Also charges the way-time of all allocated instances up to `atMs`. */
+  /** Records the usage of direct calls. Also charges tenants for the ways of all allocated instances up to `atMs`. */
   command('call-usage', { usage: LoadReport.properties.usage, atMs: moment() }),
   command('call-times', { series: listOf(CallTimes, MAX_CALL_SERIES) }),
 ]);

@@ -121,7 +121,7 @@ export const EVENT_TYPES: readonly ClusterEvent['type'][] = ClusterEvent.anyOf.m
   ({ properties }) => properties.type.const,
 );
 
-/** Selects events. A null field matches everything, and `events-missed` always passes. */
+/** Selects events. A null field matches everything. An `events-missed` event matches every filter. */
 export interface EventFilter {
   readonly type: ClusterEvent['type'] | null;
   readonly run: string | null;

@@ -2,12 +2,17 @@
 import Type from 'typebox';
 import { listOf, name, type Value, whole } from './fields.ts';
 
-/** Every assignment stores its explanation, and producing one must not scan the cluster. */
+/**
+ * The most nodes that an explanation lists. Every assignment stores an explanation, and producing an explanation must
+ * not scan the whole cluster.
+ */
 export const MAX_EXPLAINED_NODES = 6;
 
-/** An open set, so that a newer master may write codes that this node does not know. */
+/** Any string is accepted, so that a newer master may write codes that this node does not know. */
 const ReasonCode = name(64);
-/** A name rather than an id: it is shorter, and the record outlives the member. */
+/**
+ * Explanations use node names and not ids, because a name is shorter and stays meaningful after the member is removed.
+ */
 const NodeName = Type.String({ maxLength: 1024 });
 
 export const Explanation = Type.Object({

@@ -5,7 +5,8 @@
 import { whole } from './fields.ts';
 
 /**
- * The level of release 6155459, which advertises none. Earlier releases use another wire format and cannot connect.
+ * The feature level of release 6155459, which does not advertise a level. Earlier releases use another wire format and
+ * cannot connect.
  */
 export const BASE_LEVEL = 1;
 /** The highest level that this build supports. */
@@ -13,7 +14,7 @@ export const SUPPORTED_LEVEL = 4;
 
 export const FeatureLevel = whole({ minimum: BASE_LEVEL, maximum: 0xffff });
 
-/** Each title is a plural noun phrase for error messages. */
+/** The level that introduced each feature, and the feature's title in error messages (a plural noun phrase). */
 export const FEATURES = {
   tenantNames: { level: 2, title: 'per-tenant names' },
   arrays: { level: 2, title: 'arrays' },
@@ -57,7 +58,10 @@ export const advertisedLevel = (message: { readonly featureLevel?: number }): nu
 export const upgradeAdvice = (nodeLevel: number, clusterLevel: number): string =>
   `the node supports feature level ${nodeLevel}, but the cluster is at level ${clusterLevel}; upgrade fsched on the node`;
 
-/** A master of release 6155459 disables a feature unless every member gossips its flag. Never add to this list. */
+/**
+ * A master of release 6155459 disables a feature unless every member gossips that feature's flag. Never add to this
+ * list.
+ */
 export const LEGACY_FLAGS = Object.freeze({
   keepsBandwidth: true,
   keepsCurves: true,

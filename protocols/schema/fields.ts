@@ -27,7 +27,7 @@ export const MAX_WAYS = 64;
 export const MAX_DOMAINS = 1024;
 export const MAX_MEMBERS = 4096;
 export const MAX_ADDRESSES = 64;
-/** A node advertises only its most useful addresses, because every change is replicated in the log. */
+/** A node advertises only its most useful addresses, because every address change is replicated in the log. */
 export const MAX_ADVERTISED_ADDRESSES = 16;
 export const MAX_CPUS = 8192;
 export const MAX_COMMAND_BYTES = 4096;
@@ -91,7 +91,7 @@ export const NodeId = Type.String({
 });
 export type NodeId = Value<typeof NodeId>;
 
-/** Base58 digits sort in ASCII order, so the peer id of every Ed25519 key sorts between these two. */
+/** Base58 digits sort in ASCII order, so the peer id of every Ed25519 key sorts between these two ids. */
 const FIRST_PEER = '12D3KooW9pNAk8aiBuGVQtWRdbkLmo5qVL3e2h5UxbN2Nz9ttwiw';
 const LAST_PEER = '12D3KooWT3gYEvLJyx1FyyHqrmvdy1tMjpgxmu9aSeKMEuafQtyC';
 
@@ -108,7 +108,7 @@ export const PeerId = Type.Refine(
 
 /** The resources that a run needs besides cache ways. */
 export const Needs = Type.Object({
-  /** Absent: no memory is reserved, and the node's default limit applies. */
+  /** If absent, no memory is reserved and the node's default memory limit applies. */
   memoryBytes: Type.Optional(
     whole({
       minimum: 1024 * 1024,
@@ -116,7 +116,7 @@ export const Needs = Type.Object({
       description: 'Memory reservation and limit per run, in bytes.',
     }),
   ),
-  /** Absent: 1. A fraction needs the feature `fractionalCpus`. */
+  /** The default is 1 CPU. A fractional value needs the feature `fractionalCpus`. */
   cpus: Type.Optional(
     Type.Number({ minimum: 0.01, maximum: 1024, description: 'Reserved CPUs, such as 2 or 0.1.' }),
   ),
@@ -191,7 +191,7 @@ export const InputSize = whole({
 });
 export const Ways = whole({ minimum: 1, maximum: MAX_WAYS, description: 'Ways of last-level cache.' });
 export const WayBytes = whole({ minimum: 1, maximum: 2 ** 40, description: 'Size of one way in bytes.' });
-/** Bit n is way n. */
+/** A bit mask of cache ways, in which bit n stands for way n. */
 export const WayMask = (options: Annotations = {}) => whole({ maximum: 0xffff_ffff, ...options });
 export const DomainId = whole({ maximum: 0xffff_ffff, description: 'Id of an LLC domain within a node.' });
 export const Term = whole({ description: 'Raft term.' });

@@ -4,9 +4,9 @@ import { listOf, moment, nullable, RunId, Sha256, type Value, whole } from './fi
 import { TenantName } from './tenant.ts';
 import { PLAIN_PATH } from './text.ts';
 
-/** The most output files that one run may produce, and the most inputs that it may name. */
+/** The most output files that one run may produce, and the most input files that it may list. */
 export const MAX_RUN_FILES = 1024;
-/** The most files staged for one run, after directories of parent runs are expanded. */
+/** The most input files copied into one run's directory, after directories from parent runs are expanded to files. */
 export const MAX_STAGED_FILES = 8192;
 
 export const BlobRef = Type.Object({ sha256: Sha256, size: whole({ description: 'Size in bytes.' }) });

@@ -1,4 +1,4 @@
-/** Logs and statistics of direct invocations. Each node stores its own. */
+/** Logs and statistics of direct invocations. Each node stores its own part. */
 
 import Type from 'typebox';
 import {
@@ -23,7 +23,7 @@ export const MAX_LOG_TEXT = 32_768;
 export const MAX_LOG_ENTRIES = 2000;
 
 export const LogEntry = Type.Object({
-  /** Increases on each node, even across restarts. */
+  /** The entry's sequence number on its node. It keeps increasing across restarts. */
   sequence: whole(),
   atMs: moment(),
   version: whole({ description: 'Function version.' }),
@@ -35,17 +35,17 @@ export type LogEntry = Value<typeof LogEntry>;
 
 export const MAX_SEARCH = 256;
 
-/** Nodes of feature level 3 apply only `after`. */
+/** Selects log entries. Nodes of feature level 3 ignore every field except `after`. */
 export const LogSelection = Type.Object({
   after: whole(),
   sinceMs: Type.Optional(moment()),
   /** Exclusive upper bound. */
   untilMs: Type.Optional(moment()),
   search: Type.Optional(Type.String({ maxLength: MAX_SEARCH })),
-  /** A request id, or a prefix of one. */
+  /** A request id, or a prefix of a request id. */
   requestId: Type.Optional(Type.String({ maxLength: 128 })),
   versions: Type.Optional(listOf(whole(), 2)),
-  /** Selects the oldest matching entries. Absent: the newest. */
+  /** If true, the oldest matching entries are selected. By default, the newest are. */
   isForward: Type.Optional(Type.Boolean()),
 });
 export type LogSelection = Value<typeof LogSelection>;
@@ -57,7 +57,7 @@ export const LogGap = Type.Object({
     description:
       'dropped: the node could not write fast enough, or its disk was full. deleted: by the limits on age and size. damaged: by a crash or a disk fault. unread: the node ran out of time; ask for a shorter range. not_stored: the node runs an older release, which has only recent data.',
   }),
-  /** 0 if it concerns everything before `atMs`. */
+  /** The gap's position in the node's log sequence. 0 if the gap covers all entries before `atMs`. */
   sequence: whole(),
   atMs: nullable(moment({ description: 'The gap ends at about this time.' })),
   count: nullable(whole({ description: 'The number of records that were dropped.' })),
@@ -67,9 +67,9 @@ export type LogGap = Value<typeof LogGap>;
 /** One node's part of a function's logs. Nodes of feature level 3 send only the entries. */
 export const NodeLog = Type.Object({
   entries: listOf(LogEntry, MAX_LOG_ENTRIES),
-  /** The `after` of the next request. */
+  /** The value to pass as `after` in the next request. */
   position: Type.Optional(whole()),
-  /** The last sequence that was read, if the node stopped before the end of the selection. */
+  /** The last sequence number that the node read, if it stopped before the end of the selection. */
   stoppedAt: Type.Optional(whole()),
   gaps: Type.Optional(listOf(LogGap, MAX_GAPS)),
 });
@@ -79,7 +79,10 @@ export const INTERVAL_MS = 10_000;
 export const KEPT_INTERVALS = 90;
 export const LATENCY_BUCKETS = 256;
 
-/** Multiples of INTERVAL_MS, with at most KEPT_INTERVALS steps. `untilMs` is exclusive. */
+/**
+ * The time range of a statistics query. All values are multiples of INTERVAL_MS, and the range has at most
+ * KEPT_INTERVALS steps. `untilMs` is exclusive.
+ */
 export const StatsRange = Type.Object({
   sinceMs: moment(),
   untilMs: moment(),
@@ -93,7 +96,7 @@ export const CallInterval = Type.Object({
   errors: whole(),
   rejected: whole(),
   coldStarts: whole(),
-  /** The buckets of the latency histogram that are not empty. */
+  /** The non-empty buckets of the latency histogram. */
   latency: listOf(
     Type.Object({ bucket: whole({ maximum: LATENCY_BUCKETS - 1 }), count: whole() }),
     LATENCY_BUCKETS,
@@ -171,13 +174,13 @@ export const MAX_LISTED_VERSIONS = 64;
 /** One node's part of a function's statistics. Nodes of feature level 3 send only the intervals. */
 export const NodeStats = Type.Object({
   intervals: listOf(CallInterval, KEPT_INTERVALS),
-  /** The bound covers every combination of class, ways and enforcement. */
+  /** The list's limit allows for every combination of cache class, ways and enforcement. */
   cache: Type.Optional(listOf(CacheCount, 2048)),
   guarantee: Type.Optional(GuaranteeCounts),
   /** The sum of each version's intervals, for the most recently called versions. */
   versions: Type.Optional(listOf(Type.Object({ taskId: TaskId, sum: CallInterval }), MAX_LISTED_VERSIONS)),
   processes: Type.Optional(listOf(ProcessReport, MAX_LISTED_PROCESSES)),
-  /** Present if the node has applied the range of the request. */
+  /** Present only if the node limited its response to the requested time range. */
   gaps: Type.Optional(listOf(LogGap, MAX_GAPS)),
 });
 export type NodeStats = Value<typeof NodeStats>;

@@ -1,7 +1,7 @@
 /**
  * The table of all function settings, as users write them in `fsched.json`, a deploy request or an upload form, and
- * its mapping to and from a task. The entries here have their own place in a task; new ones belong in
- * VERSION_SETTINGS.
+ * its mapping to and from a task. The settings declared in this file are stored in dedicated task fields. New settings
+ * belong in VERSION_SETTINGS.
  */
 import Type from 'typebox';
 import type { Feature } from './features.ts';
@@ -21,7 +21,10 @@ import { ArchivePath, MaxRunning, type Task } from './task.ts';
 
 export const CONFIG_FILE = 'fsched.json';
 
-/** Inspection of the bundle resolves these to the task's handler, entry and command. */
+/**
+ * Settings that say what to start. Inspecting the uploaded bundle resolves them to the task's handler, entry and
+ * command.
+ */
 const START_SETTINGS = {
   handler: setting(
     'handler',
@@ -154,7 +157,7 @@ const FUNCTION_SETTINGS = {
 };
 export type SettingKey = keyof typeof FUNCTION_SETTINGS;
 
-/** Every setting, in the order of the help. */
+/** Every setting, in the order in which the CLI help lists them. */
 export const SETTINGS = Object.entries(FUNCTION_SETTINGS) as readonly (readonly [
   SettingKey,
   FunctionSetting,
@@ -171,7 +174,9 @@ export type FunctionConfig = Value<typeof FunctionConfig>;
 
 const { environment: _environment, ...PLAIN_SETTINGS } = FUNCTION_SETTINGS;
 
-/** Changes to the settings of a version, as in a JSON merge patch: an absent key stays, and null removes it. */
+/**
+ * Changes to a version's settings, as in a JSON merge patch: an absent key is unchanged, and null removes the setting.
+ */
 export const SettingsPatch = Type.Object({
   ...removableFields(PLAIN_SETTINGS),
   environment: Type.Optional(
@@ -219,7 +224,7 @@ export function toSettings(config: FunctionConfig): FunctionSettings {
 
 type SettingParts = Pick<Task, 'settings' | 'environment' | 'needs' | 'maxRunning'>;
 
-/** Where a task keeps the settings, except for those that say what to start. */
+/** Converts settings to the task fields that store them. `START_SETTINGS` are not included. */
 export function toTaskParts(config: FunctionConfig): SettingParts {
   const environment = Object.entries(config.environment ?? {})
     .map(([name, value]) => ({ name, value }))
@@ -233,7 +238,9 @@ export function toTaskParts(config: FunctionConfig): SettingParts {
   };
 }
 
-/** The inverse of `toTaskParts`. Scaling settings that have their default value are left out. */
+/**
+ * Converts task fields back to settings; the inverse of `toTaskParts`. Scaling settings at their default are omitted.
+ */
 export function configOf({
   settings = {},
   environment = [],
@@ -254,7 +261,7 @@ export function configOf({
   };
 }
 
-/** The entries of the settings that `config` sets. */
+/** Returns the entries of `SETTINGS` for which `config` has a value. */
 export const settingsIn = (config: FunctionConfig): typeof SETTINGS =>
   SETTINGS.filter(([key]) => config[key] !== undefined);
 

@@ -249,7 +249,7 @@ export const VERSION_SETTINGS = {
 
 export const FunctionSettings = Type.Object({
   ...storedFields(VERSION_SETTINGS),
-  /** Absent: DEFAULT_SCALING. */
+  /** If absent, DEFAULT_SCALING applies. */
   scaling: Type.Optional(Scaling),
 });
 export type FunctionSettings = Value<typeof FunctionSettings>;

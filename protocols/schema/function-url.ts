@@ -1,4 +1,4 @@
-/** The host names of function URLs. Each function has its own, and therefore its own browser origin. */
+/** The host names of function URLs. Each function has its own host name, and therefore its own browser origin. */
 import Type from 'typebox';
 import { oneOf, type Value } from './fields.ts';
 import { DEFAULT_TENANT } from './tenant.ts';
@@ -23,7 +23,9 @@ export type PayloadFormat = Value<typeof PayloadFormat>;
 export const hostPrefixOf = (name: string, tenant: string): string =>
   tenant === DEFAULT_TENANT ? name : `${name}.${tenant}`;
 
-/** Null: the Host header is neither NAME.DOMAIN nor NAME.TENANT.DOMAIN. */
+/**
+ * Returns the function that a Host header names, or null if the host is neither NAME.DOMAIN nor NAME.TENANT.DOMAIN.
+ */
 export function functionOfHost(host: string, domain: string): { name: string; tenant: string } | null {
   const hostName = host.toLowerCase().replace(/\.?(:\d+)?$/, '');
   if (!hostName.endsWith(`.${domain}`)) return null;

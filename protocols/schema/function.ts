@@ -32,9 +32,9 @@ export const Handler = Type.Object({
   }),
   file: Type.String({ maxLength: 1024, pattern: PLAIN_PATH, description: 'Module path in the bundle.' }),
   name: name(255, { description: "Name of the function in the handler's module." }),
-  /** The shell command of a web server. This field and the following need the feature `servers`. */
+  /** The shell command of a web server. This field and the following fields need the feature `servers`. */
   command: Type.Optional(Command),
-  /** The interpreter that the command starts, if it evidently starts one. */
+  /** The language of the interpreter that the command starts, if the command clearly names an interpreter. */
   language: Type.Optional(Runtime),
   port: Type.Optional(ServerPortNumber),
   eventPath: Type.Optional(EventPath),
@@ -51,7 +51,10 @@ export const HandlerException = Type.Object(
 );
 export type HandlerException = Value<typeof HandlerException>;
 
-/** The platform of a node's default Python and Node. Masters below feature level 4 place functions by it. */
+/**
+ * The platforms of a node's default Python and Node interpreters. Masters below feature level 4 use them for
+ * placement.
+ */
 export const Platforms = Type.Object({ python: Type.Optional(Platform), node: Type.Optional(Platform) });
 export type Platforms = Value<typeof Platforms>;
 
@@ -65,7 +68,7 @@ export const Dependencies = Type.Object({
   runtime: Runtime,
   /** Hash of the declared dependencies. Versions with the same hash share a lock. */
   manifest: Sha256,
-  /** The resolved versions. */
+  /** The lock file with the resolved dependency versions. */
   lock: BlobRef,
   environments: listOf(BuiltEnvironment, MAX_PLATFORMS),
 });
@@ -73,12 +76,12 @@ export type Dependencies = Value<typeof Dependencies>;
 
 /** Marks a task whose file is unpacked once per node and mounted read-only. */
 export const Deployment = Type.Object({
-  /** Null: a plain program, started by its command. */
+  /** Null for a plain program, which is started by the task's command. */
   handler: nullable(Handler),
   dependencies: nullable(Dependencies),
-  /** Needs the feature `runtimeVersions`. Absent: each node's default. */
+  /** The required interpreter version. If absent, each node uses its default. Needs the feature `runtimeVersions`. */
   interpreter: Type.Optional(InterpreterRequirement),
-  /** The root of its sandbox. With it, the handler's `file` means nothing. */
+  /** The container image that is the sandbox's root file system. If it is present, the handler's `file` is ignored. */
   image: Type.Optional(Image),
 });
 export type Deployment = Value<typeof Deployment>;
@@ -95,7 +98,7 @@ export const ENVIRONMENT_FILE = 'fsched-environment.tar.gz';
 export const BuildStep = Type.Object({
   stage: oneOf(['resolve', 'install']),
   runtime: Runtime,
-  /** A node with another platform refuses the step. */
+  /** The platform to build for. A node with another platform refuses the step. */
   platform: Platform,
 });
 export type BuildStep = Value<typeof BuildStep>;
@@ -117,5 +120,5 @@ export const DEFAULT_SCALING: Scaling = {
   idleTimeoutMs: 300_000,
 };
 
-/** A web server is written to take many requests at a time. The number is Cloud Run's default. */
+/** The default scaling of web servers, which handle many requests at a time. 80 is Cloud Run's default concurrency. */
 export const SERVER_SCALING: Scaling = { ...DEFAULT_SCALING, concurrency: 80 };

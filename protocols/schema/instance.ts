@@ -1,9 +1,9 @@
 /**
- * Where functions live: their records in the log, and the messages about them.
+ * Function instances: their records in the replicated log, and the messages about them.
  *
- * A record lets a node run a block of `processes` handler processes on one LLC domain. The node starts and stops them
- * by itself. A record without processes is a guarantee: it holds exclusive ways for the function's processes on that
- * domain.
+ * An instance record allows a node to run up to `processes` handler processes on one LLC domain. The node starts and
+ * stops the processes by itself. A record with zero processes is a cache guarantee: it reserves exclusive ways for the
+ * function's processes on that domain.
  */
 import Type from 'typebox';
 import {
@@ -25,7 +25,9 @@ import { CallCache } from './invocation.ts';
 import { Assignment, RunSpec } from './run.ts';
 import { TenantName } from './tenant.ts';
 
-/** `releasing` leads to `idle` and `draining` to removal, each once the instance's node has confirmed it. */
+/**
+ * Once the instance's node confirms the step, a `releasing` instance becomes `idle` and a `draining` one is removed.
+ */
 export const InstanceState = oneOf(['active', 'releasing', 'idle', 'draining'], {
   description:
     'active: has CPU and ways allocated. releasing: is returning them. idle: has none. draining: finishes its calls, then stops.',
@@ -33,7 +35,9 @@ export const InstanceState = oneOf(['active', 'releasing', 'idle', 'draining'], 
 export type InstanceState = Value<typeof InstanceState>;
 
 export const Instance = Type.Object({
-  /** A typical call, by which the instance is sized and placed like a run. Its id is the instance id. */
+  /**
+   * The spec of a typical call, so that the instance can be sized and placed like a run. `spec.id` is the instance id.
+   */
   spec: RunSpec,
   assignment: Assignment,
   /** Starts at 1 and rises with every change. A command or message about another generation is refused. */
@@ -42,8 +46,8 @@ export const Instance = Type.Object({
   /** Whether the CPU and ways of the assignment count as allocated. */
   isAllocated: Type.Boolean(),
   /**
-   * The size of the block, which never changes. Absent: one process that is loaded in advance. Needs the feature
-   * `budgets`.
+   * The number of processes that the record allows, which never changes. If absent, the instance is one preloaded
+   * process. Needs the feature `budgets`.
    */
   processes: Type.Optional(whole({ maximum: MAX_INSTANCES })),
 });
@@ -52,7 +56,7 @@ export type Instance = Value<typeof Instance>;
 export const processesOf = ({ processes = 1 }: Pick<Instance, 'processes'>): number => processes;
 export const isGuarantee = ({ processes }: Pick<Instance, 'processes'>): boolean => processes === 0;
 
-/** Way-time before `chargedAtMs` is already in the tenant's account. */
+/** An instance as the replicated state stores it. Its ways have been charged to the tenant up to `chargedAtMs`. */
 export const InstanceRecord = Type.Object({ ...Instance.properties, chargedAtMs: moment() });
 export type InstanceRecord = Value<typeof InstanceRecord>;
 
@@ -66,7 +70,10 @@ export const CallUsage = Type.Object({
   tenant: TenantName,
   calls: whole({ maximum: 1e12 }),
   callMs: whole({ maximum: 1e12 }),
-  /** Cache usage of calls whose ways no record holds. Needs the feature `budgets`. */
+  /**
+   * The cache usage (ways times milliseconds) of calls whose ways no instance record reserves. Needs the feature
+   * `budgets`.
+   */
   wayMs: Type.Optional(whole({ maximum: 1e14 })),
 });
 export type CallUsage = Value<typeof CallUsage>;
@@ -75,16 +82,16 @@ export const FunctionLoad = Type.Object({
   taskId: TaskId,
   /** The recent peak of calls that were queued or in progress at the reporting node. */
   concurrency: whole({ maximum: 1e7 }),
-  /** From a sampled event; null if it is unknown. */
+  /** The input size of a sampled event, or null if the size is unknown. */
   inputSize: nullable(InputSize),
 });
 export type FunctionLoad = Value<typeof FunctionLoad>;
 
 export const MAX_CALL_SAMPLES = 64;
 
-/** One successful warm call that had its process to itself. */
+/** The measurement of one successful warm call during which its process served no other call. */
 export const CallSample = Type.Object({
-  /** Null if it is unknown. */
+  /** The call's input size, or null if the size is unknown. */
   inputSize: nullable(InputSize),
   /** CPU time of the process and its descendants. */
   cpuMs: amount(),
@@ -96,33 +103,42 @@ export type CallSample = Value<typeof CallSample>;
 export const FunctionUse = Type.Object({
   taskId: TaskId,
   domain: DomainId,
-  /** The share of its busy time in which a process runs or waits for a CPU. Null until it is measured. */
+  /**
+   * The share of a process's busy time that it spends running or waiting for a CPU. Null until it has been measured.
+   */
   cpuShare: nullable(amount({ maximum: 0xffff })),
-  /** The least CPU that a durable run reserves, which limits how fast a backlog starts processes. */
+  /** The minimum CPUs that a durable run reserves. This limits how fast a backlog of runs can start new processes. */
   minRunCpus: Type.Optional(amount({ maximum: 1 })),
-  /** The CPUs that its direct calls used recently. */
+  /** The CPUs that the function's direct calls used recently. */
   cpus: amount({ maximum: 0xffff }),
   /** The memory of one process. Null until it is measured. */
   memoryBytes: nullable(whole()),
-  /** The processes that CPU and memory make useful there, whatever its budget. Absent if it has only runs there. */
+  /**
+   * The number of processes that the domain's CPU and memory can usefully support, regardless of the number allowed by
+   * instance records. Absent if the function has only durable runs on the domain.
+   */
   processes: Type.Optional(whole({ minimum: 1, maximum: MAX_INSTANCES })),
   /** The samples taken since the previous report. */
   samples: listOf(CallSample, MAX_CALL_SAMPLES),
 });
 export type FunctionUse = Value<typeof FunctionUse>;
 
-/** Replaces the sender's previous loads. Usage is what was added since its previous report. */
+/**
+ * A node's report to the master. `loads` replaces the node's previous loads, and `usage` is the usage since its
+ * previous report.
+ */
 export const LoadReport = Type.Object({
   loads: listOf(FunctionLoad, MAX_REPORTED),
   usage: listOf(CallUsage, MAX_REPORTED),
   /**
-   * The functions that were busy on the sender since it last sent this field, which it does at most twice a second.
+   * The functions that were busy on the sender since it last sent this field. The field is sent at most twice a
+   * second.
    */
   uses: Type.Optional(listOf(FunctionUse, MAX_REPORTED)),
 });
 export type LoadReport = Value<typeof LoadReport>;
 
-/** Why a function has fewer instances than its load needs. Only with `busy` is waiting likely to help. */
+/** Why a function has fewer instances than its load needs. Waiting is likely to help only if `kind` is `busy`. */
 export const Shortage = Type.Object({
   taskId: TaskId,
   kind: oneOf(['busy', 'quota', 'no-node']),

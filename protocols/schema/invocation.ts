@@ -29,10 +29,10 @@ export const Call = Type.Object({
   qualifier: Type.Optional(Qualifier),
   wantsLogTail: Type.Optional(Type.Boolean()),
 });
-/** A stream is never encoded. Between nodes, a call that has one takes the protocol of ../stream/. */
+/** A direct call. `stream` is never encoded: between nodes, a call with a stream uses the protocol in ../stream/. */
 export type Call = Value<typeof Call> & { readonly stream?: CallStream | undefined };
 
-/** The value of a call whose response went through its stream. */
+/** The placeholder return value of a call whose response was streamed. */
 export const STREAMED_VALUE = new TextEncoder().encode('null');
 
 /** Why a call has no return value. With `init`, the handler could not be loaded and was not called. */
@@ -51,7 +51,9 @@ export const CallEnforcement = oneOf(['enforced', 'shared', 'emulated', 'unenfor
 });
 export type CallEnforcement = Value<typeof CallEnforcement>;
 
-/** The cache that a call had. If that changed during the call, this is the least that it had. */
+/**
+ * The cache allocation of a call. If the allocation changed during the call, this is the smallest allocation it had.
+ */
 export const CallCache = Type.Object({
   class: CacheClass,
   ways: whole({ maximum: MAX_WAYS, description: 'Ways that the function could fill.' }),
@@ -66,20 +68,26 @@ const executed = {
   /** Present for the first call of a process: how long the process took to start and load the handler. */
   coldStartMs: Type.Optional(amount()),
   logTail: Type.Optional(bytes(LOG_TAIL_BYTES)),
-  /** Absent if the call never reached a process, and from nodes of feature level 3. */
+  /** The call's cache allocation. Absent if the call never reached a process, or if the node has feature level 3. */
   cache: Type.Optional(CallCache),
-  /** How many simultaneous calls of the function its node can usefully take. Absent: all that its budget allows. */
+  /**
+   * How many simultaneous calls of the function the node can usefully serve. If absent, the node can serve as many
+   * calls as its process budget allows.
+   */
   capacity: Type.Optional(whole({ minimum: 1 })),
 };
 
 export const CallResult = Type.Union([
   Type.Object({ type: Type.Literal('value'), value: bytes(MAX_VALUE_BYTES), ...executed }),
   Type.Object({ type: Type.Literal('error'), failure: CallFailure, error: HandlerException, ...executed }),
-  /** The handler has certainly not seen the event, for a reason of the node, so the call may go elsewhere. */
+  /**
+   * The node could not start the call. The handler has certainly not seen the event, so another node may take the
+   * call.
+   */
   Type.Object({
     type: Type.Literal('not-started'),
     message: sentence(),
-    /** It has queued on a healthy node: for the first process to start, or for a busy one. */
+    /** Set if the call was queued on a healthy node, waiting for the first process to start or for a busy process. */
     waitedFor: Type.Optional(oneOf(['start', 'process'])),
     capacity: executed.capacity,
   }),

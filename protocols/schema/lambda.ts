@@ -11,12 +11,16 @@ export const MAX_STATEMENTS = 20;
 export const Description = Type.String({ maxLength: 256 });
 
 /**
- * Marks a version that this API created. Lambda's version N is fsched's version N, and $LATEST is the newest version.
- * An `unpublished` version holds the next free number, and the next update takes its place and its number. It is then
- * `superseded`: no name resolves to it, and it is deleted when its runs have finished.
+ * Marks a version that Lambda's management API created. Lambda's version N is fsched's version N, and $LATEST is the
+ * newest version. An `unpublished` version holds the next free number. The next update replaces that version and takes
+ * over its number. The replaced version is then `superseded`: no name resolves to it, and it is deleted when its runs
+ * have finished.
  */
 export const LambdaVersion = Type.Object({
-  /** Absent: fsched's own update or rollback copied the other fields. Such a version is published. */
+  /**
+   * Absent if fsched's own update or rollback created the version and copied the other fields. Such a version counts
+   * as published.
+   */
   state: Type.Optional(oneOf(['unpublished', 'published', 'superseded'])),
   role: name(2048),
   description: Description,
@@ -24,7 +28,7 @@ export const LambdaVersion = Type.Object({
   publishedAs: Type.Optional(Description),
   /** The handler string, as the client wrote it. */
   handler: Type.Optional(name(128)),
-  /** The secret variables that were set through this API. It returns no others. */
+  /** The secret variables that were set through Lambda's API. That API returns only these variables. */
   variables: listOf(name(128), 256),
 });
 export type LambdaVersion = Value<typeof LambdaVersion>;
@@ -41,7 +45,7 @@ const UrlConfig = Type.Object({
   label: name(63),
   authType: AuthType,
   cors: Type.Optional(Cors),
-  /** Only reported back. A URL streams whenever its function does. */
+  /** Stored only so that the API can return it. A URL streams its response whenever the function streams. */
   invokeMode: Type.Optional(oneOf(['BUFFERED', 'RESPONSE_STREAM'])),
   createdAtMs: moment(),
   updatedAtMs: moment(),
@@ -58,7 +62,7 @@ export type Statement = Value<typeof Statement>;
 const ResourceKey = Type.Object({
   tenant: TenantName,
   functionName: FunctionName,
-  /** Null: the function itself. */
+  /** The alias, or null if the resource is the function itself. */
   alias: nullable(AliasName),
 });
 export type ResourceKey = Value<typeof ResourceKey>;
@@ -72,7 +76,10 @@ export const LambdaResource = Type.Object({
 });
 export type LambdaResource = Value<typeof LambdaResource>;
 
-/** As in Lambda, a URL without authentication also needs a permission. Until then it refuses every call. */
+/**
+ * Returns the access mode of the resource's URL, or null if there is no URL. As in Lambda, a URL without
+ * authentication refuses every call until a policy statement permits calls.
+ */
 export function urlAccessOf({ url, statements }: LambdaResource): 'public' | 'token' | 'denied' | null {
   if (url === null) return null;
   if (url.authType === 'AWS_IAM') return 'token';
@@ -80,14 +87,15 @@ export function urlAccessOf({ url, statements }: LambdaResource): 'public' | 'to
 }
 
 export const LAMBDA_COMMANDS = [
-  /** `NOT_FOUND` if the version was deleted or superseded. */
+  /** Fails with `NOT_FOUND` if the version was deleted or superseded. */
   Type.Object({
     type: Type.Literal('task-publish'),
     taskId: TaskId,
     description: Type.Optional(Description),
   }),
   /**
-   * `NOT_FOUND` without the function or alias. An alias gets `revision`, and a `url` field that matches the resource.
+   * Fails with `NOT_FOUND` if the function or alias does not exist. If the resource is an alias, the alias gets the
+   * new `revision` and a `url` field that matches the resource.
    */
   Type.Object({
     type: Type.Literal('lambda-resource-put'),

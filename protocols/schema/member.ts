@@ -16,7 +16,10 @@ export const NewMember = Type.Object({
   id: PeerId,
   name: name(64),
   addresses: AdvertisedAddresses,
-  /** The `apiTokenHash` of the token in the node's data directory. Null if it has none or runs an older version. */
+  /**
+   * The `apiTokenHash` of the token in the node's data directory. Null if the node has no token or runs an older
+   * version.
+   */
   apiToken: nullable(Sha256),
 });
 /** A node that asks to join, or a member whose name or addresses have changed. */
@@ -26,7 +29,9 @@ export const Member = Type.Object({
   ...NewMember.properties,
   addresses: Addresses,
   mayVote: Type.Boolean({ description: 'Whether the node can become a voter.' }),
-  /** The join token that it proved. Null if it founded the cluster, or joined before tokens had ids. */
+  /**
+   * The join token that the member proved. Null if the member created the cluster, or joined before tokens had ids.
+   */
   joinedBy: nullable(TokenId),
   joinedAtMs: moment(),
 });

@@ -41,13 +41,13 @@ import { ClusterKey, KeyId } from './secret.ts';
 import { TenantName } from './tenant.ts';
 import { TokenId } from './token.ts';
 
-/** The most attempts that one node can be running or have left to report. */
+/** The most attempts on one node that can be running or waiting to be reported. */
 const MAX_HELD = 16_384;
 
 const message = <const T extends string, const P extends Type.TProperties>(type: T, properties: P) =>
   Type.Object({ type: Type.Literal(type), ...properties });
 
-/** The message is short enough for the receiver to embed it in an error of its own. */
+/** A refusal. `message` is limited so that the receiver can embed it in its own error message. */
 const Refused = message('refused', { code: name(64), message: sentence({ maxLength: 16_384 }) });
 
 export const NONCE_BYTES = 32;
@@ -83,13 +83,13 @@ const order = { masterTerm: Type.Optional(Term) };
 /** A node that asks for admission, and the highest feature level that it supports (absent at level 1). */
 const applicant = { member: NewMember, featureLevel: Type.Optional(FeatureLevel) };
 
-/** Only what belongs to this tenant or its sub-tenants. Null for all. */
+/** Restricts a request to this tenant and its sub-tenants. Null means all tenants. */
 const ofTenant = { within: nullable(TenantName) };
 
 export const ControlRequest = Type.Union([
   /** To the master: the sending member's address or name has changed. */
   message('admit', { member: NewMember }),
-  /** To the master: admit this new member, which has sent its proof to the sender. */
+  /** To the master: admit this new node. The sender forwards the proof that it received from that node. */
   message('admit-joiner', { ...applicant, proof: ShownProof }),
   /** To the master: an attempt has started. */
   message('started', StartedNotice.properties),
@@ -97,14 +97,17 @@ export const ControlRequest = Type.Union([
   message('report', { report: AttemptReport }),
   /**
    * To the master: the sender ended an attempt because it is shutting down. An older master cannot decode this, and
-   * finds out as it does when a node is lost.
+   * instead treats the attempt like an attempt on a lost node.
    */
   message('given-back', Fence.properties),
   /** To a worker. `dispatch.term` is the term in which the run was assigned, possibly by an earlier master. */
   message('dispatch', { dispatch: Dispatch, ...order }),
   /** To a worker: end this attempt, which was assigned in `term`, or any earlier attempt of its run. */
   message('cancel', { runId: RunId, attempt: Attempt, term: Type.Optional(Term), ...order }),
-  /** From the master to members that can become master: store this key. It is used once a majority has it on disk. */
+  /**
+   * From the master to members that can become master: store this cluster key. The key is used once a majority has it
+   * on disk.
+   */
   message('cluster-key-keep', { term: Term, key: ClusterKey }),
   /** Requests a cluster key. Both the sender and the receiver must be able to become master. */
   message('cluster-key-ask', { id: KeyId }),
@@ -117,25 +120,31 @@ export const ControlRequest = Type.Union([
   /** From the master to any member: change the log level. Older versions cannot decode this. */
   message('log-level', { level: LogLevel, ...order }),
   /**
-   * To a process that is refused because an older process has the same key: the addresses of the older process. It is
-   * sent only to peers that report their start time, because older versions cannot decode it.
+   * To a refused process whose key is already used by an older process: the addresses of that older process. The
+   * message is sent only to peers that report their start time, because older versions cannot decode it.
    */
   message('twin', { addresses: Addresses }),
-  /** To the master, from a router. This and the following requests need the feature `instances`. */
+  /**
+   * To the master, from a node that routes direct calls. This and the following requests need the feature `instances`.
+   */
   message('instance-load', LoadReport.properties),
-  /** To the master, from the node of an instance: requests its secrets, limits and ways. */
+  /** To the master, from an instance's node: requests the instance's secrets, limits and ways. */
   message('instance-order', InstanceFence.properties),
-  /** The instance has returned its allocation or, if it was draining, has stopped. */
+  /** To the master: the instance has released its CPU and ways or, if it was draining, has stopped. */
   message('instance-released', InstanceFence.properties),
   /** The node cannot start the instance's process. */
   message('instance-unfit', { ...InstanceFence.properties, reason: sentence() }),
   /**
-   * From the master. The node responds once it has a result, or after a second. Needs the feature `verifiedDeploys`.
+   * From the master: preload a version. The node responds once it has a result, or after a second. Needs the feature
+   * `verifiedDeploys`.
    */
   message('version-load', PreloadRequest.properties),
-  /** To any member: what it has retained about the task's function. */
+  /** To any member: return the log entries that the member has retained for the task's function. */
   message('function-logs', { taskId: TaskId, ...LogSelection.properties }),
-  /** `only`: the ids of the versions that count. Absent: all versions of the task's function. */
+  /**
+   * To any member: return call statistics. `only` lists the task ids of the versions to include. If it is absent, all
+   * versions of the task's function are included.
+   */
   message('function-stats', {
     taskId: TaskId,
     only: Type.Optional(listOf(TaskId, 2)),
@@ -144,7 +153,7 @@ export const ControlRequest = Type.Union([
   /** To any member. Nodes of feature level 3 reset the stream for this and the next two requests. */
   message('call-overview', ofTenant),
   message('process-list', ofTenant),
-  /** From the master. The response is a `process-list` with the process that was killed, if any. */
+  /** From the master: stop a process. The response is a `process-list` with the killed process, if there was one. */
   message('process-stop', { id: ProcessId, ...ofTenant }),
   /** To any member: respond once this log entry is applied. */
   message('await-applied', { index: whole() }),
@@ -213,19 +222,25 @@ export const BlobReply = Type.Union([
 ]);
 export type BlobReply = Value<typeof BlobReply>;
 
-/** `member` is true for a member, which its peer id authenticates. Any other caller continues with a proof. */
+/**
+ * `member` is true if the caller is a member, which is authenticated by its peer id. Any other caller sends a proof
+ * next.
+ */
 export const InspectRequest = Type.Object({ member: Type.Boolean() });
 
 export const ProofHello = Type.Object({
   nonce,
   purpose: name(32),
-  /** The SHA-256 of the request that follows. Empty if there is none. */
+  /** The SHA-256 of the request that follows the proof. Empty if no request follows. */
   about: bytes(KEY_BYTES),
-  /** Null if the dialler is a member that invites a waiting node. */
+  /** Identifies the dialler's credential. Null if the dialler is a member that invites a waiting node. */
   bearer: nullable(Bearer),
 });
 export type ProofHello = Value<typeof ProofHello>;
-/** For an invitation, `token` is the id of the responder's join token, if it has one. Otherwise it is null. */
+/**
+ * `token` is the id of the responder's join token. It is null unless this is an invitation and the responder has a
+ * token.
+ */
 export const ProofChallenge = Type.Object({ nonce, token: nullable(TokenId) });
 const proof = bytes(SIGNATURE_BYTES, KEY_BYTES);
 export const ProofShown = Type.Object({ proof });
@@ -243,7 +258,7 @@ export const ProofRefusal = oneOf([
 ]);
 export type ProofRefusal = Value<typeof ProofRefusal>;
 export const ProofVerdict = Type.Union([
-  /** The dialler's proof was valid, and this is the responder's. */
+  /** The dialler's proof was valid, and `proof` is the responder's own proof. */
   message('proof', { proof }),
   message('refusal', { code: ProofRefusal }),
 ]);

@@ -35,7 +35,10 @@ export const LearnedFrom = Type.Object(
   },
   { description: "The cluster's measurements at training time." },
 );
-/** The amount of cache measurements at the last training. The next training starts when it has grown enough. */
+/**
+ * How many cache measurements existed at the last training. The next training starts once that amount has grown
+ * enough.
+ */
 export type LearnedFrom = Value<typeof LearnedFrom>;
 
 export const DroppedModel = Type.Object({
@@ -50,7 +53,7 @@ export const DroppedModel = Type.Object({
   node: NodeId,
   trainedAtMs: moment(),
 });
-/** A trained model that was discarded because it was no better than its base. */
+/** A trained model that was discarded because it was no better than the model it was trained from. */
 export type DroppedModel = Value<typeof DroppedModel>;
 
 /** An accepted model that has no version number yet. */

@@ -31,7 +31,7 @@ const ImageLayer = Type.Object({
   /** The hash of the stored bytes. `docker save` before version 25 does not record it. */
   sha256: Type.Optional(Sha256),
   size: whole(),
-  /** Its position in the task's file, if that is an image archive. */
+  /** The layer's byte offset in the task's file, if that file is an image archive. */
   offset: Type.Optional(whole()),
 });
 export type ImageLayer = Value<typeof ImageLayer>;
@@ -45,7 +45,7 @@ export const ImageVariant = Type.Object({
   layers: listOf(ImageLayer, MAX_LAYERS),
   entrypoint: Words,
   command: Words,
-  /** NAME=VALUE. */
+  /** Environment variables, each as NAME=VALUE. */
   environment: Words,
   workingDirectory: Type.String({ maxLength: 1024, pattern: '^/[^\\u0000]*$' }),
   /** Exposed TCP ports, ascending. */
@@ -53,9 +53,12 @@ export const ImageVariant = Type.Object({
 });
 export type ImageVariant = Value<typeof ImageVariant>;
 
-/** Needs the feature `images`. The task's file is the image archive, or else the manifest that the digest names. */
+/**
+ * A function's container image. Needs the feature `images`. The task's file is the image archive or, for an image from
+ * a registry, the manifest that the digest names.
+ */
 export const Image = Type.Object({
-  /** Absent for an archive. */
+  /** The registry that the image comes from. Absent for an uploaded archive. */
   source: Type.Optional(
     Type.Object({
       registry: RegistryName,
@@ -65,7 +68,7 @@ export const Image = Type.Object({
   sha256: Sha256,
   variants: listOf(ImageVariant, 8),
   /**
-   * Distinguishes the tenant from a deleted one of the same name, whose layers may still be cached. Absent for the
+   * Distinguishes the tenant from a deleted tenant of the same name, whose layers may still be cached. Absent for the
    * default tenant.
    */
   tenantCreatedAtMs: Type.Optional(moment()),
@@ -74,16 +77,16 @@ export const Image = Type.Object({
 });
 export type Image = Value<typeof Image>;
 
-/** Images share cached layers only if they have the same owner. */
+/** Returns the key that identifies an image's owner. Images share cached layers only if they have the same owner. */
 export const ownerOfImage = (tenant: string, { tenantCreatedAtMs = 0 }: Image): string =>
   `${tenant}@${tenantCreatedAtMs}`;
 
-/** Where an image's sandbox shows the directory with the inputs and outputs of a run. */
+/** The path in an image's sandbox of the directory with a run's inputs and outputs. */
 export const IMAGE_WORK_DIRECTORY = '/.fsched/work';
 
 /**
- * The task's command when it starts the image's own. It differs between images, because placement remembers failures
- * by it.
+ * Returns the placeholder command of a task that runs its image's own command. The placeholder differs between images,
+ * because placement remembers start failures by command.
  */
 export const commandOfImage = ({ sha256 }: Image): string => `image:${sha256.slice(0, 12)}`;
 
@@ -98,7 +101,7 @@ export interface ImageReference {
   readonly sha256: string | null;
 }
 
-/** The one spelling under which credentials are stored. */
+/** Returns the canonical spelling of a registry name, under which its credentials are stored. */
 export function canonicalRegistry(written: string): string {
   const registry = written
     .toLowerCase()
@@ -107,7 +110,10 @@ export function canonicalRegistry(written: string): string {
   return /^(?:index|registry-1)\.docker\.io$/.test(registry) ? DOCKER_HUB : registry;
 }
 
-/** Docker's rules: the first component is a registry if it has a dot or a port, or is localhost. */
+/**
+ * Parses an image reference by Docker's rules: the first component is a registry if it has a dot or a port, or is
+ * localhost.
+ */
 export function parseImageReference(text: string): Outcome<ImageReference, string> {
   const [, host, rest = text] =
     /^(https?:\/\/[^/]+|[^/]*[.:][^/]*|localhost)\/(.*)$/.exec(text.slice(0, 1024)) ?? [];

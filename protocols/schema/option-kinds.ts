@@ -1,17 +1,17 @@
-/** The shape of a run option's declaration, and the kinds of option that occur more than once. */
+/** The interface for declaring a run option, and helpers that declare the common kinds of option. */
 import Type, { type Static, type TObject, type TProperties, type TSchema } from 'typebox';
 import { MAX_LABELS, moment, NodeLabel, NodeLabels, nullable, type Value } from './fields.ts';
 import { fail, type Outcome, succeed } from './outcome.ts';
 
 export interface Option<S extends TSchema, Request extends TProperties, Response extends TProperties> {
-  /** The value in the log. A default is stored as an absent key. */
+  /** The schema of the value in the log. An option at its default value is omitted from the log. */
   readonly stored: S;
   /** The feature level that introduced the option. */
   readonly level: number;
-  /** Its fields in a REST request. The first one names the option in errors. */
+  /** The option's fields in a REST request. Errors refer to the option by the name of the first field. */
   readonly request: Request;
   parse(body: Static<TObject<Request>>, nowMs: number): Outcome<Value<S> | undefined, string>;
-  /** Its fields in the REST view of a run. */
+  /** The option's fields in the REST view of a run. */
   readonly response: Response;
   present(value: Value<S> | undefined): Static<TObject<Response>>;
   /** Whether a repeated request agrees with the stored run, by REST field. Default: deep equality. */
@@ -22,7 +22,7 @@ export const option = <S extends TSchema, Request extends TProperties, Response 
   declaration: Option<S, Request, Response>,
 ): Option<S, Request, Response> => declaration;
 
-/** For an option that the view of a run leaves out. */
+/** Declares that an option does not appear in the REST view of a run. */
 export const NOT_SHOWN = { response: {}, present: () => ({}) };
 
 interface Field<Name extends string> {
@@ -55,7 +55,7 @@ function single<Name extends string, S extends TSchema, In extends TSchema, Out 
 export const booleanField = (description: string) =>
   Type.Boolean({ description, 'x-expected': 'true or false' });
 
-/** Default: false. */
+/** Declares a boolean option whose default is false. */
 export const flagOption = <Name extends string>(field: Field<Name>) =>
   single(
     field,
@@ -64,7 +64,7 @@ export const flagOption = <Name extends string>(field: Field<Name>) =>
     (value) => value ?? false,
   );
 
-/** Default: 0. */
+/** Declares an integer option whose default is 0. */
 export function integerOption<Name extends string>(field: Field<Name>, minimum: number, maximum: number) {
   const schema = Type.Integer({
     minimum,
@@ -91,7 +91,7 @@ export const labelsOption = <Name extends string>(field: Field<Name>) =>
     (value) => [...(value ?? [])],
   );
 
-/** The times that a client may send. */
+/** The format of the timestamps that a client may send. */
 export const TIMESTAMP_PATTERN =
   '^\\d{4}-\\d{2}-\\d{2}T\\d{2}:\\d{2}(:\\d{2}(\\.\\d{1,9})?)?(Z|[+-]\\d{2}:\\d{2})$';
 export const Timestamp = Type.String({ format: 'date-time', examples: ['2025-01-31T12:00:00.000Z'] });
@@ -114,6 +114,7 @@ export const deadlineOption = <Name extends string>(field: Field<Name>) => ({
     },
     (value) => (value === undefined ? null : new Date(value).toISOString()),
   ),
-  // A relative deadline resolves to a different time in every repeat of a request.
+  // Deadlines are not compared, because a relative deadline resolves to a different time whenever a request is
+  // repeated.
   compare: () => ({}),
 });

@@ -14,7 +14,7 @@ export const FAILURE_STATUS = {
   FORBIDDEN: 403,
   NOT_FOUND: 404,
   CONFLICT: 409,
-  /** Not 410: released clients expect 404 for a run that is no longer retained. */
+  /** This is 404 and not 410, because released clients expect 404 for a run that is no longer retained. */
   EXPIRED: 404,
   TOO_LARGE: 413,
   /** The request was valid, but the program failed, as in a benchmark. */

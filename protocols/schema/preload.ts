@@ -1,15 +1,15 @@
-/** The messages by which the master has a node load a version before it gets calls. */
+/** The messages with which the master asks a node to load a function version before that version receives calls. */
 import Type from 'typebox';
 import { bytes, oneOf, TaskId, type Value, whole } from './fields.ts';
 import { HandlerException } from './function.ts';
 import { LOG_TAIL_BYTES } from './invocation.ts';
 
-/** Repeating it continues the same load. */
+/** Asks a node to load a version. Repeating the request continues the load that is in progress. */
 export const PreloadRequest = Type.Object({
   taskId: TaskId,
-  /** The version whose calls it takes over. It gets as many processes as that one has in use on the node. */
+  /** The version being replaced. The new version gets as many processes as the old version has in use on the node. */
   replaces: Type.Optional(TaskId),
-  /** The time since the master began this load. A failure from before then is not reported. */
+  /** The time since the master began this load. The node does not report failures that are older than the load. */
   elapsedMs: whole(),
 });
 export type PreloadRequest = Value<typeof PreloadRequest>;
@@ -17,7 +17,7 @@ export type PreloadRequest = Value<typeof PreloadRequest>;
 export const PreloadStatus = Type.Object({
   /** `partial`: the handler has loaded, and further processes are loading. */
   state: oneOf(['loading', 'partial', 'loaded', 'failed']),
-  /** With `failed`: the cause, and the end of what the process wrote. */
+  /** Present if `state` is `failed`: the cause, and the end of the process's output. */
   error: Type.Optional(HandlerException),
   output: Type.Optional(bytes(LOG_TAIL_BYTES)),
 });

@@ -14,15 +14,18 @@ export const MAX_PROJECT_SCHEDULES = 200;
 
 const Revision = name(128);
 
-/** What the last deployment owns, so that the next one can remove what it no longer has. */
+/** The resources of a project's last deployment. The next deployment uses this record to remove obsolete resources. */
 export const Project = Type.Object({
   tenant: TenantName,
-  /** Also the name of its route set. */
+  /** The project's name, which is also the name of its route set. */
   name: HostLabel,
   revision: Revision,
-  /** The versions that it deployed. They may have been replaced or deleted since. */
+  /** The function versions that the project deployed. They may have been replaced or deleted since. */
   functions: listOf(Type.Object({ name: FunctionName, taskId: TaskId }), MAX_PROJECT_FUNCTIONS),
-  /** `paused` is as deployed. An operator's later pause or resume lasts until the schedule changes. */
+  /**
+   * `paused` is the value in the deployment. If an operator later pauses or resumes the schedule, that state lasts
+   * until a deployment changes the schedule.
+   */
   schedules: listOf(Type.Object({ id: ScheduleId, paused: Type.Boolean() }), MAX_PROJECT_SCHEDULES),
   hasRoutes: Type.Boolean(),
   deployedAtMs: moment(),
@@ -31,8 +34,8 @@ export type Project = Value<typeof Project>;
 
 export const PROJECT_COMMANDS = [
   /**
-   * Applies all of its parts or none. `STALE` unless the stored project has the revision `replaces` (null: there is
-   * none). Schedules of that project which `project` does not list are deleted.
+   * Deploys a project atomically. Fails with `STALE` unless the stored project has the revision `replaces` (null means
+   * that no project is stored). The stored project's schedules are deleted unless `project` lists them.
    */
   Type.Object({
     type: Type.Literal('project-put'),
@@ -44,6 +47,6 @@ export const PROJECT_COMMANDS = [
     aliases: listOf(Alias, MAX_PROJECT_FUNCTIONS),
     routeSet: nullable(RouteSet),
   }),
-  /** Also deletes its routes and schedules. Its functions remain. */
+  /** Deletes a project with its routes and schedules. The project's functions remain. */
   Type.Object({ type: Type.Literal('project-delete'), tenant: TenantName, name: HostLabel }),
 ] as const;

@@ -29,7 +29,7 @@ export const RegistryLogin = Type.Object({
   username: RegistryCredentials.properties.username,
   /** The password. */
   secrets: SealedSecrets,
-  /** New with every login, so that sealing an old password again cannot replace a new one. */
+  /** Changes with every login, so that resealing an old password cannot overwrite a newer password. */
   revision: Type.String({ maxLength: 64 }),
   updatedAtMs: moment(),
 });

@@ -22,7 +22,9 @@ export const Route = Type.Object({
   functionName: { ...FunctionName, description: 'The function to call: NAME, NAME@VERSION or NAME@ALIAS.' },
   payload: PayloadFormat,
   access: oneOf(['token', 'public'], { description: 'Who may call: callers with a token, or anyone.' }),
-  /** Answers preflight requests for this path and leaves other responses alone, as CORS in a REST API does. */
+  /**
+   * CORS settings for this path's preflight requests. Other responses are unchanged, as in an API Gateway REST API.
+   */
   preflight: Type.Optional(Cors),
 });
 export type Route = Value<typeof Route>;
@@ -31,7 +33,10 @@ export const RouteSet = Type.Object({
   name: HostLabel,
   tenant: TenantName,
   routes: Type.Array(Route, { minItems: 1, maxItems: MAX_ROUTES, 'x-expected': `1 to ${MAX_ROUTES} routes` }),
-  /** Answers preflight requests and replaces the CORS headers of every response, as CORS in an HTTP API does. */
+  /**
+   * CORS settings that apply to preflight requests and replace the CORS headers of every response, as in an API
+   * Gateway HTTP API.
+   */
   cors: Type.Optional(Cors),
   stage: Type.Optional(
     name(128, { description: 'The `requestContext.stage` of 1.0 events. It is never part of the path.' }),
@@ -46,7 +51,10 @@ export const RouteSet = Type.Object({
 export type RouteSet = Value<typeof RouteSet>;
 
 export const ROUTE_COMMANDS = [
-  /** Creates or replaces. `EXISTS` if a function's URL has the host name; `NOT_FOUND` if a function is missing. */
+  /**
+   * Creates or replaces a route set. Fails with `EXISTS` if a function URL has the same host name, and with
+   * `NOT_FOUND` if a function is missing.
+   */
   Type.Object({ type: Type.Literal('routes-put'), routeSet: RouteSet }),
   Type.Object({ type: Type.Literal('routes-delete'), tenant: TenantName, name: HostLabel }),
 ] as const;
@@ -58,7 +66,7 @@ export type Segment =
 export const routeKeyOf = ({ method, path }: Pick<Route, 'method' | 'path'>): string =>
   path === DEFAULT_ROUTE ? path : `${method} ${path}`;
 
-/** The root path has no segments. */
+/** Parses a route's path into segments. The root path has no segments. */
 export const segmentsOf = (path: string): readonly Segment[] =>
   (path === '/' ? [] : path.split('/').slice(1)).map((text) => {
     const [, parameter, plus] = /^\{([\w.-]+)(\+?)\}$/.exec(text) ?? [];
@@ -66,7 +74,7 @@ export const segmentsOf = (path: string): readonly Segment[] =>
     return { type: plus ? 'greedy' : 'parameter', name: parameter };
   });
 
-/** What is wrong with a route set beyond its schema, or null. */
+/** Checks the rules that the schema cannot express. Returns the problem, or null if the route set is valid. */
 export function routeSetProblem(set: Pick<RouteSet, 'routes'>): string | null {
   if (JSON.stringify(set).length > MAX_ROUTE_SET_BYTES)
     return `the routes are larger than ${MAX_ROUTE_SET_BYTES / 1024} KiB as JSON; split them into several sets`;

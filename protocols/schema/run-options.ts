@@ -24,9 +24,12 @@ const after = option({
   level: 1,
   stored: Type.Object({
     runId: RunId,
-    /** Whether all of them have to succeed. */
+    /** Whether all the runs that this run waits for have to succeed. */
     succeeded: Type.Boolean(),
-    /** The runs besides `runId`. Emptied when the run finishes; `RunSpec.afterDigest` still identifies them. */
+    /**
+     * The runs to wait for besides `runId`. The list is emptied when this run finishes, and `RunSpec.afterDigest` then
+     * identifies it.
+     */
     others: Type.Optional(listOf(RunId, MAX_AFTER - 1)),
   }),
   request: {
@@ -53,7 +56,7 @@ const retry = option({
   stored: Type.Object({
     times: whole({ minimum: 1, maximum: MAX_RETRIES }),
     backoffMs: whole({ maximum: DAY_SECONDS * 1000 }),
-    /** Null: any non-zero exit code. */
+    /** The exit codes that trigger a retry. Null means any non-zero exit code. */
     exits: nullable(listOf(whole({ maximum: 255 }), 64)),
     timeouts: Type.Boolean(),
   }),
@@ -113,14 +116,14 @@ const needs = option({
     cpus: Type.Number({ description: 'Reserved CPUs.' }),
   },
   present: (value) => ({ memory_bytes: value?.memoryBytes ?? null, cpus: value?.cpus ?? 1 }),
-  // The stored value includes the function's defaults, so only the requested fields count.
+  // The stored value includes the function's defaults, so compare only the fields that the request sets.
   compare: (stored, { memoryBytes, cpus }: Needs | undefined = {}) => ({
     memory_bytes: memoryBytes === undefined || memoryBytes === stored?.memoryBytes,
     cpus: cpus === undefined || cpus === stored?.cpus,
   }),
 });
 
-/** Keyed by the name in the log. */
+/** All run options, keyed by their field name in the replicated log. */
 export const RUN_OPTIONS = {
   priority: integerOption(
     { name: 'priority', level: 1, description: "Among a tenant's runs, higher priorities start first." },

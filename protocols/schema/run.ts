@@ -192,7 +192,9 @@ export const executed = {
   signal: nullable(name(32)),
   executionTimeNs: whole({ description: 'Wall time of the program.' }),
   measurement: nullable(Measurement),
-  /** When its directory, file, user and ways were ready. Absent if it never started, and from older versions. */
+  /**
+   * When the run's directory, file, user and ways were ready. Absent if the run never started. Older versions omit it.
+   */
   preparedAtMs: Type.Optional(moment()),
   /** Older versions omit it. */
   warm: Type.Optional(Type.Boolean({ description: 'Whether the run used a pre-started process.' })),
@@ -212,7 +214,7 @@ export const executed = {
   ),
   isolation: nullable(Isolation),
   llc: nullable(Llc),
-  /** The average number of other runs in its LLC domain while it ran. Older versions omit it. */
+  /** The average number of other runs in the same LLC domain during this run. Older versions omit it. */
   neighbours: Type.Optional(amount({ maximum: 0xffff })),
   usualWays: Type.Optional(
     whole({
@@ -278,19 +280,22 @@ export const Assignment = Type.Object({
   node: NodeId,
   domain: DomainId,
   ways: Ways,
-  /** Replaces `spec.choice`, which may be for another cache. Needs the feature `cachePlacement`. */
+  /**
+   * The choice of ways for this placement. It replaces `spec.choice`, which may have been made for another cache.
+   * Needs the feature `cachePlacement`.
+   */
   choice: Type.Optional(RunChoice),
-  /** The CPUs that it reserves, in place of what its spec implies. Needs the feature `budgets`. */
+  /** The CPUs that the run reserves, overriding the amount that its spec implies. Needs the feature `budgets`. */
   cpus: Type.Optional(amount({ maximum: 1 })),
   term: Term,
   attempt: Attempt,
   atMs: moment(),
   /** Why this node was chosen. Needs the feature `reasonCodes`. */
   explanation: Type.Optional(Explanation),
-  /** The same as text, written only without that feature. */
+  /** Why this node was chosen, as text. Written only if the cluster lacks the feature `reasonCodes`. */
   reason: Type.Optional(sentence()),
 });
-/** Where a run is placed. `term` and `attempt` fence it. */
+/** Where a run is placed. `term` and `attempt` identify the assignment, so that stale messages can be refused. */
 export type Assignment = Value<typeof Assignment>;
 
 /** The ids of the runs that must finish first. */
@@ -311,7 +316,9 @@ export const RunSpec = Type.Object({
   inputSize: InputSize,
   /** JSON for standard input and FSCHED_PARAMETERS, as the client wrote it. Null: the program gets neither. */
   parameters: nullable(Type.String({ maxLength: MAX_PARAMETERS_BYTES })),
-  /** Replaces `parameters` when the run finishes, because thousands of retained runs would otherwise keep theirs. */
+  /**
+   * Replaces `parameters` when the run finishes, so that thousands of retained runs do not keep their full parameters.
+   */
   droppedParameters: nullable(Type.Object({ bytes: whole(), sha256: Sha256 })),
   /** The run's own secrets. They override the task's secrets of the same name. */
   secrets: SealedSecrets,
@@ -320,15 +327,18 @@ export const RunSpec = Type.Object({
   /** The requested ways. Placement clamps them to the largest domain. */
   ways: Ways,
   choice: nullable(RunChoice),
-  /** The domain on which it must run, because a benchmark stays on one domain. Null: any. */
+  /**
+   * The LLC domain on which the run must execute, or null for any domain. All runs of a benchmark use the same domain.
+   */
   pinnedTo: nullable(Type.Object({ node: NodeId, domain: DomainId })),
   /**
-   * Whether it benefits from dedicated cache. If not, it uses the shared pool and is charged its share of the pool.
+   * Whether the run benefits from dedicated cache. If not, it uses the shared pool and is charged its share of the
+   * pool.
    */
   sensitive: Type.Boolean(),
   /**
-   * Marks a best-effort run, which has no slowdown guarantee. When ways are scarce, it gives up its own and shares
-   * with the other best-effort runs. Absent: its ways are dedicated.
+   * Marks a best-effort run, which has no slowdown guarantee. When ways are scarce, the run gives up its own ways and
+   * shares cache with the other best-effort runs. If absent, the run's ways are dedicated.
    */
   yields: Type.Optional(Type.Literal(true)),
   /** How to profile the run, or null. This does not change the reservation, which is `ways`. */
@@ -337,9 +347,12 @@ export const RunSpec = Type.Object({
   /** Absent for the default tenant, and in runs from older versions. */
   tenant: Type.Optional(TenantName),
   ...RunOptions.properties,
-  /** Identifies `after.others` once they are dropped. Needs the feature `runOptions`. */
+  /** A hash that identifies `after.others` once that list has been emptied. Needs the feature `runOptions`. */
   afterDigest: Type.Optional(Sha256),
-  /** Present on a speculative attempt, which is never queued and ends with its original at the latest. */
+  /**
+   * Present if this is a speculative attempt. Such an attempt is never queued, and ends no later than the original
+   * run.
+   */
   rivalOf: Type.Optional(SpeculationOrigin),
   inputs: Type.Optional(listOf(RunInput, MAX_RUN_FILES)),
   outputs: Type.Optional(OutputPaths),
@@ -347,14 +360,14 @@ export const RunSpec = Type.Object({
   sizeGuess: Type.Optional(Type.Object({ field: nullable(name(255)) })),
   /** The alias or version that the submission named, for the invoked ARN. Needs the feature `aliases`. */
   qualifier: Type.Optional(Qualifier),
-  /** Present when the run builds the dependencies of its task instead of executing it. */
+  /** Present if the run builds its task's dependencies instead of executing the task. */
   build: Type.Optional(BuildStep),
-  /** The number of runs that may share its handler process and that process's CPUs. Needs the feature `instances`. */
+  /** The number of runs that may share one handler process and that process's CPUs. Needs the feature `instances`. */
   concurrency: Type.Optional(whole({ minimum: 2 })),
   /** The array item that the run executes. Needs the feature `arrays`. */
   array: Type.Optional(Type.Object({ id: name(128), index: whole() })),
   idempotencyKey: nullable(Type.String({ minLength: 1, maxLength: 255 })),
-  /** The trace context of the request that submitted the run, if it had one. */
+  /** The trace context of the request that submitted the run. Absent if the request had no trace context. */
   traceparent: Type.Optional(TraceParent),
   createdAtMs: moment(),
 });
@@ -371,10 +384,13 @@ export const MAX_KEPT_RUNS = 10_000;
 export const SpeculativeAttempt = Type.Object({
   runId: RunId,
   node: NodeId,
-  /** How long the original attempt had been placed when this one was created. */
+  /** The time from placing the original attempt to creating the speculative attempt. */
   afterMs: whole(),
   expectedMs: whole(),
-  /** Its final state, if it ended before the original attempt. Absent if it is running or ended with the original. */
+  /**
+   * The speculative attempt's final state, if it ended before the original attempt. Absent if it is still running or
+   * ended together with the original.
+   */
   ended: Type.Optional(RunState),
   /** The original attempt's assignment, if the speculative attempt produced the result. */
   beaten: Type.Optional(Assignment),
@@ -382,7 +398,10 @@ export const SpeculativeAttempt = Type.Object({
 /** A speculative attempt of a run that is taking much longer than expected. */
 export type SpeculativeAttempt = Value<typeof SpeculativeAttempt>;
 
-/** This exceeds the largest possible sum of retries, lost attempts and uncounted attempts. */
+/**
+ * The limit for `Run.earlierAttempts`. It exceeds the largest possible sum of retries, lost attempts and uncounted
+ * attempts.
+ */
 export const MAX_EARLIER_ATTEMPTS = 128;
 export const MAX_ATTEMPT_ERROR = 2048;
 
@@ -416,7 +435,7 @@ export const Run = Type.Object({
   assignment: nullable(Assignment),
   /** The number of attempts that have been assigned. */
   attempts: Attempt,
-  /** The attempts that do not count, because their nodes shut down gracefully. Absent: 0. */
+  /** The attempts that do not count towards MAX_ATTEMPTS, because their nodes shut down gracefully. Absent means 0. */
   excused: Type.Optional(Attempt),
   /** The attempts whose program failed and was retried. Absent: 0. */
   retried: Type.Optional(Attempt),
@@ -424,15 +443,17 @@ export const Run = Type.Object({
   notBeforeMs: Type.Optional(moment()),
   /** The nodes that could not start the run. Absent if there are none. */
   unfit: Type.Optional(listOf(NodeId, MAX_UNFIT)),
-  /** The distinct nodes that died soon after the run had started there. Absent if there are none. */
+  /** The distinct nodes that died soon after the run started on them. Absent if there are none. */
   deaths: Type.Optional(listOf(NodeId, MAX_ATTEMPTS)),
   /** The run's speculative attempt, if it had one. */
   rival: Type.Optional(SpeculativeAttempt),
-  /** Oldest first. Absent if there are none, and at feature level 1. */
+  /** The run's earlier attempts, oldest first. Absent if there are none, and at feature level 1. */
   earlierAttempts: Type.Optional(listOf(EarlierAttempt, MAX_EARLIER_ATTEMPTS)),
-  /** Grows in creation order, and orders listings across the archive. Absent at feature level 1. */
+  /**
+   * A number that increases in creation order. Listings sort live and archived runs by it. Absent at feature level 1.
+   */
   serial: Type.Optional(whole()),
-  /** Its output files were deleted on request. */
+  /** The run's output files were deleted on request. */
   filesDeleted: Type.Optional(Type.Literal(true)),
   startedAtMs: nullable(moment()),
   finishedAtMs: nullable(moment()),
@@ -441,10 +462,15 @@ export const Run = Type.Object({
 });
 export type Run = Value<typeof Run>;
 
-/** The state machine appends the number of attempts to a reason that may already have the maximum length. */
+/**
+ * A run as snapshots and pinned copies store it. `error` has a higher limit, because the state machine appends the
+ * number of attempts to a reason that may already have the maximum length.
+ */
 export const KeptRun = Type.Object({ ...Run.properties, error: nullable(sentence({ maxLength: 131_072 })) });
 
-/** The products of a build belong to the function that uses them, so its run does not retain them. */
+/**
+ * Returns the output files that a run retains. A build run retains none, because its products belong to the function.
+ */
 export const outputFiles = ({ spec, result }: Run): readonly RunFile[] =>
   spec.build === undefined ? (result?.files ?? []) : [];
 

@@ -10,7 +10,7 @@ export type Runtime = Value<typeof Runtime>;
 export const OTHER_LANGUAGES =
   'other languages run as a web server (--serve), as a container image (--image), or with a Lambda bootstrap';
 
-/** Lambda's runtime identifiers. Without a number, one means each node's default version. */
+/** AWS Lambda's runtime identifiers. An identifier without a version number means each node's default version. */
 export const RuntimeName = Type.String({
   pattern:
     '^(python(3(\\.\\d{1,2})?)?|node(js)?(\\d{2}(\\.x)?)?|java(\\d{1,2}(\\.al2)?)?|provided(\\.al2(023)?)?)$',
@@ -19,7 +19,7 @@ export const RuntimeName = Type.String({
   'x-expected': `a runtime such as python3.13, nodejs22.x, java21 or provided.al2023; ${OTHER_LANGUAGES}`,
 });
 
-/** @returns `version` as its leading release numbers, or null for any */
+/** Splits a runtime identifier. `version` is the leading release numbers, such as 3.13, or null for any version. */
 export function parseRuntimeName(text: string): { runtime: string; version: string | null } {
   const [, word = '', digits] = /^([a-z]+)(\d+(?:\.\d+)?)?/.exec(text) ?? [];
   const isAny = digits === undefined || (word === 'python' && digits === '3');
@@ -46,7 +46,7 @@ export const Platform = name(128, {
 
 export const MAX_OFFERED_INTERPRETERS = 64;
 export const OfferedInterpreter = Type.Object({
-  /** Not `Runtime`, so that a node accepts the gossip of a later release with more languages. */
+  /** Any string rather than `Runtime`, so that a node accepts gossip from a later release that has more languages. */
   runtime: name(32),
   version: name(32),
   platform: Platform,

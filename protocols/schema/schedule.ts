@@ -35,7 +35,7 @@ export const Overlap = oneOf(['allow', 'skip'], {
 });
 
 export const Schedule = Type.Object({
-  /** Distinguishes the schedule from a later one with the same name. */
+  /** Distinguishes the schedule from a later schedule with the same name. */
   id: ScheduleId,
   name: ScheduleName,
   functionName: FunctionName,
@@ -52,9 +52,9 @@ export const Schedule = Type.Object({
   parameters: nullable(Type.String({ maxLength: MAX_SCHEDULED_PARAMETERS_BYTES })),
   /** Each run gets EventBridge's scheduled event instead of `parameters`. Needs the feature `projects`. */
   eventBridge: Type.Optional(Type.Literal(true)),
-  /** Null: the default applies. */
+  /** The slowdown limit of the schedule's runs. Null selects the default limit. */
   maxSlowdown: nullable(MaxSlowdown),
-  /** Absent: the time limit of the function. */
+  /** The time limit of the schedule's runs. If absent, the function's time limit applies. */
   timeLimitMs: Type.Optional(TimeLimitMs),
   /** Needs the feature `runOptions`. */
   options: Type.Optional(RecurringOptions),
@@ -64,7 +64,10 @@ export const Schedule = Type.Object({
   createdBy: name(255, { description: 'Creator of the schedule.' }),
   /** The tenant that owns the function. Absent for the default tenant. */
   tenant: Type.Optional(TenantName),
-  /** The name must be unique in its tenant only (feature `tenantNames`). Absent: in the whole cluster. */
+  /**
+   * If set, the name must be unique only within the tenant (feature `tenantNames`). Otherwise it must be unique in the
+   * whole cluster.
+   */
   tenantScoped: Type.Optional(Type.Literal(true)),
 });
 export type Schedule = Value<typeof Schedule>;
@@ -72,7 +75,7 @@ export type Schedule = Value<typeof Schedule>;
 export const ScheduleState = Type.Object({
   schedule: Schedule,
   paused: Type.Boolean(),
-  /** Every occurrence up to this time is settled: it has a run, or will never get one. This never decreases. */
+  /** Every occurrence up to this time is settled: it has a run, or will never get a run. This time never decreases. */
   settledAtMs: moment(),
   lastRun: nullable(Type.Object({ runId: RunId, dueAtMs: moment() })),
   lastSkipped: nullable(Type.Object({ dueAtMs: moment(), reason: sentence() })),

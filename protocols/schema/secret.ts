@@ -10,7 +10,7 @@ export const MAX_SECRETS = 32;
 
 export const SECRET_NAME_RULE = 'a letter or "_", then up to 63 letters, digits, "_", "." or "-"';
 const FILE_NAME = '^[A-Za-z_][A-Za-z0-9_.-]{0,63}$';
-/** Also the name of the file that the program reads it from. */
+/** A secret's name, which is also the name of the file from which the program reads the secret. */
 export const SecretName = Type.String({
   pattern: FILE_NAME,
   description: 'Name of a secret.',
@@ -21,8 +21,8 @@ export const SecretName = Type.String({
 export const MAX_SECRET_VARIABLES = 256;
 const VARIABLE_PREFIX = 'env:';
 /**
- * The secret `env:NAME` of a task becomes the variable NAME instead of a file. That needs the feature
- * `secretVariables`.
+ * A task's secret named `env:NAME` becomes the environment variable NAME instead of a file. Such names need the
+ * feature `secretVariables`.
  */
 const StoredName = Type.String({ pattern: `${FILE_NAME}|^env:[A-Za-z_][A-Za-z0-9_]{0,127}$` });
 
@@ -31,7 +31,7 @@ export const secretVariable = (name: string, text: string): Secret => ({
   name: secretNameOf(name),
   value: new TextEncoder().encode(text),
 });
-/** The variable that a secret becomes; null for a file. */
+/** Returns the name of the environment variable that a secret becomes, or null if the secret becomes a file. */
 export const variableOf = (secretName: string): string | null =>
   secretName.startsWith(VARIABLE_PREFIX) ? secretName.slice(VARIABLE_PREFIX.length) : null;
 
@@ -43,14 +43,17 @@ export const KEY_BYTES = 32;
 /** The key is never written to the log; only its id is. */
 export const ClusterKey = bytes(KEY_BYTES, KEY_BYTES);
 
-/** The id is derived from the key, so no other key can match it. */
+/** The id of a cluster key. It is derived from the key, so it identifies exactly one key. */
 export const KeyId = Type.String({ pattern: '^[0-9a-f]{32}$', 'x-expected': 'the id of a cluster key' });
 export type KeyId = Value<typeof KeyId>;
 
 const SealedSecret = Type.Object({
   name: StoredName,
   size: whole({ maximum: MAX_SECRET_BYTES }),
-  /** `box` is the nonce, tag and ciphertext in base64. Null once the run has finished and no longer needs it. */
+  /**
+   * `box` is the nonce, tag and ciphertext in base64. `sealed` becomes null once the run that owns the secret
+   * finishes.
+   */
   sealed: nullable(Type.Object({ keyId: KeyId, box: Type.String({ maxLength: 2 * MAX_SECRET_BYTES }) })),
 });
 /** A secret as the log and the state store it. It can be decrypted only for the task or run that it was sealed for. */

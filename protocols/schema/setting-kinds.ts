@@ -1,4 +1,4 @@
-/** The shape of a function setting's declaration, and the kinds of setting that occur more than once. */
+/** The interface for declaring a function setting, and helpers that declare the common kinds of setting. */
 import Type, { type TSchema } from 'typebox';
 import type { Feature } from './features.ts';
 import { nullable, type Value } from './fields.ts';
@@ -23,12 +23,12 @@ export type FlagKind =
   | 'json';
 
 export interface SettingFlag<T = unknown> {
-  /** Such as `--time-limit <time>`. */
+  /** The flag as the help shows it, such as `--time-limit <time>`. */
   readonly usage: string;
   readonly help: string;
   /** The help of `--no-NAME`, for a switch. */
   readonly helpOff?: string;
-  /** A function gets every occurrence of the flag. */
+  /** How the flag is parsed. A custom parser function receives the values of all occurrences of the flag. */
   readonly kind: FlagKind | ((texts: readonly string[]) => Outcome<T, string>);
 }
 
@@ -39,26 +39,26 @@ export interface FunctionSetting<
 > {
   /** The value as users write and read it. */
   readonly schema: Written;
-  /** The value in the log. Neither its key nor its form may change after a release. */
+  /** The key and schema under which the log stores the value. Neither may change after a release. */
   readonly stored: { readonly key: Key; readonly schema: Stored };
   store(value: Value<Written>): Value<Stored>;
   present(value: Value<Stored>): Value<Written>;
   readonly flag: SettingFlag<Value<Written>>;
-  /** Its name in `task show`. Absent: it is shown elsewhere. */
+  /** The setting's label in `task show`. Absent if the setting is displayed elsewhere. */
   readonly label?: string;
-  /** Default: by the kind of its flag. */
+  /** Formats the value for display. By default, the format depends on the flag's kind. */
   show?(value: Value<Written>): string;
   /** The feature that a version with this setting needs. */
   readonly feature: Feature;
-  /** A plain program refuses it. */
+  /** The setting applies only to handlers, and is refused for a plain program. */
   readonly needsHandler?: true;
-  /** `task upload` takes it too. */
+  /** `task upload` also accepts this setting. */
   readonly uploads?: true;
-  /** It can change what the code computes, so cache profiles do not carry over a change. */
+  /** The setting can change what the code computes, so cache profiles are not reused after the setting changes. */
   readonly changesProgram?: true;
 }
 
-/** Such as `--time-limit`. */
+/** Returns the setting's flag without its argument, such as `--time-limit`. */
 export const flagNameOf = ({ flag }: FunctionSetting): string => flag.usage.replace(/ .*/, '');
 
 type Details<Written extends TSchema> = Omit<
@@ -101,7 +101,8 @@ export function secondsSetting<const Key extends string, const D extends Details
       'x-expected': `a number of seconds ${allowsZero ? 'from 0 to' : 'above 0 and at most'} ${maximum}`,
     }),
     stored: { key, schema: Type.Integer({ minimum: allowsZero ? 0 : 1, maximum: maxMs }) },
-    // 2.007 * 1000 is slightly above 2007, and a stored value must survive being presented and stored again.
+    // Round before `ceil`: in floating point, 2.007 * 1000 is slightly above 2007, and a stored value must stay the
+    // same when it is presented and stored again.
     store: (seconds) => Math.ceil(Number((seconds * 1000).toPrecision(15))),
     present: (ms) => ms / 1000,
   };
@@ -135,7 +136,7 @@ type StoredValues<T extends SettingTable> = {
   readonly [K in keyof T as T[K]['stored']['key']]?: Value<T[K]['stored']['schema']>;
 };
 
-/** The stored form of the settings that `table` declares. Other keys are left out. */
+/** Converts the settings that `table` declares to their stored form. Other keys of `written` are ignored. */
 export const storeAll = <T extends SettingTable>(table: T, written: WrittenValues<T>): StoredValues<T> =>
   Object.fromEntries(
     Object.entries(table).flatMap(([key, each]) =>

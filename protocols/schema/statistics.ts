@@ -1,10 +1,10 @@
 /** The mean, and robust statistics that a few outliers do not distort. */
 
-/** Returns NaN for an empty list. */
+/** Returns the arithmetic mean, or NaN for an empty list. */
 export const mean = (values: readonly number[]): number =>
   values.reduce((sum, value) => sum + value, 0) / values.length;
 
-/** Returns NaN for an empty list. */
+/** Returns the median, or NaN for an empty list. */
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((left, right) => left - right);
   const middle = sorted.length >> 1;
@@ -24,7 +24,10 @@ export function spread(values: readonly number[]): number {
   return NORMAL * median(values.map((value) => Math.abs(value - centre)));
 }
 
-/** Estimates the standard deviation from the interquartile range. It detects two clusters that `spread` can miss. */
+/**
+ * Estimates the standard deviation from the interquartile range. Unlike `spread`, this is reliably large if the values
+ * form two clusters.
+ */
 export function quartileSpread(values: readonly number[]): number {
   const sorted = [...values].sort((left, right) => left - right);
   const at = (share: number): number => sorted[Math.round(share * (sorted.length - 1))] ?? Number.NaN;

@@ -44,7 +44,10 @@ export const ArchivePath = Type.String({
   'x-expected': 'the path of a file in the archive, such as src/main.py',
 });
 
-/** The limit for all variables of a task, including their names. They are in the log and in every dispatch. */
+/**
+ * The size limit for all environment variables of a task, including their names. The log and every dispatch carry
+ * them.
+ */
 export const MAX_VARIABLES_BYTES = 32 * 1024;
 export const VARIABLE_RULE = 'only letters, digits and "_", and does not start with a digit, FSCHED_ or LD_';
 export const Variable = Type.Object({
@@ -90,17 +93,25 @@ export const Task = Type.Object(
     secrets: SealedSecrets,
     createdAtMs: moment(),
     warm: Type.Optional(Warm),
-    /** The default resource needs of its runs. */
+    /** The default resource needs of the task's runs. */
     needs: Type.Optional(Needs),
-    /** The concurrency limit, which all versions of a function share. Absent: only capacity limits the runs. */
+    /**
+     * The concurrency limit, which all versions of a function share. If absent, only the cluster's capacity limits
+     * runs.
+     */
     maxRunning: Type.Optional(MaxRunning),
     /** Absent for the default tenant. */
     tenant: Type.Optional(TenantName),
-    /** Absent: one more than the version of the previous task with this name, or 1. */
+    /**
+     * The version number. If absent, it is one more than that of the previous task with this name, or 1 for the first.
+     */
     version: Type.Optional(TaskVersion),
     deployment: Type.Optional(Deployment),
     settings: Type.Optional(FunctionSettings),
-    /** A deployment builds or loads it. Its name does not resolve, and `version` is the one that it expects to get. */
+    /**
+     * Set while a deployment is still building or loading this version. The function's name does not resolve to it
+     * yet, and `version` is the number that it is expected to get.
+     */
     staged: Type.Optional(Type.Literal(true)),
     lambda: Type.Optional(LambdaVersion),
   },

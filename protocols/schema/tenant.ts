@@ -1,11 +1,11 @@
 /**
- * Tenants share the cluster, and each task, run and token belongs to one. `acme.web` is a sub-tenant of `acme`: it
- * gets a part of acme's share, and its usage counts towards acme's limits.
+ * Tenants share the cluster, and each task, run and token belongs to one tenant. `acme.web` is a sub-tenant of `acme`:
+ * it gets a part of acme's share, and its usage counts towards acme's limits.
  */
 import Type from 'typebox';
 import { moment, nullable, type Value, whole } from './fields.ts';
 
-/** The owner of everything that names no tenant. It exists without being created. */
+/** The tenant that owns every object for which no tenant is given. It exists without being created. */
 export const DEFAULT_TENANT = 'default';
 
 export const TenantName = Type.String({
@@ -73,7 +73,7 @@ export const TenantAccount = Type.Object({
   day: whole(),
   /** The part of `wayMs` that was used on `day`. */
   wayMsOfDay: whole(),
-  /** Direct invocations and their handler time. Absent before the first. */
+  /** The number of direct invocations, and their total handler time. Absent before the tenant's first invocation. */
   calls: Type.Optional(whole()),
   callMs: Type.Optional(whole()),
 });
@@ -87,6 +87,6 @@ export function lineageOf(name: string): readonly string[] {
   return parts.map((_, index) => parts.slice(0, index + 1).join('.'));
 }
 
-/** Whether the first tenant is the second, or one of its sub-tenants. */
+/** Whether the tenant `name` is `ancestor` or one of the sub-tenants of `ancestor`. */
 export const isWithin = (name: string, ancestor: string): boolean =>
   name === ancestor || name.startsWith(`${ancestor}.`);

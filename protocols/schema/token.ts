@@ -8,7 +8,10 @@ import { TenantName } from './tenant.ts';
 
 const MIN_CHARACTERS = 16;
 
-/** Returns why a text is not a valid token, as the end of a sentence, or null. An API token must fit in a header. */
+/**
+ * Returns why `text` is not a valid token, as a sentence fragment, or null if it is valid. An API token must be usable
+ * in an HTTP header.
+ */
 export function tokenProblem(kind: 'api' | 'join', text: string): string | null {
   if (text.length < MIN_CHARACTERS)
     return `${text.length} characters: a token needs at least ${MIN_CHARACTERS}`;
@@ -31,7 +34,7 @@ export const MemberRole = oneOf(['voter', 'worker'], {
 });
 export type MemberRole = Value<typeof MemberRole>;
 
-/** Each scope includes those before it. */
+/** Each scope includes the permissions of the scopes before it in this list. */
 export const SCOPES = ['read', 'submit', 'operate', 'admin'] as const;
 export const Scope = oneOf(SCOPES, {
   description:
@@ -71,8 +74,8 @@ const AccessKeyVerifier = Type.Object({
   sha256: Sha256,
   salt: Sha256,
   /**
-   * Needs the feature `lambdaManagement`. Absent: the key can only invoke, whatever the token's scope, because keys of
-   * earlier releases were handed out on that promise.
+   * Whether the access key may use Lambda's management API. Needs the feature `lambdaManagement`. If absent, the key
+   * can only invoke functions, whatever the token's scope, because earlier releases issued keys as invoke-only.
    */
   manages: Type.Optional(Type.Literal(true)),
 });

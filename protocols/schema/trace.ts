@@ -12,7 +12,8 @@ export type TraceParent = Value<typeof TraceParent>;
 const HEADER = /^(?!ff)([0-9a-f]{2})-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})(-.*)?$/;
 
 /**
- * Parses a header or variable, and returns null if it is invalid. Later format versions start with the same fields.
+ * Parses a traceparent header or variable, and returns null if it is invalid. Later format versions are accepted,
+ * because they start with the same fields.
  */
 export function readTraceParent(text: unknown): TraceParent | null {
   const [, version, trace, span, flags, more] = (typeof text === 'string' && HEADER.exec(text.trim())) || [];

@@ -17,7 +17,7 @@ import { SealedSecrets } from './secret.ts';
 import { TenantName } from './tenant.ts';
 
 export const DEFAULT_PREFETCH = 16;
-/** An AMQP short string. */
+/** The length limit of an AMQP short string, which is the type of a queue name. */
 export const MAX_QUEUE_NAME_BYTES = 255;
 
 const TriggerId = id('trigger');
@@ -47,7 +47,7 @@ export type TriggerSettings = Value<typeof TriggerSettings>;
 const credentials = {
   /** The user name and the password. */
   secrets: SealedSecrets,
-  /** Counts changes of the credentials, so that resealing old ones cannot overwrite new ones. */
+  /** Counts changes of the credentials, so that resealing old credentials cannot overwrite newer credentials. */
   revision: whole(),
 };
 
@@ -61,9 +61,12 @@ export const Trigger = Type.Object({
 export type Trigger = Value<typeof Trigger>;
 
 export const TRIGGER_COMMANDS = [
-  /** `EXISTS` if the tenant has a trigger with this name; `NOT_FOUND` if it lacks the function. */
+  /**
+   * Fails with `EXISTS` if the tenant has a trigger with this name, and with `NOT_FOUND` if the tenant lacks the
+   * function.
+   */
   Type.Object({ type: Type.Literal('trigger-put'), trigger: Trigger }),
-  /** `STALE` for an old key or revision. */
+  /** Fails with `STALE` if the secrets are sealed under an old cluster key, or if `revision` is outdated. */
   Type.Object({ type: Type.Literal('trigger-secrets'), id: TriggerId, ...credentials }),
   Type.Object({ type: Type.Literal('trigger-delete'), id: TriggerId }),
 ] as const;

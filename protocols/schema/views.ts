@@ -104,7 +104,7 @@ export type ConsensusView = Value<typeof ConsensusView>;
 
 export const ClusterView = Type.Object({
   clusterId: nullable(ClusterId),
-  /** Absent in the view of a level 1 build. */
+  /** Absent if the node runs a build of feature level 1. */
   featureLevel: Type.Optional(FeatureLevel),
   consensus: ConsensusView,
   members: listOf(MemberView, MAX_MEMBERS),
@@ -145,7 +145,10 @@ const PeerView = Type.Object({
   rttMs: nullable(amount()),
   /** The monotonic time of the last protocol or gossip byte from the peer. Null if none has arrived. */
   lastHeardAtMs: nullable(amount()),
-  /** The dials since the connection was lost, and the monotonic time of the next. Null while connected. */
+  /**
+   * The number of dial attempts since the connection was lost, and the monotonic time of the next attempt. Null while
+   * connected.
+   */
   redial: nullable(Type.Object({ attempts: whole(), nextAtMs: amount() })),
 });
 /** The state of this node's connection to another member. */

@@ -29,19 +29,19 @@ export const Webhook = Type.Object({
     ...FunctionName,
     description: 'The function whose runs the webhook receives. Null for all functions.',
   }),
-  /** The single secret with which its events are signed. */
+  /** The single secret with which the webhook's events are signed. */
   secrets: SealedSecrets,
   createdAtMs: moment(),
   createdBy: name(255, { description: 'Creator of the webhook.' }),
   /**
-   * The tenant whose runs it receives (feature `tenantNames`). Absent: it is cluster-wide, and `functionName` matches
-   * in every tenant.
+   * The tenant whose runs the webhook receives (feature `tenantNames`). If absent, the webhook is cluster-wide, and
+   * `functionName` matches in every tenant.
    */
   tenant: Type.Optional(TenantName),
 });
 export type Webhook = Value<typeof Webhook>;
 
-/** Per snapshot row. At feature level 1 it is also the limit per webhook. */
+/** The most pending events in one snapshot row. At feature level 1, this is also the limit per webhook. */
 export const MAX_PENDING_EVENTS = 10_000;
 
 const PendingEvent = Type.Object({ runId: RunId, endedAtMs: moment() });
@@ -49,7 +49,7 @@ export type PendingEvent = Value<typeof PendingEvent>;
 
 export const WebhookState = Type.Object({
   webhook: Webhook,
-  /** Oldest first. */
+  /** The undelivered events, oldest first. */
   pending: listOf(PendingEvent, MAX_PENDING_EVENTS),
   lastSentAtMs: nullable(moment()),
   lastGivenUp: nullable(Type.Object({ runId: RunId, atMs: moment(), reason: sentence() })),

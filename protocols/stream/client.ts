@@ -1,4 +1,7 @@
-/** The end of the protocol at the node where calls enter. To a client's stream, it stands in for the process. */
+/**
+ * The calling side of the stream protocol, on the node where calls enter. It acts as the producer of each client's
+ * `CallStream`, in place of the remote process.
+ */
 import type { Readable } from 'node:stream';
 import type { Stream } from '@libp2p/interface';
 import { batchWriter, MAX_FRAME_BYTES, type Soon } from '../invoke/index.ts';
@@ -65,7 +68,7 @@ class RemoteCall implements StreamProducer {
     this.#send = send;
     this.#resolve = resolve;
     this.#response = new ReceiveWindow((bytes) => send({ id, type: 'ack', bytes }));
-    // A handler is cancelled only once it streams.
+    // A web server's call can be cancelled from the start. A handler's call attaches only when it begins to stream.
     if (stream.request !== null) stream.attach(this);
   }
 

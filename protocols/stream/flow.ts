@@ -1,14 +1,18 @@
 /**
- * Flow control of one direction of one call, on a connection that calls share: between two nodes, and between a worker
- * and a runtime. The receiver always reads the connection, so a slow client delays no other call. Pure.
+ * Flow control for one direction of one call, on a connection that many calls share. It is used between two nodes, and
+ * between a worker and a runtime. The receiver always reads the connection, so a slow client delays no other call.
+ * Pure.
  *
- * node/runtimes/javascript/response-stream.ts and node/runtimes/provided/bridge.h have the same numbers.
+ * node/runtimes/javascript/response-stream.ts and node/runtimes/provided/bridge.h duplicate these constants.
  */
 
 /** A sender waits while this many bytes are unacknowledged. */
 export const WINDOW_BYTES = 256 * 1024;
 export const MAX_CHUNK_BYTES = 64 * 1024;
-/** A chunk counts for its bookkeeping too, or a window of one-byte chunks would take a hundred megabytes. */
+/**
+ * Each chunk also uses this much of the window, to cover its memory overhead. Otherwise a window full of one-byte
+ * chunks would take a hundred megabytes.
+ */
 const CHUNK_OVERHEAD_BYTES = 256;
 
 const costOf = (chunk: Uint8Array): number => chunk.length + CHUNK_OVERHEAD_BYTES;
@@ -25,7 +29,7 @@ export class SendWindow {
     this.#send = send;
   }
 
-  /** Always sends all the bytes. If it returns false, the caller must wait until `acknowledge` returns true. */
+  /** Sends all the bytes, even if the window is full. After a false result, wait until `acknowledge` returns true. */
   write(bytes: Uint8Array): boolean {
     for (const chunk of chunksOf(bytes)) {
       this.#unacknowledged += costOf(chunk);
@@ -48,12 +52,12 @@ export class ReceiveWindow {
     this.#acknowledge = acknowledge;
   }
 
-  /** Whether a sender that respects the window sends nothing now. */
+  /** Whether the window is full, so that a well-behaved sender is waiting for an acknowledgement. */
   get isFull(): boolean {
     return this.#unacknowledged >= WINDOW_BYTES;
   }
 
-  /** @param wantsMore false if the consumer will call `drained` */
+  /** Counts a received chunk. Pass false for `wantsMore` if the consumer is full and will call `drained` later. */
   received(chunk: Uint8Array, wantsMore: boolean): void {
     this.#unacknowledged += costOf(chunk);
     if (wantsMore) this.drained();

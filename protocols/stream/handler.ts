@@ -1,4 +1,7 @@
-/** The end of the protocol at the node that hosts the process. To the worker, it stands in for the client. */
+/**
+ * The serving side of the stream protocol, on the node that hosts the process. It gives the worker a `CallStream` that
+ * represents the remote client.
+ */
 import { Readable } from 'node:stream';
 import type { Stream } from '@libp2p/interface';
 import type { InvokeHandlerDependencies } from '../invoke/handler.ts';
@@ -13,10 +16,16 @@ import { CallerMessage, HostMessage } from './index.ts';
 
 type Send = (message: HostMessage) => void;
 
-/** A sender overshoots its window by one read of its source, which is far less than this. */
+/**
+ * The limit for one call's buffered input. A sender exceeds its window by at most one read from its source, which is
+ * far less than this limit.
+ */
 const MAX_HELD_BYTES = 16 * WINDOW_BYTES;
 
-/** Serves calls concurrently until the caller ends the stream, which cancels them. @throws WireError */
+/**
+ * Serves calls concurrently until the caller ends the stream, which cancels the unfinished calls.
+ * @throws WireError
+ */
 export async function serveStreams(
   stream: Stream,
   { soon, budget, onCall }: InvokeHandlerDependencies,
@@ -27,7 +36,7 @@ export async function serveStreams(
   const clients = new Map<number, RemoteClient>();
   try {
     for (;;) {
-      // A caller that does not read its responses gets no more calls started.
+      // Apply back-pressure: start no more calls while the caller is not reading its responses.
       await writable(stream);
       const bytes = await reader.frame(MAX_FRAME_BYTES);
       if (bytes === null) return await finishWriting(stream);
@@ -103,7 +112,7 @@ class RemoteClient implements CallStream {
       const { input, window } = this.#upload;
       if (input.readableLength > MAX_HELD_BYTES) throw new WireError('TOO_LARGE', 'input exceeds its window');
       if (message.type === 'data') window.received(message.chunk, input.push(message.chunk));
-      // Data after the end is an error event, which must not end the daemon.
+      // Pushing data after the end of the input emits an error event, which must not crash the daemon.
       else input.on('error', () => {}).push(null);
     }
   }

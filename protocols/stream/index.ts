@@ -1,7 +1,8 @@
 /**
- * Direct calls that have a stream (../schema/call-stream.ts). As in ../invoke/, one long-lived libp2p stream carries
- * all calls from one node to another, because opening one per call would cost a round trip. It is a separate one, so
- * that buffered calls do not queue behind bulk data. Each call has its own flow control (flow.ts).
+ * The protocol for direct calls that stream their bodies (../schema/call-stream.ts). As in ../invoke/, one long-lived
+ * libp2p stream carries all calls from one node to another, because opening a stream per call would cost a round trip.
+ * The two protocols use separate libp2p streams, so that buffered calls do not wait behind bulk data. Each call has
+ * its own flow control (flow.ts).
  */
 import Type from 'typebox';
 import { RequestHead, ResponseHead } from '../schema/call-stream.ts';

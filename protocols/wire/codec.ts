@@ -34,13 +34,20 @@ class CountingTokenizer extends Tokenizer {
   }
 }
 
-/** @throws WireError MALFORMED if the value fails its schema, so that the sender finds the bug and not the receiver */
+/**
+ * Encodes a message as CBOR.
+ * @throws WireError MALFORMED if the value fails its schema, so that a bug shows up at the sender and not at the
+ *   receiver
+ */
 export function encode<S extends TSchema>(schema: S, value: Value<S>): Uint8Array {
   if (!isValid(schema, value)) throw new WireError('MALFORMED', explain(schema, value));
   return encodeCbor(value, { ignoreUndefinedProperties: true });
 }
 
-/** Returns the value without unknown keys. @throws WireError MALFORMED, which describes the problem */
+/**
+ * Decodes and validates a message, and drops unknown keys.
+ * @throws WireError MALFORMED, which describes the problem
+ */
 export function decode<S extends TSchema>(schema: S, bytes: Uint8Array): Value<S> {
   const checked = check(schema, decodeAny(bytes));
   if (!checked.ok) throw new WireError('MALFORMED', checked.error);
@@ -70,7 +77,10 @@ export async function sendMessage<S extends TSchema>(
   await writeFrame(stream, bytes);
 }
 
-/** Reads the next message, which is required, from a frame of at most `maxBytes`. @throws WireError */
+/**
+ * Reads the next message from a frame of at most `maxBytes`.
+ * @throws WireError, also if the stream ends first
+ */
 export async function readMessage<S extends TSchema>(
   reader: StreamReader,
   schema: S,

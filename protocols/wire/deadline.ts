@@ -1,14 +1,14 @@
 import type { Stream } from '@libp2p/interface';
 import { asWireError, WireError } from './error.ts';
 
-/** The part of a clock that protocols need. `after` calls `task` once, and returns a function that cancels it. */
+/** The part of a clock that protocols need. `after` calls `task` once after a delay, and returns a cancel function. */
 export interface Timers {
   after(delayMs: number, task: () => void): () => void;
 }
 
 /**
- * Creates the abort signal for one exchange; dispose of it afterwards. It aborts with a WireError: TIMEOUT after
- * `limitMs`, or ABORTED as soon as `outer` aborts.
+ * Creates the abort signal for one exchange. The caller must dispose of the result afterwards. The signal aborts with
+ * a WireError: TIMEOUT after `limitMs`, or ABORTED as soon as `outer` aborts.
  */
 export function deadline(
   limitMs: number,

@@ -8,7 +8,7 @@ export type WireErrorCode =
   | 'TRUNCATED'
   /** The connection under the stream was lost. */
   | 'CLOSED'
-  /** The peer aborted the stream. Before any response, this means that it refused the request. */
+  /** The peer aborted the stream. If the peer had not sent a response yet, it refused the request. */
   | 'RESET'
   /** This end's time limit expired. */
   | 'TIMEOUT'

@@ -16,7 +16,7 @@ const MAX_LENGTH_BYTES = 5;
 
 export class StreamReader {
   readonly #stream: Stream;
-  /** Null if the reader has no budget, or has released it. */
+  /** The peer's byte budget. Null if the reader has no budget, or has already returned its bytes to the budget. */
   #budget: ByteBudget | null;
   #chunks: Uint8Array[] = [];
   #buffered = 0;
@@ -27,10 +27,13 @@ export class StreamReader {
   #ended = false;
   #error: WireError | null = null;
   #wake: (() => void) | null = null;
-  /** Called with the number of bytes whenever some arrive. */
+  /** Called with the number of bytes received whenever data arrives. */
   onBytes: ((count: number) => void) | null = null;
 
-  /** `budget` is the peer's. The stream is aborted if its buffered bytes would exceed it. */
+  /**
+   * `budget` is shared by all streams of the peer. The stream is aborted if its buffered bytes would exceed the
+   * budget.
+   */
   constructor(stream: Stream, budget: ByteBudget | null = null) {
     this.#stream = stream;
     this.#budget = budget;
@@ -85,7 +88,7 @@ export class StreamReader {
     return this.exactly(length);
   }
 
-  /** Unsigned LEB128, the length prefix of libp2p's framing (multiformats/unsigned-varint). */
+  /** Reads a frame's length prefix, which is unsigned LEB128 as in libp2p's framing (multiformats/unsigned-varint). */
   async #length(): Promise<number> {
     let length = 0;
     for (let count = 0; count < MAX_LENGTH_BYTES; count++) {
@@ -109,7 +112,7 @@ export class StreamReader {
       if (this.#error !== null) throw this.#error;
       if (this.#ended) return false;
       this.#resume();
-      // Resuming may have delivered data, or the end, at once.
+      // `#resume()` may have synchronously delivered data or the end of the stream.
       if (this.#buffered >= count || this.#ended || this.#error !== null) continue;
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
@@ -169,8 +172,9 @@ export class StreamReader {
   }
 
   /**
-   * Never pauses from within `resume()`. libp2p delivers its buffered data before it reopens the window, so a pause in
-   * between would be undone for the sender but not locally, and the stream would be reset after 4 MiB.
+   * Pauses the stream if the buffer is full, but never from within `resume()`. libp2p delivers its buffered data
+   * before it reopens the window. A pause between those steps would leave this end paused while the sender continues,
+   * and the stream would be reset after 4 MiB.
    */
   #pauseWhenFull(): void {
     if (this.#resuming || this.#stream.readStatus !== 'readable') return;
@@ -183,7 +187,7 @@ export class StreamReader {
     try {
       this.#stream.resume();
     } catch {
-      // The connection has died. The 'close' event reports that after the buffered data.
+      // The connection has died. The 'close' event reports the failure after the buffered data has been delivered.
     } finally {
       this.#resuming = false;
     }

@@ -37,7 +37,10 @@ export async function writable(stream: Stream): Promise<void> {
   }
 }
 
-/** @throws WireError if the stream ends before it accepts the bytes */
+/**
+ * Waits until the stream is writable, then sends the bytes.
+ * @throws WireError if the stream ends before that
+ */
 export async function write(stream: Stream, bytes: Uint8Array): Promise<void> {
   await writable(stream);
   try {
@@ -47,7 +50,7 @@ export async function write(stream: Stream, bytes: Uint8Array): Promise<void> {
   }
 }
 
-/** Writes everything; returns the number of bytes. */
+/** Writes all chunks of `source` to the stream, and returns the number of bytes written. */
 export async function writeAll(stream: Stream, source: AsyncIterable<Uint8Array>): Promise<number> {
   let count = 0;
   for await (const chunk of source) {

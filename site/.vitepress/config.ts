@@ -31,7 +31,8 @@ export default defineConfig({
       options: {
         miniSearch: {
           searchOptions: {
-            // Every endpoint lists its error codes, so search ranks the pages that explain them first.
+            // Every REST page lists error codes, so make search rank the page that explains the codes above the REST
+            // pages.
             boostDocument: (page: string) =>
               /\/(rest\/|changelog)/.test(page) ? 0.2 : /\/errors/.test(page) ? 2 : 1,
           },

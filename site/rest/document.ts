@@ -18,7 +18,7 @@ export interface Operation {
   readonly summary: string;
   readonly description?: string;
   readonly tags: readonly [string];
-  /** Absent if the endpoint needs no token. */
+  /** The token scope that the endpoint requires. Absent if the endpoint needs no token. */
   readonly 'x-scope'?: string;
   readonly parameters?: readonly Parameter[];
   readonly requestBody?: { readonly content: Readonly<Record<string, Media>> };
@@ -30,7 +30,7 @@ export interface OpenApiDocument {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
 }
 
-/** Gets the document from a REST server without a backend. */
+/** Fetches the OpenAPI document from a temporary REST server that has no backend. */
 export async function readOpenApi(): Promise<OpenApiDocument> {
   await using rest = await startRest();
   const { json } = await rest.call('GET', '/openapi.json');

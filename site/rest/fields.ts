@@ -64,7 +64,10 @@ function rowsOf({ properties = {}, required = [] }: Schema, marksRequired: boole
   });
 }
 
-/** @param marksRequired whether to mark required fields, which matters for values that the reader writes */
+/**
+ * Renders a schema's fields as a Markdown table.
+ * @param marksRequired whether to mark required fields, which matters for values that the API's user sends
+ */
 export function fieldsOf(schema: Schema, marksRequired: boolean): string {
   if (!schema.properties) return `${wordsOf(schema)}.`;
   return tableOf(['field', 'value', 'description'], rowsOf(schema, marksRequired));

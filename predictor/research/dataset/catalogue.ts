@@ -5,7 +5,10 @@ import { join } from 'node:path';
 export type Language = 'c' | 'python' | 'javascript';
 
 export interface CatalogueFunction {
-  /** The source is `NAME.c`, `NAME.py` or `NAME.js`. Its first line describes the function and its input size. */
+  /**
+   * The function's source file is `NAME.c`, `NAME.py` or `NAME.js`. The file's first line describes the function and
+   * its input size.
+   */
   readonly name: string;
   readonly language: Language;
   readonly kind: string;
@@ -18,7 +21,7 @@ export function sourceName({ name, language }: CatalogueFunction): string {
   return name + LANGUAGES[language];
 }
 
-/** @throws Error that names the invalid entry */
+/** Reads `catalogue.json` in `folder`. Throws an error that names the entry if an entry is invalid or duplicated. */
 export async function readCatalogue(folder: string): Promise<readonly CatalogueFunction[]> {
   const path = join(folder, 'catalogue.json');
   const entries: unknown = JSON.parse(await readFile(path, 'utf8'));

@@ -1,4 +1,6 @@
-/** The training and held-out splits, and the caches on which training sees them. */
+/**
+ * Loads the training and held-out splits of the data set, and derives their curves for the caches used in training.
+ */
 import { readFile } from 'node:fs/promises';
 import { DEFAULT_GEOMETRY } from '../../curves/sidecar.ts';
 import type { CurveSet } from '../../curves/types.ts';
@@ -17,7 +19,7 @@ export async function readSplit(split: keyof typeof FILES): Promise<CountedExecu
   return (await Promise.all(texts)).flatMap(parseCounts);
 }
 
-/** On the cache and with the cost formula of curves.csv. */
+/** Derives the executions' curves with the same cache geometry and cost formula as curves.csv. */
 export const onReferenceCache = (executions: readonly CountedExecution[]): CurveSet => ({
   geometry: DEFAULT_GEOMETRY,
   curves: executions.map((each) =>
@@ -25,7 +27,10 @@ export const onReferenceCache = (executions: readonly CountedExecution[]): Curve
   ),
 });
 
-/** Sets are sampled equally, so a repeated set has more weight. */
+/**
+ * Returns the curve sets to train on. Training samples all entries equally, so a set is repeated to give it more
+ * weight.
+ */
 export function trainingSets(executions: readonly CountedExecution[]): CurveSet[] {
   return [
     ...new Array<CurveSet>(3).fill(onReferenceCache(executions)),

@@ -21,7 +21,7 @@ export const formatCounts = (measured: readonly Measured[]): string =>
     )
     .join('');
 
-/** @throws SyntaxError if the text is truncated */
+/** Parses the text of `counts.jsonl`. Throws a SyntaxError if the text is truncated. */
 export const parseCounts = (text: string): CountedExecution[] =>
   text
     .split('\n')

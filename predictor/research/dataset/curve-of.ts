@@ -5,7 +5,10 @@ import { expectedMisses, MAX_DEPTH, simulatedWayCounts } from '../../onepass/cou
 import type { CacheGeometry } from '../../types.ts';
 import type { Counts, Execution } from './measure.ts';
 
-/** @param missesOf the miss model. @default the expected misses under random page placement, as in benchmarks */
+/**
+ * Returns an execution's curve on the cache `geometry`.
+ * @param missesOf the miss model. The default is the expected misses under random page placement, as in benchmarks.
+ */
 export function curveOf(
   {
     program,
@@ -34,6 +37,6 @@ export function curveOf(
 
 const PAGE_BYTES = 4096;
 
-/** This approximates the pages that the kernel maps when the program runs without valgrind. */
+/** Estimates the pages that the kernel maps when the program runs without valgrind. */
 export const pagesOf = ({ lines }: Pick<Counts, 'lines'>): number =>
   Math.ceil((lines * LINE_BYTES) / PAGE_BYTES);

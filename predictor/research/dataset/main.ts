@@ -97,7 +97,7 @@ async function main(): Promise<void> {
   }
   const interrupt = new AbortController();
   for (const name of ['SIGINT', 'SIGTERM'] as const) {
-    // Handle only the first signal, so that a second one ends the process immediately.
+    // Handle only the first signal, so that a second signal ends the process immediately.
     process.once(name, () =>
       interrupt.abort(new Error('interrupted; what is measured is kept for the next run')),
     );

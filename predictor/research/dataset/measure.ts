@@ -20,7 +20,9 @@ export const ENVIRONMENT: Readonly<Record<string, string>> = {
   PYTHONHASHSEED: '0',
 };
 
-/** The set geometries for which each access's LRU stack depth is recorded, far beyond any real way count. */
+/**
+ * The cache geometries for which each access's LRU stack depth is recorded. Their 128 ways exceed any real way count.
+ */
 export const STACKS: readonly CacheGeometry[] = [128, 256].map((kib) => ({
   ways: 128,
   wayBytes: kib * 1024,
@@ -45,7 +47,10 @@ export interface MeasureOptions {
   readonly niceness?: number;
 }
 
-/** @throws Error that names the function and input size, or the signal's reason if it was aborted */
+/**
+ * Executes the program under valgrind and returns its counts.
+ * @throws Error that names the function and input size, or the signal's reason after an abort
+ */
 export async function measure(execution: Execution, options: MeasureOptions): Promise<Counts> {
   const { program, inputSize } = execution;
   const { scratch, signal } = options;
@@ -82,7 +87,7 @@ function problemOf({ code, stderr, stdout }: Ending): string | null {
 }
 
 interface Ending {
-  /** Exit status, or the signal that ended it. */
+  /** The program's exit status, or the signal that ended the program. */
   readonly code: number | string;
   readonly stderr: string;
   readonly stdout: string;
@@ -100,7 +105,7 @@ async function run(
   const child = spawn('nice', ['-n', String(niceness), ...words], {
     cwd: '/',
     env: { ...ENVIRONMENT, VALGRIND_LIB: tool.folder },
-    // Standard output is always a pipe, because its type determines how the program buffers it.
+    // Standard output is always a pipe, because a program buffers its output differently for different file types.
     stdio: ['ignore', 'pipe', 'pipe', file.fd, counts.fd],
     signal,
     killSignal: 'SIGKILL',

@@ -1,6 +1,6 @@
 /**
- * Caches the counts of finished executions, so that an interrupted measurement can resume. Each has one small file,
- * named by a hash of everything that it depends on.
+ * Caches the counts of finished executions, so that an interrupted measurement can resume. Each execution has one
+ * small file, named by a hash of everything that the counts depend on.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
@@ -14,13 +14,13 @@ export class MeasuredCache {
   readonly #folder: string;
   readonly #tools: Tools;
 
-  /** @param options.folder is created when needed */
+  /** @param options.folder the cache directory, which is created on the first write */
   constructor(options: { readonly folder: string }, { tools }: { readonly tools: Tools }) {
     this.#folder = options.folder;
     this.#tools = tools;
   }
 
-  /** Returns null if the execution has not been measured yet. */
+  /** Returns the cached counts, or null if the execution has not been measured yet. */
   async read(execution: Execution): Promise<Counts | null> {
     try {
       return JSON.parse(await readFile(this.#pathOf(execution), 'utf8'));
@@ -40,7 +40,8 @@ export class MeasuredCache {
 
   #pathOf({ program, inputSize }: Execution): string {
     const { name, hash, interpreter } = program;
-    // Leave out the interpreter's path, which may vary. The tool versions identify the interpreter.
+    // Leave the interpreter's path out of the key, because the path may vary. The tool versions identify the
+    // interpreter.
     const [, ...flags] = interpreter;
     const all = [hash, flags, GCC_FLAGS, ENVIRONMENT, L1_CACHE, STACKS, this.#tools, inputSize];
     const key = createHash('sha256').update(JSON.stringify(all)).digest('hex').slice(0, 32);

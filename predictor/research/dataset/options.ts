@@ -2,7 +2,7 @@
 import { parseArgs } from 'node:util';
 
 export interface DatasetOptions {
-  /** The functions to measure. Null: all. */
+  /** The functions to measure, or null to measure all functions. */
   readonly only: readonly string[] | null;
   readonly out: string;
   readonly jobs: number;
@@ -13,7 +13,7 @@ export const USAGE = `npm run dataset -- [--only NAME[,NAME]] [--out DIR] [--job
   --out   where the tables go (default: predictor/data)
   --jobs  how many points are measured at a time (default: one per core)`;
 
-/** @throws Error that names the invalid flag */
+/** Parses the command line. Throws an error that names the flag if a flag is invalid. */
 export function parseOptions(
   args: readonly string[],
   defaults: { readonly out: string; readonly jobs: number },

@@ -12,7 +12,10 @@ interface ProgressDependencies {
   readonly now: () => number;
 }
 
-/** Estimates the remaining time from the executions measured so far, ignoring those that came from the cache. */
+/**
+ * Returns a callback that updates the progress line. The remaining time is estimated from the executions measured so
+ * far, ignoring cached results.
+ */
 export function progressLine({ total }: ProgressOptions, { write, now }: ProgressDependencies) {
   const start = now();
   let done = 0;

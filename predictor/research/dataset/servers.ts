@@ -1,4 +1,4 @@
-/** Curves of counted executions on the cache hierarchies of servers. Pure. */
+/** Derives the curves that recorded executions would have on the cache hierarchies of servers. Pure. */
 import type { Distances } from '../../../protocols/schema/simulation.ts';
 import { LINE_BYTES } from '../../cachegrind.ts';
 import { DEFAULT_GEOMETRY } from '../../curves/sidecar.ts';
@@ -11,7 +11,7 @@ import type { CountedExecution } from './counts-file.ts';
 import { pagesOf } from './curve-of.ts';
 
 const MIB = 2 ** 20;
-/** The footprint of a program's largest input after scaling, in caches. */
+/** After scaling, the footprint of a program's largest input is about this many times the cache size. */
 const SCALED_FOOTPRINT = 3;
 
 export const SERVERS: readonly CacheGeometry[] = [
@@ -45,8 +45,8 @@ export function onServer(executions: readonly CountedExecution[], geometry: Cach
 }
 
 /**
- * Multiplies each program's reuse distances and footprints by a power of two, and its input sizes to match. As
- * measured, most working sets fit in one way of a large cache, which would leave nothing to predict.
+ * Multiplies each program's reuse distances and footprints by a power of two, and its input sizes to match. Without
+ * scaling, most working sets fit in one way of a large cache, which would leave nothing to predict.
  */
 export function scaledTo(
   executions: readonly CountedExecution[],
@@ -71,7 +71,10 @@ export function scaledTo(
   });
 }
 
-/** 2 if the input size is the side of a square: then each further unit adds more memory than the one before. */
+/**
+ * Returns 2 if the input size behaves like the side of a square (each further unit adds more memory than the last),
+ * and otherwise 1.
+ */
 function dimensionsOf(bySize: readonly CountedExecution[]): number {
   const slopes = bySize.slice(1).map(({ inputSize, lines }, i) => ({
     inputSize,

@@ -18,8 +18,8 @@ export const PYTHON = '/usr/bin/python3';
  */
 export const PYTHON_FLAGS = ['-S', '-s', '-P', '-B'] as const;
 /**
- * One thread and fixed seeds make JIT compilation deterministic. Symlinks are preserved, because the script's real
- * directory would determine its module type.
+ * One thread and fixed seeds make JIT compilation deterministic. Symlinks are preserved, because otherwise the
+ * script's real directory would determine its module type.
  */
 export const NODE_FLAGS = [
   '--predictable',
@@ -31,8 +31,8 @@ export const NODE_FLAGS = [
 ] as const;
 export const GCC_FLAGS = ['-O2', '-static', '-std=gnu11', '-Wall'] as const;
 /**
- * The prefix of the directory for executables. It ignores TMPDIR, because glibc reads the executable's path, whose
- * length changes the counts.
+ * The prefix of the directory for executables. TMPDIR is ignored, because glibc reads the executable's path, and the
+ * length of that path changes the counts.
  */
 export const SCRATCH_PREFIX = '/tmp/fsched-dataset-';
 const HEADERS = ['prng.h'] as const;
@@ -44,11 +44,11 @@ export interface Program {
   readonly file: string;
   /** The arguments that precede `/dev/fd/3 INPUT_SIZE`. */
   readonly interpreter: readonly string[];
-  /** SHA-256 of its source and its headers. */
+  /** SHA-256 of the program's source and header files. */
   readonly hash: string;
 }
 
-/** @throws Error that names the missing tool */
+/** Returns the versions of the installed tools. Throws an error that names the tool if a tool is missing. */
 export async function findTools(): Promise<Tools> {
   const firstLine = async (command: string, args: readonly string[]): Promise<string> => {
     try {
@@ -69,7 +69,8 @@ export async function findTools(): Promise<Tools> {
 }
 
 /**
- * Valgrind emulates the CPUID of one of three CPUs, the newest that the host supports (VEX, `guest_amd64_helpers.c`).
+ * Returns the vector extension of valgrind's emulated CPU. Valgrind knows three CPUs, and emulates the newest that the
+ * host supports (VEX, `guest_amd64_helpers.c`).
  */
 async function simulatedCpu(): Promise<string> {
   const flags = /^flags\s*:(.*)$/m.exec(await readFile('/proc/cpuinfo', 'utf8'))?.[1]?.split(' ') ?? [];
@@ -77,6 +78,7 @@ async function simulatedCpu(): Promise<string> {
 }
 
 /**
+ * Makes a catalogue function ready to run, compiling it if it is written in C.
  * @param folder receives the executable
  * @throws Error that names the function if its source does not compile
  */
@@ -103,7 +105,7 @@ export async function prepare(each: CatalogueFunction, functions: string, folder
   return { name: each.name, file, interpreter: [], hash };
 }
 
-/** Copies this process's Node to a path of fixed length, because that length also changes the counts. */
+/** Copies this process's Node binary to a path of fixed length, because the path's length changes the counts. */
 async function nodeIn(folder: string): Promise<string> {
   const path = join(folder, 'node');
   await copyFile(process.execPath, path, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE).catch(

@@ -1,4 +1,7 @@
-/** `npm run predictor:accuracy`: predictions for unmeasured input sizes of unseen programs, by cache. */
+/**
+ * `npm run predictor:accuracy`: reports, for each cache, the accuracy of predictions for unmeasured input sizes of
+ * programs that were not in the training set.
+ */
 import process from 'node:process';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';

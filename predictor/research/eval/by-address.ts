@@ -10,7 +10,10 @@ import type { CountedExecution } from '../dataset/counts-file.ts';
 import { curveOf } from '../dataset/curve-of.ts';
 import type { Counts } from '../dataset/measure.ts';
 
-/** @throws if the executions have no stack depths for that cache's sets */
+/**
+ * Returns the executions' curves on a cache that selects sets by address.
+ * @throws if the executions have no recorded stack depths for that cache's set count
+ */
 export function placedByAddress(executions: readonly CountedExecution[], geometry: CacheGeometry): CurveSet {
   const curves = executions.map((execution) =>
     curveOf(

@@ -1,7 +1,7 @@
 /**
  * Derives curves with realistic miss costs. Streamed misses cost almost nothing, because they are prefetched. Other
- * misses are cheap if many overlap, and very expensive if each depends on the previous one. Which applies to a
- * function is unknown, so each function gets a random cost. Pure.
+ * misses are cheap if many overlap, and very expensive if each depends on the previous miss. It is unknown which case
+ * applies to a function, so each function gets a random cost. Pure.
  */
 
 import type { CurveSet } from '../../curves/types.ts';

@@ -1,4 +1,4 @@
-/** Has each method predict curves that it has not seen, and scores the predictions against the true curves. */
+/** Runs each method on curves that it was not trained on, and scores its predictions against the true curves. */
 import type { CurveSet, FunctionCurve } from '../../curves/types.ts';
 import type { MeasuredCurve } from '../../types.ts';
 import type { Answer, Fitted, Method } from './method.ts';
@@ -11,7 +11,7 @@ import { type ScoredAnswer, type Summary, summarise } from './summary.ts';
 import { type Truth, truthOf } from './truth.ts';
 
 export interface EvaluationOptions {
-  /** The training set. Null: cross-validate on `test`. */
+  /** The training set, or null to cross-validate on `test`. */
   readonly train: CurveSet | null;
   readonly test: CurveSet;
   /** The true curves, if they differ from those that benchmarks measure. @default test */
@@ -21,13 +21,16 @@ export interface EvaluationOptions {
   readonly seed?: number;
   /** @default SCENARIOS */
   readonly scenarios?: readonly Scenario[];
-  /** What cross-validation leaves out if there is no `train`. @default functions, then sizes */
+  /** What cross-validation holds out of training if `train` is null. @default functions, then sizes */
   readonly leaveOut?: readonly LeftOut[];
   /** The number of folds for methods that are expensive to train. @default 10 */
   readonly folds?: number | 'all';
   /** The number of bootstrap resamples. @default 1000 */
   readonly resamples?: number;
-  /** Whether `train` is the bundled data set. If all of it is used, methods may use bundled weights. @default false */
+  /**
+   * Whether `train` is the bundled data set. Methods may then use the bundled weights, provided that no curve is held
+   * out of training. @default false
+   */
   readonly shipped?: boolean;
   /** Whether `truth` has per-machine miss costs, which simulated curves do not reveal. @default false */
   readonly onMachines?: boolean;
@@ -36,7 +39,7 @@ export interface EvaluationOptions {
 export interface EvaluationPorts {
   /** A monotonic clock, in microseconds. @default predictions are not timed */
   readonly now?: () => number;
-  /** Yields to the event loop. It is called every few hundred questions. */
+  /** Yields to the event loop. The evaluation calls this every few hundred predictions. */
   readonly yieldToEventLoop?: () => Promise<void>;
   /** Receives short progress messages. */
   readonly progress?: (what: string) => void;
@@ -63,12 +66,15 @@ export interface Report {
 /** The name of the reference method, which knows the true curves. */
 export const ORACLE = 'oracle';
 
-/** A method's first predictions are not timed, because its code is not compiled yet. */
+/** The number of initial predictions per method that are not timed, because V8 has not compiled the code yet. */
 const WARM_UP = 5;
 const YIELD_INTERVAL = 200;
 const NEVER = new AbortController().signal;
 
-/** @throws Error that names a method whose answer is invalid, or the signal's reason after an abort */
+/**
+ * Evaluates all methods in all scenarios, and returns the report.
+ * @throws Error that names a method whose answer is invalid, or the signal's reason after an abort
+ */
 export async function evaluate(options: EvaluationOptions, ports: EvaluationPorts = {}): Promise<Report> {
   const { seed = 1, methods, scenarios = SCENARIOS, onMachines = false } = options;
   const { test, train, shipped, notes } = usable(options);
@@ -78,7 +84,7 @@ export async function evaluate(options: EvaluationOptions, ports: EvaluationPort
   const rows: ReportRow[] = [];
   for (const leftOut of protocols) {
     const protocol: Protocol = leftOut === null ? 'train-test' : `leave-${leftOut}-out`;
-    // An untrained method gives the same answers whatever is left out, so it is evaluated only once.
+    // A method without training gives the same answers whichever curves are held out, so it is evaluated only once.
     const asked = leftOut === 'sizes' ? methods.filter(({ training }) => training !== 'none') : methods;
     const answers = new Map<string, Map<Scenario, ScoredAnswer[]>>();
     for (const method of asked) {
@@ -229,7 +235,7 @@ function scorerFor(
   };
 }
 
-/** The executions that a benchmark needed for this many points. */
+/** Returns the executions that a benchmark needed to measure `points` points. One pass measures all points at once. */
 const executionsOf = (points: number, scenario: Scenario): number =>
   scenario.points === 'one pass' ? Math.min(1, points) : points;
 

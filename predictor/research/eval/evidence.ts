@@ -9,7 +9,7 @@ export interface Evidence {
   readonly points: readonly { readonly ways: number; readonly seconds: number }[];
 }
 
-/** The answer of a method without evidence: all ways. */
+/** The fallback answer of a method that has no measurements: use all ways. */
 export const allOf = ({ ways }: CacheGeometry): Answer => ({ slowdown: null, quantiles: [], ways });
 
 /** The curves that have points, sorted by their distance from the input size. */
@@ -38,7 +38,10 @@ function pointsIn({ points, wayBytes }: MeasuredCurve, geometry: CacheGeometry):
     .sort((left, right) => left.ways - right.ways);
 }
 
-/** Interpolates linearly between the points. The result is non-increasing, and is 1 with all ways. */
+/**
+ * Returns the slowdown for 1..all ways by linear interpolation between the points. It is non-increasing, and ends at
+ * 1.
+ */
 export function interpolated({ points }: Evidence, geometry: CacheGeometry): number[] {
   const levels = points.map(({ ways, seconds }) => ({ ways, level: seconds }));
   const full = levelAt(levels, geometry.ways);
@@ -53,7 +56,10 @@ export function interpolated({ points }: Evidence, geometry: CacheGeometry): num
     .reverse();
 }
 
-/** The fewest measured ways from which on every measured time is within 5 % of the time with the most ways. */
+/**
+ * Returns the smallest measured way count such that it and all larger counts are within 5 % of the time with most
+ * ways.
+ */
 export function measuredKnee({ points }: Evidence, geometry: CacheGeometry): number {
   const full = points.at(-1)?.seconds ?? 1;
   const lastTooSlow = points.findLastIndex(({ seconds }) => !isWithin(seconds / full));

@@ -1,6 +1,6 @@
 /**
- * `npm run predictor:hardware -- FILE.csv`: judges the cost model on hardware curves, leaving out each program in
- * turn.
+ * `npm run predictor:hardware -- FILE.csv`: evaluates the cost model on curves measured on hardware, with
+ * leave-one-out cross-validation by program.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -31,7 +31,7 @@ function ask(
   known: readonly MeasuredCurve[],
 ): ScoredAnswer {
   const geometry = { ways: cycles.length, wayBytes };
-  // A time below that with all ways is noise.
+  // A time below the time with all ways is noise, so clamp it.
   const points = cycles.map((time, i) => ({ ways: i + 1, seconds: Math.max(time, cycles.at(-1) ?? 0) }));
   const truth = truthOf({ name, inputSize: 1, points }, geometry) as Truth;
   const prediction = model.predict(known, 1, geometry);

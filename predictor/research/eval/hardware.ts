@@ -1,7 +1,7 @@
 /** Fits the cost of a miss to curves that were measured with cache allocation. Pure. */
 import { type CostModel, cyclesOf } from '../../hierarchy/miss-cost.ts';
 
-/** Each list has a value per instruction for 1, 2, … ways. */
+/** One program's hardware counters. Each list has the count per instruction with 1, 2, … ways. */
 export interface HardwareCurve {
   readonly name: string;
   readonly cycles: readonly number[];
@@ -10,9 +10,12 @@ export interface HardwareCurve {
 }
 
 const COLUMNS = ['BENCH', 'NR_WAYS', 'ipc', 'llcrpki', 'llcmpki'];
-/** Before calibration the choice allows for twice the simulated loss, which should cover this share of the points. */
+/**
+ * The share of measured points whose slowdown should be at most twice the simulated slowdown. That factor is the
+ * safety margin of the choice of ways before calibration.
+ */
 const COVERED = 0.9;
-/** Slowdowns below this decide nothing, and are mostly noise. */
+/** Slowdowns below this value do not affect the choice of ways, and are mostly noise. */
 const FLOOR = 0.02;
 const START: CostModel = { instruction: 0.5, llcAccess: 10, overlapped: 10, isolated: 100, window: 500 };
 
@@ -47,7 +50,8 @@ export function parseHardware(text: string): HardwareCurve[] {
 }
 
 /**
- * The counters do not identify streams, so the share of misses that the whole cache cannot remove stands in for them.
+ * Returns the modelled cycles per instruction for 1, 2, … ways. The counters do not identify streamed misses, so their
+ * share is estimated as the share of misses that remain with the whole cache.
  */
 export function modelledCycles(
   { accesses, misses }: Omit<HardwareCurve, 'cycles'>,
@@ -84,7 +88,7 @@ function lossOf(curve: HardwareCurve, costs: CostModel): number {
   );
 }
 
-/** Coordinate descent on the logarithms of the constants. */
+/** Fits the cost model to the curves by coordinate descent on the logarithms of its constants. */
 export function fitCosts(curves: readonly HardwareCurve[]): CostModel {
   const scored = (costs: CostModel) => ({
     costs,

@@ -21,7 +21,7 @@ export const LEARNED: Method = {
 export const learnedPredictor = async (train: CurveSet, options: FitOptions): Promise<ModelPredictor> =>
   new ModelPredictor(await weightsOf(train, options));
 
-/** One method for each cost of a too slow run (`ChoiceOptions.risk`), named after that cost. */
+/** Returns one method for each value of `ChoiceOptions.risk` in `risks`, named after that value. */
 export function learnedAt(risks: readonly number[], train = weightsOf): readonly Method[] {
   // All of these methods get the same training curves in the same order, so they share one training.
   const trained = new Map<string, Promise<ModelWeights>>();

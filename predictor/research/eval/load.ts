@@ -7,7 +7,7 @@ import { parseCurves } from '../../curves/csv.ts';
 import type { CurveSet } from '../../curves/types.ts';
 import { type CountedExecution, parseCounts } from '../dataset/counts-file.ts';
 
-/** @throws Error that names the file, and the line if it is known */
+/** Loads a curve CSV and its sidecar file. Throws an error that names the file, and the line if it is known. */
 export async function loadCurves(path: string): Promise<CurveSet> {
   const text = await readTextFile(path).catch((error: NodeJS.ErrnoException) => {
     throw new Error(`${path} can't be read: ${error.code ?? error.message}`, { cause: error });

@@ -25,7 +25,7 @@ interface Input {
   readonly truth: CurveSet;
 }
 
-/** Returns null after printing the help. */
+/** Parses the command line and loads the curves. With --help, prints the usage and returns null. */
 async function readInput(): Promise<Input | null> {
   const options = parseOptions(process.argv.slice(2), METHODS);
   if (options === 'help') {

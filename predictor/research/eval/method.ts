@@ -10,18 +10,18 @@ import type { CurveSet } from '../../curves/types.ts';
 import type { CacheGeometry, MeasuredCurve, Quantile } from '../../types.ts';
 
 export interface Question {
-  /** The curves of one task, from a deterministic profiler. They may all be without points. */
+  /** The curves of one task, from a deterministic profiler. It is possible that no curve has any points. */
   readonly known: readonly MeasuredCurve[];
   readonly inputSize: number;
   readonly geometry: CacheGeometry;
 }
 
 export interface Answer {
-  /** For 1..ways ways; null where the method chooses without a curve. */
+  /** The predicted slowdown for 1..ways ways, or null if the method chooses ways without predicting a curve. */
   readonly slowdown: readonly number[] | null;
-  /** Empty where the method knows no uncertainty. */
+  /** The slowdown's quantiles. Empty if the method does not estimate uncertainty. */
   readonly quantiles: readonly Quantile[];
-  /** Between 1 and all ways. */
+  /** The chosen way count, from 1 to all ways. */
   readonly ways: number;
 }
 
@@ -55,7 +55,10 @@ export interface Fitted {
 
 export interface Method {
   readonly name: string;
-  /** The cost of training. A `light` method is trained once per left-out function, and a `heavy` one once per fold. */
+  /**
+   * How expensive training is. A `light` method is trained once per held-out function, and a `heavy` method once per
+   * fold.
+   */
   readonly training: 'none' | 'light' | 'heavy';
   fit(train: CurveSet, options: FitOptions): Promise<Fitted>;
 }

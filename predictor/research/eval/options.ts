@@ -40,7 +40,7 @@ Evaluates methods that predict a function's cache need, on functions that they h
               modulo for placement by address, as in cachegrind; machine for a different miss
               cost per function. The last two need counts.jsonl beside the test curves`;
 
-/** @throws Error that names the invalid option */
+/** Parses the command line. Throws an error that names the option if an option is invalid. */
 export function parseOptions(args: readonly string[], known: readonly Method[]): CliOptions | 'help' {
   const { values } = parseArgs({
     args: [...args],
@@ -78,7 +78,10 @@ function truthNamed(name: string): TruthName {
 
 const foldsOf = (text: string): number | 'all' => (text === 'all' ? text : wholeNumber('--folds', text, 2));
 
-/** @throws Error that names the flag and its lower bound */
+/**
+ * Parses a flag's value as an integer of at least `least`. Otherwise throws an error that names the flag and the
+ * bound.
+ */
 export function wholeNumber(flag: string, text: string, least: number): number {
   const value = text.trim() === '' ? Number.NaN : Number(text);
   if (Number.isSafeInteger(value) && value >= least) return value;

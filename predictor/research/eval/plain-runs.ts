@@ -23,7 +23,7 @@ export function plainRuns(
   });
 }
 
-/** Simulates two runs with enforced ways: one with a single way, and one with all. */
+/** Simulates two runs with enforced ways: one run with a single way, and one with all ways. */
 function enforcedRuns(
   { name, inputSize }: FunctionCurve,
   slowdown: readonly number[],

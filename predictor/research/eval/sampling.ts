@@ -8,7 +8,7 @@ import { isWithin } from './truth.ts';
 /** The number of executions that one benchmark may use. */
 export type Budget = number | 'all' | 'one pass';
 
-/** Once the curve is resolved to the product's tolerance, the remaining budget refines it to the smaller ones. */
+/** The first tolerance is the daemon's. Any remaining executions refine the curve to the smaller tolerances. */
 const TOLERANCES = [0.03, 0.01, 0.001];
 
 /** The product's adaptive benchmark. */
@@ -23,10 +23,10 @@ export const ADAPTIVE: Sampling = {
   },
 };
 
-/** For methods that need no benchmark. */
+/** The sampling strategy of methods that need no benchmark. */
 export const NONE: Sampling = { exhaustive: false, next: () => null };
 
-/** Measures the full cache, and then bisects for the fewest ways within 5 % of it. */
+/** Measures the time with the full cache, and then bisects for the fewest ways that stay within 5 % of that time. */
 export const BISECTION: Sampling = {
   exhaustive: false,
   next: ({ points }, { ways }) => {
@@ -40,7 +40,9 @@ export const BISECTION: Sampling = {
   },
 };
 
-/** Returns the points that a benchmark of `truth` would measure. A missing point is replaced by the nearest one. */
+/**
+ * Returns the points that a benchmark of `truth` would measure. A missing point is replaced by its nearest neighbour.
+ */
 export async function benchmark(
   truth: FunctionCurve,
   geometry: CacheGeometry,

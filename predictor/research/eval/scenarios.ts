@@ -69,7 +69,10 @@ export function casesOf(mode: Scenario['mode'], { curves }: CurveSet, seed: numb
   });
 }
 
-/** @param own all curves of the function */
+/**
+ * Returns the sets of curves that may serve as evidence for `asked` in this mode.
+ * @param own all curves of the function
+ */
 function knownFor(
   mode: Scenario['mode'],
   asked: FunctionCurve,
@@ -108,7 +111,9 @@ function knownFor(
 /** Successive sizes of a function differ by roughly a factor of two, but seldom exactly. */
 const ABOUT_HALF = { least: 0.4, most: 0.625 } as const;
 
-/** Pairs each curve with the one nearest to half its size, and drops the curves that have none. */
+/**
+ * Pairs each curve with the curve in `others` that has about half its input size. Drops curves without such a partner.
+ */
 function withHalf(curves: readonly FunctionCurve[], others: readonly FunctionCurve[]): FunctionCurve[][] {
   return curves.flatMap((curve) => {
     const shareOf = ({ inputSize }: FunctionCurve): number => inputSize / curve.inputSize;
@@ -131,7 +136,8 @@ function middleOf(curves: readonly FunctionCurve[]): FunctionCurve | undefined {
 }
 
 /**
- * Draws one pair of sizes around the requested size and one pair on one side of it, or other pairs if there are none.
+ * Draws two pairs of curves: one pair whose input sizes enclose the requested size, and one whose sizes are both on
+ * the same side of it. If either kind does not exist, another random pair is used instead.
  */
 function pairsFor(asked: FunctionCurve, others: readonly FunctionCurve[], seed: number): FunctionCurve[][] {
   const random = randomFrom(hash(seed, `${asked.name},${asked.inputSize}`));

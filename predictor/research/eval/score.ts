@@ -3,7 +3,7 @@ import { quantileCurve } from '../../choose-ways.ts';
 import type { Answer } from './method.ts';
 import { isWithin, type Truth } from './truth.ts';
 
-/** A band narrower than this counts as an exact value. */
+/** A prediction interval narrower than this counts as an exact value. */
 const POINT = 1e-9;
 
 export interface Verdict {
@@ -11,13 +11,15 @@ export interface Verdict {
   readonly errors: readonly number[];
   readonly ways: number;
   readonly oracle: number;
-  /** The slowdown at the chosen ways minus that at the oracle's, or 0 if that is negative. */
+  /**
+   * The slowdown with the chosen ways minus the slowdown with the oracle's ways, or 0 if the difference is negative.
+   */
   readonly regret: number;
   /** Whether the true slowdown at the chosen ways is at most 5 %. */
   readonly within: boolean;
   /**
-   * How often the 5 to 95 % band covers the truth, at all measured way counts and at those where it has a width. Null
-   * if the answer has no band.
+   * How often the 5 to 95 % prediction interval contains the true slowdown. It is counted over all measured way
+   * counts, and over those where the interval has a non-zero width. Null if the answer has no interval.
    */
   readonly band: Band | null;
 }
@@ -29,7 +31,7 @@ interface Band {
   readonly wideCovered: number;
 }
 
-/** @throws Error for an invalid answer, because all figures of a broken method are meaningless */
+/** Scores an answer. Throws if the answer is invalid, because all results of a broken method would be meaningless. */
 export function scoreAnswer(answer: Answer, truth: Truth): Verdict {
   assertSound(answer, truth.slowdown.length);
   const trueAt = (ways: number): number => truth.slowdown[ways - 1] ?? 1;

@@ -2,7 +2,7 @@
 import type { CurveSet, FunctionCurve } from '../../curves/types.ts';
 import { hash } from '../../random.ts';
 
-/** With `sizes`, only the requested size is left out, and the function's other sizes are in the training set. */
+/** What cross-validation holds out. With `sizes`, the function's other input sizes remain in the training set. */
 export type LeftOut = 'functions' | 'sizes';
 
 export interface Split {
@@ -11,9 +11,9 @@ export interface Split {
 }
 
 /**
- * Each curve is tested in exactly one split, and is not in that split's training set. With `functions`, neither is any
- * other curve of its function.
- * @param folds the number of equally large folds, assigned by a hash of the name. `all` leaves one out at a time
+ * Returns cross-validation splits. Each curve is tested in exactly one split, and is not in that split's training set.
+ * With `functions`, the other curves of the same function are excluded from that training set too.
+ * @param folds the number of equally large folds, assigned by a hash of the name. `all` means leave-one-out.
  */
 export function splitsOf(set: CurveSet, leftOut: LeftOut, folds: number | 'all', seed: number): Split[] {
   const keyOf = ({ name, inputSize }: FunctionCurve): string =>

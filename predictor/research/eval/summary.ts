@@ -23,17 +23,17 @@ export interface Summary {
   readonly errorWays: Estimate;
   /** The mean slowdown beyond that of the oracle's choice. 0.01 is 1 % of the time with the full cache. */
   readonly regret: Estimate;
-  /** Share of choices within 5 % of the full cache. */
+  /** The share of choices whose time is within 5 % of the time with the full cache. */
   readonly within: Estimate;
-  /** The sum of the chosen ways, divided by the sum of the oracle's. */
+  /** The sum of the chosen ways, divided by the sum of the oracle's ways. */
   readonly waysRatio: Estimate;
-  /** The mean of that ratio over the individual choices. */
+  /** The mean, over all choices, of the chosen ways divided by the oracle's ways. */
   readonly meanWaysRatio: Estimate;
   /** The mean number of benchmark executions per question. Null for the oracle. */
   readonly executions: number | null;
   /** The median time of a prediction after warm-up. Null if no clock was given. */
   readonly microseconds: number | null;
-  /** Share of true slowdowns in the band from 5 % to 95 %; null without a band. */
+  /** The share of true slowdowns inside the 5 to 95 % prediction interval. Null if the method gives no interval. */
   readonly coverage: { readonly all: number; readonly wide: number | null } | null;
 }
 
@@ -64,7 +64,7 @@ const METRICS = {
   meanWaysRatio: (sums) => sums.ratios / sums.questions,
 } as const satisfies Record<string, (sums: Sums) => number>;
 
-/** @param asked must not be empty */
+/** Computes the summary statistics of the scored answers in `asked`, which must not be empty. */
 export function summarise(
   asked: readonly ScoredAnswer[],
   { seed, resamples }: { readonly seed: number; readonly resamples: number },
@@ -156,7 +156,7 @@ function coverageOf(asked: readonly ScoredAnswer[]): Summary['coverage'] {
 
 const sorted = (values: readonly number[]): Float64Array => Float64Array.from(values).sort();
 
-/** Interpolates linearly between neighbouring values. Returns null for an empty list. */
+/** Returns the `level` quantile of sorted values by linear interpolation, or null for an empty list. */
 function quantile(ascending: ArrayLike<number>, level: number): number | null {
   const position = level * (ascending.length - 1);
   const below = ascending[Math.floor(position)];

@@ -1,6 +1,6 @@
 /**
- * `npm run predictor:trade-off`: evaluates several costs of a too slow run on unseen functions, and draws the result
- * into docs/trade-off.svg.
+ * `npm run predictor:trade-off`: evaluates several values of `ChoiceOptions.risk` on held-out functions, and plots the
+ * result in docs/trade-off.svg.
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

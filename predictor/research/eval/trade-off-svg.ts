@@ -1,4 +1,6 @@
-/** Plots the share of fast enough choices against the ways that they use, for each cost of a too slow run. Pure. */
+/**
+ * Plots the share of choices that meet the slowdown limit against the ways used, for each `ChoiceOptions.risk`. Pure.
+ */
 import { escapeXml, svgPage } from '../../svg-page.ts';
 
 interface TradeOff {
@@ -12,7 +14,7 @@ interface TradeOff {
 
 interface TradeOffPicture {
   readonly lines: readonly { readonly name: string; readonly points: readonly TradeOff[] }[];
-  /** The cost that the product uses. */
+  /** The value of `risk` that the daemon uses. */
   readonly chosen: number;
 }
 

@@ -11,11 +11,11 @@ export interface Truth {
   readonly slowdown: readonly number[];
   /** The measured way counts. Predicted slowdowns are scored only at these. */
   readonly measured: readonly number[];
-  /** The fewest ways that stay within 5 % of the full cache, as does every larger number. */
+  /** The smallest way count such that it and all larger counts stay within 5 % of the time with the full cache. */
   readonly oracle: number;
 }
 
-/** Returns null for a curve with fewer than two points, which shows no dependence on the cache. */
+/** Returns a curve's true slowdowns and optimal way count, or null if the curve has fewer than two usable points. */
 export function truthOf(curve: FunctionCurve, geometry: CacheGeometry): Truth | null {
   const points = curve.points.filter(
     ({ ways, seconds }) => ways >= 1 && ways <= geometry.ways && Number.isFinite(seconds) && seconds > 0,
@@ -34,7 +34,9 @@ export function truthOf(curve: FunctionCurve, geometry: CacheGeometry): Truth | 
 
 export const isWithin = (slowdown: number): boolean => slowdown <= DEFAULT_MAX_SLOWDOWN + EPSILON;
 
-/** Interpolates linearly between the points, and is constant beyond the outermost. */
+/**
+ * Returns the level at `ways` by linear interpolation. Beyond the outermost points, returns the nearest point's level.
+ */
 export function levelAt(
   points: readonly { readonly ways: number; readonly level: number }[],
   ways: number,

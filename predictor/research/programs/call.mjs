@@ -9,7 +9,7 @@ function mark(descriptor) {
   try {
     fsyncSync(descriptor);
   } catch {
-    // The descriptor does not exist.
+    // fsync is expected to fail, because the marker is not a real file descriptor.
   }
 }
 

@@ -1,6 +1,7 @@
 /**
- * Programs that were not written for the predictor: Debian's, and the examples. The split was fixed before any of
- * them was measured: in each alphabetical list, every third program is for training. Never tune on the others.
+ * Programs that were not written for the predictor: Debian packages and the repository's examples. The split was fixed
+ * before any program was measured: in each alphabetical list, every third program is for training. Never tune on the
+ * held-out programs.
  */
 import process from 'node:process';
 
@@ -14,7 +15,7 @@ export interface OrdinaryProgram {
    * A shell command that writes the file `input`. The file `rows` has SIZE lines of `ID EARLIER_ID WORD WORD WORD`.
    */
   readonly input?: string;
-  /** `{size}` is replaced. */
+  /** The command line. `{size}` is replaced with the input size. */
   readonly argv: readonly string[];
 }
 

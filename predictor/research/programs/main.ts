@@ -26,7 +26,7 @@ const environment = {
   GODEBUG: 'asyncpreemptoff=1',
 };
 
-/** Word frequencies follow Zipf's law. */
+/** Generates the file `rows`, with `count` lines. Its word frequencies follow Zipf's law. */
 function rowsOf(count: number): string {
   const random = randomFrom(1);
   const word = (): string =>

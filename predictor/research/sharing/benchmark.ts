@@ -38,7 +38,7 @@ export async function benchmarkPolicies(options: BenchmarkOptions, ports: Benchm
   const { ways } = curves.geometry;
   const knowledge = await predictAll(options, ports);
   const knowledgeOf = (curve: FunctionCurve): CurveKnowledge => knowledge.get(curve) as CurveKnowledge;
-  // Skip scenarios with more functions than ways, because UCP and others give each function at least one.
+  // Skip scenarios with more functions than ways, because UCP and other policies give each function at least one way.
   const possible = scenarios.filter(({ functions, caches }) => functions <= caches * ways);
   return possible.flatMap((scenario) => {
     const mixes = mixesOf([...knowledge.keys()], scenario, options.mixes, seed);
@@ -88,7 +88,10 @@ function truthsOf(
   );
 }
 
-/** The functions of a user's file are predicted by a model that is trained on all other functions. */
+/**
+ * Returns the training splits. Functions from a user's file are predicted by a model trained on the other functions in
+ * `train`. If there are no such functions, `curves` is cross-validated.
+ */
 function splitsFor({ curves, train, folds, seed }: BenchmarkOptions): readonly Split[] {
   const known = functionsOf(curves);
   const unseen = train?.curves.filter(({ name }) => !known.has(name)) ?? [];

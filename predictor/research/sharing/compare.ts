@@ -42,7 +42,9 @@ export interface CurveKnowledge {
   readonly predicted: Tenant;
 }
 
-/** @param mixes must not be empty */
+/**
+ * Runs all policies on each of `mixes`, which must not be empty. Yields a progress count, and returns the result rows.
+ */
 export function* compare(
   scenario: Scenario,
   mixes: readonly (readonly FunctionCurve[])[],
@@ -88,7 +90,7 @@ export function* compare(
   }));
 }
 
-/** @throws Error for an invalid division, because all figures of a broken policy are meaningless */
+/** Throws if a division of the cache is invalid, because all results of a broken policy would be meaningless. */
 function assertSound(
   name: string,
   division: Division,

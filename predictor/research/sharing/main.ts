@@ -15,7 +15,7 @@ const sentence = (error: unknown): string => (error instanceof Error ? error.mes
 
 const isTerminal = process.stderr.isTTY === true;
 let lastStage = '';
-/** Rewrites one line on a terminal. Elsewhere, it prints one line per stage. */
+/** Prints progress. On a terminal, one line is rewritten in place. Otherwise, each stage gets one line. */
 function progress(what: string): void {
   const [thing = what] = what.split(': ');
   if (isTerminal) process.stderr.write(`\r\x1b[K${what}`);

@@ -17,7 +17,9 @@ export interface Metrics {
   readonly broken: number;
 }
 
-/** @param slowdowns must not be empty, and each must be at least 1 */
+/**
+ * Computes the metrics of one mix of functions. `slowdowns` must not be empty, and each slowdown must be at least 1.
+ */
 export function metricsOf(slowdowns: readonly number[], maxSlowdowns: readonly number[]): Metrics {
   const mean = (measure: (slowdown: number, i: number) => number): number =>
     slowdowns.reduce((sum, slowdown, i) => sum + measure(slowdown, i), 0) / slowdowns.length;

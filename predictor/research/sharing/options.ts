@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util';
 import { wholeNumber } from '../eval/options.ts';
 
 export interface CliOptions {
-  /** File paths. Null selects the bundled curves, and no figure. */
+  /** File paths. A null `data` selects the bundled curves, and a null `svg` means that no figure is written. */
   readonly data: string | null;
   readonly svg: string | null;
   readonly json: boolean;
@@ -25,7 +25,7 @@ Compares the throughput of policies that divide a cache among functions.
   --json      the figures as JSON
   --svg       draws throughput by the number of functions into this file`;
 
-/** @throws Error that names the invalid option */
+/** Parses the command line. Throws an error that names the option if an option is invalid. */
 export function parseOptions(args: readonly string[]): CliOptions | 'help' {
   const { values } = parseArgs({
     args: [...args],

@@ -10,7 +10,7 @@ interface Line {
   readonly colours: readonly [string, string];
 }
 
-/** The policy that all others are plotted relative to. */
+/** The baseline policy. The other policies are plotted relative to it. */
 const BASE = 'shared LRU';
 const LINES: readonly Line[] = [
   { policy: 'oracle', knows: 'truth', name: 'oracle', colours: ['#8a94a3', '#7d8896'] },
@@ -33,7 +33,7 @@ const TIE = 1e-9;
 
 const round = (value: number): number => Math.round(value * 10) / 10;
 
-/** @param rows must cover at least two function counts on a single cache */
+/** Returns the plot as SVG. `rows` must cover at least two different numbers of functions on a single cache. */
 export function policiesSvg(rows: readonly Row[]): string {
   const most = Math.max(...rows.map(({ scenario }) => scenario.classes));
   const own = rows.filter(({ scenario }) => scenario.caches === 1 && scenario.classes === most);

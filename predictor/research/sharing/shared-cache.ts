@@ -4,9 +4,9 @@
  * Between two uses of a line, the other functions insert their lines. The total number of lines used in an interval is
  * the sum of the functions' footprints, and each footprint grows at the miss rate of a cache of that size (Xiang et
  * al., ASPLOS 2013; the same sum gives the shared eviction time of AET, Hu et al., USENIX ATC 2016). The model
- * therefore grows all footprints from zero. An access of a given age hits if fewer lines than there are ways have
- * entered its set since, which is random (see `expectedMisses`). A function that stalls on memory inserts lines more
- * slowly, so speeds and misses are solved together by iteration. Memory bandwidth is not modelled.
+ * therefore grows all footprints from zero. With k ways, an access hits if fewer than k lines have entered its set
+ * since the line's last use, and that number is random (see `expectedMisses`). A function that stalls on memory
+ * inserts lines more slowly, so speeds and misses are solved together by iteration. Memory bandwidth is not modelled.
  */
 import { poissonTail } from '../../onepass/counts.ts';
 import { PARTS, type Workload } from './workload.ts';
@@ -17,14 +17,14 @@ export interface Class {
   readonly ways: number;
   /** The ways that each member may use, if their masks overlap only partly. @default all */
   readonly most?: readonly number[];
-  /** The index of its cache. @default 0 */
+  /** The index of the cache that this class belongs to. @default 0 */
   readonly cache?: number;
 }
 
 /** Each function of a mix is in exactly one class, and the classes of a cache fit in its ways. */
 export type Division = readonly Class[];
 
-/** The iteration stops when the slowdowns change by less than this, or after the round limit if they oscillate. */
+/** The iteration stops when the slowdowns change by less than `AGREED`, or after `MAX_ROUNDS` if they oscillate. */
 const AGREED = 1e-3;
 const MAX_ROUNDS = 16;
 
@@ -81,7 +81,7 @@ function keptWithin(
     for (let i = 0; i < count; i += 1) {
       const own = (footprints[i] as number) + (waits[i] as number) / (slowdowns[i] as number) / all;
       footprints[i] = own;
-      // A function that is limited to some ways cannot fill the others.
+      // A function that is limited to some ways cannot fill the remaining ways.
       filled += Math.min(own, (most[i] as number) * PARTS);
     }
     for (let i = 0; i < count; i += 1) {
@@ -97,23 +97,26 @@ function keptWithin(
   return kept;
 }
 
-/** Half of a step, because a step's accesses are spread evenly over it. */
+/** Half of a capacity step. A step's accesses are spread evenly over the step, so they are evaluated at its middle. */
 const HALF = 0.5;
 
 const losses: Float64Array[] = [];
 
-/** The probability that a set of `ways` ways has evicted a line, after 0, 1/8, 2/8 … ways of other lines. */
+/**
+ * Returns the probability that a `ways`-way cache has evicted a line after other lines worth 0, 1/8, 2/8 … ways
+ * entered.
+ */
 function oddsOfLoss(ways: number): Float64Array {
   const known = losses[ways];
   if (known !== undefined) return known;
-  // Beyond this, fewer than about one line in a thousand survives.
+  // Once other lines worth this many ways have entered the cache, only about one line in a thousand survives.
   const far = Math.ceil(ways + 4 * Math.sqrt(ways) + 4);
   const found = Float64Array.from({ length: far * PARTS + 1 }, (_, part) => poissonTail(ways, part / PARTS));
   losses[ways] = found;
   return found;
 }
 
-/** Interpolates linearly between the values, and is constant beyond the ends. */
+/** Returns the value at a fractional index by linear interpolation. The index is clamped to the array. */
 function at(values: Float64Array, parts: number): number {
   const last = values.length - 1;
   if (parts >= last) return values[last] as number;

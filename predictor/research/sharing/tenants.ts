@@ -15,7 +15,10 @@ import { fromSlowdown, type Workload, waitingAlone } from './workload.ts';
 
 type FunctionKnowledge = Omit<Tenant, 'maxSlowdown'>;
 
-/** The original Fsched's formula, on relative times. On seconds, it would give nearly every function one way. */
+/**
+ * The original Fsched's formula, fitted to relative times. Fitted to seconds, it would give nearly every function one
+ * way.
+ */
 const ORIGINAL = originalFit('original', 'relative');
 /** Other systems' predictors, whose requests are granted unchanged. */
 export const ASKING = [ORIGINAL, nearestNeighbour];
@@ -27,8 +30,9 @@ export function truthfully(workload: Workload): FunctionKnowledge {
 }
 
 /**
- * Predicts all test curves of a split. The evidence for each is a benchmark at another random size and, as on real
- * nodes, at about half of that size if there is one. A function with a single size is benchmarked at that size.
+ * Predicts all test curves of a split. Each prediction uses a benchmark at a random other input size. As on real
+ * nodes, it also uses a benchmark at about half of that size, if the data set has such a size. A function with a
+ * single size is benchmarked at that size.
  */
 export async function predicted(
   { train, asked }: Split,

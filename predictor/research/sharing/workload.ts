@@ -16,8 +16,8 @@ export interface Workload {
   /** The time without any memory stalls. */
   readonly busy: number;
   /**
-   * The stall time if 0, 1/8, 2/8 … ways of its most recently used lines are cached, up to twice the cache size.
-   * It is proportional to the rate at which the function inserts lines.
+   * The stall time when the cache holds 0, 1/8, 2/8 … ways of the function's most recently used lines, up to twice the
+   * cache size. The stall time is proportional to the rate at which the function inserts lines.
    */
   readonly waiting: Float64Array;
 }
@@ -25,7 +25,7 @@ export interface Workload {
 /** The resolution of the model, in steps per way. */
 export const PARTS = 8;
 
-/** The stall time, which stands for the misses, with 0..all dedicated ways. */
+/** Returns the stall time with 0..all dedicated ways. Policies use it as a proxy for the number of misses. */
 export const waitingAlone = ({ alone, busy, waiting }: Workload): number[] => [
   waiting[0] ?? 0,
   ...alone.map((slowdown) => slowdown - busy),
@@ -48,14 +48,14 @@ export function fromCounts(execution: CountedExecution, { ways, wayBytes }: Cach
   };
 }
 
-/** Every function inserts at least some lines. */
+/** The minimum stall time, because every function inserts at least some cache lines. */
 const MIN_WAITING = 1e-3;
 
 /**
  * Builds a workload from a slowdown curve, by mapping way counts to effective capacity. The value at zero ways is
  * extrapolated from those at one and two.
  * @param alone the slowdown with 1, 2, … ways
- * @param streaming the fraction of its time that it stalls even with the whole cache
+ * @param streaming the fraction of the time that the function stalls even with the whole cache
  */
 export function fromSlowdown(alone: readonly number[], streaming: number): Workload {
   const [one = 1, two = one] = alone;
@@ -64,7 +64,10 @@ export function fromSlowdown(alone: readonly number[], streaming: number): Workl
   return { alone, busy: 1 - streaming - MIN_WAITING, waiting };
 }
 
-/** Builds a workload from measured times. Only points beyond the cache distinguish streaming from computation. */
+/**
+ * Builds a workload from measured times. Streaming can be told from computation only if the curve has points with more
+ * ways than the cache has.
+ */
 export function fromTimes({ points, beyond = [] }: FunctionCurve, { ways }: CacheGeometry): Workload {
   const times = points.map((point) => ({ ways: point.ways, level: point.seconds }));
   const full = levelAt(times, ways);

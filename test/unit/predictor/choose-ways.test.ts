@@ -11,7 +11,7 @@ const cliff = (at: number, height: number, ways = 16): number[] =>
   Array.from({ length: ways }, (_, i) => (i + 1 < at ? height : 1));
 
 describe('with a system reserve', () => {
-  /** Each missing way makes it 1 % slower. */
+  /** Each missing way makes the function 1 % slower. */
   const falling = Array.from({ length: 14 }, (_, i) => 1.01 ** (13 - i));
 
   test('a falling curve gets the ways that meet the target on the physical cache', () => {
@@ -77,7 +77,7 @@ describe('chooseWays', () => {
     const { ways, needed } = chooseWays(sure(slope(1.15)), { price: generosity(200) });
     assert.deepEqual([ways, needed], [16, 11], 'each saves 1 %, and 200 ways are free');
     assert.equal(chooseWays(sure(slope(1.15)), { price: generosity(100) }).ways, 11);
-    // A drop after a flat part is worth the ways up to it, if it pays for all of them.
+    // Spare ways are added across a flat part if the drop after it saves at least the price for each added way.
     assert.equal(chooseWays(sure([1.04, 1.04, 1.04, 1]), { price: -0.013 }).ways, 4);
     assert.equal(chooseWays(sure([1.04, 1.04, 1.04, 1]), { price: -0.014 }).ways, 1);
     // The flat part after a drop is worth nothing, however steep the drop was.

@@ -31,7 +31,7 @@ export const cliff =
   (ways: number) =>
     ways < at ? seconds * height : seconds;
 
-/** Working sets of `size` ways: cliffs at 2, 4 and 8 ways, a slope, and a flat. */
+/** Three functions whose curves have a cliff (at 2, 4 or 8 ways, equal to the input size), a slope, or are flat. */
 export const SET: CurveSet = {
   geometry: GEOMETRY,
   curves: [

@@ -1,4 +1,7 @@
-/** A Biome override replaces the import patterns of earlier ones, so each override must repeat this rule. */
+/**
+ * Checks that the product cannot import research code. A Biome override replaces the import patterns of earlier
+ * overrides, so each override must repeat that rule.
+ */
 import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join, matchesGlob } from 'node:path';

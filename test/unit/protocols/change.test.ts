@@ -1,4 +1,6 @@
-/** Pins the results of the frozen rule 1 for detecting changes, on which every node's replicated state depends. */
+/**
+ * Pins the results of change detection (rule 1), which must never change because the replicated state depends on them.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Change, changeOf, mergeChanges } from '../../../protocols/schema/change.ts';

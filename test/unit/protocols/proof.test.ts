@@ -89,7 +89,7 @@ for (const code of ['EXPIRED', 'REVOKED', 'USED_UP'] as const) {
     const lookUp = knows(TOKEN, code);
     assert.deepEqual(await proof({}, { lookUp }), [code, code]);
     assert.deepEqual(await proof({ token: WRONG }, { lookUp }), ['WRONG_TOKEN', 'WRONG_TOKEN']);
-    // The id is not secret, so naming it without a valid proof must reveal no more than naming an unknown id.
+    // The token id is not secret, so a known id without a valid proof must get the same refusal as an unknown id.
     const named: CredentialLookup = () => ({ key: joinKey(TOKEN), refusal: code });
     assert.deepEqual(await proof({ token: WRONG }, { lookUp: named }), ['WRONG_TOKEN', 'WRONG_TOKEN']);
   });

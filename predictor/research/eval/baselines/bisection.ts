@@ -2,7 +2,10 @@ import { allOf, measuredKnee, nearestFirst } from '../evidence.ts';
 import { untrained } from '../method.ts';
 import { BISECTION } from '../sampling.ts';
 
-/** Finds only the knee, by bisection. An unmeasured input size gets the knee of the nearest measured one. */
+/**
+ * A baseline that finds only the curve's knee, by bisection. An unmeasured input size gets the knee of the nearest
+ * measured size.
+ */
 export const bisection = untrained('bisection', BISECTION, ({ known, inputSize, geometry }) => {
   const [nearest] = nearestFirst(known, inputSize, geometry);
   if (nearest === undefined) return allOf(geometry);

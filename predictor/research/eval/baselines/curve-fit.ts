@@ -1,8 +1,8 @@
 /**
  * A baseline that fits the original Fsched's curve `a + b / (1 + sqrt(ways - 1))` to relative slowdown instead of
  * seconds, so that short and long functions are treated alike. A measured size uses its own curve (`BENCHMARKED`), and
- * any other uses that of the nearest size by ratio (`ASSISTED`). Of two profiles of one size, the cache-aware one
- * wins.
+ * any other size uses the curve of the nearest size by ratio (`ASSISTED`). If a size has two profiles, the profile
+ * whose times depend on the cache is used.
  */
 import { mean } from '../../../../protocols/schema/statistics.ts';
 import {
@@ -16,7 +16,7 @@ import {
 } from '../../../types.ts';
 
 interface Point {
-  /** In ways of the target cache, so it may be fractional. */
+  /** The cache size in ways of the target cache, so it may be fractional. */
   readonly ways: number;
   readonly seconds: number;
 }
@@ -45,7 +45,7 @@ function usablePoints(curve: MeasuredCurve, geometry: CacheGeometry): Point[] {
 }
 
 /**
- * Fits `a + b * shape(ways)` by least squares to the times, relative to that with the most ways. `b` is at least 0.
+ * Fits `a + b * shape(ways)` by least squares, with `b` at least 0. Times are relative to the time with the most ways.
  */
 function fitCurve(points: readonly Point[]): { readonly a: number; readonly b: number } {
   const full = points.at(-1)?.seconds ?? 1;
@@ -102,7 +102,7 @@ export class CurveFitPredictor implements Predictor {
       mode: same ? 'BENCHMARKED' : 'ASSISTED',
       slowdown: slowdownOf(best.points, geometry),
       quantiles: [],
-      // Assumed to be linear in the input size. It is only displayed, and affects no decision.
+      // This time is assumed to be linear in the input size. It is only displayed, and affects no decision.
       fullCacheSeconds: longest.seconds * (same ? 1 : (inputSize + 1) / (best.curve.inputSize + 1)),
     };
   }

@@ -3,7 +3,9 @@ import { allOf, interpolated, nearestFirst } from '../evidence.ts';
 import { untrained } from '../method.ts';
 import { ADAPTIVE } from '../sampling.ts';
 
-/** Interpolates linearly between measured points. An unmeasured input size gets the curve of the nearest one. */
+/**
+ * Interpolates linearly between measured points. An unmeasured input size gets the curve of the nearest measured size.
+ */
 export const interpolation = untrained('interpolation', ADAPTIVE, ({ known, inputSize, geometry }) => {
   const [nearest] = nearestFirst(known, inputSize, geometry);
   if (nearest === undefined) return allOf(geometry);

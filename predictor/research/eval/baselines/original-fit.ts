@@ -25,8 +25,9 @@ interface Known extends Formula {
 }
 
 /**
+ * Returns the original Fsched's predictor as an evaluation method.
  * @param unit the unit of time. The original uses `seconds`, so short functions always get one way. `relative` divides
- * by the time with the most ways, which is probably what it intended.
+ *   by the time with the most ways, which is probably what the original intended.
  */
 export function originalFit(name: string, unit: 'seconds' | 'relative'): Method {
   return {
@@ -69,7 +70,7 @@ function answerOf(formula: Formula, geometry: CacheGeometry): Answer {
   return { slowdown, quantiles: [], ways: waysAt(formula, geometry) };
 }
 
-/** The way count, rounded, at which the flattening slope reaches the generosity. */
+/** Returns the way count, rounded, at which the fitted curve's slope has flattened to `GENEROSITY`. */
 function waysAt({ b }: Formula, geometry: CacheGeometry): number {
   const slope = (ways: number): number => {
     const root = Math.sqrt(ways - 1);

@@ -4,7 +4,9 @@ import { allOf } from '../evidence.ts';
 import { type Method, untrained } from '../method.ts';
 import { ADAPTIVE } from '../sampling.ts';
 
-/** Wraps an untrained predictor as a method, with the product's benchmark and choice of ways. */
+/**
+ * Wraps a predictor that needs no training as an evaluation method. It benchmarks and chooses ways as the daemon does.
+ */
 export function fromPredictor(predictor: Predictor): Method {
   return untrained(predictor.info().name, ADAPTIVE, ({ known, inputSize, geometry }) => {
     const prediction = predictor.predict(known, inputSize, geometry);

@@ -1,6 +1,7 @@
 /**
  * fsched's own policy, built from the production code of the master and the nodes. Each function gets its chosen ways
- * as a dedicated partition while there are enough. Otherwise, `divideWays` divides the cache among all its functions.
+ * as a dedicated partition if the cache has enough ways for all functions. Otherwise, `divideWays` divides the cache
+ * among them.
  */
 import { chooseWays } from '../../../choose-ways.ts';
 import { type Demand, divideWays } from '../../../sharing/divide-ways.ts';
@@ -40,7 +41,10 @@ export const FSCHED: Policy = {
   },
 };
 
-/** Picks the best-fitting cache or, if the function fits nowhere, the one where total throughput gains most. */
+/**
+ * Picks a cache for a function: the best fit or, if no cache has enough free ways, the cache whose throughput gains
+ * most.
+ */
 function host<T extends readonly { readonly asking: Asking }[]>(
   open: readonly T[],
   asking: Asking,

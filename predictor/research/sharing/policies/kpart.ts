@@ -9,7 +9,7 @@ import { lookAhead } from './look-ahead.ts';
 
 export interface Cluster {
   readonly members: readonly number[];
-  /** The total misses per second of its members, with 0 to all ways. */
+  /** The total misses per second of the cluster's members, for each way count from 0 to all. */
   readonly misses: readonly number[];
 }
 
@@ -76,8 +76,8 @@ function distanceOf(one: readonly number[], other: readonly number[]): number {
 }
 
 /**
- * The combined miss curve when both share ways, each filling them in proportion to its misses (Whirlpool, ASPLOS
- * 2016).
+ * Returns the combined miss curve of two clusters that share ways. Each cluster fills the ways in proportion to its
+ * misses (Whirlpool, ASPLOS 2016).
  */
 function shared(one: readonly number[], other: readonly number[]): number[] {
   let [first, second] = [0, 0];

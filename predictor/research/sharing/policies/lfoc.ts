@@ -12,7 +12,7 @@ import { lookAhead } from './look-ahead.ts';
 const SENSITIVE = 1.05;
 /** A function is streaming if it stalls for this fraction of its time with the whole cache, at 100 cycles per miss. */
 const STREAMING = 0.1;
-/** The number of streaming functions per way, and the most ways for all of them. */
+/** The number of streaming functions per way, and the maximum number of ways for all streaming functions together. */
 const STREAMS_PER_WAY = 5;
 const MAX_STREAMING_WAYS = 2;
 /** The number of light functions that fit in each unused slot for a streaming function. */
@@ -50,7 +50,10 @@ function kindOf({ workload }: Tenant): Kind {
   return (waitingAlone(workload).at(-1) ?? 0) >= STREAMING ? 'streaming' : 'light';
 }
 
-/** Gives each function its own class, sized by its slowdowns. With too few classes, it clusters them as KPart does. */
+/**
+ * Gives each member its own class of service, sized by its slowdown curve. If there are too few classes or ways, the
+ * members are clustered as in KPart.
+ */
 function apart(
   tenants: readonly Tenant[],
   members: readonly number[],

@@ -81,7 +81,7 @@ function* changes(division: Division, classes: number): Generator<Change> {
   }
 }
 
-/** If the function was alone in its class, its ways go to the class that it joins. */
+/** Moves a function to another class. If the function was alone in its old class, that class's ways move with it. */
 function moved(from: Class, to: Class, member: number): Division {
   const left = from.members.filter((each) => each !== member);
   const joined = { ...to, members: [...to.members, member] };

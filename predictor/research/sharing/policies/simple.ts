@@ -20,9 +20,9 @@ export const EQUAL: Policy = {
 };
 
 /**
- * Gives each function the ways that the named predictor requests, regardless of the others. If these exceed the cache,
- * the masks overlap so that all ways are equally loaded. That is CASY's allocation; the original Fsched also reserves
- * nothing.
+ * Returns a policy that gives each function the ways that the named predictor requests, regardless of other functions.
+ * If the requests exceed the cache, the masks overlap so that all ways are equally loaded. CASY allocates like this,
+ * and the original Fsched does not reserve ways either.
  */
 export const asAsked = (name: string): Policy => ({
   name,

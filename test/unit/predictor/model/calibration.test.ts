@@ -6,7 +6,7 @@ import { NeuralModel } from '../../../../predictor/model/neural-model.ts';
 import type { MeasuredCurve, Prediction } from '../../../../predictor/types.ts';
 import { curveOf, GEOMETRY } from './fixtures.ts';
 
-/** It is 50 % slower with one way, and the slowdown falls linearly to none with all ways. */
+/** The simulated slowdown is 1.5 with one way, and falls linearly to 1 with all ways. */
 const levelAt = (ways: number): number => 1 + (0.5 * (GEOMETRY.ways - ways)) / (GEOMETRY.ways - 1);
 const simulated: MeasuredCurve = {
   ...curveOf(100, () => 1),

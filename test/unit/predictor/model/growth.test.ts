@@ -32,7 +32,8 @@ describe('how a working set grows', () => {
   }
 
   test('the deciding power is the one at which the working set fills the ways', () => {
-    // 8 ways hold 1 MiB. At twice the size, 12 ways are full from the power 0.58 on, and 4 were already too few.
+    // 8 ways hold 1 MiB. At twice the input size, the working set fills 12 ways once the growth exponent reaches 0.58.
+    // 4 ways were too few even at the measured size.
     const powers = decidingPowers(
       known(100, () => MIB),
       2,

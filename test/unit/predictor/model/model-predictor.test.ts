@@ -166,7 +166,7 @@ test('plain inference matches TensorFlow within float tolerance', async (t) => {
     assert.ok(references);
     return [featuresOf(references, second.inputSize, geometry)];
   });
-  // The backends run one after the other, because TensorFlow has only one active at a time.
+  // The backends run one after the other, because TensorFlow can have only one active backend.
   const answersOf = async (name: 'wasm' | 'cpu'): Promise<number[]> => {
     const networks = new LoadedNetworks(loaded, (await openBackend(name)).tf);
     const numbers = questions.flatMap((features) => [...networks.probabilities(features)]);

@@ -1,4 +1,7 @@
-/** Weights that earlier commits wrote (compat/record-weights.ts), with the predictions of those commits. */
+/**
+ * By feature version, the slowdowns that earlier commits predicted with the weights that they wrote (see
+ * compat/record-weights.ts).
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';

@@ -80,7 +80,7 @@ describe('dividing scarce ways', () => {
   });
 
   test('of two equally slow functions, the one that would exceed its limit gets the ways', () => {
-    // Nine more ways help both equally, but only one of them needs the ways to meet its limit.
+    // Nine more ways help both functions equally, but only one function needs the ways to meet its limit.
     const [kept, broken] = [cliff(10, 1.5), cliff(10, 1.5)];
     const all = [demand(broken, { maxSlowdown: 1.6 }), demand(kept)];
     for (const [order, helped] of [

@@ -32,7 +32,7 @@ describe('functions that share a cache', () => {
   test('equal functions share evenly, and a streaming function evicts the lines of others', () => {
     const one = fromSlowdown(slope, 0.1);
     const [first, second] = slowdownsOf([one, one], [{ members: [0, 1], ways: WAYS }]);
-    // One large class wastes less than two of half the size.
+    // One large shared class wastes less capacity than two classes of half the size.
     assert.ok(
       (first ?? 0) < (slope[WAYS / 2 - 1] ?? 1) && (first ?? 0) > (slope[WAYS / 2 + 2] ?? 1),
       `${first}`,
