@@ -80,13 +80,13 @@ const falling = fc.integer({ min: 1, max: 32 }).chain((ways) =>
 );
 
 describe('the order of measurements', () => {
-  test('a flat curve is resolved by measuring all ways and one way', () => {
+  test('nextWays resolves a flat curve by measuring only the highest and the lowest way count', () => {
     assert.deepEqual(explore(() => 5, 16, DETERMINISTIC).order, [16, 1]);
     assert.deepEqual(explore(() => 5, 1, DETERMINISTIC).order, [1]);
     assert.deepEqual(explore((w) => 3 - w, 2, DETERMINISTIC).order, [2, 1]);
   });
 
-  test('a cliff is narrowed down to adjacent way counts', () => {
+  test('nextWays narrows a cliff down to two adjacent way counts', () => {
     for (let edge = 2; edge <= 20; edge += 1) {
       const { points, order } = explore((w) => (w < edge ? 3 : 1), 20, DETERMINISTIC);
       const measured = points.map((point) => point.ways);
@@ -95,13 +95,13 @@ describe('the order of measurements', () => {
     }
   });
 
-  test('a linear slope needs only a few points', () => {
+  test('nextWays measures only a few points of a linear slope', () => {
     assert.ok(explore((w) => 2 - (w - 1) / 19, 20, DETERMINISTIC).order.length <= 8);
   });
 });
 
 describe('properties of adaptive sampling', () => {
-  test('sampling ends, requests only valid way counts, and repeats none with a deterministic profiler', () => {
+  test('nextWays terminates, requests only valid way counts, and never repeats a deterministic measurement', () => {
     fc.assert(
       fc.property(fc.array(fc.double({ min: 1e-6, max: 1e6, noNaN: true }), { minLength: 1 }), (times) => {
         const { order } = explore((w) => times[w - 1] ?? 1, times.length, DETERMINISTIC);
@@ -111,7 +111,7 @@ describe('properties of adaptive sampling', () => {
     );
   });
 
-  test('the interpolation error of a non-increasing curve is at most 6 tolerances', () => {
+  test('adaptive sampling interpolates a non-increasing curve to within 6 times the tolerance', () => {
     fc.assert(
       fc.property(falling, (times) => {
         const truth: Curve = (w) => times[w - 1] ?? 1;
@@ -122,13 +122,13 @@ describe('properties of adaptive sampling', () => {
     );
   });
 
-  test('the error bound holds for a single step of 19 % in a flat curve', () => {
+  test('adaptive sampling meets its error bound on a flat curve with a single 19 % step', () => {
     const truth: Curve = (w) => (w <= 5 ? 1.187826088 : 1);
     const { points } = explore(truth, 29, DETERMINISTIC);
     assert.ok(errorOf(points, truth, 29) <= 6 * 0.03 + 1e-9);
   });
 
-  test('the error bound holds for the worst step functions that fit the measured points', () => {
+  test('adaptive sampling meets its error bound on the worst step functions that fit the measured points', () => {
     fc.assert(
       fc.property(falling, (times) => {
         const { points } = explore((w) => times[w - 1] ?? 1, times.length, DETERMINISTIC);
@@ -147,7 +147,7 @@ describe('properties of adaptive sampling', () => {
     assert.ok(errorOf(points, stairs, 32) <= 6 * 0.03);
   });
 
-  test('a noisy profiler is sampled at least three times per point, within the execution limits', () => {
+  test('nextWays measures each point at least three times with a noisy profiler, within the execution limits', () => {
     const options = { deterministic: false, maxSamples: 5, maxExecutions: 30 };
     fc.assert(
       fc.property(falling, fc.infiniteStream(fc.double({ min: -1, max: 1, noNaN: true })), (times, noise) => {
@@ -161,7 +161,7 @@ describe('properties of adaptive sampling', () => {
     );
   });
 
-  test('a stable point is sampled three times, and a noisy one five times', () => {
+  test('nextWays measures a stable point three times, and a noisy point five times', () => {
     assert.deepEqual(explore(() => 1, 8, { deterministic: false }).order, [8, 1, 1, 8, 1, 8]);
     let flip = 1;
     const loud: Curve = (w) => {
@@ -174,7 +174,7 @@ describe('properties of adaptive sampling', () => {
   });
 });
 
-test('adaptive sampling needs fewer executions than measuring every way or evenly spaced ways', (t) => {
+test('adaptive sampling needs fewer executions than measuring all way counts or evenly spaced way counts', (t) => {
   for (const ways of [12, 16, 20, 32]) {
     let adaptive = 0;
     let even = 0;

@@ -14,26 +14,26 @@ describe('with a system reserve', () => {
   /** Each missing way makes the function 1 % slower. */
   const falling = Array.from({ length: 14 }, (_, i) => 1.01 ** (13 - i));
 
-  test('a falling curve gets the ways that meet the target on the physical cache', () => {
+  test('chooseWays adds ways to compensate for the system reserve if the curve is still falling at its end', () => {
     assert.equal(chooseWays(sure(falling)).ways, 10);
     const { ways, expected, atMost } = chooseWays(sure(falling), { reservedWays: 2 });
     assert.equal(ways, 12);
     for (const slowdown of [expected, atMost]) assert.ok(Math.abs(slowdown - 1.01 ** 4) < 1e-9);
   });
 
-  test('a cliff that ends before the last way costs nothing', () => {
+  test('chooseWays adds no ways for the system reserve if the curve is flat at its end', () => {
     const { ways, expected } = chooseWays(sure(cliff(13, 1.8, 14)), { reservedWays: 2 });
     assert.deepEqual([ways, expected], [13, 1]);
   });
 
-  test('an unreachable target gets all ways and the true slowdown', () => {
+  test('chooseWays picks all ways and reports the real slowdown if the reserve makes the limit unreachable', () => {
     const { ways, expected } = chooseWays(sure(falling), { reservedWays: 2, maxSlowdown: 1.01 });
     assert.deepEqual([ways, expected.toFixed(4)], [14, '1.0201']);
   });
 });
 
 describe('chooseWays', () => {
-  test('takes the fewest ways within the allowed slowdown', () => {
+  test('chooseWays picks the fewest ways that meet the slowdown limit', () => {
     assert.equal(chooseWays(sure(new Array(16).fill(1))).ways, 1);
     assert.equal(chooseWays(sure(cliff(6, 1.8))).ways, 6);
     assert.equal(chooseWays(sure(cliff(6, 1.8)), { maxSlowdown: 2 }).ways, 1);
@@ -49,7 +49,7 @@ describe('chooseWays', () => {
     tail: { thresholds: [1.05, 2], exceeds: risks.map((risk) => [risk, risk / 2]) },
   });
 
-  test('trades the cost of a way against the risk that it removes', () => {
+  test('chooseWays weighs the cost of another way against the risk of exceeding the slowdown limit', () => {
     assert.equal(chooseWays(unsure(0.5, 0.4, 0.01, 0)).ways, 3);
     // A small risk is not worth another quarter of the cache.
     assert.equal(chooseWays(unsure(0.05, 0.05, 0.05, 0)).ways, 1);
@@ -59,12 +59,12 @@ describe('chooseWays', () => {
     assert.ok(Math.abs(chooseWays(unsure(0.05, 0.05, 0.05, 0)).risk - 0.05) < 1e-9);
   });
 
-  test('never chooses a way count that is certainly too slow, even at the lowest risk cost', () => {
+  test('chooseWays never chooses a way count that is certainly too slow, even at the lowest risk cost', () => {
     assert.equal(chooseWays(unsure(1, 1, 1, 0), { risk: 1.01 }).ways, 4);
     assert.equal(chooseWays(unsure(1, 0, 0, 0)).ways, 2);
   });
 
-  test('reports the upper bound of the slowdown at the requested confidence', () => {
+  test('chooseWays reports the upper bound of the slowdown at the requested confidence', () => {
     const quantiles = [
       { level: 0.5, slowdown: cliff(6, 1.8) },
       { level: 0.95, slowdown: cliff(9, 1.8) },
@@ -73,7 +73,7 @@ describe('chooseWays', () => {
     assert.deepEqual([choice.ways, choice.expected, choice.atMost], [6, 1, 1.8]);
   });
 
-  test('adds spare ways only if each saves at least the price', () => {
+  test('chooseWays adds spare ways only if each way saves at least the given price', () => {
     const { ways, needed } = chooseWays(sure(slope(1.15)), { price: generosity(200) });
     assert.deepEqual([ways, needed], [16, 11], 'each saves 1 %, and 200 ways are free');
     assert.equal(chooseWays(sure(slope(1.15)), { price: generosity(100) }).ways, 11);
@@ -84,13 +84,13 @@ describe('chooseWays', () => {
     assert.equal(chooseWays(sure([1.04, 1, 1, 1, 1, 1]), { price: -0.01 }).ways, 2);
   });
 
-  test('explains the choice with its ways, limit and risk', () => {
+  test('chooseWays explains its choice with the way count, the slowdown limit and the risk', () => {
     assert.match(chooseWays(sure(cliff(6, 1.8))).why, /^6 of 16\D+5 %\D*$/);
     assert.match(chooseWays(sure(slope(1.15)), { price: -0.01 }).why, /\b5 more\D+1 %/);
     assert.match(chooseWays(unsure(0.05, 0.05, 0.05, 0)).why, /\(5 % risk.*\)/);
   });
 
-  test('chooses between the needed ways and all ways, and never fewer when spare ways are allowed', () => {
+  test('chooseWays picks between the needed ways and all ways, and spare ways never lower the choice', () => {
     const curves = fc
       .array(fc.double({ min: 0, max: 3, noNaN: true }), { minLength: 1, maxLength: 20 })
       .map((falls) => falls.map((_, i) => 1 + falls.slice(i + 1).reduce((sum, fall) => sum + fall, 0)));
@@ -114,7 +114,7 @@ describe('chooseWays', () => {
   });
 });
 
-test('quantiles are interpolated linearly, and clamped to the outermost', () => {
+test('quantileCurve interpolates linearly between the known quantiles, and clamps to their range', () => {
   const quantiles = [
     { level: 0.2, slowdown: [2, 1] },
     { level: 0.4, slowdown: [3, 1] },

@@ -15,7 +15,7 @@ function curve(inputSize: number, time: (ways: number) => number, wayBytes = MIB
 const original = (ways: number): number => 1 + 2 / (1 + Math.sqrt(ways - 1));
 
 describe('the curve-fit baseline', () => {
-  test('a task without usable measurements is INOP', () => {
+  test('the curve-fit baseline reports INOP for a task without usable measurements', () => {
     assert.equal(predictor.predict([], 10, geometry).mode, 'INOP');
     const hollow = {
       inputSize: 10,
@@ -28,7 +28,7 @@ describe('the curve-fit baseline', () => {
     assert.equal(predictor.predict([hollow], 10, geometry).mode, 'INOP');
   });
 
-  test('a measured size is BENCHMARKED, and another is ASSISTED by the nearest size in ratio', () => {
+  test('the curve-fit baseline reports BENCHMARKED for a measured size, and otherwise uses the nearest size', () => {
     const known = [curve(1, () => 1), curve(1_000, original)];
     assert.equal(predictor.predict(known, 1_000, geometry).mode, 'BENCHMARKED');
     const assisted = predictor.predict(known, 400, geometry);
@@ -37,7 +37,7 @@ describe('the curve-fit baseline', () => {
     assert.equal(predictor.predict(known, 2, geometry).slowdown[0], 1);
   });
 
-  test('prefers the cache-aware profile of a size, and averages its samples', () => {
+  test('the curve-fit baseline prefers the cache-aware profile of an input size, and averages its samples', () => {
     const blind = { ...curve(5, () => 1), profiler: 'wallclock' };
     const points = curve(5, original).points.map(({ ways, seconds: [time = 0] }) => ({
       ways,
@@ -57,20 +57,20 @@ describe('the curve-fit baseline', () => {
     assert.equal(predictor.predict([far, blind], 5, geometry).mode, 'BENCHMARKED');
   });
 
-  test('recovers a curve that follows its formula, relative to the full cache', () => {
+  test('the curve-fit baseline recovers a curve that follows its formula, relative to the full cache', () => {
     const { slowdown } = predictor.predict([curve(5, original)], 5, geometry);
     for (const [i, value] of slowdown.entries())
       assert.ok(Math.abs(value - original(i + 1) / original(16)) < 1e-9);
   });
 
-  test('a short function is treated like a long one', () => {
+  test('the curve-fit baseline chooses the same ways for a short function as for a long function', () => {
     const long = predictor.predict([curve(5, (ways) => 60 * original(ways))], 5, geometry);
     const short = predictor.predict([curve(5, (ways) => 0.001 * original(ways))], 5, geometry);
     assert.equal(chooseWays(long).ways, chooseWays(short).ways);
     assert.ok(chooseWays(short).ways > 1);
   });
 
-  test('converts a profile with another way size through bytes', () => {
+  test('the curve-fit baseline converts a profile from a cache with another way size', () => {
     const bytes = (ways: number, wayBytes: number): number => original((ways * wayBytes) / MIB);
     const elsewhere = { ...curve(5, () => 0), wayBytes: 2 * MIB };
     const points = elsewhere.points.map(({ ways }) => ({ ways, seconds: [bytes(ways, 2 * MIB)] }));
@@ -78,7 +78,7 @@ describe('the curve-fit baseline', () => {
     assert.ok(Math.abs((slowdown[1] ?? 0) - original(2) / original(16)) < 1e-9);
   });
 
-  test('any measurements give a finite, non-increasing curve that ends at 1', () => {
+  test('the curve-fit baseline predicts a finite, non-increasing curve that ends at 1 for any measurements', () => {
     const samples = fc.array(
       fc.record({
         ways: fc.integer({ min: 1, max: 32 }),

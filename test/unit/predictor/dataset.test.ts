@@ -29,7 +29,7 @@ const readTable = async (name: string): Promise<CurveSet> =>
   );
 
 describe('the CSV format of curves', () => {
-  test('rows in any order become sorted curves, and missing points stay missing', () => {
+  test('parseCurves sorts the rows into curves, and does not fill in missing points', () => {
     const text = `${HEADER}\nb,10,4,0.5\nb,10,1,1.5\na,20,2,1e-3\nb,9,1,2\n`;
     assert.deepEqual(curvesOf(text), {
       geometry: { ways: 16, wayBytes: 131072 },
@@ -48,16 +48,16 @@ describe('the CSV format of curves', () => {
     });
   });
 
-  test('repeated rows of a point are averaged', () => {
+  test('parseCurves averages repeated rows of the same point', () => {
     const { curves } = curvesOf(`${HEADER}\na,1,3,1\na,1,3,2\na,1,3,6\n`);
     assert.deepEqual(curves[0]?.points, [{ ways: 3, seconds: 3 }]);
   });
 
-  test('CRLF line ends, a byte order mark and spaces are accepted', () => {
+  test('parseCurves accepts CRLF line ends, a byte order mark and spaces', () => {
     assert.deepEqual(curvesOf(`\uFEFF${HEADER}\r\na, 1, 1, 2\r\n\r\n`), curvesOf(`${HEADER}\na,1,1,2\n`));
   });
 
-  test('valid footprints are read from the sidecar', () => {
+  test('parseCurves reads memory footprints from the sidecar file, and ignores invalid footprints', () => {
     const geometry = { ways: 20, wayBytes: 1000 };
     const pages = { a: { 1: 7, 2: -1 } };
     const curves = `${HEADER}\na,1,9,2\na,2,9,2\nb,1,9,2\n`;
@@ -69,7 +69,7 @@ describe('the CSV format of curves', () => {
     assert.ok(curvesOf(curves).curves.every((each) => !('pages' in each)));
   });
 
-  test('the cache geometry is read from the sidecar, and an invalid sidecar is refused', () => {
+  test('parseCurves reads the cache geometry from the sidecar file, and refuses an invalid sidecar', () => {
     const sidecar = JSON.stringify({ geometry: { ways: 20, wayBytes: 1000 }, more: true });
     assert.deepEqual(curvesOf(`${HEADER}\na,1,20,2\n`, sidecar).geometry, { ways: 20, wayBytes: 1000 });
     for (const bad of [
@@ -89,7 +89,7 @@ describe('the CSV format of curves', () => {
     }
   });
 
-  test('an error names the line and column', () => {
+  test('parseCurves names the line and column in its errors', () => {
     const good = 'a,1,1,2';
     const cases: readonly (readonly [string, RegExp])[] = [
       ['', /^the file is empty$/],
@@ -125,7 +125,7 @@ describe('the CSV format of curves', () => {
     }
   });
 
-  test('reads tables as spreadsheets, R and pandas write them', () => {
+  test('parseCurves reads tables as spreadsheets, R and pandas write them', () => {
     for (const text of [
       '"name","input_size","cos","exec_time"\r\n"a,b","25,000","4","1.75"\r\n',
       ',exec_time,cos,input_size,name\n0,1.75,4.0,2.5e4,"a,b"',
@@ -140,7 +140,7 @@ describe('the CSV format of curves', () => {
     }
   });
 
-  test('formatting and parsing curves is a round trip', () => {
+  test('parseCurves returns the same curves that formatCurves wrote', () => {
     const point = fc
       .tuple(fc.integer({ min: 1, max: 16 }), fc.integer({ min: 1, max: 1e13 }))
       .map(([ways, cycles]) => ({ ways, seconds: cycles / 1e9 }));
@@ -171,7 +171,7 @@ describe('the CSV format of curves', () => {
 });
 
 describe('the catalogue', () => {
-  test('has at least thirty functions, each with six or more sizes, a source file and a line in the README', async () => {
+  test('the catalogue has 30+ functions, each with 6+ input sizes, a source file and a README line', async () => {
     const functions = await readCatalogue(FUNCTIONS);
     assert.ok(functions.length >= 30);
     const readme = await readFile(join(DATA, 'README.md'), 'utf8');
@@ -182,7 +182,7 @@ describe('the catalogue', () => {
     }
   });
 
-  test('an invalid or duplicate entry is refused, and the error identifies it', async () => {
+  test('readCatalogue refuses an invalid or duplicate entry, and identifies the entry in the error', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'fsched-catalogue-'));
     const entry = { name: 'a', language: 'c', kind: 'k', sizes: [1, 2] };
     const refused: readonly (readonly [unknown, RegExp])[] = [
@@ -210,7 +210,7 @@ describe('the dataset', () => {
   });
   after(() => tables.clear());
 
-  test('has every size of the catalogue with every number of ways', async () => {
+  test('the data set covers every input size in the catalogue with every way count', async () => {
     const functions = await readCatalogue(FUNCTIONS);
     for (const name of TABLES) {
       const table = tables.get(name);
@@ -221,7 +221,7 @@ describe('the dataset', () => {
     }
   });
 
-  test('no curve gets slower with more ways', () => {
+  test('no curve in the data set gets slower with more ways', () => {
     for (const curve of [...tables.values()].flatMap(({ curves }) => curves)) {
       const seconds = curve.points.map((point) => point.seconds);
       assert.deepEqual(
@@ -256,12 +256,12 @@ describe('the dataset', () => {
 describe('the command line of npm run dataset', () => {
   const defaults = { out: 'data', jobs: 2 };
 
-  test('every option has a default', () => {
+  test('every option of npm run dataset has a default', () => {
     assert.deepEqual(parseOptions([], defaults), { only: null, out: 'data', jobs: 2 });
     assert.equal(parseOptions(['--help'], defaults), 'help');
   });
 
-  test('--only needs --out, and invalid options are refused', () => {
+  test('npm run dataset refuses invalid options, and --only without --out', () => {
     const options = parseOptions(['--only', 'fft,pca', '--out', 'there', '--jobs', '7'], defaults);
     assert.deepEqual(options, { only: ['fft', 'pca'], out: 'there', jobs: 7 });
     assert.throws(() => parseOptions(['--only', 'fft'], defaults), /--only needs --out/);

@@ -40,7 +40,7 @@ import {
 describe('evaluate', () => {
   const scenarios = [BENCHMARKED_ALL];
 
-  test('excludes test functions from training, and reports them', async () => {
+  test('evaluate excludes the test functions from training, and reports the exclusion', async () => {
     const seen: string[][] = [];
     const spy: Method = {
       ...answering(() => ({})),
@@ -68,7 +68,7 @@ describe('evaluate', () => {
     );
   });
 
-  test('scores choices against true curves that differ from the benchmarked ones', async () => {
+  test('evaluate can score choices against true curves that differ from the benchmarked curves', async () => {
     const truth = {
       ...SET,
       curves: SET.curves.map((each) => ({ ...each, points: curve('', 1, cliff(9, 2)).points })),
@@ -105,7 +105,7 @@ describe('evaluate', () => {
     assert.match(picture, /one &lt;other&gt;/);
   });
 
-  test('allows the bundled weights only if no training function was excluded', async () => {
+  test('evaluate allows the bundled weights only if the whole training set is used', async () => {
     const told: boolean[] = [];
     const spy: Method = {
       ...answering(() => ({})),
@@ -123,7 +123,7 @@ describe('evaluate', () => {
     assert.deepEqual(told, [false, false, false, false, false, true]);
   });
 
-  test('an invalid answer stops the method, and the error names it', async () => {
+  test('evaluate stops a method that gives an invalid answer, and names the method in the error', async () => {
     let stopped = 0;
     const broken: Method = {
       ...answering(() => ({ ways: 99 }), 'broken'),
@@ -139,7 +139,7 @@ describe('evaluate', () => {
     assert.equal(stopped, 1);
   });
 
-  test('-ran scenarios add a footprint, and -held scenarios add two timed runs', async () => {
+  test('evaluate adds a footprint in the -ran scenarios, and two timed runs in the -held scenarios', async () => {
     const curves = SET.curves.map((each) => ({ ...each, pages: 100 * each.inputSize }));
     const told = new Map<string, MeasuredCurve[]>();
     const listening = (mode: Scenario['mode']) =>
@@ -168,7 +168,7 @@ describe('evaluate', () => {
     }
   });
 
-  test('stops when its signal is aborted', async () => {
+  test('evaluate stops when its signal is aborted', async () => {
     const abort = new AbortController();
     const interrupted = answering(() => {
       abort.abort(new Error('enough'));
@@ -180,7 +180,7 @@ describe('evaluate', () => {
     );
   });
 
-  test('the report has only finite numbers, for any curves', async () => {
+  test('the evaluation report has only finite numbers, for any curves', async () => {
     const seconds = fc.oneof(
       fc.constant(1),
       fc.double({ min: 1e-6, max: 1e3, noNaN: true }),
@@ -225,7 +225,7 @@ describe('evaluate', () => {
     );
   });
 
-  test('the report is at most 80 columns wide', async () => {
+  test('the evaluation report is at most 80 columns wide', async () => {
     const now = () => 1;
     const report = await evaluate({ train: null, test: SET, methods: LIGHT, resamples: 20 }, { now });
     const table = formatReport(report);
@@ -249,7 +249,7 @@ function assertFinite(value: unknown): void {
   else if (typeof value === 'object' && value !== null) Object.values(value).forEach(assertFinite);
 }
 
-test('simulated machines give each function its own miss cost, and streamed misses a small fixed one', () => {
+test('onMachine gives each function its own miss cost, and gives streamed misses a small fixed cost', () => {
   const counted = (name: string, streamed: number, scattered: number): CountedExecution => ({
     ...{ name, inputSize: 1, format: 1, instructions: 1000, accesses: 1, codeMisses: 0, dataMisses: 0 },
     ...{ lines: 1, stacks: [] },
@@ -296,7 +296,7 @@ describe('npm run predictor:eval', () => {
     return `name,input_size,cos,exec_time\n${rows.join('\n')}\n`;
   }
 
-  test('evaluates on the given training and test files', async () => {
+  test('npm run predictor:eval evaluates on the given training and test files', async () => {
     const train = await file('train.csv', csv(SET));
     const renamed = SET.curves.map((each) => ({ ...each, name: each.name.replace('cliff', 'step') }));
     const path = await file('test.csv', csv({ ...SET, curves: renamed }));
@@ -308,7 +308,7 @@ describe('npm run predictor:eval', () => {
     assert.equal(rowOf(report, ORACLE, 'assisted-2', 3).within.value, 1);
   });
 
-  test('invalid input gives a one-line error and exit code 2', async () => {
+  test('npm run predictor:eval prints a one-line error and exits with code 2 for invalid input', async () => {
     const good = await file('good.csv', csv(SET));
     const cases: readonly (readonly [readonly string[], RegExp])[] = [
       [['--train', '/nowhere.csv', '--test', good], /\/nowhere\.csv.*ENOENT/],

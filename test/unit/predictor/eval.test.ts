@@ -24,7 +24,7 @@ import { cliff, curve, flat, GEOMETRY, LIGHT, rowOf, SET } from './eval-fixture.
 describe('truth', () => {
   const oracleOf = (each: FunctionCurve): number => (truthOf(each, GEOMETRY) as Truth).oracle;
 
-  test('the oracle chooses the fewest ways from which on every slowdown is within 5 %', () => {
+  test('the oracle picks the smallest way count that, like all larger counts, is at most 5 % slower', () => {
     assert.equal(oracleOf(curve('f', 1, flat(3))), 1);
     assert.equal(oracleOf(curve('f', 1, cliff(7, 2))), 7);
     assert.equal(oracleOf(curve('f', 1, cliff(16, 2))), 16);
@@ -33,7 +33,7 @@ describe('truth', () => {
     assert.equal(oracleOf(curve('f', 1, (ways) => ways)), 1, 'rising with cache');
   });
 
-  test('missing points are interpolated, and are not scored', () => {
+  test('truthOf interpolates missing points, and excludes them from scoring', () => {
     const points = [1, 5, 16].map((ways) => ({ ways, seconds: ways === 1 ? 2 : 1 }));
     const truth = truthOf({ name: 'f', inputSize: 1, points }, GEOMETRY);
     assert.deepEqual(truth?.measured, [1, 5, 16]);
@@ -46,7 +46,7 @@ describe('scoring an answer', () => {
   const truth = truthOf(curve('f', 1, cliff(5, 2)), GEOMETRY) as Truth;
   const one = new Array(16).fill(1);
 
-  test('computes the errors and the regret from the true curve', () => {
+  test('scoreAnswer computes the errors and the regret from the true curve', () => {
     const low = scoreAnswer({ slowdown: one, quantiles: [], ways: 4 }, truth);
     assert.deepEqual([low.within, low.regret, low.oracle], [false, 1, 5]);
     assert.deepEqual(low.errors, [0.5, 0.5, 0.5, 0.5, ...new Array(12).fill(0)]);
@@ -54,7 +54,7 @@ describe('scoring an answer', () => {
     assert.deepEqual([high.within, high.regret, high.errors, high.band], [true, 0, [], null]);
   });
 
-  test('counts band coverage at all way counts, and at those where the band has a width', () => {
+  test('scoreAnswer counts prediction interval coverage, overall and for intervals of non-zero width', () => {
     const quantiles = [
       { level: 0.05, slowdown: one },
       { level: 0.95, slowdown: [3, 3, 1.5, 1.5, ...new Array(12).fill(1)] },
@@ -63,7 +63,7 @@ describe('scoring an answer', () => {
     assert.deepEqual(band, { all: 16, allCovered: 14, wide: 4, wideCovered: 2 });
   });
 
-  test('an invalid way count or curve throws', () => {
+  test('scoreAnswer throws for an invalid way count or curve', () => {
     for (const bad of [
       { slowdown: null, quantiles: [], ways: 17 },
       { slowdown: null, quantiles: [], ways: 1.5 },
@@ -93,7 +93,7 @@ describe('summary', () => {
     asked('g', 12, 10, true, [0.4, 0.5]),
   ];
 
-  test('computes the expected figures for a small example', () => {
+  test('summarise computes the expected statistics for a small example', () => {
     const summary = summarise(given, { seed: 1, resamples: 100 });
     const values = [
       summary.within,
@@ -113,7 +113,7 @@ describe('summary', () => {
     );
   });
 
-  test('confidence intervals resample whole functions, and depend only on the seed', () => {
+  test('summarise resamples whole functions for its confidence intervals, and is deterministic for a seed', () => {
     const summary = summarise(given, { seed: 7, resamples: 200 });
     assert.deepEqual(summary, summarise(given, { seed: 7, resamples: 200 }));
     assert.deepEqual(
@@ -148,7 +148,7 @@ describe('replayed benchmarks', () => {
     }
   });
 
-  test('a missing point is replaced by the nearest one', async () => {
+  test('a replayed benchmark measures the nearest available point if the requested point is missing', async () => {
     const points = [2, 3, 9, 12].map((ways) => ({ ways, seconds: 20 - ways }));
     for (const sampling of [ADAPTIVE, BISECTION]) {
       const ways = await waysOf({ name: 'f', inputSize: 1, points }, sampling, 3);
@@ -159,7 +159,7 @@ describe('replayed benchmarks', () => {
 });
 
 describe('questions', () => {
-  test('the modes cover each size, each ordered pair of sizes, and two seeded pairs per size', () => {
+  test('casesOf yields each input size, each ordered pair of sizes, or two random pairs per size, by mode', () => {
     assert.equal(casesOf('benchmarked', SET, 1).length, 9);
     assert.equal(casesOf('assisted-1', SET, 1).length, 18);
     const fromMiddle = casesOf('assisted-middle', SET, 1);
@@ -188,7 +188,7 @@ describe('questions', () => {
     assert.deepEqual(casesOf('assisted-2', sizes, 5), casesOf('assisted-2', sizes, 5));
   });
 
-  test('the -half modes add half of the size, and the distance modes filter by size ratio', () => {
+  test('casesOf adds a half-size benchmark in -half modes, and filters by size ratio in distance modes', () => {
     const sizes = { ...SET, curves: [1, 2, 4, 8, 16, 32].map((size) => curve('f', size, flat(1))) };
     const sizesOf = (mode: Scenario['mode']): (readonly number[])[] =>
       casesOf(mode, sizes, 1).map(({ asked, known }) => [asked, ...known].map(({ inputSize }) => inputSize));
@@ -202,7 +202,7 @@ describe('questions', () => {
     );
   });
 
-  test('a split never trains on the curves that it tests', () => {
+  test('a cross-validation split never trains on the curves that it tests', () => {
     for (const leftOut of ['functions', 'sizes'] as const) {
       for (const folds of [2, 10, 'all'] as const) {
         const splits = splitsOf(SET, leftOut, folds, 3);
@@ -222,7 +222,7 @@ describe('questions', () => {
 describe('methods', () => {
   const report = evaluate({ train: null, test: SET, methods: LIGHT, resamples: 50 });
 
-  test('the oracle is always right, at the fewest ways', async () => {
+  test('the oracle always meets the slowdown limit with the fewest possible ways', async () => {
     const { rows } = await report;
     for (const { method, within, regret, waysRatio, meanWaysRatio, errorWays, error } of rows) {
       if (method !== ORACLE) continue;
@@ -234,7 +234,7 @@ describe('methods', () => {
     assert.equal(rows.filter(({ method }) => method === ORACLE).length, 2 * SCENARIOS.length);
   });
 
-  test('the full cache is always enough, and an equal share is four ways', async () => {
+  test('the full-cache baseline always meets the limit, and the equal-share baseline picks four ways', async () => {
     const full = rowOf(await report, 'always full', 'assisted-1', 3);
     const spent = SET.curves.reduce((sum, each) => sum + (truthOf(each, GEOMETRY) as Truth).oracle, 0);
     assert.deepEqual([full.within.value, full.regret.value, full.executions], [1, 0, 0]);
@@ -253,7 +253,7 @@ describe('methods', () => {
     assert.deepEqual([atOnce.within.value, atOnce.error?.value, atOnce.executions], [1, 0, 1]);
   });
 
-  test('for a linearly growing working set, scaling the knee is right and reusing it is not', async () => {
+  test('for a linearly growing working set, the scaled-knee baseline is right and interpolation is not', async () => {
     const cliffs = { ...SET, curves: SET.curves.filter(({ name }) => name === 'cliff') };
     const methods = [interpolation, scaledKnee];
     const scenarios: Scenario[] = [{ mode: 'assisted-1', points: 'all' }];

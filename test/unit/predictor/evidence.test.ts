@@ -44,7 +44,7 @@ const runs = (list: readonly EvidenceTime[], over: Partial<EvidenceRuns> = {}): 
 const many = (count: number, seconds: number): number[] => Array<number>(count).fill(seconds);
 
 describe('evidence', () => {
-  test('a profile becomes a curve that is sorted by ways', () => {
+  test('evidenceOf turns a profile into a curve that is sorted by ways', () => {
     const { curves, drift } = evidenceOf([profile()], [], 5);
     assert.deepEqual(curves, [
       {
@@ -62,7 +62,7 @@ describe('evidence', () => {
     assert.equal(drift, null);
   });
 
-  test('footprints from benchmarks and runs are attached to the curves of their size', () => {
+  test('evidenceOf attaches footprints from benchmarks and runs to the curves of the same input size', () => {
     const plain = times([5], { enforcement: 'unenforced' });
     const { curves } = evidenceOf(
       [profile({ pages: 70 }), profile({ inputSize: 7 })],
@@ -99,7 +99,7 @@ describe('evidence', () => {
     ]);
   });
 
-  test('times from different machines form separate curves, and outliers are dropped', () => {
+  test('evidenceOf puts times from different machines in separate curves, and drops outliers', () => {
     const other = { ...LLC, cpuModel: 'b' };
     const list = [...times([1, 1.01, 0.99, 1, 30]), ...times([9], { llc: other })];
     const { curves } = evidenceOf([], [runs(list)], 5_000);
@@ -111,7 +111,7 @@ describe('evidence', () => {
     );
   });
 
-  test('newer times without cache information do not displace a benchmark', () => {
+  test('evidenceOf keeps a benchmark in preference to newer run times that have no cache information', () => {
     const free = Array.from({ length: 80 }, (_, inputSize) =>
       runs(times([1], { enforcement: 'unenforced', atMs: 9_000 }), { inputSize }),
     );
@@ -122,7 +122,7 @@ describe('evidence', () => {
 
   const change = { sinceMs: 10_000, ways: 4, held: true, beforeSeconds: 1, afterSeconds: 2 };
 
-  test('measurements from before a change decay with time and runs, but one benchmark is kept', () => {
+  test('measurements from before a change of behaviour lose weight gradually, but one benchmark is kept', () => {
     const since = times(many(4, 2), { atMs: 10_001 });
     const weightAt = (nowMs: number, count = 4): number | undefined => {
       const after = [...since, ...times(many(count - 4, 2), { atMs: 10_002 })];
@@ -143,7 +143,7 @@ describe('evidence', () => {
     assert.equal(again.drift, null, 'it was benchmarked again');
   });
 
-  test('a change without enforced ways reduces the weight of cache curves only to a half', () => {
+  test('a change of behaviour in runs without enforced ways at most halves the weight of cache curves', () => {
     const unheld = { ...change, held: false };
     const list = times(many(60, 2), { atMs: 10_001, enforcement: 'unenforced' });
     const known = [profile(), profile({ profiler: 'wallclock' })];
@@ -154,7 +154,7 @@ describe('evidence', () => {
     );
   });
 
-  test('times from before and after a change form separate curves', () => {
+  test('run times from before and after a change of behaviour form separate curves', () => {
     const list = [...times([1, 1], { ways: 8 }), ...times([1, 1]), ...times([2, 2], { atMs: 10_000 })];
     const { curves, drift } = evidenceOf([], [runs(list, { change })], 10_010);
     assert.deepEqual(
@@ -171,7 +171,7 @@ describe('evidence', () => {
     assert.match(describeDrift({ ...change, inputSize: 100 }), /size 100\D+4 ways\D+2 times.*slow/);
   });
 
-  test('a change at one size reduces the weight of other sizes, unless their runs are unchanged', () => {
+  test('a drift at one input size lowers the weight of other sizes, unless their run times are unchanged', () => {
     const changed = runs(times(many(5, 2), { atMs: 10_000 }), { change });
     const other = profile({ inputSize: 7 });
     const weightOf = (more: readonly EvidenceRuns[]): number | undefined =>
@@ -181,7 +181,7 @@ describe('evidence', () => {
     assert.equal(weightOf([runs(times([1, 1, 1], { atMs: 10_001 }), { inputSize: 7 })]), 1);
   });
 
-  test('drift is detected against a timed profile, but not against a simulated one', () => {
+  test('evidenceOf detects drift by comparing runs with a timed profile, but not with a simulated profile', () => {
     const slow = runs(times(many(5, 2)));
     const points = [{ ways: 4, seconds: [1, 1.02, 0.98] }];
     assert.equal(evidenceOf([profile({ points })], [slow], 2_000).drift, null);
@@ -239,7 +239,7 @@ const anyProfiles = fc.array(
   { maxLength: 90 },
 );
 
-test('any input gives valid, bounded curves that do not depend on its order', () => {
+test('evidenceOf returns a bounded number of valid curves for any input, regardless of the input order', () => {
   fc.assert(
     fc.property(anyProfiles, anyRuns, fc.nat(10 * DAY), (profiles, watched, nowMs) => {
       const evidence = evidenceOf(profiles, watched, nowMs);

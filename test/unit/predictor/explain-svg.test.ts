@@ -52,7 +52,7 @@ function assertWellFormed(xml: string): void {
 }
 
 describe('an explanation as SVG', () => {
-  test('shows axes in ways and MiB, the points, curve, band, choice and limit, with a dark theme', () => {
+  test('explainSvg draws the axes, points, curve, interval, chosen ways and limit, and has a dark theme', () => {
     const svg = explainSvg(PICTURE);
     assertWellFormed(svg);
     assert.match(svg, />4<\/text><text [^>]*>4<\/text>/, 'four ways of 1 MiB are 4 MiB');
@@ -63,7 +63,7 @@ describe('an explanation as SVG', () => {
     assert.doesNotMatch(svg, /<script|href/);
   });
 
-  test('escapes user text in the title and subtitle', () => {
+  test('explainSvg escapes user text in the title and subtitle', () => {
     const svg = explainSvg({
       ...PICTURE,
       title: '</text><script>alert("1")&\'\u0000\ud800',
@@ -73,7 +73,7 @@ describe('an explanation as SVG', () => {
     assert.ok(svg.includes('&lt;/text&gt;&lt;script&gt;alert(&quot;1&quot;)&amp;&#39;'));
   });
 
-  test('without a prediction, shows the subtitle and no curve', () => {
+  test('explainSvg shows the subtitle and no curve if there is no prediction', () => {
     const svg = explainSvg({
       ...PICTURE,
       curves: [],
@@ -94,7 +94,7 @@ describe('an explanation as SVG', () => {
     ]);
   });
 
-  test('the SVG is well-formed for any input', () => {
+  test('explainSvg produces well-formed XML for any input', () => {
     const curve = fc.array(fc.double({ min: 1, max: 1e6, noNaN: true }), { maxLength: 40 });
     // User text may contain "null", which would trigger the check for invalid numbers.
     const text = (maxLength: number) =>

@@ -10,19 +10,19 @@ const predictionOf = (risks: readonly number[]) => ({
 });
 
 describe('guidedWays', () => {
-  test('measures the way count that improves the choice most', () => {
+  test('guidedWays picks the way count whose measurement most improves the final choice', () => {
     // A cliff at 4 ways is very likely, so the open question is whether 4 are enough.
     const risks = [0.97, 0.97, 0.97, 0.04, 0.03, 0.03, 0.02, 0.02, 0.02, 0.01, 0.01, 0];
     assert.equal(guidedWays(predictionOf(risks), new Set([12]), { executionsLeft: 1 }), 4);
   });
 
-  test('skips way counts that are certain or already measured', () => {
+  test('guidedWays skips way counts that are already measured or whose result is certain', () => {
     assert.equal(guidedWays(predictionOf([1, 1, 0, 0]), new Set([4]), { executionsLeft: 3 }), null);
     assert.equal(guidedWays(predictionOf([1, 0.5, 0, 0]), new Set([2, 4]), { executionsLeft: 3 }), null);
     assert.equal(guidedWays(predictionOf([0]), new Set(), { executionsLeft: 3 }), null);
   });
 
-  test('finds every cliff if the executions suffice for a bisection, whatever the model predicts', () => {
+  test('guidedWays finds every cliff if the executions suffice for a bisection, whatever the model predicts', () => {
     const model = fc.array(fc.double({ min: 0.001, max: 0.999, noNaN: true }), {
       minLength: 15,
       maxLength: 15,

@@ -79,7 +79,7 @@ function victimMissRatio(lines: number, { ways, wayBytes, l2Bytes }: typeof ZEN)
 }
 
 describe('the cache hierarchy', () => {
-  test('the miss odds agree with an access-by-access victim cache', () => {
+  test('MissOdds agrees with an access-by-access simulation of a victim cache', () => {
     for (const bytes of [256 * KIB, 512 * KIB, MIB, 2 * MIB]) {
       for (const ways of [1, 3]) {
         const cache = { ...ZEN, wayBytes: 704 * KIB, ways };
@@ -98,20 +98,20 @@ describe('the cache hierarchy', () => {
     assert.ok(chooseWays(await predict(profiles, 1, { ...ZEN, inclusive: true })).ways > 1);
   });
 
-  test('a profile from a large cache gives the exact curve of a small one', async () => {
+  test('a profile from a large cache predicts a small cache exactly as a local profile does', async () => {
     const [own, foreign] = [ZEN, LARGE].map((cache) => predict([profileOf(loop(6 * MIB), 1, cache)], 1, ZEN));
     assert.deepEqual(await foreign, await own);
     assert.ok(((await own)?.slowdown[1] ?? 0) > 1.3);
   });
 
-  test('working sets below one way predict a large input on a 300 MiB cache', async () => {
+  test('profiles whose working sets fit in one way predict a large input on a 300 MiB cache', async () => {
     const profiles = [4, 8].map((mib) => profileOf(loop(mib * MIB), mib * 16_000, LARGE));
     const { ways } = chooseWays(await predict(profiles, 64 * 16_000, LARGE));
     const truth = new Simulation(loop(64 * MIB), LARGE);
     assert.ok(truth.withWays(ways).seconds < 1.05 * truth.withWays(20).seconds && ways <= 15, `${ways} ways`);
   });
 
-  test('a stored profile without a hierarchy keeps its curve beside a new one', async () => {
+  test('an old profile without a cache hierarchy keeps its curve when a new profile is added', async () => {
     const points = [2, 1.5, 1.25, 1].map((time, i) => ({ ways: i + 1, seconds: [time] }));
     const cache = { ...ZEN, ways: 4 };
     const old = {
@@ -133,7 +133,7 @@ describe('the cache hierarchy', () => {
     assert.deepEqual(await predict(both, 20, cache), await predict([old], 20, cache));
   });
 
-  test('cachegrind gets the real capacity in a power of two of sets', () => {
+  test('cachegrindCache matches the real cache capacity with a set count that is a power of two', () => {
     assert.deepEqual(cachegrindCache({ ways: 3, wayBytes: MIB }), { bytes: 3 * MIB, ways: 3 });
     assert.deepEqual(cachegrindCache({ ways: 1, wayBytes: 7 * MIB }), { bytes: 7 * MIB, ways: 7 });
     assert.deepEqual(cachegrindCache({ ...ZEN, ways: 1 }), { bytes: 2.5 * MIB, ways: 5 });
@@ -141,7 +141,7 @@ describe('the cache hierarchy', () => {
 });
 
 describe('the cost of a miss', () => {
-  test('streamed and dense misses are cheaper', () => {
+  test('the cost model charges less for streamed misses and for misses that are close together', () => {
     const [streamed = 0, scattered = 0] = (['streamed', 'scattered'] as const).map((kind) => {
       const simulation = new Simulation(loop(8 * MIB, kind), ZEN);
       return simulation.withWays(1).seconds - simulation.withWays(16).seconds;
@@ -150,7 +150,7 @@ describe('the cost of a miss', () => {
     assert.ok(scatteredCycles(100, 1e7) > 2 * scatteredCycles(100, 1e3));
   });
 
-  test('the fit recovers the base cost, and half the loss because choices allow for twice as much', () => {
+  test('fitCosts recovers the instruction cost, and halves the miss cost because chooseWays doubles it', () => {
     const curves = [1, 4, 16, 64].map((scale) => {
       const counters = {
         name: 'a',
@@ -167,7 +167,7 @@ describe('the cost of a miss', () => {
     );
   });
 
-  test('hardware curves are sorted by ways, and gaps are refused', () => {
+  test('parseHardware sorts a curve by ways, and refuses a curve with a missing way count', () => {
     const header = 'BENCH,NR_WAYS,ipc,llcrpki,llcmpki\n';
     assert.deepEqual(parseHardware(`${header}a,2,2,5,1\na,1,1,5,4`)[0]?.cycles, [1, 0.5]);
     assert.throws(() => parseHardware(`${header}gap,3,2,5,1\ngap,1,1,5,4`), /gap/);
@@ -175,7 +175,7 @@ describe('the cost of a miss', () => {
   });
 });
 
-test('the median warm call is measured, with its children and surviving workers', () => {
+test('measuredPart selects the median warm call, with its child processes and any long-lived workers', () => {
   const record = (pid: number, instructions: number, marker?: string) =>
     ({ pid, instructions, marker }) as ProcessCounts;
   const calls = [900, 1, 1, 500, 20, 10].flatMap((work, i) => [
@@ -188,7 +188,7 @@ test('the median warm call is measured, with its children and surviving workers'
   assert.deepEqual(measuredPart([record(1, 5)]), { records: [record(1, 5)], calls: 0 });
 });
 
-test('every ordinary program is measured, in its own split only', async () => {
+test('every program in the catalogue has measurements in its own split and in no other split', async () => {
   for (const split of ['training', 'held-out'] as const) {
     const byName = Map.groupBy(await readSplit(split), ({ name }) => name);
     for (const { name, sizes, split: own } of PROGRAMS)

@@ -37,7 +37,7 @@ async function* linesOf(...lines: readonly string[]): AsyncGenerator<string> {
 }
 
 describe('counts of one pass', () => {
-  test('the simulated misses are the accesses deeper in the stack than the way count', () => {
+  test('simulatedMisses counts the accesses whose LRU stack depth exceeds the way count', () => {
     const misses = [1, 2, 3, 4, 5].map((ways) =>
       simulatedMisses(sweepOf(8, 2), { ways, wayBytes: 128 * KIB }),
     );
@@ -45,7 +45,7 @@ describe('counts of one pass', () => {
     assert.equal(simulatedMisses(sweepOf(8, 2), { ways: 1, wayBytes: 64 * KIB }), null);
   });
 
-  test('a scan misses only in its first round if it fits the cache, and always if it does not', () => {
+  test('a repeated scan misses only in its first round if it fits in the cache, and otherwise in every round', () => {
     const counts = sweepOf(1000, 11);
     assert.equal(missesOfSize(counts, 2000 * KIB), 16_000);
     assert.equal(missesOfSize(counts, 500 * KIB), 11 * 16_000);
@@ -54,7 +54,7 @@ describe('counts of one pass', () => {
     assert.ok((spread[0] ?? 0) > 3 && (spread[1] ?? 0) > 1.5 && (spread[2] ?? 9) < 1.2, String(spread));
   });
 
-  test('with random page placement, a scan needs more ways than its size', () => {
+  test('with random page placement, a repeated scan needs more cache than the size of its data', () => {
     const counts = sweepOf(1000, 11);
     const geometry = { ways: 16, wayBytes: 128 * KIB };
     const program = { name: 'sweep', file: '', interpreter: [], hash: '' };
@@ -62,7 +62,7 @@ describe('counts of one pass', () => {
     assert.ok(truth && truth.oracle > 10 && truth.oracle <= 16, String(truth?.oracle));
   });
 
-  test('curves for placement by address need recorded stacks of the same way size', () => {
+  test('placedByAddress needs LRU stacks that were recorded for the same way size', () => {
     const stacks = [{ sets: 2048, depth: 128, hits: [7, 5, 3], misses: 2 }];
     const execution = { ...sweepOf(1000, 11, { stacks }), name: 'sweep', inputSize: 1000 };
     const { curves } = placedByAddress([execution], { ways: 4, wayBytes: 128 * KIB });
@@ -83,7 +83,7 @@ describe('counts of one pass', () => {
     assert.ok(poissonTail(16, 2000) > 1 - 1e-9);
   });
 
-  test('empty, truncated or foreign output is refused', async () => {
+  test('readCounts refuses output that is empty, truncated or in another format', async () => {
     const line = JSON.stringify(sweepOf(8, 2));
     const good = await readCounts(linesOf(line, line));
     assert.deepEqual(good.ok && good.value.length, 2);
@@ -101,7 +101,7 @@ describe('counts of one pass', () => {
 describe('the profile summary of a program', () => {
   const cache = { ways: 16, wayBytes: 128 * KIB };
 
-  test('finds the step at which the data fits, and the necessary ways', () => {
+  test('summarizeProfile finds the cache size at which the data fits, and the necessary ways', () => {
     const summary = summarizeProfile(5, [sweepOf(1000, 11)], cache);
     assert.equal(summary.steps.length, 1);
     const { workingSetBytes, touchedBytes, neededWays, ways } = summary;
@@ -111,18 +111,18 @@ describe('the profile summary of a program', () => {
     assert.ok((ways[0] ?? 0) > 1.8 && ways.at(-1) === 1);
   });
 
-  test('reports one way for a program that does not benefit from cache', () => {
+  test('summarizeProfile reports one way for a program that does not benefit from cache', () => {
     const { neededWays, steps } = summarizeProfile(5, [sweepOf(8, 2, { instructions: 1e9 })], cache);
     assert.deepEqual([neededWays, steps], [1, []]);
   });
 
-  test('growthOf recovers the power of the input size', () => {
+  test('growthOf recovers the exponent with which a value grows with the input size', () => {
     const points = [1000, 2000, 8000].map((inputSize) => ({ inputSize, value: 3 * inputSize ** 1.5 }));
     assert.ok(Math.abs((growthOf(points) ?? 0) - 1.5) < 1e-9);
     assert.equal(growthOf(points.slice(0, 1)), null);
   });
 
-  test('the SVG has one line per size, and escapes the title', () => {
+  test('profileSvg draws one line per input size, and escapes the title', () => {
     const summaries = [sweepOf(1000, 11), sweepOf(8, 2)].map((counts, i) =>
       summarizeProfile(i + 1, [counts], cache),
     );

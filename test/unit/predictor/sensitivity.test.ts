@@ -11,7 +11,7 @@ test('a function benefits from cache unless one way meets its slowdown limit', (
   assert.equal(gainsFromCache(curve([1.06, 1]), { maxSlowdown: 1.1 }), false);
 });
 
-test('the quantile at the requested confidence decides, and not the expected slowdown', () => {
+test('gainsFromCache uses the quantile at the requested confidence, and not the expected slowdown', () => {
   const quantiles = [
     { level: 0.5, slowdown: [1.01, 1] },
     { level: 0.95, slowdown: [1.4, 1] },

@@ -7,7 +7,7 @@ import { FakeStream } from '../../support/fake-stream.ts';
 /** The start of a frame that announces 8 MiB and is never completed. */
 const half = Buffer.concat([Uint8Array.of(0x80, 0x80, 0x80, 0x04), new Uint8Array(1024 * 1024)]);
 
-test('incomplete frames share one budget across streams, and a stream that exceeds it is aborted', async () => {
+test('incomplete frames on all streams share one byte budget, and a stream that exceeds it is aborted', async () => {
   const budget = new ByteBudget(10 * half.length);
   const streams = Array.from({ length: 50 }, () => new FakeStream());
   const frames = streams.map(({ stream }) =>

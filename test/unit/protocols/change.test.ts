@@ -18,7 +18,7 @@ const describeChange = (change: Change | null): string =>
     ? 'none'
     : `since ${change.sinceMs}: ${change.beforeSeconds} to ${change.afterSeconds}${change.held ? ' held' : ''}`;
 
-test('the frozen rule 1 detects the recorded changes', () => {
+test('change detection (rule 1) still gives its pinned results for known series of run times', () => {
   for (const [held, seconds, expected] of [
     [true, steps([5, 1], [5, 1.26]), 'since 1005: 1 to 1.26 held'],
     [true, steps([5, 1], [5, 1.25]), 'none'],
@@ -36,7 +36,7 @@ test('the frozen rule 1 detects the recorded changes', () => {
   assert.equal(describeChange(changeOf(series(true, many(5, 2)), [1])), 'since 1000: 1 to 2 held');
 });
 
-test('the frozen rule 1 merges changes as recorded', () => {
+test('mergeChanges (rule 1) still gives its pinned results', () => {
   const change = (changes: Partial<Change>): Change => ({
     sinceMs: 10,
     ways: 4,

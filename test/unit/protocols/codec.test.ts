@@ -59,7 +59,7 @@ test('a message with too many values is refused, even under an unknown key', () 
 for (const [name, schema] of Object.entries(MESSAGES)) {
   const arbitrary = arbitraryOf(schema);
 
-  test(`${name}: encoding and decoding is a round trip`, () => {
+  test(`encoding and decoding leaves a message unchanged: ${name}`, () => {
     fc.assert(
       fc.property(arbitrary, (message) => {
         assert.deepEqual(plain(decode(schema, encode(schema, message))), plain(message));
@@ -67,7 +67,7 @@ for (const [name, schema] of Object.entries(MESSAGES)) {
     );
   });
 
-  test(`${name}: ${MUTATIONS} damaged frames are each refused or decode to a valid value`, () => {
+  test(`each of ${MUTATIONS} damaged ${name} frames is either refused or decodes to a valid value`, () => {
     const frames = fc.sample(arbitrary, { numRuns: 50, seed: 1 }).map((message) => encode(schema, message));
     fc.assert(
       fc.property(fc.constantFrom(...frames), mutation, (frame, mutate) => {
@@ -78,7 +78,7 @@ for (const [name, schema] of Object.entries(MESSAGES)) {
     );
   });
 
-  test(`${name}: unknown keys are dropped at any depth`, () => {
+  test(`decoding drops unknown keys at any depth: ${name}`, () => {
     fc.assert(
       fc.property(arbitrary, (message) => {
         const bytes = encodeCbor(withMore(message));
@@ -135,12 +135,12 @@ function withMore(value: unknown): unknown {
   return { ...Object.fromEntries(entries), aNewerKey: { deep: [1] } };
 }
 
-test('excessive nesting and duplicate map keys are malformed', () => {
+test('decode refuses excessive nesting and duplicate map keys as malformed', () => {
   for (const bytes of [new Uint8Array(200_000).fill(0x81), Uint8Array.from([0xa2, 0x61, 97, 1, 0x61, 97, 2])])
     assert.equal(decoded(ControlRequest, bytes), undefined);
 });
 
-test('a message that fails its schema is not encoded', () => {
+test('encode refuses a message that fails its schema', () => {
   assert.throws(() => encode(BlobRequest, { type: 'fetch', sha256: '../etc/passwd' }), { code: 'MALFORMED' });
 });
 
@@ -202,7 +202,7 @@ test('a validation error names the invalid part and the expected value', () => {
     assert.deepEqual(check(schema, value), { ok: false, error: expected });
 });
 
-test('gossip is accepted only from the member that it describes', () => {
+test('a gossip message is accepted only from the member that it describes', () => {
   const bytes = encode(CapacityNotice, notice('a', 1));
   const members = (id: string) => id !== 'stranger';
   assert.deepEqual(validateNotice('a', bytes, members), { verdict: 'accept', message: notice('a', 1) });

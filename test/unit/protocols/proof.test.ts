@@ -95,7 +95,7 @@ for (const code of ['EXPIRED', 'REVOKED', 'USED_UP'] as const) {
   });
 }
 
-test('a node that has not caught up responds NOT_READY, and counts no failed proof', async () => {
+test('a node whose state is not up to date responds NOT_READY, and does not count the proof as failed', async () => {
   let judged = 0;
   const [near, far] = await streamPair();
   const reader = new StreamReader(far);
@@ -207,7 +207,7 @@ test("a responder that reflects the dialler's proof is refused", async () => {
   assert.equal(await dialled, 'WRONG_TOKEN');
 });
 
-test('the response to an invalid proof does not depend on the token', async () => {
+test('the response to an invalid proof is the same for a valid, a revoked and an unknown token', async () => {
   for (const lookUp of [knows(TOKEN), knows(TOKEN, 'REVOKED'), knows(WRONG)]) {
     const [near, far] = await streamPair();
     const reader = new StreamReader(near);
@@ -240,7 +240,7 @@ test('neither the token nor its keys ever cross the wire', async () => {
     assert.equal(all.includes(Buffer.from(secret.subarray(0, 8))), false);
 });
 
-test('the transcript depends on every field, and its field boundaries are unambiguous', () => {
+test('the signed transcript of a proof depends on every field, and its field boundaries are unambiguous', () => {
   const nonce = fc.uint8Array({ minLength: 1, maxLength: 8 });
   const fields = fc.record({
     role: fc.constantFrom('dialler' as const, 'answerer' as const),
@@ -274,7 +274,7 @@ test('a hello with a nonce of the wrong length is malformed', async () => {
   }
 });
 
-test('a join request that differs from the proved one is not served', async () => {
+test('a join request is refused if it differs from the request that the proof signed', async () => {
   const [self, peer] = [peerId('joiner'), peerId('member')];
   const timers = { after: () => () => {} };
   const proved = { type: 'join', member: newMemberOf(self) } as const;

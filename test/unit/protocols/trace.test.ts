@@ -4,7 +4,7 @@ import { isSampled, readTraceParent, spanIdOf, traceIdOf } from '../../../protoc
 
 const [TRACE, SPAN] = ['4bf92f3577b34da6a3ce929d0e0e4736', '00f067aa0ba902b7'];
 
-test('parses a W3C traceparent, including later format versions', () => {
+test('readTraceParent parses a W3C traceparent, including later format versions', () => {
   const at = `00-${TRACE}-${SPAN}-01`;
   assert.equal(readTraceParent(at), at);
   assert.deepEqual([traceIdOf(at), spanIdOf(at), isSampled(at)], [TRACE, SPAN, true]);
@@ -12,7 +12,7 @@ test('parses a W3C traceparent, including later format versions', () => {
   assert.equal(readTraceParent(`cc-${TRACE}-${SPAN}-01-what-comes-next`), at);
 });
 
-test('an invalid traceparent parses to null', () => {
+test('readTraceParent returns null for an invalid traceparent', () => {
   for (const text of [
     undefined,
     ['00'],

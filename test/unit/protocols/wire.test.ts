@@ -22,7 +22,7 @@ test('a frame starts with the shortest varint of its total length', () => {
   assert.deepEqual(prefix(1, 2 ** 21 - 1), [0x80, 0x80, 0x80, 1]);
 });
 
-test('a length of more than five bytes is malformed', async () => {
+test('StreamReader refuses a length prefix of more than five bytes as malformed', async () => {
   const [near, far] = await streamPair();
   await write(near, Uint8Array.from([255, 255, 255, 255, 255, 1]));
   await assert.rejects(new StreamReader(far).frame(10), { code: 'MALFORMED' });
@@ -56,7 +56,7 @@ test('frames arrive intact however the bytes are chunked', async () => {
   );
 });
 
-test('an oversized frame is TOO_LARGE, and an incomplete one is TRUNCATED', async () => {
+test('StreamReader reports an oversized frame as TOO_LARGE, and an incomplete frame as TRUNCATED', async () => {
   const [near, far] = await streamPair();
   await writeFrame(near, new Uint8Array(11));
   await assert.rejects(new StreamReader(far).frame(10), { code: 'TOO_LARGE' });
@@ -66,7 +66,7 @@ test('an oversized frame is TOO_LARGE, and an incomplete one is TRUNCATED', asyn
   await assert.rejects(new StreamReader(right).frame(10), { code: 'TRUNCATED' });
 });
 
-test('an idle reader buffers a bounded number of bytes, and loses none', async () => {
+test('StreamReader buffers a bounded number of bytes while it is not being read, and loses no data', async () => {
   const [near, far] = await streamPair({ capacity: 5, delay: 0 });
   const reader = new StreamReader(far);
   let held = 0;
@@ -90,7 +90,7 @@ test('an idle reader buffers a bounded number of bytes, and loses none', async (
   await sending;
 });
 
-test('a reset stream is an error and not a normal end', async () => {
+test('StreamReader reports a reset stream as an error and not as a normal end', async () => {
   const [near, far] = await streamPair();
   const reading = new StreamReader(far).chunk();
   near.abort(new Error('no more'));
@@ -117,7 +117,7 @@ test('an exchange that times out or is cancelled aborts its stream', async () =>
   assert.equal(third.status, 'open');
 });
 
-test('an idle limit aborts a stream only if it makes no progress', async () => {
+test('IdleLimit aborts a stream only if the stream makes no progress', async () => {
   const clock = new FakeClock(1000);
   const [near] = await streamPair();
   const limit = new IdleLimit(near, 100, clock);

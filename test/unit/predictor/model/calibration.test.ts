@@ -28,7 +28,7 @@ const ran = (
 });
 
 describe('calibration', () => {
-  test('two runs with enforced ways give the price of a miss, and more runs narrow it', () => {
+  test('calibration estimates the cost of a miss from two enforced runs, and more runs add certainty', () => {
     for (const price of [0.1, 0.5, 1, 4]) {
       const found = calibrationOf([simulated, ran(price, [1, 16])], GEOMETRY);
       assert.ok(found !== null && Math.abs(found.price / price - 1) < 0.15, `${price}: ${found?.price}`);
@@ -43,7 +43,7 @@ describe('calibration', () => {
     assert.ok(few && many && few.aim < many.aim);
   });
 
-  test('without comparable runs at two way counts, the target is half of the allowed slowdown', () => {
+  test('calibration aims at half of the allowed slowdown until there are comparable runs at two way counts', () => {
     const others = [
       [],
       [ran(4, [16])],
@@ -55,13 +55,13 @@ describe('calibration', () => {
       assert.deepEqual(calibrationOf([simulated, ...runs], GEOMETRY), { price: 1, aim: 0.5, runs: 0 });
   });
 
-  test('does not apply without a simulated curve, or if ways are not enforced', () => {
+  test('calibrationOf returns null if no curve is simulated, or if ways are not enforced', () => {
     assert.equal(calibrationOf([], GEOMETRY), null);
     assert.equal(calibrationOf([ran(1, [1, 16])], GEOMETRY), null);
     assert.equal(calibrationOf([simulated, ran(1, [16], { profiler: 'wallclock' })], GEOMETRY), null);
   });
 
-  test('changes the chosen ways, and the explanation gives the stricter target', () => {
+  test('calibration changes the chosen ways, and the explanation states the stricter slowdown target', () => {
     const first = {
       predict: ([curve]: readonly MeasuredCurve[]): Prediction => {
         const seconds = curve?.points.map((point) => point.seconds[0] ?? 0) ?? [];
@@ -80,7 +80,7 @@ describe('calibration', () => {
   });
 });
 
-test('the width of the band follows the uncertainty of the price of a miss', async () => {
+test('the prediction interval widens with the uncertainty about the cost of a miss', async () => {
   await using model = await NeuralModel.open();
   const holds = (price: number, ...runs: MeasuredCurve[]): boolean => {
     const prediction = model.predict([simulated, ...runs], 100, GEOMETRY);

@@ -28,7 +28,7 @@ function errorOf(level: (ways: number) => number): number {
 describe('reuse distances estimated from a curve', () => {
   const distancesOf = (curve: KnownCurve): Distances => Distances.of(curve, 16) ?? assert.fail();
 
-  test('predict the curve of a larger input better than stretching the curve does', () => {
+  test('estimated reuse distances predict the curve of a larger input better than stretching the curve does', () => {
     const small = known(timeOf(2));
     const [sharp, soft] = [
       errorOf(distancesOf(small).stretched(2)),
@@ -37,14 +37,14 @@ describe('reuse distances estimated from a curve', () => {
     assert.ok(sharp < soft / 2, `${sharp}, ${soft}`);
   });
 
-  test('are converted to ways of the target cache', () => {
+  test('estimated reuse distances are converted to ways of the target cache', () => {
     const distances = distancesOf(known(timeOf(16), GEOMETRY.wayBytes / 2));
     assert.ok(errorOf(distances.stretched(0)) < 0.02);
     assert.ok(Math.abs(distances.edge(0.5) - 3) < 0.2);
     assert.ok(distances.beyond(2) > 0.95 && distances.beyond(4) < 0.01);
   });
 
-  test('are finite for any curve, and are not estimated from too few points', () => {
+  test('estimated reuse distances are finite for any curve, and are not estimated from too few points', () => {
     const times = [() => 1, (ways: number) => (ways < 5 ? 1e17 : 1e-11), (ways: number) => 1 + (ways % 3)];
     for (const time of times) {
       for (const wayBytes of [1, GEOMETRY.wayBytes, 2 ** 40]) {

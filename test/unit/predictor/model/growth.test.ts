@@ -17,7 +17,7 @@ function known(size: number, bytesAt: (size: number) => number): KnownCurve {
 
 describe('how a working set grows', () => {
   for (const power of [0.5, 1, 2]) {
-    test(`two curves reveal growth with the power ${power}, and predict a third size`, () => {
+    test(`two curves reveal that the working set grows with the exponent ${power}, and predict a third size`, () => {
       const bytesAt = (size: number): number => MIB * (size / 100) ** power;
       const [first, second] = [known(100, bytesAt), known(150, bytesAt)];
       const growth = growthBetween(first, second, ALL);
@@ -31,7 +31,7 @@ describe('how a working set grows', () => {
     });
   }
 
-  test('the deciding power is the one at which the working set fills the ways', () => {
+  test('decidingPowers returns the growth exponent at which the working set fills the given ways', () => {
     // 8 ways hold 1 MiB. At twice the input size, the working set fills 12 ways once the growth exponent reaches 0.58.
     // 4 ways were too few even at the measured size.
     const powers = decidingPowers(

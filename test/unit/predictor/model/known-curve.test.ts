@@ -15,7 +15,7 @@ const close = (actual: number | undefined, expected: number): void =>
   assert.ok(Math.abs((actual ?? Number.NaN) - expected) < 1e-9, `${actual}, not ${expected}`);
 
 describe('KnownCurve', () => {
-  test('bounds an unmeasured way count by the neighbouring points', () => {
+  test('KnownCurve bounds the slowdown at an unmeasured way count by the neighbouring points', () => {
     const known = KnownCurve.of(curve({ 2: [4], 8: [2], 16: [1] }), geometry);
     assert.ok(known);
     const { low, high, middle } = known.at(5);
@@ -29,14 +29,14 @@ describe('KnownCurve', () => {
     close(known.at(99).middle, 0);
   });
 
-  test('extrapolates from the points on each side, within the bounds', () => {
+  test('KnownCurve extrapolates from the points on each side of a way count, within their bounds', () => {
     const known = KnownCurve.of(curve({ 1: [5], 4: [4], 12: [1], 16: [1] }), geometry);
     close(known?.at(6).fromLeft, Math.log(4 - 2 / 3));
     close(known?.at(11).fromLeft, Math.log(4 - 7 / 3));
     close(known?.at(6).fromRight, 0);
   });
 
-  test('maps way counts to levels, and levels back to way counts', () => {
+  test('KnownCurve maps way counts to log slowdowns, and log slowdowns back to way counts', () => {
     const known = KnownCurve.of(curve({ 2: [4], 8: [2], 16: [1], 32: [0.5] }), geometry);
     assert.ok(known);
     for (const ways of [0.1, 1, 2, 3, 8, 11, 16, 20, 32, 99])
@@ -48,26 +48,26 @@ describe('KnownCurve', () => {
     close(known.waysFor(0), 32);
   });
 
-  test('averages samples, and makes the curve non-increasing', () => {
+  test('KnownCurve averages samples, and makes the curve non-increasing', () => {
     const known = KnownCurve.of(curve({ 1: [3, 5], 2: [1], 4: [3], 16: [2] }), geometry);
     assert.ok(known);
     close(known.levels[0], Math.log(2));
     for (const index of [1, 2, 3]) close(known.levels[index], 0);
   });
 
-  test('converts a curve with another way size through bytes', () => {
+  test('KnownCurve converts a curve from a cache with another way size', () => {
     const known = KnownCurve.of(curve({ 2: [4], 4: [2], 8: [1] }, { wayBytes: 2048 }), geometry);
     assert.deepEqual(known?.ways, [4, 8, 16]);
     const smaller = KnownCurve.of(curve({ 2: [4], 32: [1] }, { wayBytes: 1024 }), geometry);
     close(smaller?.fullSeconds, 4 - (3 * 14) / 30);
   });
 
-  test('reduces a wallclock curve to one time at all ways', () => {
+  test('KnownCurve reduces a wallclock curve to a single time at the full way count', () => {
     const known = KnownCurve.of(curve({ 1: [3], 16: [1] }, { profiler: 'wallclock' }), geometry);
     assert.deepEqual([known?.ways, known?.fullSeconds, known?.seesCache], [[16], 2, false]);
   });
 
-  test('drops invalid samples, and is null if none remain', () => {
+  test('KnownCurve.of drops invalid samples, and returns null if no sample remains', () => {
     const bad = { 1: [Number.NaN, -1, 0], 2: [], 4: [Number.POSITIVE_INFINITY], 16: [1] };
     assert.deepEqual(KnownCurve.of(curve(bad), geometry)?.ways, [16]);
     assert.equal(KnownCurve.of(curve({ 1: [0] }), geometry), null);

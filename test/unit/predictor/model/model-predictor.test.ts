@@ -50,7 +50,7 @@ describe('the shipped model', () => {
 
   const bytesAt = (size: number): number => 16 * size;
 
-  test('agrees with the measured points at the requested size', () => {
+  test('the bundled model agrees with the points that were measured at the requested input size', () => {
     const curve = curveOf(50_000, bytesAt, [1, 4, 7, 16]);
     const prediction = predictor.predict([curve], 50_000, GEOMETRY);
     assert.equal(prediction.mode, 'BENCHMARKED');
@@ -63,7 +63,7 @@ describe('the shipped model', () => {
     }
   });
 
-  test('chooses the necessary ways for a fully measured curve', () => {
+  test('the bundled model chooses the necessary ways for a fully measured curve', () => {
     // 800,000 bytes are 6.1 ways; with 6 of them 1.7 % of the accesses miss.
     const curve = curveOf(50_000, bytesAt);
     assert.equal(chooseWays(predictor.predict([curve], 50_000, GEOMETRY)).ways, 6);
@@ -71,7 +71,7 @@ describe('the shipped model', () => {
     assert.equal(chooseWays(predictor.predict([flat], 50_000, GEOMETRY)).ways, 1);
   });
 
-  test('has a wider band at an unmeasured size, and gives a larger input at least as many ways', () => {
+  test('the bundled model is less certain at an unmeasured size, and gives larger inputs no fewer ways', () => {
     const known = [curveOf(50_000, bytesAt)];
     const spread = ({ quantiles }: Prediction): number =>
       (quantiles.at(-1)?.slowdown ?? []).reduce((sum, high, i) => {
@@ -84,7 +84,7 @@ describe('the shipped model', () => {
     assert.ok(chooseWays(elsewhere).ways >= chooseWays(there).ways);
   });
 
-  test('predicts for caches with other way counts and sizes', () => {
+  test('the bundled model predicts for caches with other way counts and sizes', () => {
     const known = [curveOf(50_000, bytesAt)];
     for (const geometry of [
       { ways: 1, wayBytes: 2 ** 21 },
@@ -97,7 +97,7 @@ describe('the shipped model', () => {
     }
   });
 
-  test('is INOP without evidence, or with only runs whose ways were not enforced', () => {
+  test('the bundled model reports INOP without evidence, or if it has only runs without enforced ways', () => {
     assert.equal(predictor.predict([], 1, GEOMETRY).mode, 'INOP');
     const run: MeasuredCurve = {
       inputSize: 50_000,
@@ -109,7 +109,7 @@ describe('the shipped model', () => {
     assert.equal(predictor.predict([run], 50_000, GEOMETRY).mode, 'INOP');
   });
 
-  test('predicts for a task without a benchmark only if its runs are conclusive', () => {
+  test('the bundled model predicts for a task without a benchmark only if the runs are conclusive', () => {
     const runs = (missCost: number): MeasuredCurve => ({
       ...curveOf(50_000, bytesAt, [1, 2, 16], missCost),
       profiler: 'resctrl',
@@ -120,7 +120,7 @@ describe('the shipped model', () => {
     assert.equal(predictor.predict([once], 50_000, GEOMETRY).mode, 'INOP');
   });
 
-  test('returns a valid prediction or INOP for any input', () => {
+  test('the bundled model returns a valid prediction or INOP for any input', () => {
     const anyNumber = fc.oneof(
       fc.double(),
       fc.double({ min: 1e-9, max: 1e3, noNaN: true }),
@@ -157,7 +157,7 @@ describe('the shipped model', () => {
   });
 });
 
-test('plain inference matches TensorFlow within float tolerance', async (t) => {
+test('PlainNetworks matches TensorFlow within float tolerance', async (t) => {
   const loaded = await weights();
   const questions = (await shippedFamilies()).slice(0, 5).flatMap(({ curves, geometry }) => {
     const [first, second] = curves;
@@ -184,7 +184,7 @@ test('plain inference matches TensorFlow within float tolerance', async (t) => {
   assert.ok(worst < 1e-5);
 });
 
-test('folding the shared columns into the bias does not change the result', async () => {
+test('PlainNetworks gives the same result when it folds the shared input columns into the bias', async () => {
   const plain = new PlainNetworks(await weights());
   const known = [10_000, 50_000].map((size) => curveOf(size, (each) => 16 * each));
   const references = chooseReferenceCurves(known, 80_000, GEOMETRY);
@@ -196,7 +196,7 @@ test('folding the shared columns into the bias does not change the result', asyn
     assert.ok(Math.abs(value - (apart[i] ?? 0)) < 1e-5);
 });
 
-test('plain inference is correct for any layer widths and any sequence of row counts', () => {
+test('PlainNetworks is correct for any layer widths and any sequence of row counts', () => {
   const network = (sizes: readonly number[], seed: number): Network => randomNetwork(sizes, randomFrom(seed));
   const width = fc.integer({ min: 1, max: 9 });
   fc.assert(

@@ -36,7 +36,7 @@ const otherWeights = (): Promise<Uint8Array> =>
   }));
 
 describe('the neural model', () => {
-  test('starts with the bundled weights, and is INOP without evidence', async () => {
+  test('NeuralModel starts with the bundled weights, and reports INOP without evidence', async () => {
     await using model = await NeuralModel.open();
     const { name, version, sha256 } = model.info();
     assert.deepEqual([name, version], ['neural', 0]);
@@ -45,7 +45,7 @@ describe('the neural model', () => {
     assert.equal(model.predict([curve], 80_000, GEOMETRY).mode, 'ASSISTED');
   });
 
-  test('switches to other weights, and back to the bundled ones', async () => {
+  test('NeuralModel switches to other weights, and back to the bundled weights', async () => {
     await using model = await NeuralModel.open();
     const { sha256 } = model.info();
     const shipped = model.predict([curve], 80_000, GEOMETRY);
@@ -58,7 +58,7 @@ describe('the neural model', () => {
     assert.deepEqual(model.predict([curve], 80_000, GEOMETRY), shipped);
   });
 
-  test('refuses damaged or incompatible weights, and keeps the current ones', async () => {
+  test('NeuralModel refuses damaged or incompatible weights, and keeps its current weights', async () => {
     await using model = await NeuralModel.open();
     const before = model.predict([curve], 80_000, GEOMETRY);
     const damaged = await otherWeights();
@@ -76,7 +76,7 @@ describe('the neural model', () => {
     assert.deepEqual(model.predict([curve], 80_000, GEOMETRY), before);
   });
 
-  test('keeps the bundled weights if a cluster has weights for feature version 1', async () => {
+  test('NeuralModel keeps the bundled weights if a cluster has weights for feature version 1', async () => {
     await using model = await NeuralModel.open();
     const shipped = model.predict([curve], 80_000, GEOMETRY);
     const former = await weightsWith(({ thresholds }) => ({
@@ -137,7 +137,7 @@ describe('the neural model', () => {
     assert.deepEqual(slowdownOf(known, grown), slowdown);
   });
 
-  test('a larger footprint at the requested size gets more ways', async () => {
+  test('NeuralModel chooses more ways if the memory footprint at the requested input size is larger', async () => {
     await using model = await NeuralModel.open();
     const known = { ...curve, pages: 200 };
     const waysWith = (pages: number): number => {
@@ -148,7 +148,7 @@ describe('the neural model', () => {
     assert.ok(twice > same, `${same} and ${twice} ways`);
   });
 
-  test('predicts during a training, refuses a second one, and cancels on abort', async () => {
+  test('NeuralModel keeps predicting while it trains, refuses a second training, and cancels on abort', async () => {
     await using model = await NeuralModel.open();
     const giveUp = new AbortController();
     const training = model.train({ tasks: TASKS, seed: 1 }, giveUp.signal);
@@ -165,7 +165,7 @@ describe('the neural model', () => {
     });
   });
 
-  test('reports too little training data, and accepts another request afterwards', async () => {
+  test('NeuralModel reports too little training data, and accepts another request afterwards', async () => {
     await using model = await NeuralModel.open();
     for (let i = 0; i < 2; i++) {
       const answer = await model.train({ tasks: [], seed: 1 }, new AbortController().signal);
@@ -173,7 +173,7 @@ describe('the neural model', () => {
     }
   });
 
-  test('stop() cancels a training, and no other can start', async () => {
+  test('NeuralModel.stop() cancels the training in progress, and prevents further trainings', async () => {
     const model = await NeuralModel.open();
     const { signal } = new AbortController();
     const training = model.train({ tasks: TASKS, seed: 1 }, signal);

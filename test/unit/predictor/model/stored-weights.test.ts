@@ -24,12 +24,12 @@ function load(version: number): ModelPredictor {
   return new ModelPredictor(weights.value);
 }
 
-test('weights for feature version 1 are refused with the remedy', () => {
+test('weights for feature version 1 are refused with an error that says to train them again', () => {
   assert.throws(() => load(1), /version 1.*train them again/);
 });
 
 for (let version = 2; version <= FEATURE_VERSION; version += 1) {
-  test(`weights for feature version ${version} predict what they did`, () => {
+  test(`stored weights for feature version ${version} give the same predictions as when they were written`, () => {
     const wayBytes = 2 ** 20;
     const points = [2, 1.4, 1.1, 1].map((time, at) => ({ ways: at + 1, seconds: [time] }));
     const curve = { inputSize: 100, profiler: 'resctrl', wayBytes, points };

@@ -16,7 +16,7 @@ const weights: ModelWeights = {
 };
 
 describe('the weights file', () => {
-  test('decodes what was encoded, at any offset in a buffer', () => {
+  test('decodeWeights returns the weights that were encoded, at any offset in a buffer', () => {
     const bytes = encodeWeights(weights);
     assert.deepEqual(decodeWeights(bytes), { ok: true, value: weights });
     const larger = new Uint8Array(bytes.length + 3);
@@ -24,7 +24,7 @@ describe('the weights file', () => {
     assert.deepEqual(decodeWeights(larger.subarray(3)), { ok: true, value: weights });
   });
 
-  test('a flipped bit or a truncation is detected', () => {
+  test('decodeWeights detects a flipped bit or a truncated file', () => {
     const bytes = encodeWeights(weights);
     for (let at = 8; at < bytes.length; at += 1) {
       const bad = Uint8Array.from(bytes);
@@ -37,7 +37,7 @@ describe('the weights file', () => {
     }
   });
 
-  test('another magic number is reported as a version mismatch', () => {
+  test('decodeWeights reports a different magic number as a version mismatch', () => {
     const bytes = encodeWeights(weights);
     bytes.set(new TextEncoder().encode('FSCHEDW2'));
     const decoded = decodeWeights(bytes);
@@ -47,7 +47,7 @@ describe('the weights file', () => {
     );
   });
 
-  test('too many layers or networks are refused, even in a small file', () => {
+  test('decodeWeights refuses too many layers or networks, even in a small file', () => {
     const thin = { inputs: 1, outputs: 1, weights: new Float32Array(1), bias: new Float32Array(1) };
     const one = {
       mean: new Float32Array(1),
@@ -62,7 +62,7 @@ describe('the weights file', () => {
     assert.deepEqual([fits(16, 8), fits(17, 1), fits(1, 9)], [true, false, false]);
   });
 
-  test('NaN or a zero deviation is refused despite a valid checksum', () => {
+  test('decodeWeights refuses NaN or a zero standard deviation, even if the checksum is valid', () => {
     const [network] = weights.ensemble;
     const spoilt = { ...weights, mean: Float32Array.of(1, Number.NaN, 3), ensemble: [network ?? []] };
     assert.equal(decodeWeights(encodeWeights(spoilt)).ok, false);

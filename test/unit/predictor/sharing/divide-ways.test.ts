@@ -29,7 +29,7 @@ const demands = fc.array(
 );
 
 describe('dividing scarce ways', () => {
-  test('each function is in exactly one class, and the classes fit in the cache', () => {
+  test('divideWays puts each function in exactly one class of service, and the classes fit in the cache', () => {
     fc.assert(
       fc.property(demands, fc.integer({ min: 1, max: 10 }), (all, classes) => {
         const found = divideWays(
@@ -45,7 +45,7 @@ describe('dividing scarce ways', () => {
     );
   });
 
-  test('every guarantee gets its own class and its ways, unless the guarantees exceed the cache', () => {
+  test('divideWays gives each guaranteed function its own class and ways, if the guarantees fit the cache', () => {
     fc.assert(
       fc.property(demands, (all) => {
         const found = divideWays(
@@ -65,7 +65,7 @@ describe('dividing scarce ways', () => {
     );
   });
 
-  test('streaming functions are confined to one way', () => {
+  test('divideWays confines streaming functions to one way', () => {
     const stream = demand(flat, { waiting: 0.9 });
     const found = divideWays([stream, demand(cliff(5)), demand(cliff(5)), stream], { ways: WAYS });
     const shut = found?.shares.find(({ members }) => members.includes(0));
@@ -73,13 +73,13 @@ describe('dividing scarce ways', () => {
     assert.equal(shut?.ways, 1);
   });
 
-  test('two functions each get what they need when there is enough for both', () => {
+  test('divideWays gives two functions the ways that they need if the cache has enough for both', () => {
     const found = divideWays([demand(cliff(11)), demand(cliff(5))], { ways: WAYS });
     assert.equal(found?.cost, 2);
     assert.ok((found?.shares.find(({ members }) => members.includes(0))?.ways ?? 0) >= 11);
   });
 
-  test('of two equally slow functions, the one that would exceed its limit gets the ways', () => {
+  test('if two functions gain equally, divideWays gives the ways to the function that would exceed its limit', () => {
     // Nine more ways help both functions equally, but only one function needs the ways to meet its limit.
     const [kept, broken] = [cliff(10, 1.5), cliff(10, 1.5)];
     const all = [demand(broken, { maxSlowdown: 1.6 }), demand(kept)];
@@ -92,7 +92,7 @@ describe('dividing scarce ways', () => {
     }
   });
 
-  test('there is no division if the guarantees need more classes than exist', () => {
+  test('divideWays returns null if the guarantees need more classes of service than exist', () => {
     const all = [demand(flat, { promised: 1 }), demand(flat, { promised: 1 }), demand(flat)];
     assert.equal(divideWays(all, { ways: WAYS, classes: 2 }), null);
     assert.notEqual(divideWays(all, { ways: WAYS, classes: 3 }), null);
@@ -100,7 +100,7 @@ describe('dividing scarce ways', () => {
 });
 
 describe('bestShares', () => {
-  test('finds the same cost as an exhaustive search', () => {
+  test('bestShares finds the same cost as an exhaustive search', () => {
     const curves = fc.array(fc.array(fc.nat(9), { minLength: 6, maxLength: 6 }), {
       minLength: 1,
       maxLength: 3,
@@ -123,7 +123,7 @@ describe('bestShares', () => {
     );
   });
 
-  test('leaves useless ways free, and needs one way per function', () => {
+  test('bestShares leaves ways free if no function gains from them, and needs at least one way per function', () => {
     assert.deepEqual(bestShares([cliff(3), cliff(2)], WAYS)?.shares, [3, 2]);
     assert.equal(bestShares([flat, flat, flat], 2), null, 'each needs a way');
   });

@@ -53,7 +53,7 @@ describe('the baseline policies', () => {
     assert.equal(division.length, 1);
   });
 
-  test('requested ways are granted unchanged, and overlap if they exceed the cache', () => {
+  test('the asAsked policy grants the requested ways, and overlaps the masks if the requests exceed the cache', () => {
     const policy = asAsked('CASY');
     const [few, many] = [tenant(() => 1, 0, 3), tenant(() => 1, 0, 14)];
     assert.deepEqual(
@@ -87,7 +87,7 @@ describe('the benchmark of policies', () => {
     return benchmarkPolicies(options, { progress: () => {}, learn });
   };
 
-  test('the same seed gives the same figures, and no policy beats the oracle', async () => {
+  test('the policy benchmark gives the same results for the same seed, and no policy beats the oracle', async () => {
     const rows = await run(1);
     assert.deepEqual(await run(1), rows);
     assert.notDeepEqual(await run(2), rows);
@@ -103,7 +103,7 @@ describe('the benchmark of policies', () => {
     assert.match(policiesSvg(rows), /^<svg.*fsched, predicted.*<\/svg>\n$/s);
   });
 
-  test('options have defaults, and an invalid one is refused by name', () => {
+  test('the policy benchmark has a default for each option, and names an invalid option in its error', () => {
     assert.throws(() => parseOptions(['--mixes', '0']), /--mixes 0\D+1\b/);
     assert.throws(() => parseOptions(['--seed', 'x']), /--seed x/);
     assert.equal(parseOptions(['--help']), 'help');

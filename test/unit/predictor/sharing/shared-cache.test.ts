@@ -14,7 +14,7 @@ const near = (actual: number | undefined, expected: number, tolerance: number): 
   assert.ok(Math.abs((actual ?? 0) - expected) <= tolerance, `${actual} is not about ${expected}`);
 
 describe('functions that share a cache', () => {
-  test('a function that runs alone follows its curve, whether built from counts or from times', async () => {
+  test('the shared-cache model reproduces the curve of a lone function, from counts or from times', async () => {
     const { curves, geometry } = await loadCurves(TABLE);
     const counts = await loadCounts(TABLE);
     for (const [i, curve] of curves.entries()) {
@@ -29,7 +29,7 @@ describe('functions that share a cache', () => {
     }
   });
 
-  test('equal functions share evenly, and a streaming function evicts the lines of others', () => {
+  test('identical functions share a cache evenly, and a streaming function evicts the lines of others', () => {
     const one = fromSlowdown(slope, 0.1);
     const [first, second] = slowdownsOf([one, one], [{ members: [0, 1], ways: WAYS }]);
     // One large shared class wastes less capacity than two classes of half the size.
@@ -51,7 +51,7 @@ describe('functions that share a cache', () => {
     assert.deepEqual(slowdownsOf([one, stream], apart), [slope[14], 1]);
   });
 
-  test('a function that is limited to some ways leaves the rest to the others', () => {
+  test('a function that is limited to some ways leaves the remaining ways to the other functions', () => {
     const one = fromSlowdown(slope, 0.1);
     const [capped, other] = slowdownsOf([one, one], [{ members: [0, 1], ways: WAYS, most: [4, 16] }]);
     const even = slowdownsOf([one, one], [{ members: [0, 1], ways: WAYS }]);
@@ -62,7 +62,7 @@ describe('functions that share a cache', () => {
   });
 });
 
-test('the metrics follow their published definitions', () => {
+test('the throughput and fairness metrics follow their published definitions', () => {
   const { stp, antt, unfairness, broken } = metricsOf([1, 2, 4], [1.05, 2, 3]);
   near(stp, (1 + 1 / 2 + 1 / 4) / 3, 1e-12);
   near(antt, 7 / 3, 1e-12);
@@ -70,7 +70,7 @@ test('the metrics follow their published definitions', () => {
   near(broken, 1 / 3, 1e-12);
 });
 
-test('the streaming share is the time that a larger cache would save', () => {
+test('waitingShare returns the fraction of the time that a larger cache would save', () => {
   const geometry = { ways: 4, wayBytes: 1024 };
   const points = [1, 2, 4, 8].map((ways) => ({ ways, seconds: [ways < 8 ? 3 : 1] }));
   const known = [{ inputSize: 100, wayBytes: 1024, profiler: 'cachegrind', points }];

@@ -100,7 +100,7 @@ describe('the model of a shared cache', () => {
     [['skewed', 'stream'], 3],
   ];
   for (const [names, ways] of mixes) {
-    test(`agrees with a simulation of ${names.join(', ')} in ${ways} ways`, () => {
+    test(`the shared-cache model agrees with a simulation of ${names.join(', ')} in ${ways} ways`, () => {
       const alone = names.map((name) => simulate([name], WAYS)[0] ?? 1);
       const simulated = simulate(names, ways).map((cycles, i) => cycles / (alone[i] ?? 1));
       const told = slowdownsWithin(
