@@ -48,7 +48,7 @@ async function open(name: BackendName): Promise<typeof core> {
     return tf;
   }
   const tf = await import('@tensorflow/tfjs-core');
-  tf.env().set('IS_TEST', true); // otherwise the core advertises tfjs-node on standard error
+  tf.env().set('IS_TEST', true); // Stops tfjs-core from advertising tfjs-node on standard error.
   if (name === 'wasm') {
     const wasm = await import('@tensorflow/tfjs-backend-wasm');
     wasm.setWasmPaths(wasmFolder());

@@ -78,8 +78,8 @@ static inline Bool hits(UWord *cache, UWord line) {
 struct geometry {
   UInt sets, depth;
   UWord *lines;           /* `depth` lines per set, most recently used first */
-  ULong hits[MAX_DEPTH]; /* by depth */
-  ULong misses;           /* deeper, or never seen */
+  ULong hits[MAX_DEPTH]; /* the number of hits at each stack depth */
+  ULong misses;           /* accesses to lines that were not in their stack */
 };
 
 static struct geometry geometries[MAX_GEOMETRIES];
@@ -115,7 +115,7 @@ static UInt depth_of(struct geometry *geometry, UWord line) {
 
 struct page {
   UWord number;
-  UInt last[PAGE_LINES]; /* its last use + 1; 0: never */
+  UInt last[PAGE_LINES]; /* for each line, the number of its last use + 1, or 0 if it was never used */
 };
 
 static struct page **pages;
