@@ -7,7 +7,10 @@ import { PROGRAM_DIRECTORY } from './programs.ts';
 import { CALLS_DESCRIPTOR, RESPONSES_DESCRIPTOR } from './protocol.ts';
 import type { Code, HandlerOptions, InstalledRuntime, SandboxCommand } from './types.ts';
 
-/** Starts an interpreter that can see fsched's programs and is told where the code and its dependencies are. */
+/**
+ * Builds the command for an interpreter that can read fsched's programs and knows where the code and its dependencies
+ * are.
+ */
 export function interpreterCommand(
   { executable, readOnly = [] }: InstalledRuntime,
   { codeDirectory, environmentDirectory }: Code,
@@ -25,7 +28,10 @@ export function interpreterCommand(
   };
 }
 
-/** Starts the handler's interpreter with `shim`: options, and then a program of ours that loads the handler. */
+/**
+ * Builds the command for a handler's interpreter. `shim` lists interpreter options, then the fsched program that loads
+ * the handler.
+ */
 export function shimCommand(
   options: HandlerOptions,
   shim: readonly string[],

@@ -42,7 +42,7 @@ const list = (items: readonly string[]): string =>
   items.slice(0, MAX_LISTED).join(', ') +
   (items.length > MAX_LISTED ? ` and ${items.length - MAX_LISTED} more` : '');
 
-/** The caller has checked `isSource`. */
+/** Returns the language for a file's extension. The caller must have checked `isSource`. */
 function languageOfFile(path: string): (typeof SOURCES)[number] {
   const found = SOURCES.find(({ extensions }) => extensions.some((extension) => path.endsWith(extension)));
   if (found === undefined) throw new Error(`${path} is not a source file`);
@@ -52,7 +52,7 @@ function languageOfFile(path: string): (typeof SOURCES)[number] {
 const isUtf16 = (bytes: Uint8Array): boolean => bytes[0] === 0xff || bytes[0] === 0xfe || bytes[1] === 0;
 const refuseUtf16 = (file: string) => refuse('INVALID', `${file} is encoded as UTF-16: save it as UTF-8`);
 
-/** Whether the file starts work by itself, as a script or server does. `name` is the function in question. */
+/** Whether the file starts work by itself, as a script or server does, for example by calling its function `name`. */
 function runsItself({ code }: Outline, name: string): boolean {
   if (/^if\b.{0,12}__name__|\brequire\.main\b|\bimport\.meta\.main\b|\b(sys|process)\.argv\b/m.test(code))
     return true;
@@ -65,7 +65,10 @@ const captureCalls = (code: string): Set<string> =>
     Array.from(code.matchAll(/(?<![\w$.])(?:(?:module\.)?exports\.)?([\w$]+)\(/g), (match) => match[1] ?? ''),
   );
 
-/** Functions with a usual name, and the likely ones that count only if the bundle has no such function. */
+/**
+ * Returns a file's possible handlers. `usual` are functions with a conventional handler name. `likely` are fallbacks
+ * that count only if the bundle has no `usual` function.
+ */
 function candidatesIn(
   file: string,
   source: Outline,
@@ -92,7 +95,7 @@ function candidatesIn(
   };
 }
 
-/** Leaves out tests and third-party code, including what `pip install --target` put beside the function. */
+/** Lists the bundle's source files, except tests and third-party code such as the output of `pip install --target`. */
 async function ownSources(files: BundleFiles): Promise<string[]> {
   const paths = files.paths.filter((path) => !SKIPPED_DIRECTORY.test(path));
   const sources = new Set(paths.filter(isSource));
@@ -184,7 +187,10 @@ function filesOfModule(paths: ReadonlySet<string>, module: string): string[] {
   return [];
 }
 
-/** Where the module ends. The longest module that exists wins: `pkg.mod.handler`, but also `index.nested.deep`. */
+/**
+ * Returns the index in `wanted` at which the module name ends. The longest module that exists wins, so the module of
+ * `pkg.mod.handler` can be `pkg.mod`, and that of `index.nested.deep` can be `index`.
+ */
 function separatorOf(paths: ReadonlySet<string>, wanted: string): number {
   if (wanted.includes(':')) return wanted.lastIndexOf(':');
   const dots = Array.from(wanted.matchAll(/\./g), ({ index }) => index);
@@ -233,7 +239,10 @@ async function findNamed(files: BundleFiles, wanted: string): Promise<Detection>
   );
 }
 
-/** NONE occurs only without `wanted`, and means that the bundle may be a plain program. */
+/**
+ * Resolves the handler named `wanted`, or searches for a handler if `wanted` is null. Only the search can fail with
+ * NONE, which means that the bundle may be a plain program.
+ */
 export async function detectHandler(files: BundleFiles, wanted: string | null): Promise<Detection> {
   if (wanted === null) return search(files, await ownSources(files), null);
   const found = await findNamed(files, wanted.trim().replaceAll('\\', '/').replace(/^\.\//, ''));

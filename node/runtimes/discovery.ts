@@ -11,7 +11,10 @@ import type { SearchPlaces } from './types.ts';
 const PROBE_TIMEOUT_MS = 20_000;
 const NEWEST_FIRST = new Intl.Collator('en', { numeric: true });
 
-/** The last line that a program prints, or null if it fails. Version managers may print notices before it. */
+/**
+ * Returns the last line that a program prints, or null if the program fails. Earlier lines may be notices from a
+ * version manager.
+ */
 export async function lastLineOf(
   file: string,
   words: readonly string[],
@@ -33,7 +36,7 @@ export async function lastLineOf(
 export const pathDirectories = ({ searchPath }: SearchPlaces): string[] =>
   searchPath.split(delimiter).filter(isAbsolute);
 
-/** The directory that `variable` names, or else `usual` in the home directory. Null without either. */
+/** Returns the directory that `variable` names, or else `usual` under HOME. Null if neither variable is set. */
 export function managerDirectory(
   { environment }: SearchPlaces,
   variable: string,
@@ -42,7 +45,7 @@ export function managerDirectory(
   return environment[variable] || (environment.HOME ? join(environment.HOME, usual) : null);
 }
 
-/** The paths in a directory whose names match, the highest version first. */
+/** Returns the paths of the directory entries that match `pattern`, highest version first. */
 export async function listVersions(directory: string | null, pattern: RegExp): Promise<string[]> {
   if (directory === null) return [];
   const names = await readdir(directory).catch(() => []);
@@ -64,7 +67,7 @@ export async function executablesAmong(paths: readonly string[]): Promise<string
   return found.flat();
 }
 
-/** The architecture and C library of this machine, as a platform name ends. */
+/** Returns this machine's architecture and C library, formatted as the suffix of a platform name. */
 export async function machinePlatform(): Promise<string> {
   const isMusl = (await readFile('/proc/self/maps', 'utf8').catch(() => '')).includes('/ld-musl-');
   const libc = isMusl ? 'musl' : ((await lastLineOf('getconf', ['GNU_LIBC_VERSION'], USUAL_PATH)) ?? 'glibc');

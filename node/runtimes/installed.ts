@@ -6,7 +6,7 @@ import type { Installation, Language, SearchPlaces } from './types.ts';
 
 export class RuntimeFinder {
   readonly #places: SearchPlaces;
-  /** By real path, so that each interpreter is started once. Null: it is unusable. */
+  /** Probe results by real path, so that each interpreter is started once. Null marks an unusable interpreter. */
   readonly #probed = new Map<string, Promise<Installation | null>>();
   #found: readonly Installation[] = [];
 
@@ -15,8 +15,9 @@ export class RuntimeFinder {
   }
 
   /**
-   * Returns one installation per language and version. The first of a language is the node's default. Those of earlier
-   * scans stay in front, so that installing an interpreter never moves a running function to it.
+   * Returns one installation per language and version. The first installation of a language is the node's default.
+   * Installations from earlier scans stay in front, so that installing an interpreter never switches a running
+   * function to the new one.
    */
   async scan(): Promise<readonly Installation[]> {
     const present = (await Promise.all(Object.values(LANGUAGES).map((each) => this.#scan(each)))).flat();

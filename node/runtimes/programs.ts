@@ -1,7 +1,10 @@
 /** Locates the self-contained programs that run inside a sandbox. `cli/bin/build-sandbox.mjs` builds them. */
 import { join } from 'node:path';
 
-/** Tests run the daemon from source, but the programs from the build, because a sandbox cannot see their imports. */
+/**
+ * The directory of the built programs. Even tests that run the daemon from source use the built programs, because a
+ * sandbox cannot see the imports of the sources.
+ */
 export const PROGRAM_DIRECTORY = join(
   import.meta.dirname,
   import.meta.url.endsWith('.ts') ? '../../dist/sandbox' : 'sandbox',

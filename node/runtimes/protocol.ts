@@ -16,14 +16,14 @@ import { MAX_CHUNK_BYTES } from '../../protocols/stream/flow.ts';
 import { isJson } from './json-syntax.ts';
 import { readErrorDocument } from './provided/error-document.ts';
 
-/** The pipes of a resident process. `launcher.h` has the same numbers. */
+/** The descriptors of a resident process's pipes. They must match `launcher.h`. */
 export const CALLS_DESCRIPTOR = 5;
 export const RESPONSES_DESCRIPTOR = 6;
 /** The id of a frame that is about the process and not about a call. */
 export const PROCESS_ID = '-';
 
 const MAX_HEADER_BYTES = 512;
-/** The most that a runtime sends for a single call: `ready`, `retire` and the response. */
+/** The most bytes that a runtime sends for a single call: `ready`, `retire` and the response. */
 export const MAX_SINGLE_USE_BYTES = 3 * MAX_HEADER_BYTES + MAX_VALUE_BYTES;
 const BODY_LIMITS = {
   ready: 0,
@@ -97,7 +97,7 @@ export class FrameReader {
     return this.#frame !== null || this.#header !== '';
   }
 
-  /** After a failure, the stream is unusable. */
+  /** Returns the frames that `chunk` completes. After a failure, the rest of the stream cannot be read. */
   read(chunk: Buffer): Outcome<Frame[], string> {
     const frames: Frame[] = [];
     for (let at = 0; at < chunk.length; ) {
@@ -134,7 +134,10 @@ function openFrame(header: string): Outcome<Frame, string> {
   return succeed({ id, kind, body: Buffer.allocUnsafe(length) });
 }
 
-/** Keeps both ends, because Python prints the innermost frame last and Node prints it first. */
+/**
+ * Cuts out the middle of a long text. Both ends stay, because Python prints the innermost stack frame last and Node
+ * prints it first.
+ */
 function shorten(text: string, limit: number): string {
   const half = limit / 2 - 1;
   return (text.length <= limit ? text : `${text.slice(0, half)}…${text.slice(-half)}`).toWellFormed();
@@ -151,7 +154,7 @@ function decodeException(body: Buffer): Outcome<HandlerResponse, string> {
   });
 }
 
-/** A value is valid UTF-8 JSON, byte for byte as the runtime wrote it. */
+/** Validates a frame's body. A returned value is valid UTF-8 JSON, byte for byte as the runtime wrote it. */
 export function decodeBody(kind: 'value' | 'exception', body: Buffer): Outcome<HandlerResponse, string> {
   if (!isJson(body)) return invalid('is not valid JSON');
   return kind === 'value' ? succeed({ value: body }) : decodeException(body);

@@ -3,7 +3,10 @@ import { basename } from 'node:path';
 
 export const SHEBANG_BYTES = 512;
 
-/** Names of compatible interpreters, by the usual one. Python 2 is not Python 3, and no shell replaces another. */
+/**
+ * Patterns for the names of compatible interpreters, keyed by the usual name. Python 2 is not compatible with Python
+ * 3, and no shell replaces another shell.
+ */
 const FAMILIES: Readonly<Record<string, RegExp>> = {
   python3: /^(?:python|pypy)w?(?:3[\d.]*[mt]?)?$/,
   node: /^node(?:js)?\d*$/,
@@ -13,7 +16,7 @@ const FAMILIES: Readonly<Record<string, RegExp>> = {
   php: /^php[\d.]*(?:-cli)?$/,
 };
 
-/** The command in a `#!` line. Null if there is none, or if it has a Windows path. */
+/** Returns the command in a `#!` line. Null if there is no such line, or if the line has a Windows path. */
 export function shebangOf(head: Uint8Array): string | null {
   const [line = ''] = Buffer.from(head.subarray(0, SHEBANG_BYTES))
     .toString()
@@ -37,7 +40,7 @@ export function usualNameOf(program: string): string {
   return Object.entries(FAMILIES).find(([, names]) => names.test(name))?.[0] ?? name;
 }
 
-/** The names to look up in PATH, best first. A bare `python` could be Python 2. */
+/** Returns the names to look up in PATH, best first. A bare `python` is omitted, because it could be Python 2. */
 export function substitutesFor(program: string): readonly string[] {
   return [...new Set([basename(program), usualNameOf(program)])].filter((name) => name !== 'python');
 }

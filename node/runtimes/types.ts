@@ -8,7 +8,7 @@ export interface InstalledRuntime {
   /** Absolute path of the interpreter itself, never of a version manager's shim. */
   readonly executable: string;
   readonly platform: string;
-  /** The parts of the installation that a sandbox must show besides `executable`. */
+  /** The parts of the installation that a sandbox must mount besides `executable`. */
   readonly readOnly?: readonly string[];
 }
 
@@ -21,16 +21,16 @@ export interface Installation extends InstalledRuntime {
 export type InstalledRuntimes = Readonly<Partial<Record<Runtime, InstalledRuntime>>>;
 
 export interface SandboxCommand {
-  /** The first word is an absolute path. */
+  /** The argument vector, whose first word is an absolute path. */
   readonly words: readonly [string, ...string[]];
   readonly variables: Readonly<Record<string, string>>;
   /** Files and directories of the node that the command must be able to read, at the same paths. */
   readonly readOnly: readonly string[];
-  /** Programs that come first on its PATH, by name. */
+  /** Programs that come first on the command's PATH, by name. */
   readonly aliases?: Readonly<Record<string, string>>;
 }
 
-/** Paths are as the sandbox sees them. The caller mounts both directories. */
+/** The directories of a function's code and dependencies, as the sandbox sees them. The caller mounts both. */
 export interface Code {
   readonly codeDirectory: string;
   readonly environmentDirectory: string | null;
@@ -46,9 +46,12 @@ export interface HandlerOptions extends Code {
   readonly handler: Handler;
   /** Null for a handler that names no language and has no dependencies. */
   readonly interpreter: Interpreter | null;
-  /** The file for the frames of a single-use process, whose call is on standard input. Null: the resident pipes. */
+  /**
+   * The file to which a single-use process writes its frames; its call arrives on standard input. Null for a resident
+   * process, which uses pipes.
+   */
   readonly responsePath: string | null;
-  /** The process may write there, and sees it at this path. */
+  /** A directory that the process may write to, as the sandbox sees it. */
   readonly runDirectory: string;
   /** Whether other processes of the node can reach the function's loopback ports. */
   readonly isNetworkShared: boolean;
@@ -76,7 +79,7 @@ export interface SearchPlaces {
 export interface VersionRule {
   /** A PEP 440 specifier without spaces. */
   readonly versions: string;
-  /** The file or setting, for messages. */
+  /** The file or setting that this version rule came from, for use in messages. */
   readonly source: string;
 }
 
@@ -84,25 +87,28 @@ export interface VersionRule {
 export interface Language extends HandlerRuntime {
   /** The language's name in messages. */
   readonly title: string;
-  /** How an operator adds a version, given as its leading release numbers. */
+  /** Returns advice for the operator on installing `version`, which is given as its leading release numbers. */
   installAdvice(version: string): string;
-  /** What the bundle's files say about the version. The `runtime` setting replaces a preference, not a requirement. */
+  /**
+   * Reads the interpreter version rules from the bundle's files. The function's `runtime` setting overrides a
+   * preferred version, but not a required one.
+   */
   versionRules?(
     files: BundleFiles,
     entry: string,
     hasSetting: boolean,
   ): Promise<Outcome<readonly VersionRule[], string>>;
-  /** The first words of plain programs that the selected interpreter replaces. */
+  /** If a plain program's command starts with one of these names, the selected interpreter replaces that word. */
   readonly programNames: readonly string[];
-  /** Where an environment has the commands of its packages. */
+  /** The directory in an environment that contains the executables of installed packages. */
   readonly packageCommands: string;
-  /** Absent for a compiled language. */
+  /** How to recognize and scan the language's source files. Absent for a compiled language. */
   readonly source?: { readonly extensions: readonly string[]; outline(text: string): Outline };
-  /** For a compiled language. Null: `wanted` is not one of its handlers. */
+  /** Resolves a handler of a compiled language. The result is null if `wanted` is not a handler in this language. */
   findHandler?(files: BundleFiles, wanted: string): Outcome<Handler | null, string>;
-  /** Paths that may be interpreters, the preferred one first. It starts no process, because nodes poll it. */
+  /** Lists paths that may be interpreters, best first. It starts no process, because nodes call it periodically. */
   candidates(places: SearchPlaces): Promise<readonly string[]>;
-  /** Null if the candidate does not start or is too old. */
+  /** Examines a candidate interpreter. Returns null if the candidate does not start or is too old. */
   probe(path: string, places: SearchPlaces): Promise<Installation | null>;
   /** Replaces the first word of a plain program's command. Interpreter options may follow. */
   scriptCommand(installed: Installation, code: Code): SandboxCommand;

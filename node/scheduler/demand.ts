@@ -9,11 +9,11 @@ import type { CpuDemand } from '../state/cpus.ts';
 
 export interface WayRange {
   readonly wanted: number;
-  /** Enough when ways are scarce. */
+  /** The fewest ways that the demand accepts when ways are scarce. */
   readonly least: number;
 }
 
-/** What a run of a handler that mostly waits reserves in place of a whole CPU. */
+/** The measured resources that a run reserves instead of a whole CPU, if its handler mostly waits. */
 export interface MeasuredNeed {
   readonly cpus: number;
   /** 0 if the run reserves memory explicitly. */
@@ -28,23 +28,23 @@ export interface WayDemand extends CpuDemand {
   readonly choice?: RunChoice | null;
   /** Replaces `ways` and `choice.needed` for a given cache; see `sizing.ts`. */
   readonly waysFor?: (cache: CacheGeometry) => WayRange;
-  /** False if it gains nothing from cache and belongs in the shared pool. */
+  /** False if the demand gains nothing from cache and belongs in the shared pool. */
   readonly sensitive: boolean;
-  /** Best effort: it shares its ways when there are too few for all. */
+  /** Marks a best-effort demand, which shares its ways when there are too few for all runs. */
   readonly yields?: true;
   readonly pinnedTo: { readonly node: NodeId; readonly domain: number } | null;
-  /** Some profilers need a domain to themselves. */
+  /** How the run is profiled, if at all. Some profilers need a domain to themselves. */
   readonly measure: Measure | null;
 }
 
-/** Whether it can start without ways of its own. */
+/** Whether the demand can start without ways of its own. */
 export const isBestEffort = ({ yields, sensitive }: Pick<WayDemand, 'yields' | 'sensitive'>): boolean =>
   yields === true || !sensitive;
 
 interface History {
-  /** Nodes on which it was already tried. */
+  /** Nodes on which the run was already tried. */
   readonly unfit?: readonly NodeId[];
-  /** Nodes that died soon after it started there. */
+  /** Nodes that died soon after the run started on them. */
   readonly deaths?: readonly NodeId[];
 }
 
@@ -56,19 +56,22 @@ export interface Demand extends WayDemand, RunOptions, History {
   readonly taskId: string;
   readonly command: string;
   readonly inputSize: number;
-  /** Present if `inputSize` is a guess, which selects no curve. */
+  /** Present if `inputSize` is a guess. A guessed size is not used to select a slowdown curve. */
   readonly sizeGuess?: { readonly field: string | null };
   readonly build?: BuildStep;
-  /** Set for one decision; see `sizing.ts`. */
+  /** The measured CPU and memory need, which `sizing.ts` sets for the duration of one placement decision. */
   readonly measured?: MeasuredNeed;
   readonly createdAtMs: number;
 }
 
-/** Whether it is a run with a slowdown limit, whose ways come from its curve or from the largest benchmarked size. */
+/**
+ * Whether the demand is a run with a slowdown limit. The ways of such a run come from its curve or from the largest
+ * benchmarked size.
+ */
 export const isGuaranteedRun = (demand: Demand): boolean =>
   demand.purpose === 'run' && !isBestEffort(demand) && (demand.choice ?? demand.sizeGuess) !== undefined;
 
-/** A queue entry. A run record is one as it is, so planning copies nothing. */
+/** A queue entry. A run record already has this shape, so planning copies nothing. */
 export interface Queued extends History {
   readonly spec: Demand;
 }

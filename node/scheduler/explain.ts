@@ -1,4 +1,4 @@
-/** Records, as reason codes, why a demand got its node and what ruled out the others. */
+/** Records, as reason codes, why a demand got its node and what ruled out the other nodes. */
 import { type Explanation, MAX_EXPLAINED_NODES } from '../../protocols/schema/explanation.ts';
 import type { NodeId } from '../consensus/types.ts';
 import { costOn, type DomainOffer, fitsNow } from './capacity/offers.ts';
@@ -29,7 +29,7 @@ export function explain(step: Step, nameOf: (node: NodeId) => string): Explanati
   };
 }
 
-/** The code of the first rule that leaves none of a node's domains. */
+/** Returns the reason code of the first rule after which none of a node's domains remains. */
 function reasonAgainst(domains: readonly DomainOffer[], step: Step): string {
   const { demand } = step;
   const chosen = step.offers.at(step.placement);

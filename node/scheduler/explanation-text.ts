@@ -17,7 +17,9 @@ const TEXTS = new Map([
   ...PLUGINS.map(({ code, text }) => [code, text] as const),
 ]);
 
-/** Why a run got its node. A record written below feature level 3 holds the text itself. */
+/**
+ * Describes why a run got its node. A record written below feature level 3 stores this text instead of reason codes.
+ */
 export function nodeReason({ spec, assignment }: Pick<Run, 'spec' | 'assignment'>): string | null {
   if (assignment?.explanation) return describeExplanation(assignment.explanation, spec);
   if (assignment?.lane !== undefined)
@@ -39,7 +41,7 @@ export function describeExplanation({ node, code, others, omitted }: Explanation
 
 /**
  * Why a run is still queued, as a clause.
- * @param nearest the domain where it would fit soonest; null if there is none
+ * @param nearest the domain where the run would fit soonest; null if there is none
  */
 export function describeWait(
   demand: Demand,
@@ -64,7 +66,7 @@ export function describeWait(
   return `it ${needText}; the closest match, ${where}, has ${freeWays} ways and ${room.freeCpus(nearest)} CPUs${memory} free`;
 }
 
-/** Completes "it needs …". */
+/** Formats CPU and memory needs to complete the sentence "it needs …". */
 function formatNeeds({ cpus = 1, memoryBytes }: Needs = {}): string {
   const processors = cpus === 1 ? 'a CPU' : `${cpus} CPUs`;
   return memoryBytes === undefined ? processors : `${processors} and ${formatBytes(memoryBytes)} of memory`;

@@ -1,7 +1,7 @@
 /**
  * Places a demand for which no domain has enough free ways. Best-effort work takes any free CPU and shares the cache.
- * Guaranteed work reclaims ways from best-effort work, which keeps only its minimal masks. Where nothing is enforced,
- * waiting for ways would gain nothing, so a guaranteed run takes any free CPU too.
+ * Guaranteed work reclaims ways from best-effort work, which is left with minimal cache masks. Where nothing is
+ * enforced, waiting for ways would gain nothing, so a guaranteed run takes any free CPU too.
  */
 import { isAlone, type Placement } from '../state/allocated-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
@@ -22,7 +22,7 @@ import type { Accepts } from './types.ts';
 /** Domains compared per cache geometry. */
 const SAMPLE = 16;
 
-/** Chooses by the scores, and then by the most cache per best-effort run. */
+/** Chooses a domain by the scores, and then by the most cache per best-effort run. */
 export function overcommit(
   demand: Demand,
   offers: Offers,

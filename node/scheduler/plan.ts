@@ -19,8 +19,9 @@ import {
 } from './stack.ts';
 
 /**
- * The planner's verdict on the entry that a queue has just yielded. `true`: neither it nor any entry that asks for as
- * much can be placed. A string: the same, but only for entries with that soft key. The queue may skip those.
+ * The planner's verdict on the entry that a queue has just yielded. `true` means that neither this entry nor any entry
+ * that requests at least as much can be placed. A string means the same, but only for entries with that `softKey`. The
+ * queue may skip the entries that a verdict covers.
  */
 export type Unschedulable = boolean | string;
 
@@ -38,15 +39,16 @@ export interface Step<T extends Queued = Queued> {
   readonly isOvercommitted: boolean;
 }
 
-/** One more domain may be kept for starving demands per this many domains. */
+/** Starving demands may reserve one additional domain for every this many domains in the cluster. */
 const DOMAINS_PER_RESERVATION = 16;
 
 /**
- * Yields each entry that starts, in queue order, and subtracts it from `offers`. Entries that fit overtake one that
- * does not, until it starves. Then the domain where it would fit soonest is added to `kept`, and nothing that would
- * delay it starts there. The queue is not read while the cluster is full.
+ * Yields each entry that starts, in queue order, and subtracts its placement from `offers`. Entries that fit overtake
+ * an entry that does not, until that entry is starving. The domain where the starving entry would fit soonest is then
+ * added to `kept`, and nothing that would delay the entry starts on that domain. The queue is not read while the
+ * cluster is full.
  * @param starvingBeforeMs demands created at or before this time are starving
- * @param isHopeless whether the demand would not fit there even after all runs have ended
+ * @param isHopeless whether a demand would not fit on a domain even after all runs have ended
  */
 export function* planQueue<T extends Queued>(
   queue: Queue<T>,
@@ -78,7 +80,8 @@ export function* planQueue<T extends Queued>(
         yield { run, placement, demand, offers, filters, scores, isOvercommitted: fit === null };
         continue;
       }
-      // Another demand may accept the nodes that this one avoids.
+      // Limit the verdict if filters are selective, because another demand may accept the nodes that this demand
+      // avoids.
       verdict = !filters.some(isSelective) || (softKey(demand, strict) ?? false);
       if (demand.createdAtMs > starvingBeforeMs) continue;
       if (demand.pinnedTo === null && kept.size >= maxReserved) continue;
@@ -86,7 +89,7 @@ export function* planQueue<T extends Queued>(
       const nearest = offers.nearest(demand, (domain) => isOpen(domain) && !isHopeless(demand, domain));
       if (nearest === null) continue;
       kept.add(reservationKey(demand, nearest));
-      // Equivalent demands may be starving too.
+      // Do not let the queue skip demands with the same request as this one, because they may be starving too.
       verdict = false;
     }
   } finally {

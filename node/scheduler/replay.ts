@@ -17,8 +17,8 @@ import { Scheduler } from './scheduler.ts';
 import type { ClusterView } from './types.ts';
 
 /**
- * How each policy rewrites a run's request. None grants fewer ways than its slowdown limit needs, so its recorded
- * duration stays approximately valid.
+ * How each policy rewrites a run's request. No policy grants fewer ways than the run's slowdown limit needs, so the
+ * run's recorded duration stays approximately valid.
  */
 export const POLICIES = {
   fsched: (spec) => spec,
@@ -36,7 +36,7 @@ export interface PastRun {
 }
 
 export interface ReplayDependencies extends ConcurrencyLimitsDependencies, Pick<ClusterView, 'node'> {
-  /** Daily quotas are not simulated. */
+  /** The tenants' weights and limits. Daily quotas are not simulated. */
   readonly tenants: Pick<FairShareDependencies['tenants'], 'get'>;
 }
 
@@ -49,7 +49,7 @@ export interface Replay {
   readonly unplaced: number;
   /** Time from the first arrival to the last completion. */
   readonly makespanMs: number;
-  /** Mean fraction of all ways that was allocated during that time. */
+  /** Mean fraction of all ways that was allocated during the makespan. */
   readonly waysInUse: number;
 }
 

@@ -1,4 +1,6 @@
-/** Answers every placement question from the one plugin list. It does no I/O: callers commit what it decides. */
+/**
+ * Makes all placement decisions from a single plugin list. The scheduler does no I/O, so callers commit its decisions.
+ */
 import type { Explanation } from '../../protocols/schema/explanation.ts';
 import type { RunChoice } from '../../protocols/schema/run.ts';
 import type { NodeId } from '../consensus/types.ts';
@@ -19,9 +21,12 @@ export const HELD_BY_CALLS =
   'cache guarantees for direct calls hold the ways that it needs there, for as long as their functions are called; add a node, or remove --max-slowdown from one of them';
 
 export interface SchedulerOptions {
-  /** A demand that has waited this long is no longer overtaken everywhere. @default 10000 */
+  /**
+   * After waiting this long, a demand is starving and may reserve a domain against later demands.
+   * @default 10000
+   */
   readonly starvationMs?: number;
-  /** Codes of scores to leave out, so that a benchmark can measure their effect. */
+  /** Codes of scores to disable, so that a benchmark can measure their effect. */
   readonly disabledScores?: readonly string[];
 }
 
@@ -62,17 +67,19 @@ export class Scheduler implements Reserver {
     );
   }
 
-  /** The choice of ways for the cache that a step got; null if the one made at submission will do. */
+  /**
+   * Returns the choice of ways for the cache that a step was placed on; null if the choice made at submission applies.
+   */
   choiceOf({ demand, offers, placement }: Pick<Step, 'demand' | 'offers' | 'placement'>): RunChoice | null {
     return demand.choice ? placedChoice(demand, offers.at(placement), placement.ways, this.#cluster) : null;
   }
 
-  /** Call this before reserving the step. */
+  /** Explains why a step got its node. Call this before reserving the step. */
   explain(step: Step): Explanation {
     return explain(step, this.#nameOf);
   }
 
-  /** Why a demand has no place, and whether it will have one once other work has finished. */
+  /** Explains why a demand cannot be placed, and whether it may fit once other work has finished. */
   explainUnplaced(unsized: Demand): { readonly why: string; readonly mayFitLater: boolean } {
     const demand = this.#stack.sized(unsized);
     const offers = this.#cluster.offers();
@@ -116,7 +123,7 @@ export class Scheduler implements Reserver {
         .some((offer) => offer.domain === domain && passes(offer));
   }
 
-  /** Whether the demand may run on the domain, but exclusive ways of other work keep it out. */
+  /** Whether the demand is allowed on the domain but cannot start because other work holds the ways exclusively. */
   lacksWays(unsized: Demand, domain: DomainOffer): boolean {
     const demand = this.#stack.sized(unsized);
     if (!passing(relax(this.#stack.filters(demand), this.#cluster.offers()), 'static', 'soft')(domain))
@@ -124,13 +131,13 @@ export class Scheduler implements Reserver {
     return isAlone(demand) || !hasFreeClosid(domain) || !canTake(domain, demand);
   }
 
-  /** Whether some other node passes the static filters. */
+  /** Whether a node outside `except` passes the static filters. */
   hasOther(demand: Demand, except: ReadonlySet<NodeId>): boolean {
     const accepts = this.#stack.static(demand);
     return this.#cluster.offers().some((domain) => !except.has(domain.node) && accepts(domain));
   }
 
-  /** Whether some other node passes the static filters and has free ways now. */
+  /** Whether a node outside `except` passes the static filters and has free ways now. */
   fitsOther(demand: Demand, except: ReadonlySet<NodeId>): boolean {
     const accepts = this.#stack.static(demand);
     return (
@@ -140,7 +147,7 @@ export class Scheduler implements Reserver {
     );
   }
 
-  /** Whether guarantees for direct calls keep the demand out. Unlike runs, they need never end. */
+  /** Whether ways guaranteed to direct calls block the demand. Unlike runs, such guarantees may never end. */
   #isHeldByCalls(demand: Demand, domain: DomainOffer): boolean {
     const held = isBestEffort(demand) ? 0 : (this.#cluster.callWays?.(domain) ?? 0);
     if (held === 0) return false;

@@ -10,7 +10,8 @@ import type { Accepts } from './types.ts';
 const SAMPLE = 16;
 
 /**
- * The best fit among the domains with the lowest exact costs, or one of the emptiest if its sampled costs are lower.
+ * Returns the best fit among the domains with the lowest exact scores. One of the emptiest domains wins instead if its
+ * sampled scores are lower.
  */
 export function select(
   demand: Demand,
@@ -43,7 +44,7 @@ export const costsOn = (domain: DomainOffer, scores: readonly Ranking[]): number
 
 const isIdeal = (costs: readonly number[]): boolean => costs.every((cost) => cost === 0);
 
-/** Lexicographic. Negative if the domain costs less than `costs`. */
+/** Compares a domain's costs with `costs` lexicographically. The result is negative if the domain costs less. */
 export function compare(domain: DomainOffer, scores: readonly Ranking[], costs: readonly number[]): number {
   for (const [at, { test }] of scores.entries()) {
     const difference = test(domain) - (costs[at] ?? 0);

@@ -1,4 +1,4 @@
-/** Chooses a demand's ways for each candidate cache. The choice made at submission fits only the most common one. */
+/** Chooses a demand's ways for each candidate cache. The choice made at submission fits only the most common cache. */
 import { chooseWays, DEFAULT_CONFIDENCE, quantileCurve } from '../../predictor/choose-ways.ts';
 import type { CacheBehaviour } from '../../predictor/sharing/sharing-cost.ts';
 import { allocatableTarget, reserveSlowdown } from '../../predictor/system-reserve.ts';
@@ -13,7 +13,10 @@ type Inputs = Pick<ClusterView, 'expected' | 'tenantWays'>;
 /** The planner returns the same object for a curve until its evidence changes. */
 const neededByCurve = new WeakMap<CacheBehaviour, Map<number, number>>();
 
-/** A guarantee is relative to the physical cache, so it also pays for the system reserve. */
+/**
+ * Returns the slowdown caused by the ways reserved for the system. A guarantee must allow for this slowdown, because
+ * it is relative to the whole physical cache.
+ */
 const reserveFor = (demand: Demand, known: CacheBehaviour, cache: CacheGeometry): number =>
   isBestEffort(demand) ? 1 : reserveSlowdown(known.predictedCurve.slowdown, cache.reservedWays);
 
@@ -26,7 +29,8 @@ function neededWays(known: CacheBehaviour, choice: RunChoice, reserve: number): 
 }
 
 /**
- * Adds the measured need. Many such runs share a CPU, so one without a curve takes one way instead of a CPU's share.
+ * Adds the measured CPU and memory need to a demand. Many such runs share a CPU, so a run without a curve takes one
+ * way instead of a CPU's share of the ways.
  */
 export function withMeasuredNeed(
   demand: Demand,
@@ -59,7 +63,9 @@ export function sized(demand: Demand, { expected, tenantWays }: Inputs): Demand 
   return { ...demand, waysFor };
 }
 
-/** Returns the choice to record for a demand that got `granted` ways of `cache`; null if the original one will do. */
+/**
+ * Returns the choice to record for a demand that got `granted` ways of `cache`; null if the original choice applies.
+ */
 export function placedChoice(
   demand: Demand,
   cache: CacheGeometry,

@@ -60,7 +60,7 @@ export class Stack {
     return prepared(this.#filters, demand, kept);
   }
 
-  /** Prepares only the static filters, so a soft filter may call it. */
+  /** Prepares only the static filters, so a soft filter can call this method without recursion. */
   static(demand: Demand): Accepts {
     const filters = this.#filters.filter(({ plugin }) => plugin.kind === 'static');
     return passing(prepared(filters, demand, NO_RESERVATIONS), 'static');
@@ -119,14 +119,17 @@ export function relax(checks: readonly Check[], offers: Offers): readonly Check[
   });
 }
 
-/** Equal for demands that all but the soft filters treat alike, ways aside. Null for an unconstrained demand. */
+/**
+ * Returns a key that is equal for demands with the same constraints, ignoring ways and soft filters. Returns null for
+ * an unconstrained demand.
+ */
 export function constraintKey(demand: Demand): string | null {
   for (const key of KEYS)
     if ((key(demand) ?? null) !== null) return JSON.stringify(KEYS.map((each) => each(demand)));
   return null;
 }
 
-/** Equal for demands that the soft filters treat alike. Null if this demand is like no other. */
+/** Returns a key that is equal for demands that the soft filters treat alike, or null if there is no such key. */
 export function softKey(demand: Demand, checks: readonly Check[]): string | null {
   const keys = new Set(checks.filter(isSelective).map(({ plugin }) => plugin.key?.(demand)));
   return keys.has(undefined) ? null : JSON.stringify([...keys]);

@@ -13,9 +13,9 @@ import type { Demand, MeasuredNeed } from './demand.ts';
 import type { PoisonRunDetector } from './filters/poison-runs.ts';
 import type { NodeHealth } from './node-health.ts';
 
-/** What nodes have measured of handlers. */
+/** The resource use of handlers, as measured by nodes. */
 export interface Measurements {
-  /** Null if the demand keeps the reservation that its spec implies. */
+  /** Returns the demand's measured need, or null if the demand reserves what its spec implies. */
   needOf(demand: Demand): MeasuredNeed | null;
   /** The runs on a node that reserve their measured need. */
   heldOn(node: NodeId): { readonly runs: number; readonly memoryBytes: number };
@@ -24,7 +24,9 @@ export interface Measurements {
   callCpus(domain: Pick<Placement, 'node' | 'domain'>): number;
 }
 
-/** A replay or a simulation omits what it does not know. */
+/**
+ * What plugins may read about the cluster. A replay or a simulation omits the optional members that it cannot supply.
+ */
 export interface ClusterView {
   readonly offers: () => Offers;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -71,7 +73,7 @@ export interface PluginInstance<Test> {
 interface Plugin<Test> {
   /** The reason code for a node that this plugin ruled out. It is stored in the log, so never change it. */
   readonly code: string;
-  /** Completes "node-a, node-b …". */
+  /** The reason as text, which follows a list of node names such as "node-a, node-b". */
   readonly text: string | ((demand: Demand) => string);
   /** Returns null if the context lacks the plugin's input. */
   readonly create: (context: PluginContext) => PluginInstance<Test> | null;
@@ -87,15 +89,19 @@ export interface Filter extends Plugin<Accepts> {
    */
   readonly kind: 'static' | 'soft' | 'capacity' | 'ways' | 'gate';
   /**
-   * What the filter reads of a demand besides its ways, as JSON; null or undefined for an unconstrained demand.
-   * When a demand fits nowhere, the queue skips those with equal keys. A soft filter without a key prevents that.
+   * Returns the parts of a demand that the filter reads, apart from its ways, as a JSON value. Returns null or
+   * undefined for an unconstrained demand. When a demand fits nowhere, the queue skips other demands with equal keys.
+   * A soft filter without a key disables that skipping.
    */
   readonly key?: (demand: Demand) => unknown;
   /**
-   * It applies to few demands, which only `prepare` identifies, so the queue uses its key as that of a soft filter.
+   * Marks a filter that applies to only a few demands, which only `prepare` can identify. The queue therefore treats
+   * this filter's key like a soft filter's key.
    */
   readonly isSelective?: true;
-  /** Added to a waiting demand's explanation if this filter rejects the domain where it would fit soonest. */
+  /**
+   * Text added to a waiting demand's explanation if this filter rejects the domain where the demand would fit soonest.
+   */
   readonly waitText?: string;
 }
 

@@ -26,7 +26,7 @@ type Keys = ReadonlyMap<KeyId, Uint8Array>;
 export class KeyRing {
   readonly #file: string;
   #keys: Keys;
-  /** Serializes changes, because each one builds on the result of the previous one. */
+  /** Serializes changes, because each change builds on the result of the previous one. */
   readonly #changes = new Mutex();
 
   private constructor(file: string, keys: Keys) {
@@ -43,7 +43,7 @@ export class KeyRing {
     return new KeyRing(file, text === null ? new Map() : parse(file, text));
   }
 
-  /** Oldest first. */
+  /** Returns the key ids, oldest first. */
   ids(): readonly KeyId[] {
     return [...this.#keys.keys()];
   }
@@ -52,7 +52,10 @@ export class KeyRing {
     return this.#keys.get(id) ?? null;
   }
 
-  /** Stores a key and resolves once it is on disk. @param isOld sorts it before the others, so it can be pruned */
+  /**
+   * Stores a key and resolves once it is on disk.
+   * @param isOld stores the key as the oldest, so that it can be pruned
+   */
   add(key: Uint8Array, { isOld = false } = {}): Promise<void> {
     const id = keyIdOf(key);
     return this.#change((keys) => {
@@ -92,7 +95,7 @@ function parse(file: string, text: string): Keys {
   try {
     found = JSON.parse(text);
   } catch {
-    // Rejected below. The parser's own message would contain fragments of keys.
+    // The check below rejects the file. The parse error is dropped, because its message would contain parts of keys.
   }
   const known = check(KeyFile, found);
   if (!known.ok) {

@@ -19,7 +19,7 @@ export function medianInterval(values: readonly number[]): Interval {
   return { median: median(sorted), low: sorted[dropped] ?? 0, high: sorted[count - 1 - dropped] ?? Infinity };
 }
 
-/** Interpolates linearly; constant beyond both ends. */
+/** Returns the latency for a working set of `bytes`, interpolated linearly and constant beyond the curve's ends. */
 export function latencyAt(curve: readonly LatencyPoint[], bytes: number): number {
   const above = curve.find((point) => point.bytes >= bytes);
   const below = curve.findLast((point) => point.bytes < bytes);

@@ -1,5 +1,6 @@
 /**
- * The cache self-test: measures the usable cache, predicts a victim's slowdown in each scenario, and measures that.
+ * The cache self-test: measures the usable cache, predicts a victim's slowdown in each scenario, and measures the real
+ * slowdown.
  */
 import { chooseWays, DEFAULT_MAX_SLOWDOWN, quantileCurve } from '../../predictor/choose-ways.ts';
 import { progressTogether } from '../../predictor/sharing/sharing-cost.ts';
@@ -24,7 +25,9 @@ export interface CacheTestDependencies {
 }
 
 type Setup = Pick<Scenario, 'name' | 'ways' | 'hasNeighbours'>;
-/** Repeats the trials in turn until a share of the total time has passed, and returns the samples of each. */
+/**
+ * Repeats the trials in turn until the share `until` of the total time has passed, and returns each trial's samples.
+ */
 type Repeat = (
   trials: readonly Omit<Trial, 'ms'>[],
   until: number,
@@ -103,7 +106,9 @@ async function measureLatency(fromBytes: number, toBytes: number, repeat: Repeat
 
 type Evidence = Pick<MeasuredCurve, 'inputSize' | 'points'>;
 
-/** Nanoseconds per step serve as the seconds of a billion steps. */
+/**
+ * Benchmarks the victim in partitions of each size. Nanoseconds per step are reported as the seconds for 10^9 steps.
+ */
 async function benchmark({ minWays, freeWays }: Machine, bytes: number, repeat: Repeat): Promise<Evidence> {
   const counts = Array.from({ length: freeWays - minWays + 1 }, (_, i) => minWays + i);
   const samples = await repeat(
@@ -113,7 +118,10 @@ async function benchmark({ minWays, freeWays }: Machine, bytes: number, repeat: 
   return { inputSize: bytes, points: counts.map((ways, i) => ({ ways, seconds: samples[i] ?? [] })) };
 }
 
-/** A pointer chase in half the cache misses about as often as one of twice the size in the whole cache. */
+/**
+ * Derives a benchmark from the latency curve. A pointer chase in half the cache misses about as often as a chase of
+ * twice the size in the whole cache.
+ */
 function scaleLatency({ domain }: Machine, rounds: readonly LatencyPoint[][], bytes: number): Evidence {
   const points = Array.from({ length: domain.ways }, (_, i) => ({
     ways: i + 1,
@@ -175,7 +183,8 @@ function predict(
     .map((level) => {
       const slowdown = quantileCurve(prediction, level);
       if (ways !== null || !hasNeighbours) return slowdown[(ways ?? domain.ways) - 1] ?? 1;
-      // A stream always waits for memory and is never slowed, so each adds exactly 1 to the total progress.
+      // A streaming neighbour always waits for memory and is never slowed, so each adds exactly 1 to the total
+      // progress.
       const streams = neighbourCpus.map(() => ({
         predictedCurve: { slowdown: slowdown.map(() => 1), quantiles: [] },
         waiting: 1,

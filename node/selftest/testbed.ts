@@ -21,7 +21,7 @@ import { ProcessExecutor } from '../worker/exec/process-executor.ts';
 import { type Machine, SelftestError, type Testbed, type Trial } from './types.ts';
 import { WORKLOAD } from './workload.ts';
 
-/** Fixed, so that a self-test removes the resctrl groups of one that was killed. */
+/** The id is fixed, so that a self-test removes the resctrl groups left by an earlier self-test that was killed. */
 const NODE_ID = 'selftest';
 const FILE_NAME = 'workload.cjs';
 const MAX_NEIGHBOURS = 4;
@@ -48,7 +48,7 @@ interface Program {
   readonly cpu: number;
   readonly bytes: number;
   readonly parameters: { readonly mode: 'chase' | 'stream'; readonly ms: number };
-  /** Null leaves the program in resctrl's root group. */
+  /** The partition to request. Null leaves the program in resctrl's root group. */
   readonly cache: Pick<PartitionRequest, 'ways' | 'sensitive' | 'exclusive'> | null;
 }
 
@@ -90,7 +90,10 @@ async function openPartitions(
   return chosen.value;
 }
 
-/** Tests the domain with the most CPUs, on one hardware thread per core so that only the last level is shared. */
+/**
+ * Selects the domain with the most CPUs, and one hardware thread per core, so that only the last-level cache is
+ * shared.
+ */
 async function describe({ topology, partitions, kind }: ChosenPartitions): Promise<Machine> {
   const domain = topology.domains.reduce((a: LlcDomain, b) => (b.cpus.length > a.cpus.length ? b : a));
   const cores = Map.groupBy(await readCpus('/sys', domain.cpus), ({ siblings }) => siblings[0]);

@@ -25,7 +25,7 @@ export interface Machine {
 export interface Trial {
   readonly bytes: number;
   readonly ms: number;
-  /** The victim's partition; its neighbours then run in the pool. Null leaves the cache unpartitioned. */
+  /** The ways of the victim's partition; its neighbours then run in the pool. Null leaves the cache unpartitioned. */
   readonly ways: number | null;
   readonly hasNeighbours: boolean;
 }
@@ -51,7 +51,7 @@ export interface Scenario extends Pick<Trial, 'ways' | 'hasNeighbours'> {
   readonly name: 'alone' | 'neighbour' | 'partitioned' | 'partition-alone' | 'smallest-partition';
   /** Slowdown, with the model's 5 % and 95 % quantiles. */
   readonly predicted: Interval;
-  /** Slowdown against the victim alone, with a 95 % confidence interval. Null if `notMeasured` is set. */
+  /** Slowdown relative to the victim alone, with a 95 % confidence interval. Null if `notMeasured` is set. */
   readonly measured: Interval | null;
   readonly notMeasured: string | null;
   /** Nanoseconds per step in each round. */

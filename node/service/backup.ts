@@ -71,7 +71,9 @@ async function* yieldBetween(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8
   }
 }
 
-/** Adds the blobs of archived runs, each once. The summary of the backup reports a missing segment. */
+/**
+ * Yields `names`, then the blobs of archived runs, without duplicates. The backup's summary reports a missing segment.
+ */
 async function* withArchived(
   names: Set<string>,
   segments: readonly Segment[],
@@ -80,7 +82,8 @@ async function* withArchived(
   yield* names;
   for (const segment of segments) {
     const blobs = await blobSync.blobsIn(segment);
-    // The segment itself may be in the backup already, so nothing would report its runs' blobs as missing.
+    // Fail during a storage outage. The unreadable segment may be in the backup already, so nothing would report the
+    // blobs of its runs as missing.
     const outage = blobs === null ? await blobSync.outage() : null;
     if (outage !== null) throw new Error(outage);
     for (const { sha256 } of blobs ?? []) {
@@ -90,7 +93,10 @@ async function* withArchived(
   }
 }
 
-/** Opens each blob, fetching it if necessary. Skips blobs that no member has, but fails if a bucket may have one. */
+/**
+ * Opens each blob, fetching it if necessary. A blob that no member has is skipped, but this throws if a bucket may
+ * have the blob.
+ */
 async function* filesOf(
   names: AsyncIterable<string>,
   { stateStore, blobSync, blobStore, logger }: BackupDependencies,

@@ -1,4 +1,4 @@
-/** Describes where the cluster stores its blobs, and what each member is set to. */
+/** Describes where the cluster stores its blobs, and each member's blob storage setting. */
 import type { BlobStorageView } from '../rest/backend.ts';
 import type { BackendDependencies } from './backend/dependencies.ts';
 

@@ -113,7 +113,7 @@ function viewCapacity(notice: CapacityNotice): CapacityView {
   };
 }
 
-/** Empty if the cluster is healthy. Each reason includes a remedy. */
+/** Returns the reasons why the cluster is unhealthy, each with a remedy. Empty if the cluster is healthy. */
 function healthReasons(status: ConsensusStatus, members: readonly MemberView[]): string[] {
   const reasons: string[] = [];
   const { voters } = status.configuration;

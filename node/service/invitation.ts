@@ -18,10 +18,16 @@ export interface InvitationDependencies {
   readonly logger: Logger;
 }
 
-/** Slightly longer than the dial timeout, so that a closed port and a silent one take equally long to report. */
+/**
+ * How long to delay the report of a failure. It is slightly longer than the dial timeout, so that a closed port and an
+ * unresponsive port take equally long to report.
+ */
 export const SILENCE_MS = 3250;
 
-/** Failures that are reported to the caller. All others look alike, so that callers cannot scan the node's network. */
+/**
+ * Failures that are reported to the caller. All other failures look alike, so that callers cannot scan the node's
+ * network.
+ */
 const REPORTED_FAILURES: ReadonlySet<JoinFailure['code']> = new Set([
   'WRONG_TOKEN',
   'BANNED',

@@ -1,6 +1,7 @@
 /*
- * Idle connections for events. A server that was frozen runs its keep-alive timers as it thaws, and would close a
- * connection under the next request. So they are kept for less than any such timer, which is at least a second.
+ * The pool of idle connections for posting events. A frozen server runs its keep-alive timers when it thaws, and could
+ * close a connection during the next request. Such timers last at least a second, so the pool retains a connection for
+ * less time than that.
  */
 #include "server.h"
 
@@ -15,7 +16,7 @@
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t returned = PTHREAD_COND_INITIALIZER;
-/* The most recently used is the last. */
+/* The idle connections, with the most recently used one last. */
 static struct {
   FILE *stream;
   double since;

@@ -10,7 +10,7 @@ import { LANGUAGES } from '../registry.ts';
 
 const VALID_PATH = new RegExp(PLAIN_PATH);
 const NODE_LAUNCHERS = ['npm', 'npx'];
-/** What is left of `--port $PORT` in double quotes, where the user's own shell has no such variable. */
+/** Matches what remains of `--port $PORT` after the user's shell has expanded the unset variable to nothing. */
 const EXPANDED_PORT = /(?:--port=|(?:-b |--bind[= ])\S*:)(?:\s|$)|(?:--port|\s-p)(?:\s*$|\s{2,}-)/;
 
 export interface Server {
@@ -19,7 +19,7 @@ export interface Server {
   readonly runtimes: readonly Runtime[];
 }
 
-/** The files that a word can name: itself, or the Python module of `pkg.app:app`. */
+/** Returns the files that a command word can name: the word as a path, or the Python module in `pkg.app:app`. */
 const filesNamedBy = (word: string): string[] => [
   normalize(word),
   `${word.replace(/:.*/, '').replaceAll('.', '/')}.py`,
@@ -47,7 +47,7 @@ function settingsProblem(config: FunctionConfig): string | null {
     : null;
 }
 
-/** Null if the settings name no server. */
+/** Detects the web server that the function's settings describe. The result is null if they describe no server. */
 export async function detectServer(
   files: BundleFiles,
   config: FunctionConfig,
@@ -59,7 +59,7 @@ export async function detectServer(
   const paths = new Set(files.paths.filter((path) => path.length <= 1024 && VALID_PATH.test(path)));
   const words = command.split(/[\s'";&|()=]+/).filter((word) => word !== '');
   const started = words.flatMap(filesNamedBy).find((path) => paths.has(path));
-  // Dependencies are looked for from this file upwards.
+  // The search for dependency declarations starts in this file's directory and moves upwards.
   const file = started ?? paths.values().find((path) => path === basename(path)) ?? [...paths][0];
   if (file === undefined) return fail('the bundle has no file with a usable name');
   const named = config.runtime === undefined ? undefined : parseRuntimeName(config.runtime).runtime;

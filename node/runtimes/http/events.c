@@ -7,7 +7,10 @@
 #include <stdatomic.h>
 #include <sys/uio.h>
 
-/* How long a server that broke a connection may take to exit. The worker then reports the exit, which says more. */
+/*
+ * How long to wait for the server to exit after it breaks a connection. The worker then reports the exit, which is
+ * more informative than the broken connection.
+ */
 #define EXIT_SECONDS 0.1
 /* As in ../python/fsched_profile.py. */
 #define MIN_PROFILED_CALLS 2
@@ -16,7 +19,7 @@
 
 struct result {
   bool has_failed;
-  /* Null bytes: the server has exited, and no frame is sent. */
+  /* If `body.bytes` is NULL, the server has exited and no frame is sent. */
   struct text body;
 };
 
@@ -34,7 +37,7 @@ static struct result broken(const char *message) {
   return has_server_exited() ? (struct result){.has_failed = true} : failure("Server.ConnectionError", message);
 }
 
-/* RFC 3629, section 4. The text ends with a zero byte, which stops a truncated sequence. */
+/* Validates UTF-8 (RFC 3629, section 4). The zero byte after the text stops the scan of a truncated sequence. */
 static bool is_utf8(struct text text) {
   for (const unsigned char *at = (void *)text.bytes, *end = at + text.length; at < end;) {
     unsigned char first = *at++;
@@ -67,7 +70,7 @@ static struct result interpret(const struct message *response) {
   return failure(type, message);
 }
 
-/* An error is ignored, because the server may have answered before it read the event. */
+/* Posts the call's event. Write errors are ignored, because the server may respond before it reads the event. */
 static void send_request(int fd, const struct call *call) {
   char head[2048];
   bool is_traced = strcmp(call->traceparent, "-") != 0;
@@ -104,7 +107,7 @@ static struct result post(const struct call *call) {
   return result;
 }
 
-/* Repeats a benchmark's call so that a warm one is measured (node/worker/profilers/warm-calls.ts). */
+/* Repeats a benchmark's call so that a warm call is measured (node/worker/profilers/warm-calls.ts). */
 static struct result profile(const struct call *call, const char *path) {
   FILE *durations = fopen(path, "we");
   if (durations == NULL) die("record the calls of a benchmark");
@@ -123,7 +126,7 @@ static struct result profile(const struct call *call, const char *path) {
   return last;
 }
 
-/* The thread that reads a call also serves it, which saves a context switch. Another one reads meanwhile. */
+/* The thread that reads a call also serves it, which saves a context switch. Another thread reads the next call. */
 static void *serve_calls(void *unused) {
   const char *profile_path = getenv("FSCHED_PROFILE_FILE");
   for (;;) {

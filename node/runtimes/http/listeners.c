@@ -6,7 +6,7 @@
 static void read_list(const char *path, bool is_ipv6, void (*visit)(const struct listener *, void *), void *context) {
   FILE *file = fopen(path, "re");
   if (file == NULL) return;
-  // Listeners come first. Small reads keep the kernel from walking all connections of the machine.
+  // The file lists listening sockets first. Small reads keep the kernel from walking all connections of the machine.
   char buffer[128], line[512], address[33];
   setvbuf(file, buffer, _IOFBF, sizeof buffer);
   while (fgets(line, sizeof line, file) != NULL) {

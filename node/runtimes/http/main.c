@@ -1,5 +1,6 @@
 /*
- * server-bridge CALLS RESPONSES MAX_VALUE_BYTES private|shared PORT EVENT_PATH DIRECTORY PROGRAM... The server's life.
+ * Starts and stops the web server.
+ * Usage: server-bridge CALLS RESPONSES MAX_VALUE_BYTES private|shared PORT EVENT_PATH DIRECTORY PROGRAM...
  */
 #include "server.h"
 
@@ -74,7 +75,10 @@ static int conclude(int status) {
   return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
-/* Unlike SIG_IGN, a handler is not inherited. The server gets SIGTERM too, and the bridge outlives it. */
+/*
+ * An empty signal handler, because the server would inherit SIG_IGN. The server gets SIGTERM too, and the bridge must
+ * outlive the server.
+ */
 static void ignore(int number) { (void)number; }
 
 int main(int count, char **words) {
@@ -90,7 +94,7 @@ int main(int count, char **words) {
   if (is_resident) open_relay(words[7]);
   signal(SIGPIPE, ignore);
   signal(SIGTERM, ignore);
-  // Orphans stay descendants, which the check of the port's owner relies on.
+  // Adopt orphaned processes, because the check of the port's owner accepts only descendants of the bridge.
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   int error = posix_spawnp(&child, words[8], NULL, NULL, words + 8, environ);
   if (error != 0) {

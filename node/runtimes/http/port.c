@@ -1,6 +1,7 @@
 /*
- * The server's port. In a network of its own, whatever listens there is the server. On the node's network any process
- * could have taken the port, so the bridge connects only while a descendant holds the listening socket.
+ * Finds and connects to the server's port. In a private network namespace, only the server can be listening. On the
+ * node's network any process could have taken the port, so the bridge connects only while one of its descendants holds
+ * the listening socket.
  */
 #include "server.h"
 
@@ -13,12 +14,15 @@
 #include <sys/un.h>
 
 #define PRIVATE_PORT 8080
-/* Below the ports of outgoing connections, which could take one before the server binds it. */
+/* This range is below the ephemeral ports, so an outgoing connection cannot take the port before the server binds. */
 #define FIRST_SHARED_PORT 20000
 #define SHARED_PORTS 10000
 #define CHECK_SECONDS 1
 #define MAX_OTHER_PORT_CHECKS 10
-/* A server may reset every connection that carries no request. A listener that closes does so only once. */
+/*
+ * After this many reset probes, the server counts as ready. A running server may reset every connection that carries
+ * no request, whereas a closing listener causes only one reset.
+ */
 #define MAX_RESETS 3
 
 static bool is_network_shared;
@@ -80,7 +84,9 @@ static bool find_server(int port) {
   return true;
 }
 
-/* While the server's socket listens, no other user can bind its address. */
+/*
+ * Finds the server's listening socket, or returns false. While the socket listens, no other user can bind its address.
+ */
 static bool locate(struct listener *found) {
   pthread_mutex_lock(&lock);
   bool is_own = !is_network_shared || is_socket_at(server_link, server.inode) || find_server(given_port) ||
@@ -122,7 +128,10 @@ static void note_other_port(const struct listener *each, void *port) {
   if (each->port != given_port && each->port != declared_port && find_socket(each->inode, link)) *(int *)port = each->port;
 }
 
-/* A server may open a port for metrics long before its own. Declaring the port says that it does. */
+/*
+ * Warns if the server listens on a port other than $PORT, and eventually fails the start-up. A function that declares
+ * its port never fails here, because its server may open a metrics port long before the main port.
+ */
 static void check_other_ports(void) {
   static int checks;
   int port = 0;
@@ -136,8 +145,9 @@ static void check_other_ports(void) {
 }
 
 /*
- * A listening socket proves little: gunicorn opens it before it imports the application. So the probe is a connection
- * without a request, which only a running server accepts and closes, and which the application never sees.
+ * Waits until the server accepts connections. A listening socket proves little, because gunicorn opens its socket
+ * before it imports the application. The probe is therefore a connection without a request. Only a running server
+ * accepts and closes such a connection, and the application never sees it.
  */
 void await_server(void) {
   double start = monotonic_seconds(), check_at = start + CHECK_SECONDS;

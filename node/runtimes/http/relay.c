@@ -1,4 +1,7 @@
-/* Relays each connection to the Unix socket to the server's port, with backpressure and half-close, in one thread. */
+/*
+ * Relays connections from the Unix socket to the server's port. One thread does this, with backpressure and
+ * half-close.
+ */
 #include "server.h"
 
 #include <errno.h>
@@ -8,7 +11,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
-/* runtime.ts has the same name. */
+/* Must match SOCKET_NAME in runtime.ts. */
 #define SOCKET_NAME "server.sock"
 #define BUFFER_BYTES 65536
 
@@ -25,7 +28,7 @@ static int listener, poller;
 
 void open_relay(const char *directory) {
   struct sockaddr_un address = {.sun_family = AF_UNIX};
-  // The path of the directory may not fit in an address.
+  // Bind through /proc/self/fd, because the directory's path may be too long for a socket address.
   int parent = open(directory, O_PATH | O_CLOEXEC);
   snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/" SOCKET_NAME, parent);
   mode_t mask = umask(077);
@@ -37,8 +40,8 @@ void open_relay(const char *directory) {
 }
 
 /*
- * Copies until a socket would block. A server may answer and close before it has read the request: the rest is
- * dropped.
+ * Copies bytes until a socket would block. If the server responds and closes before it has read the whole request, the
+ * rest of the request is dropped.
  */
 static void pump(struct end *from) {
   struct end *to = from->other;
@@ -94,7 +97,7 @@ static void accept_connection(void) {
 void *run_relay(void *unused) {
   poller = epoll_create1(EPOLL_CLOEXEC);
   if (epoll_ctl(poller, EPOLL_CTL_ADD, listener, &(struct epoll_event){.events = EPOLLIN}) != 0) die("relay connections");
-  // One event at a time, because a second one could name a connection that the first has closed.
+  // Fetch one event at a time, because handling an event can close the connection that a second event refers to.
   for (struct epoll_event event;;) {
     if (epoll_wait(poller, &event, 1, -1) != 1) continue;
     struct end *end = event.data.ptr;

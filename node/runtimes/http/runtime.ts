@@ -7,10 +7,10 @@ import { PROGRAM_DIRECTORY } from '../programs.ts';
 import type { HandlerOptions, HandlerRuntime, SandboxCommand } from '../types.ts';
 
 const BRIDGE = join(PROGRAM_DIRECTORY, `server-bridge-${process.arch}`);
-/** In the run directory. relay.c has the same name. */
+/** The relay's Unix socket in the run directory. Must match SOCKET_NAME in relay.c. */
 export const SOCKET_NAME = 'server.sock';
 
-/** @param server its argument vector; the first word is looked up in the PATH of the process */
+/** @param server the server's argument vector; the first word is looked up in the PATH of the process */
 export function serverCommand(
   options: HandlerOptions,
   server: readonly string[],
@@ -37,7 +37,7 @@ export function serverCommand(
       // Knative's and Cloud Run's names for the function and its version.
       K_SERVICE: name,
       K_REVISION: `${name}-${version}`,
-      // Go's collector does not read the limit of its control group.
+      // Go's collector does not read the limit of its cgroup.
       ...(memoryBytes !== null && { GOMEMLIMIT: String(Math.floor(0.9 * memoryBytes)) }),
       // gunicorn would take a frozen worker for a hung one, and kill it during the next call.
       GUNICORN_CMD_ARGS: '--timeout 0',
@@ -62,7 +62,7 @@ function shellCommand(options: HandlerOptions): Outcome<SandboxCommand, string> 
       ...language.serverVariables?.(options.function.memoryBytes),
       PATH: packages.map((directory) => join(directory, language.packageCommands)).join(delimiter),
     },
-    // The interpreter's own directory may have another version under these names.
+    // The interpreter's own directory may contain a different version under these program names.
     aliases: Object.fromEntries(language.programNames.map((name) => [name, installed.executable])),
     readOnly: script.readOnly,
   });

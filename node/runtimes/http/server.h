@@ -1,7 +1,7 @@
 /*
- * The bridge between a web server and the worker. It starts the server, posts the event of each call frame
- * (../protocol.ts) to it, and relays the worker's own connections from a Unix socket to the server's port, which is
- * usually in a network namespace of its own. It runs as the function's user, so the worker does not trust it.
+ * The bridge between a web server and the worker. The bridge starts the server and posts the event of each call frame
+ * (../protocol.ts) to it. It also relays the worker's own connections from a Unix socket to the server's port, which
+ * is usually in a private network namespace. The bridge runs as the function's user, so the worker does not trust it.
  */
 #include "../provided/bridge.h"
 
@@ -10,7 +10,7 @@ double monotonic_seconds(void);
 /* Counts the exchanges in progress, whose responses are still delivered when the server exits. */
 void count_exchange(int change);
 bool has_server_exited(void);
-/* Asks the worker for no more calls. */
+/* Tells the worker to send no more calls. */
 void retire(void);
 _Noreturn void fail_to_start(const char *type, const char *message);
 /* Ends the server and then the bridge. */
@@ -20,7 +20,10 @@ void stop_server(bool has_failed);
 int choose_port(bool is_shared, int declared);
 /* Returns when the server accepts connections. */
 void await_server(void);
-/* A socket that is connected, or with SOCK_NONBLOCK connecting; -1 if the server no longer listens. */
+/*
+ * Returns a socket to the server, or -1 if the server no longer listens. With SOCK_NONBLOCK, the connection may still
+ * be in progress.
+ */
 int connect_to_server(int flags);
 
 /* listeners.c */
@@ -32,10 +35,10 @@ struct listener {
 /* Calls `visit` for each listening TCP socket of the network namespace. */
 void each_listener(void (*visit)(const struct listener *, void *), void *context);
 
-/* connections.c. Null: the server no longer listens. */
+/* connections.c. `take_connection` returns NULL if the server no longer listens. */
 FILE *take_connection(void);
 void return_connection(FILE *stream);
-/* Closes idle connections, because a server with one thread serves nobody else while it has one. */
+/* Closes idle connections, because a single-threaded server serves no other client while a connection is open. */
 void *sweep_connections(void *unused);
 
 /* events.c */

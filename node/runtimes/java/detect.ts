@@ -9,7 +9,9 @@ const IDENTIFIER = String.raw`[\p{L}_$][\p{L}\p{N}_$]*`;
 const HANDLER = new RegExp(String.raw`^(${IDENTIFIER}(?:\.${IDENTIFIER})*)(?:::${IDENTIFIER})?$`, 'u');
 const MAX_HANDLER_LENGTH = 255;
 
-/** Returns null if `wanted` is not a Java handler. Whether a jar has the class is checked when the deploy loads it. */
+/**
+ * Returns null if `wanted` is not a Java handler. A class in a jar is checked later, when the deploy loads the class.
+ */
 export function findJavaHandler({ paths }: BundleFiles, wanted: string): Outcome<Handler | null, string> {
   const hasMethod = wanted.includes('::');
   const className = wanted.length > MAX_HANDLER_LENGTH ? undefined : HANDLER.exec(wanted)?.[1];
@@ -17,7 +19,7 @@ export function findJavaHandler({ paths }: BundleFiles, wanted: string): Outcome
     return hasMethod
       ? fail(`handler "${wanted}" is not of Java's form pkg.Class::method; ${OTHER_LANGUAGES}`)
       : succeed(null);
-  // Without a method, only the capital letter tells pkg.Class from module.function.
+  // Without `::method`, only the capital letter distinguishes pkg.Class from module.function.
   if (!hasMethod && !/(?:^|\.)\p{Lu}[^.]*$/u.test(className)) return succeed(null);
   const classFile = `${className.replaceAll('.', '/')}.class`;
   const isProject = paths.includes(PROJECT_FILE) && paths.some((path) => path.startsWith('src/'));

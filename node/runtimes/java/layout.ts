@@ -1,8 +1,11 @@
 /** The parts of a Java function's environment, which the build writes and the runtime reads. */
 
-/** It is in the package of AWS's runtime client, whose class loader it uses. */
+/**
+ * fsched's entry point. The class is in the package of AWS's runtime client, because it uses the client's class
+ * loader.
+ */
 export const MAIN_CLASS = 'com.amazonaws.services.lambda.runtime.api.client.FschedMain';
-/** The jars of AWS's runtime client, and MAIN_CLASS. */
+/** The directory that contains the jars of AWS's runtime client, and MAIN_CLASS. */
 export const CLIENT_DIRECTORY = 'client';
-/** The classes of a Maven project, with its dependencies in lib/. */
+/** The directory that contains a Maven project's classes, with the project's dependencies in lib/. */
 export const TASK_DIRECTORY = 'task';

@@ -17,7 +17,7 @@ import { findJavaHandler, PROJECT_FILE } from './detect.ts';
 import { CLIENT_DIRECTORY, MAIN_CLASS, TASK_DIRECTORY } from './layout.ts';
 
 const OLDEST_MAJOR = 8;
-/** The rest of the memory limit is for the JVM's code, class metadata and stacks. */
+/** The heap's share of the memory limit. The rest is for the JVM's code, class metadata and stacks. */
 const HEAP_SHARE = 0.75;
 
 interface Release {
@@ -26,7 +26,7 @@ interface Release {
   readonly major: number;
 }
 
-/** Reads the `release` file of the JDK or JRE, which is much quicker than starting it. */
+/** Reads the `release` file of the JDK or JRE, which is much quicker than starting `java`. */
 async function releaseOf(java: string): Promise<Release | null> {
   const prefix = join(await realpath(java).catch(() => java), '../..');
   const home = basename(prefix) === 'jre' ? join(prefix, '..') : prefix;
@@ -37,7 +37,7 @@ async function releaseOf(java: string): Promise<Release | null> {
     : { home, version, major: Number(major) };
 }
 
-/** The newest comes first, because it runs the classes of every older version. */
+/** Lists `java` executables. The newest version comes first, because it runs the classes of every older version. */
 async function candidates(places: SearchPlaces): Promise<readonly string[]> {
   const sdkman = managerDirectory(places, 'SDKMAN_DIR', '.sdkman');
   const homes = await Promise.all([
@@ -65,7 +65,7 @@ function classPathOf({ handler, codeDirectory }: HandlerOptions, environment: st
 function flagsOf({ version }: Installation, memoryBytes: number | null): string[] {
   const major = Number.parseInt(version, 10);
   return [
-    // Lambda's choices for a short start and a small process.
+    // The JVM options that Lambda uses for fast start-up and low memory use.
     ...['-XX:+UseSerialGC', '-XX:+TieredCompilation', '-XX:TieredStopAtLevel=1', '-XX:-UsePerfData'],
     ...(memoryBytes === null
       ? []

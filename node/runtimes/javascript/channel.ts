@@ -1,4 +1,4 @@
-/** The runtime's end of ../protocol.ts. It cannot import that file, whose schemas every start would have to load. */
+/** The runtime's end of ../protocol.ts. That file is not imported, because loading its schemas would slow start-up. */
 import { openSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 
@@ -11,7 +11,7 @@ export interface ReceivedCall {
   readonly event: string;
   /** Environment variables for the duration of the call. */
   readonly variables: Readonly<Record<string, string>>;
-  /** Whether its caller takes the response as a stream. */
+  /** Whether the caller accepts a streamed response. */
   readonly mayStream: boolean;
 }
 
@@ -23,7 +23,7 @@ export class Channel {
   hasEnded = false;
   readonly #calls: number;
   readonly #responses: number;
-  /** The open streams by call id. An entry is removed with the call's result. */
+  /** The open streams by call id. An entry is removed when the call's result is sent. */
   readonly #streams = new Map<string, OnSignal>();
   /** The streams that wait for an acknowledgement. */
   readonly #blocked = new Set<string>();
@@ -38,7 +38,10 @@ export class Channel {
     this.#responses = responses.startsWith('/') ? openSync(responses, 'a') : Number(responses);
   }
 
-  /** Standard input is read to its end at once, before the function can read it. A pipe is read asynchronously. */
+  /**
+   * Starts reading calls. Standard input is read to its end at once, before the function can read it. A pipe is read
+   * asynchronously.
+   */
   listen(onInput: () => void): void {
     const receive = (chunk: Buffer): void => {
       this.#receive(chunk);
@@ -58,7 +61,7 @@ export class Channel {
     this.#socket.on('data', receive).on('end', end);
   }
 
-  /** While the channel does not keep the event loop alive, `beforeExit` reveals work that can never finish. */
+  /** Sets whether the channel keeps the event loop alive. If not, `beforeExit` reveals work that can never finish. */
   keepAlive(isKept: boolean): void {
     if (isKept || this.#blocked.size > 0) this.#socket?.ref();
     else this.#socket?.unref();
@@ -68,12 +71,12 @@ export class Channel {
     this.#streams.set(id, onSignal);
   }
 
-  /** What a handler writes after its call has failed is dropped. */
+  /** Sends a frame of a streamed response. The frame is dropped if the call has already failed. */
   sendInStream(id: string, kind: 'head' | 'data' | 'end', body: string | Uint8Array): void {
     if (this.#streams.has(id)) this.send(id, kind, body);
   }
 
-  /** Keeps the event loop alive until the stream's next signal. */
+  /** Keeps the event loop alive until the worker next acknowledges or cancels the stream. */
   awaitSignal(id: string): void {
     if (!this.#streams.has(id)) return;
     this.#blocked.add(id);

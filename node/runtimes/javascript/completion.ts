@@ -14,7 +14,8 @@ export function createCompletion(
   const settle = (kind: 'value' | 'exception', json: string): void => {
     if (isSettled) return;
     isSettled = true;
-    // Node reports unhandled rejections first, so they fail the call that caused them.
+    // Defer the response until Node has reported unhandled rejections, so that a rejection fails the call that caused
+    // it.
     setImmediate(respond, kind, json);
   };
   const reject = (error: unknown): void => settle('exception', encodeException(error));

@@ -5,7 +5,7 @@ import { Server } from './server.ts';
 
 const [calls, responses = '', maxValueBytes] = process.argv.splice(2);
 
-/** The streams stay lazy, because creating them is a large part of start-up time. */
+/** The standard streams are still created lazily, because creating them is a large part of start-up time. */
 function protectStreams(): void {
   let input: unknown;
   Object.defineProperty(process, 'stdin', {
@@ -16,7 +16,7 @@ function protectStreams(): void {
     Object.defineProperty(process, key, {
       get() {
         const value = create?.call(process);
-        // Otherwise Node queues writes to a full pipe, and drops them at exit.
+        // Make writes blocking. Otherwise Node queues writes to a full pipe, and drops them at exit.
         value._handle?.setBlocking?.(true);
         Object.defineProperty(process, key, { value });
         return value;

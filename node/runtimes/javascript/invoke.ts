@@ -8,11 +8,11 @@ export type HandlerFunction = (event: unknown, context: object, callback: Callba
 
 export interface LoadedHandler {
   readonly handler: HandlerFunction;
-  /** The object that has the handler as a property: its `this`. */
+  /** The object that has the handler as a property. The handler is called with this object as `this`. */
   readonly owner: unknown;
 }
 
-/** The first result ends the call. */
+/** Receives the result of a call. The first result ends the call. */
 export interface Completion {
   resolve(value: unknown): void;
   reject(error: unknown): void;
@@ -49,18 +49,18 @@ function createContext({ id, deadlineMs, variables }: ReceivedCall, done: Callba
   };
 }
 
-/** A server, request, stream or timer: what an arrow function returns by accident when it starts some work. */
+/** Whether `value` is a server, request, stream or timer. Arrow functions often return such a handle by accident. */
 function isHandle(value: unknown): boolean {
   const { on, unref } = Object(value);
   return typeof on === 'function' || typeof unref === 'function';
 }
 
-/** What the source of the handler reveals. A process has one handler, so it is read once. */
+/** How the handler uses its context, judging by its source. Computed once, because a process has one handler. */
 let style: { readonly takesContext: boolean; readonly usesContext: boolean } | undefined;
 
 /**
- * Whether a handler that returned no promise may still deliver its result. Up to Node.js 22, Lambda ignores such a
- * return value; from Node.js 24, it is the result. Handlers of both kinds must work.
+ * Whether a handler that returned no promise may still deliver its result. Up to Node.js 22, Lambda ignores a
+ * synchronous return value; from Node.js 24, that value is the result. Handlers of both kinds must work.
  */
 function mayRespondLater(handler: HandlerFunction, returned: unknown): boolean {
   if (handler.length >= 3) return true;
@@ -99,7 +99,8 @@ export function invoke({ handler, owner }: LoadedHandler, call: ReceivedCall, co
 }
 
 /**
- * As on Lambda, the call lasts until the handler has returned and its stream has ended. Its return value is ignored.
+ * Calls a streaming handler, and ignores its return value. As on Lambda, the call lasts until the handler has returned
+ * and its stream has ended.
  */
 export function invokeStreaming(
   { handler, owner }: LoadedHandler,

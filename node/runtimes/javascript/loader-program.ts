@@ -36,7 +36,7 @@ function findAbove(file: string, name: string): string | null {
   }
 }
 
-/** The file that an import without an extension, or with .js for .ts, refers to. */
+/** Finds the source file for an import that has no extension, or that says .js for a .ts file. */
 function findSource(path: string): string | undefined {
   return [
     path.replace(/\.([cm]?)js$/, '.$1ts'),
@@ -46,7 +46,9 @@ function findSource(path: string): string | undefined {
   ].find((candidate) => existsSync(candidate) && statSync(candidate).isFile());
 }
 
-/** Installed packages come after vendored ones, but before any in the directories above the bundle. */
+/**
+ * Installed packages take precedence over packages in directories above the bundle, but not over vendored packages.
+ */
 function installedParent(specifier: string, parent: string): string | null {
   const name = packageNameOf(specifier);
   if (dependencies === undefined || name === undefined) return null;
@@ -79,7 +81,7 @@ function optionsOf(file: string): CompilerOptions {
   return options;
 }
 
-/** The source that a TypeScript file imports. As for the compiler, x.ts comes before a stale x.js or an x.json. */
+/** Finds the source file that a TypeScript file imports. Like tsc, it prefers x.ts to a stale x.js or an x.json. */
 function findImported(specifier: string, parent: string): string | undefined {
   const targets = RELATIVE.test(specifier)
     ? [join(dirname(parent), specifier)]
@@ -111,7 +113,7 @@ const resolve: ResolveHookSync = (specifier, context, next) => {
     return next(specifier, { ...context, parentURL: pathToFileURL(installed).href });
   } catch (error) {
     const { url, code } = error as { url?: string; code?: string };
-    // An import that was compiled to require() may name a package that is only for import.
+    // An import that was compiled to require() may name a package that only has `import` exports.
     if (code === 'ERR_PACKAGE_PATH_NOT_EXPORTED' && TYPESCRIPT.test(parent) && isRequire)
       return next(specifier, { ...context, conditions: [...context.conditions, 'import'] });
     const missing = isRelative ? resolvePath(dirname(parent), specifier) : url && fileURLToPath(url);
@@ -129,7 +131,10 @@ function declaresModule(path: string): boolean {
 
 const compiledForImport = new Map<string, string>();
 
-/** To run a CommonJS file that a module imports, Node reads it again without the hooks, and only strips its types. */
+/**
+ * When an ES module imports a CommonJS file, Node reads that file again without the hooks and only strips its types.
+ * This makes Node run the compiled `source` instead.
+ */
 function keepForRequire(path: string, source: string): void {
   if (compiledForImport.size === 0) {
     const run = Reflect.get(Module.prototype, '_compile');

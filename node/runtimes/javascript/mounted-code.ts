@@ -1,6 +1,6 @@
 /**
- * A sandbox mounts the directories of the code in the working directory too. Node identifies a module by its real
- * path, so `require(path.resolve('models/user'))` would load a second copy, with state of its own.
+ * A sandbox also mounts the code's directories in the working directory, so each file has two paths. Node identifies a
+ * module by its real path, so `require(path.resolve('models/user'))` would load a second copy with separate state.
  */
 import { statSync } from 'node:fs';
 import Module from 'node:module';

@@ -35,7 +35,7 @@ export function outlineNode(text: string): Outline {
   return { code, names: new Set(names), takesEvent: new Set(takesEvent) };
 }
 
-/** The keys of the object literal whose content starts `text`. */
+/** Returns the keys of an object literal. `text` starts just after the literal's opening brace. */
 function objectKeys(text: string): string[] {
   let depth = 0;
   let outer = ',';

@@ -1,8 +1,8 @@
-/** What the loader and the dependency build agree on about packages. */
+/** Package conventions that the module loader and the dependency build share. */
 
-/** Where an environment keeps the installed copy of a workspace, with the paths that it has in the bundle. */
+/** The environment's directory for the installed copy of a workspace. Paths inside it match those in the bundle. */
 export const WORKSPACE_MIRROR = 'node_modules/.workspace';
 
-/** Undefined for a relative, absolute or `#` import. */
+/** Returns the package that an import names, or undefined for a relative, absolute or `#` import. */
 export const packageNameOf = (specifier: string): string | undefined =>
   /^(@[^/]+\/)?[^./#][^/]*/.exec(specifier)?.[0];

@@ -1,11 +1,11 @@
-/** Repeats a benchmark's call so that a warm one is measured. See node/worker/profilers/warm-calls.ts. */
+/** Repeats a benchmark's call so that a warm call is measured. See node/worker/profilers/warm-calls.ts. */
 import { fsyncSync, writeFileSync } from 'node:fs';
 
 const CALL_BEGINS = 0x7f5c0001;
 const CALL_ENDS = 0x7f5c0002;
 const MIN_CALLS = 2;
 const MAX_CALLS = 8;
-/** Longer than for Python, because V8 optimizes a function over several calls. */
+/** How long a call is repeated. This is longer than for Python, because V8 optimizes a function over several calls. */
 const REPEAT_SECONDS = 15;
 
 function mark(descriptor: number): void {
@@ -15,7 +15,7 @@ function mark(descriptor: number): void {
   try {
     fsyncSync(descriptor);
   } catch {
-    // Only the valgrind tool gives the descriptor a meaning.
+    // The fsync is only a signal to the valgrind tool, so a failure does not matter.
   }
   Error.stackTraceLimit = stackTraceLimit;
 }

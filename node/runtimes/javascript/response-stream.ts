@@ -3,7 +3,7 @@ import type { Writable } from 'node:stream';
 import type { Channel, ReceivedCall } from './channel.ts';
 import { JsonText, runtimeError } from './results.ts';
 
-/** Libraries test and set the symbols of AWS's client, so these are the same. */
+/** These symbols match those of AWS's runtime client, because libraries test and set them. */
 const STREAMING = Symbol.for('aws.lambda.runtime.handler.streaming');
 const HIGH_WATER_MARK = Symbol.for('aws.lambda.runtime.handler.streaming.highWaterMark');
 const PRELUDE_TYPE = 'application/vnd.awslambda.http-integration-response';
@@ -18,7 +18,7 @@ export interface ResponseStream extends Writable {
 /** Where the bytes of a response go. */
 export interface Outlet {
   begin(contentType: string): void;
-  /** Calls `done` when it can accept more bytes. */
+  /** Calls `done` when the outlet can accept more bytes. */
   write(bytes: Buffer, done: (error?: Error) => void): void;
   /** Returns the value of the call. */
   end(): unknown;
@@ -44,7 +44,8 @@ export function defineAwsLambda(): void {
 }
 
 /**
- * A caller that takes no stream gets the whole body as the value: as it is if it is JSON, and otherwise as a string.
+ * Converts the whole body into a value, for a caller that accepts no stream. A JSON body is passed on unchanged, and
+ * any other body becomes a string.
  */
 function valueOfBody(bytes: Buffer): unknown {
   if (!process.getBuiltinModule('node:buffer').isUtf8(bytes))
@@ -112,7 +113,7 @@ function streamingOutlet(id: string, channel: Channel): Outlet {
 export const outletOf = (call: ReceivedCall, channel: Channel, maxValueBytes: number): Outlet =>
   call.mayStream ? streamingOutlet(call.id, channel) : collectingOutlet(maxValueBytes);
 
-/** `value` resolves when the stream has ended, and rejects if it is destroyed before. */
+/** Creates the stream for a handler. `value` resolves when the stream ends, and rejects if it is destroyed first. */
 export function createResponseStream(
   handler: object,
   outlet: Outlet,
@@ -171,7 +172,7 @@ export function createResponseStream(
       ),
     );
   });
-  // The handler may handle the failure, and return much later.
+  // Avoid an unhandled rejection, because the handler may deal with the failure and return much later.
   value.catch(() => {});
   return { stream, value };
 }

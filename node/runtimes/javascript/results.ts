@@ -5,11 +5,11 @@ const MAX_TEXT = 16_384;
 const MAX_CAUSES = 5;
 const { stringify, rawJSON } = JSON as JSON & { rawJSON(text: string): unknown };
 
-/** A failure that the runtime detects. It has no frames of the function. */
+/** Creates an error for a failure that the runtime detects. The error has no stack frames. */
 export const runtimeError = (name: string, message: string): Error =>
   Object.assign(new Error(message), { name, stack: `${name}: ${message}` });
 
-/** The same failure under one of the runtime's types. It keeps the original stack. */
+/** Wraps `cause` in an error with one of the runtime's error names, and preserves the original stack. */
 export const retyped = (name: string, cause: unknown): Error =>
   Object.assign(new Error(isError(cause) ? `${cause.name}: ${cause.message}` : describe(cause).message), {
     name,
@@ -25,7 +25,9 @@ export class JsonText {
   }
 }
 
-/** A replacer makes `stringify` several times slower, so only a value with a BigInt gets one. */
+/**
+ * Serializes a value. A replacer makes `stringify` several times slower, so it is used only for values with a BigInt.
+ */
 function toJson(value: unknown): string | undefined {
   try {
     return stringify(value);
@@ -51,7 +53,7 @@ export function encodeValue(value: unknown, limit: number): string {
   );
 }
 
-/** Also removes the runtime from the "Require stack" of a missing module. */
+/** Removes the runtime's own lines from a stack trace, and from the "Require stack" of a missing module. */
 function withoutRuntimeFrames(text: string): string {
   const isRuntimeFrame = (line: string): boolean =>
     /^( +at |- )/.test(line) &&

@@ -1,4 +1,4 @@
-/** Node: the daemon's own, which is the default, and others from PATH, nvm and fnm. */
+/** The Node runtime. The default interpreter is the daemon's own, and other versions come from PATH, nvm and fnm. */
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,7 +19,7 @@ import type { Language, SearchPlaces } from '../types.ts';
 import { outlineNode } from './outline.ts';
 
 const RELEASE = /^v(\d+)\.\d+\.\d+$/;
-/** Our programs use process.getBuiltinModule. */
+/** The Node versions that have process.getBuiltinModule, which fsched's programs use. */
 const SUPPORTED = '>=20.16,!=21.*,!=22.0.*,!=22.1.*,!=22.2.*';
 
 async function candidates(places: SearchPlaces): Promise<readonly string[]> {
@@ -43,8 +43,8 @@ async function candidates(places: SearchPlaces): Promise<readonly string[]> {
 const OVERHEAD_MIB = 32;
 
 /**
- * V8 sizes its heap for the machine, and would not collect garbage before the process is killed at its limit. These
- * are in NODE_OPTIONS so that the function's own options, which follow them, win.
+ * V8 sizes its heap for the machine, and would not collect garbage before the process is killed at its limit. The heap
+ * limits go first in NODE_OPTIONS, so that the function's own options override them.
  */
 function heapVariables(memoryBytes: number | null): Record<string, string> {
   if (memoryBytes === null) return {};
@@ -59,7 +59,7 @@ export const javascript: Language = {
   title: 'Node',
   installAdvice: (version) =>
     `run "nvm install ${version}" as the daemon's user, or put it on the daemon's PATH`,
-  // Compiling needs module.registerHooks, which the default Node always has.
+  // Compiling TypeScript needs module.registerHooks, which the default Node always has.
   versionRules: async (_files, entry, hasSetting) =>
     succeed(
       hasSetting && /\.[cm]?tsx?$/.test(entry)

@@ -15,8 +15,8 @@ interface ActiveCall {
 }
 
 /**
- * Whether the running callback really belongs to the call in its async context. A socket's or an interval's callback
- * keeps the context of the call that created it, even while it works for another.
+ * Whether the running callback is a one-shot timer, and so really belongs to the call in its async context. A socket's
+ * or an interval's callback retains the context of the call that created it, even while serving another call.
  */
 function isOneShotTimer(): boolean {
   const { hasRef, _onImmediate, _onTimeout, _repeat } = Object(executionAsyncResource());
@@ -64,7 +64,7 @@ export class Server {
     this.#channel.keepAlive(false);
     try {
       const loaded = await loadHandler();
-      // Unhandled rejections of the module are reported first.
+      // Let Node report any unhandled rejections from loading the module before calls are served.
       await new Promise(setImmediate);
       this.#loaded = loaded;
     } catch (error) {
@@ -121,8 +121,9 @@ export class Server {
   }
 
   /**
-   * The state of the process is unknown now, so it gets no further call. If a call in progress is known to have caused
-   * the error, only that call fails. Otherwise all do, because any of them may be waiting for the failed callback.
+   * Handles an uncaught error. The process gets no further calls, because its state is unknown. If a call in progress
+   * is known to have caused the error, only that call fails. Otherwise all calls fail, because any of them may be
+   * waiting for the failed callback.
    */
   #abort(error: unknown, trustsContext = true): void {
     const json = encodeException(error);
@@ -140,14 +141,14 @@ export class Server {
     this.#advance();
   }
 
-  /** A second `process.exit` would skip the function's remaining exit listeners. */
+  /** Exits at most once, because a second `process.exit` would skip the function's remaining exit listeners. */
   #exit(): void {
     if (this.#isExiting) return;
     this.#isExiting = true;
     process.exit(this.#status);
   }
 
-  /** Sends what a call writes as frames with its id. */
+  /** Sends each call's writes to stdout or stderr as frames that carry the call's id. */
   #attribute(name: 'stdout' | 'stderr'): void {
     const stream = process[name];
     const write = stream.write.bind(stream) as (...values: unknown[]) => boolean;

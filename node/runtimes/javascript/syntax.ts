@@ -2,7 +2,10 @@
 
 const COMMONJS_PARAMETERS = ['exports', 'require', 'module', '__filename', '__dirname'];
 
-/** The loader and the handler program are separate bundles, so they share this through a registered symbol. */
+/**
+ * The key for the path of the last loaded file. It is a registered symbol, because the loader and the handler program
+ * are separate bundles.
+ */
 const LAST_LOADED = Symbol.for('fsched.lastLoaded');
 
 export function isCommonJs(source: string): boolean {

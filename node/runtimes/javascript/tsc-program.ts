@@ -29,7 +29,7 @@ const LIBRARY = 'Boolean Function IArguments Number Object RegExp String Array<T
   .join('\n');
 
 const parsed = new Map<string, ts.SourceFile>();
-/** The last program of each set of options. It usually has the next file already, as an import. */
+/** The last `ts.Program` for each set of options. The next file to compile is usually in it already, as an import. */
 const programs = new Map<string, ts.Program>();
 
 setSourceMapsSupport(true);
@@ -46,7 +46,7 @@ function optionsFor({ options }: SourceFile, format: Format): ts.CompilerOptions
     target: ts.ScriptTarget.ES2024,
     useDefineForClassFields: definesFields(options),
     esModuleInterop: options.esModuleInterop ?? true,
-    // Unlike CommonJS and ESNext, this keeps `import()`, and supports `import x = require()` in a module.
+    // Unlike CommonJS and ESNext, Node16 preserves `import()` and supports `import x = require()` in an ES module.
     module: ts.ModuleKind.Node16,
     // Metadata depends on what an imported name is: a class, an enum or only a type.
     isolatedModules: !own.emitDecoratorMetadata,
@@ -117,8 +117,9 @@ function emitOnce(file: SourceFile, format: Format): string {
 }
 
 /**
- * The compiler takes a name from a package without types for a class, and would load the package for its metadata.
- * This marks such imports as `type` if the package is not installed, as with `aws-lambda`, and no code uses them.
+ * The compiler assumes that a name imported from an untyped package is a class, and would load the package for
+ * decorator metadata. This function marks such an import as `type` if no code uses the name and the package is not
+ * installed, as is usual for `aws-lambda`.
  */
 function withoutTypePackages(file: SourceFile, format: Format): string {
   const missing = ts

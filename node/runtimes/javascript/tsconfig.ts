@@ -10,7 +10,7 @@ export interface CompilerOptions {
   readonly esModuleInterop?: boolean;
   readonly verbatimModuleSyntax?: boolean;
   readonly jsx?: string;
-  /** Made absolute when a chain of files is merged, like `pathsBase`. */
+  /** Merging a chain of tsconfig files makes this path absolute, like `pathsBase`. */
   readonly baseUrl?: string;
   readonly paths?: Readonly<Record<string, readonly string[]>>;
   /** The directory of the file that set `paths`. */
@@ -21,7 +21,7 @@ export interface CompilerOptions {
 export interface Tsconfig {
   readonly bases: readonly string[];
   readonly options: CompilerOptions;
-  /** The projects of a file that compiles nothing itself, as in Vite and Nx. */
+  /** The referenced projects, if this tsconfig.json compiles nothing itself, as in Vite and Nx. */
   readonly delegates: readonly string[];
 }
 
@@ -40,7 +40,10 @@ export function parseTsconfig(text: string): Tsconfig {
 /** The files that a path in `extends` or `references` can mean, in order. */
 export const configFilesAt = (path: string): string[] => [path, `${path}.json`, join(path, 'tsconfig.json')];
 
-/** Applies the options of the file at `path` over those that it inherits. `leaf` is the last file of the chain. */
+/**
+ * Merges the options of the tsconfig file at `path` over the inherited options. `leaf` is the last file of the
+ * `extends` chain.
+ */
 export function mergeOptions(
   inherited: CompilerOptions,
   own: CompilerOptions,
@@ -61,7 +64,10 @@ export function mergeOptions(
   };
 }
 
-/** Where `paths` and `baseUrl` send a bare import, in order. An exact pattern wins, and then the longest prefix. */
+/**
+ * Returns the paths that `paths` and `baseUrl` map a bare import to, in lookup order. An exact pattern wins, and then
+ * the longest prefix.
+ */
 export function aliasTargets(options: CompilerOptions, specifier: string): string[] {
   const { paths = {}, baseUrl, pathsBase = '' } = options;
   const [match] = Object.entries(paths)
@@ -75,7 +81,7 @@ export function aliasTargets(options: CompilerOptions, specifier: string): strin
     })
     .sort((a, b) => b.rank - a.rank);
   const mapped = (match?.targets ?? [])
-    // These only tell the compiler where the types of a package are.
+    // Skip targets that only tell the compiler where a package's types are.
     .filter((target) => !/\.d\.[cm]?ts$|(?:^|\/)node_modules\//.test(target))
     .map((target) => target.replace('*', () => match?.star ?? ''))
     .map((target) => (target.startsWith('/') ? target : join(baseUrl ?? pathsBase, target)));

@@ -6,7 +6,7 @@ import { orNull } from '../../lib/or-null.ts';
 import { packageNameOf } from './packages.ts';
 import { type CompilerOptions, configFilesAt, mergeOptions, parseTsconfig } from './tsconfig.ts';
 
-/** Returns the directory of an installed package, as the file `parent` sees it. */
+/** Returns the directory of an installed package, resolved from the file `parent`. */
 export type FindPackage = (name: string, parent: string) => string | null;
 
 const isFile = (path: string): boolean => orNull(() => statSync(path).isFile()) === true;
@@ -26,7 +26,10 @@ function locate(written: string, parent: string, findPackage: FindPackage): stri
   ].find(isFile);
 }
 
-/** A deploy refuses a broken chain. Versions that were deployed before that check only log it, and keep running. */
+/**
+ * Merges the options of an `extends` chain. A deploy refuses a broken chain, so the error is only logged here:
+ * versions that were deployed before that check existed must keep running.
+ */
 function readChain(chain: readonly string[], findPackage: FindPackage): CompilerOptions {
   const [path = ''] = chain;
   let options: CompilerOptions = {};

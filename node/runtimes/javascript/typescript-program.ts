@@ -15,11 +15,13 @@ export interface SourceFile {
   readonly path: string;
   readonly text: string;
   readonly options: CompilerOptions;
-  /** The function's own file that an import names; true for an installed package or a built-in module. */
+  /**
+   * Resolves an import to one of the function's own files, or to true for an installed package or a built-in module.
+   */
   readonly resolve: (specifier: string, parent: string) => string | boolean;
 }
 
-/** These patterns may match too much, which only costs time. */
+/** Syntax that needs the TypeScript compiler. A false match only costs time. */
 const NOT_ERASABLE = [
   /\b(?:namespace|module)\s+[\w$.]+\s*\{/,
   /\b(?:using|accessor)\s+[\w$#]+\s*[=:;!?]/,
@@ -27,7 +29,10 @@ const NOT_ERASABLE = [
   /(?<![\w$'"`/]|^[ \t]*(?:\/\*)?\*[ \t]*|\/\/[ \t]*)@[\p{ID_Start}_$(]/mu,
 ];
 
-/** `import * as app` followed by `app()` only works without `esModuleInterop`, which was off before TypeScript 6. */
+/**
+ * Whether `import * as app` is followed by `app()`. Such a call works only without `esModuleInterop`, which was off by
+ * default before TypeScript 6.
+ */
 function callsNamespace(text: string): boolean {
   return Array.from(text.matchAll(/\bimport\s*\*\s*as\s+(\w+)/g)).some(([, name]) =>
     new RegExp(`(?<![\\w$.])${name}\\(`).test(text),
@@ -55,7 +60,7 @@ function erase({ path, text, options }: SourceFile, format: Compiler.Format): st
   }).code;
 }
 
-/** The result is CommonJS unless the file is declared a module, or uses `import.meta` or top-level `await`. */
+/** The result is CommonJS unless the file is declared an ES module, or uses `import.meta` or top-level `await`. */
 export function compile(given: SourceFile, isModule: boolean): { format: Compiler.Format; source: string } {
   const lacksInterop = given.options.esModuleInterop === undefined && callsNamespace(given.text);
   const file = lacksInterop ? { ...given, options: { ...given.options, esModuleInterop: false } } : given;

@@ -20,7 +20,9 @@ struct text {
 struct call {
   char id[256], deadline[32], traceparent[128], qualifier[129];
   struct text event;
-  /* Its caller takes a stream. The other fields belong to that stream. */
+  /*
+   * `may_stream` is true if the caller accepts a streamed response. The next two fields are the state of that stream.
+   */
   bool may_stream, is_cancelled;
   size_t unacknowledged;
   struct call *next;
@@ -32,11 +34,11 @@ struct message {
   char method[8], path[512], error_type[256];
   struct text body;
   bool is_too_large, wants_close;
-  /* A response that broke off with an error trailer. */
+  /* Whether the response broke off with an error trailer. */
   bool has_failed;
   char content_type[256];
   bool asks_to_stream, has_begun;
-  /* If set, it gets the body piece by piece. False stops the reading. */
+  /* If set, this callback receives the body piece by piece. It returns false to stop the reading. */
   bool (*on_data)(struct message *message, struct text piece);
 };
 
@@ -50,19 +52,25 @@ extern size_t max_value_bytes;
 _Noreturn void die(const char *action);
 void start_thread(void *(*run)(void *), void *argument);
 void open_channel(const char *input, const char *output);
-/* Null at the end of input. One thread at a time may read. */
+/* Returns the next call, or NULL at the end of input. Only one thread at a time may read. */
 struct call *read_call(void);
 void send_frame(const char *id, const char *kind, struct text body);
 
 /* calls.c */
 _Noreturn void supervise(char **bootstrap);
-/* Waits for the next call. False: the client disconnected meanwhile. The caller frees the event. */
+/* Waits for the next call. Returns false if the client disconnected meanwhile. The caller frees the event. */
 bool take_call(int client, struct call *taken);
-/* These two free `body`. False: no call with this id is in progress, or initialization is over. */
+/*
+ * `finish_call` and `fail_initialization` free `body`. The first returns false if no call with this id is in progress,
+ * and the second if initialization has finished.
+ */
 bool finish_call(const char *id, bool has_failed, struct text body);
-/* Whether this call is in progress, and its caller takes a stream. Only one response gets true. */
+/* Returns true if the call is in progress and its caller accepts a stream. It does so at most once per call. */
 bool claim_stream(const char *id);
-/* Sends `head`, `data` or `end` as soon as the window allows. False: the call is over, or its client has gone. */
+/*
+ * Sends `head`, `data` or `end` as soon as the flow-control window allows. Returns false if the call has finished or
+ * its client has disconnected.
+ */
 bool send_in_stream(const char *id, const char *kind, struct text body);
 bool fail_initialization(struct text body);
 
@@ -71,11 +79,11 @@ bool read_request(FILE *in, FILE *out, struct message *request, void (*on_head)(
 bool read_response(FILE *in, struct message *response);
 void respond(FILE *out, const char *status, const char *headers, struct text body);
 
-/* json.c. The results are allocated. */
+/* json.c. These functions return newly allocated text. */
 struct text encode_value(struct text response);
 struct text encode_error(const char *type, const char *document);
 
-/* json-syntax.c. It does not check the encoding. */
+/* json-syntax.c. `is_json` does not check the encoding. */
 bool is_json(struct text text);
 
 /* peer.c */

@@ -36,7 +36,7 @@ static void report_initialization(struct text error) {
   state = STOPPING;
   last_call_failed = true;
   if (!has_sent_ready) return send_frame("-", "exception", error);
-  // Otherwise the bootstrap was started for a call, which gets the error.
+  // `ready` was already sent, so the bootstrap was restarted for a pending call. That call gets the error.
   send_frame("-", "retire", (struct text){0});
   send_frame(pending->id, "exception", error);
   struct call *failed = pending;
@@ -85,7 +85,7 @@ bool take_call(int client, struct call *taken) {
   return is_connected;
 }
 
-/* The link to a running call, or else the null link at the end. */
+/* Returns the list link that points to the running call `id`, or else the null link at the end of the list. */
 static struct call **link_to(const char *id) {
   struct call **link = &running;
   while (*link != NULL && strcmp((*link)->id, id) != 0) link = &(*link)->next;
@@ -112,7 +112,10 @@ bool send_in_stream(const char *id, const char *kind, struct text body) {
   return is_open;
 }
 
-/* A signal has the form of a call, with its kind in place of the deadline. False: this is a call. */
+/*
+ * Handles an `ack` or `cancel` frame, which looks like a call with that word in place of the deadline. Returns false
+ * if the frame is a real call.
+ */
 static bool take_signal(struct call *frame) {
   bool is_cancel = strcmp(frame->deadline, "cancel") == 0;
   if (!is_cancel && strcmp(frame->deadline, "ack") != 0) return false;
@@ -147,7 +150,7 @@ static void *read_calls(void *unused) {
   for (struct call *call; (call = read_call()) != NULL; unlock()) {
     pthread_mutex_lock(&lock);
     if (take_signal(call)) continue;
-    // Calls queue, because a signal behind them may be what the bootstrap waits for.
+    // Queue the call and keep reading, because the bootstrap may be waiting for an `ack` or `cancel` that follows.
     struct call **last = &pending;
     while (*last != NULL) last = &(*last)->next;
     *last = call;
@@ -165,7 +168,7 @@ static void *read_calls(void *unused) {
   return unused;
 }
 
-/* The bootstrap gets SIGTERM too, and the bridge outlives it so that it can use its grace period. */
+/* The bootstrap gets SIGTERM too. The bridge stays alive so that the bootstrap can use its grace period. */
 static void on_signal(int number) {
   if (number != SIGTERM) return;
   is_terminated = true;
@@ -174,10 +177,10 @@ static void on_signal(int number) {
 
 void supervise(char **bootstrap) {
   program = bootstrap;
-  // Unlike SIG_IGN, a handler is not inherited.
+  // Use a signal handler, because the bootstrap would inherit SIG_IGN.
   signal(SIGPIPE, on_signal);
   signal(SIGTERM, on_signal);
-  // Orphans stay descendants, which peer.c relies on.
+  // Adopt orphaned processes, because peer.c accepts only descendants of the bridge.
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   pthread_mutex_lock(&lock);
   start_bootstrap();

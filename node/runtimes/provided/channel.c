@@ -1,4 +1,4 @@
-/* What this bridge shares with that of web servers (../http/): the channel to the worker, threads and fatal errors. */
+/* Code shared with the web server bridge (../http/): the channel to the worker, threads and fatal errors. */
 #include "bridge.h"
 
 #include <errno.h>
@@ -53,7 +53,7 @@ struct call *read_call(void) {
       fread(call->event.bytes, 1, call->event.length, calls) != call->event.length)
     die("read a call");
   call->may_stream = strstr(line, "\"FSCHED_STREAM\":") != NULL;
-  // Inside a JSON string, these quotation marks would be escaped.
+  // The key cannot match inside a JSON string, where its quotation marks would be escaped.
   const char *qualifier = strstr(line, QUALIFIER_KEY);
   if (qualifier != NULL) sscanf(qualifier, QUALIFIER_KEY "%128[^\"]", call->qualifier);
   return call;

@@ -24,7 +24,7 @@ export async function detectBootstrap(
   const head = Buffer.from(bytes).toString('latin1');
   const isBinary = head.startsWith('\x7fELF');
   const detected = isBinary ? null : await detectHandler(files, wanted);
-  // Projects also give this name to set-up scripts.
+  // Ignore a `bootstrap` that looks like a project's set-up script, if the bundle has an ordinary handler.
   if (detected?.ok && !/lambda|_HANDLER/i.test(head)) return succeed(null);
   if (!isBinary && !head.startsWith('#!'))
     return fail(

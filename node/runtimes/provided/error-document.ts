@@ -1,4 +1,4 @@
-/** Reads what a bootstrap posts to the Runtime API's error routes. The bridge passes it on unparsed. */
+/** Parses the error document that a bootstrap posts to the Runtime API. The bridge forwards the document unparsed. */
 import type { HandlerException } from '../../../protocols/schema/function.ts';
 import { orNull } from '../../lib/or-null.ts';
 

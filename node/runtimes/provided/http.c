@@ -13,7 +13,7 @@ struct framing {
   bool has_length, is_chunked, expects_continue, has_error_type;
 };
 
-/* Truncates a longer line, such as an X-Ray error cause of up to 1 MiB. */
+/* Reads a line and truncates it to LINE_BYTES. An X-Ray error cause, for example, can be up to 1 MiB long. */
 static bool read_line(FILE *in, char line[LINE_BYTES]) {
   size_t length = 0;
   for (int byte; (byte = getc_unlocked(in)) != '\n';) {
@@ -85,7 +85,7 @@ static bool read_chunks(FILE *in, struct message *message) {
   return true;
 }
 
-/* False: the connection ended, or it does not carry HTTP. */
+/* Reads one request. Returns false if the connection ended or does not carry HTTP. */
 bool read_request(FILE *in, FILE *out, struct message *request, void (*on_head)(struct message *request)) {
   char line[LINE_BYTES], minor;
   struct framing framing = {0};
@@ -112,7 +112,7 @@ static bool read_until_end(FILE *in, struct message *message) {
   return !ferror(in);
 }
 
-/* The response to a POST. False: the connection ended before it was complete, or it is not HTTP. */
+/* Reads the response to a POST. Returns false if the response is incomplete or is not HTTP. */
 bool read_response(FILE *in, struct message *response) {
   char line[LINE_BYTES], minor;
   struct framing framing;

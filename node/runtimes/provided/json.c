@@ -1,7 +1,7 @@
-/* The bodies of response frames. The worker validates values again, and reads error documents. */
+/* Encodes the bodies of response frames. The worker validates values again, and parses error documents. */
 #include "bridge.h"
 
-/* Escaping grows a byte to at most six, and an exception frame holds 256 KiB. */
+/* Chosen so that a document fits in a 256 KiB exception frame even if escaping turns every byte into six. */
 #define MAX_DOCUMENT_BYTES (40 * 1024)
 
 static FILE *open_text(struct text *text) {
@@ -26,7 +26,9 @@ static void write_string(FILE *out, const char *bytes, size_t length, bool as_by
   putc('"', out);
 }
 
-/* Lambda accepts any response, but a value is JSON: any other text becomes a string, and an empty response null. */
+/*
+ * Encodes a response as JSON. Lambda accepts any response, so other text becomes a string and an empty response null.
+ */
 struct text encode_value(struct text response) {
   struct text value;
   FILE *out = open_text(&value);
@@ -37,7 +39,7 @@ struct text encode_value(struct text response) {
   return value;
 }
 
-/* error-document.ts reads the result. */
+/* Encodes the body of an exception frame, which error-document.ts parses. */
 struct text encode_error(const char *type, const char *document) {
   struct text error;
   FILE *out = open_text(&error);

@@ -1,4 +1,7 @@
-/* lambda-bridge CALLS RESPONSES MAX_VALUE_BYTES private|shared BOOTSTRAP. The routes, with a thread per connection. */
+/*
+ * Serves the Runtime API's routes, with one thread per connection.
+ * Usage: lambda-bridge CALLS RESPONSES MAX_VALUE_BYTES private|shared BOOTSTRAP
+ */
 #include "bridge.h"
 
 #include <errno.h>
@@ -63,7 +66,10 @@ static bool parse_response_path(const struct message *request, char id[256]) {
   return strcmp(request->method, "POST") == 0 && strcmp(action, "response") == 0;
 }
 
-/* The head waits for the first bytes, so that a function that fails before them can still get an error status. */
+/*
+ * Forwards a piece of a streamed response. The `head` frame is delayed until the first bytes arrive, so that a
+ * function that fails earlier can still get an error status.
+ */
 static bool pass_piece(struct message *request, struct text piece) {
   char id[256] = "", *type = *request->content_type ? request->content_type : strcpy(request->content_type, BYTES_TYPE);
   parse_response_path(request, id);
@@ -72,7 +78,7 @@ static bool pass_piece(struct message *request, struct text piece) {
   return piece.length == 0 || send_in_stream(id, "data", piece);
 }
 
-/* Go's client does not name the response mode, and is known by its content type. */
+/* Decides whether to stream a response. Go's client sends no response mode, so its content type decides. */
 static void choose_mode(struct message *request) {
   char id[256] = "";
   bool is_stream = request->asks_to_stream || strcmp(request->content_type, PRELUDE_TYPE) == 0;

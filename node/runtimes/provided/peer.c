@@ -6,10 +6,10 @@
 
 #include <dirent.h>
 
-/* The kernel's socket list can skip entries while other sockets close. */
+/* How often to search the kernel's socket list, which can skip entries while other sockets close. */
 #define LOOKUPS 3
 
-/* The inode of the client's end, or 0. `prefix` precedes IPv4 addresses in this list (proc_net(5)). */
+/* Returns the inode of the client's socket, or 0. `prefix` precedes IPv4 addresses in `list` (proc_net(5)). */
 static unsigned long find_inode(const char *list, const char *prefix, const struct sockaddr_in *client,
                                 const struct sockaddr_in *server) {
   char ends[128], line[512];
@@ -31,7 +31,7 @@ static pid_t parent_of(pid_t pid) {
   snprintf(path, sizeof path, "/proc/%d/stat", pid);
   FILE *file = fopen(path, "re");
   if (file == NULL) return 0;
-  // The process chooses its name, which may contain parentheses.
+  // Search for the last parenthesis, because a process chooses its own name, which may contain parentheses.
   const char *name_end = memrchr(text, ')', fread(text, 1, sizeof text - 1, file));
   fclose(file);
   pid_t parent = 0;

@@ -35,7 +35,7 @@ export function bridgeCommand(
       ...(searchPath !== null && { PATH: searchPath.join(delimiter) }),
       ...lambdaVariables(options),
       _HANDLER: handler.name,
-      // Go's collector does not read the limit of its control group.
+      // Go's collector does not read the limit of its cgroup.
       ...(memoryBytes !== null && { GOMEMLIMIT: String(Math.floor(0.9 * memoryBytes)) }),
     },
     readOnly: script?.readOnly ?? [PROGRAM_DIRECTORY],

@@ -55,13 +55,13 @@ export const python: Language = {
   scriptCommand: (installed, code) =>
     interpreterCommand(installed, code, ['-s'], {
       PYTHONDONTWRITEBYTECODE: '1',
-      // Python finds sitecustomize.py there, which activates the dependencies.
+      // Python finds sitecustomize.py in this directory, and that script activates the dependencies.
       ...(code.environmentDirectory !== null && { PYTHONPATH: PROGRAM_DIRECTORY }),
     }),
 
   serverVariables: () => ({ PYTHONUNBUFFERED: '1', PYTHONNOUSERSITE: '1' }),
 
-  // -u keeps the logs of a process that is killed. -S skips the node's site-packages and their .pth files.
+  // -u disables buffering, so a killed process loses no logs. -S skips the node's site-packages and their .pth files.
   handlerCommand: (options) =>
     shimCommand(options, [
       options.environmentDirectory === null ? '-u' : '-uS',

@@ -38,7 +38,7 @@ function readPin({ source, text }: Found): Rules {
 }
 
 function readProject({ source, text }: Found): Rules {
-  // The reader of the dependencies reports a file that does not parse.
+  // Ignore a file that does not parse, because the code that reads the dependencies reports that error.
   const written = tableAt(
     orNull(() => parse(text)),
     'project',

@@ -1,4 +1,6 @@
-/** Aggregate capacity of the cluster, which determines the cache that ways are chosen for and the generosity. */
+/**
+ * Aggregate capacity of the cluster. It determines the generosity, and the cache geometry for which ways are chosen.
+ */
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/ports.ts';
 import type { DomainOffer } from './offers.ts';
@@ -14,7 +16,10 @@ export interface ClusterCapacityDependencies {
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
-/** Computes the aggregate on demand. With more than `FEW` domains, the result is cached for `FRESH_MS`. */
+/**
+ * Computes the aggregate on demand. With more than `MAX_UNCACHED_DOMAINS` domains, the result is cached for
+ * `FRESH_MS`.
+ */
 export class ClusterCapacity {
   readonly #deps: ClusterCapacityDependencies;
   #known: { readonly view: ClusterCapacityView; readonly untilMs: number } | null = null;
@@ -35,7 +40,7 @@ export class ClusterCapacity {
 }
 
 export interface ClusterCapacityView {
-  /** Undefined until some node has reported its capacity. */
+  /** A domain with the most common cache geometry. Undefined until some node has reported its capacity. */
   readonly typical: DomainOffer | undefined;
   readonly freeWays: number;
 }
@@ -44,9 +49,9 @@ export interface ClusterCapacityView {
 const LARGEST_SHARE = 4;
 
 /**
- * The cluster's free ways, which determine its generosity. Each other node's contribution is capped, so that one that
- * claims thousands of ways cannot cause over-allocation on the rest. `self` is exempt: with two nodes the median is
- * the smaller one, which may claim almost nothing.
+ * Returns the cluster's free ways, which determine its generosity. Each node's contribution is capped, so that a node
+ * that claims thousands of ways cannot cause over-allocation on other nodes. `self` is exempt from the cap, because
+ * with two nodes the median is the smaller node, which may claim almost no ways.
  */
 export function freeWaysOf(domains: readonly DomainOffer[], self: NodeId): number {
   const sum = (of: readonly DomainOffer[], what: 'ways' | 'freeWays'): number =>
@@ -61,8 +66,9 @@ export function freeWaysOf(domains: readonly DomainOffer[], self: NodeId): numbe
 }
 
 /**
- * The most common cache, for which ways are chosen. Ties go to the cache of `self`, then to the one with more ways.
- * Each node has one vote, so a single node cannot impose a geometry that only it reports.
+ * Returns a domain with the most common cache geometry, for which ways are chosen. Ties go to the geometry of `self`,
+ * then to the geometry with more ways. Each node has one vote, so a single node cannot impose a geometry that only it
+ * reports.
  */
 export function typicalDomain(domains: readonly DomainOffer[], self: NodeId): DomainOffer | undefined {
   const kinds = Map.groupBy(domains, ({ ways, wayBytes, cpus }) => `${ways} ${wayBytes} ${cpus}`).values();

@@ -30,7 +30,7 @@ export interface OfferCacheDependencies {
 
 export class OfferCache {
   readonly #deps: OfferCacheDependencies;
-  /** Covers all responsive nodes. Stale for those in `#changed`. */
+  /** The offers of all responsive nodes. They are stale for the nodes in `#changed`. */
   readonly #offers = new Offers();
   readonly #changed = new Set<NodeId>();
   /** Cancelled runs whose processes may still be exiting. Their ways are free once the node stops reporting them. */
@@ -70,7 +70,7 @@ export class OfferCache {
     return this.#offers;
   }
 
-  /** Marks unresponsive nodes as stale. This must be polled, because no event signals missing gossip. */
+  /** Marks the offers of unresponsive nodes as stale. This must be polled, because no event signals missing gossip. */
   markUnresponsive(): void {
     const { statusCache, clock } = this.#deps;
     const sinceMs = clock.monotonicMs() - this.#silenceMs();

@@ -1,11 +1,14 @@
-/** Counts kinds of domains, so that a rule which cannot apply costs no search. */
+/** Counts domains by kind, so that the scheduler can skip the search for a rule that applies to no domain. */
 import { type DomainOffer, onlyCountsWays } from './offers.ts';
 
 export class OfferCounts {
   enforced = 0;
   smt = 0;
   idleCore = 0;
-  /** Domains with free CPU time where best-effort work holds ways, or where ways are only counted. */
+  /**
+   * The number of domains with free CPU time where best-effort runs hold ways, or where ways are not enforced or
+   * emulated.
+   */
   reclaimable = 0;
 
   add(domain: DomainOffer, by: 1 | -1): void {

@@ -1,6 +1,6 @@
 /**
- * An index of all nodes' offers that finds the best one for a run without scanning them. Domains on which a run costs
- * the same number of ways share a bucket (`Shelf`), ordered by free capacity. Updates are incremental.
+ * An index of all nodes' offers that finds the best offer for a run without a full scan. Domains on which a run costs
+ * the same number of ways share a `Bucket`, ordered by free capacity. Updates are incremental.
  */
 
 import type { CacheGeometry } from '../../../predictor/types.ts';
@@ -23,9 +23,9 @@ import {
 } from './offers.ts';
 
 interface Bucket extends CacheGeometry, Pick<DomainOffer, 'minWays'> {
-  /** Number of offers. An empty shelf is removed, so that no demand is sized for a cache that is gone. */
+  /** Number of offers. An empty bucket is removed, so that no demand is sized for a cache that is gone. */
   size: number;
-  /** Indexed by free ways. */
+  /** The offers as seen by a run that needs its own partition, indexed by free ways. */
   readonly own: Level[];
   /** Indexed by the free ways that remain after one more run joins the shared pool. */
   readonly sharing: Level[];
@@ -68,7 +68,7 @@ export class Offers {
    * run accepts a whole domain.
    */
   get mostWays(): number {
-    // Reclaimed ways, or larger ones, may serve a run that asks for more than are free.
+    // A run may fit with fewer free ways than it requests, by reclaiming ways or by using a cache with larger ways.
     if (this.counts.reclaimable > 0 || this.#hasUnequalWays) return Number.POSITIVE_INFINITY;
     let most = 0;
     for (const { own, ways } of this.#buckets.values()) {
@@ -116,7 +116,7 @@ export class Offers {
     else this.#byNode.delete(node);
   }
 
-  /** Subtracts a placement from its offer, until `return` undoes it or `put` replaces the node's offers. */
+  /** Subtracts a placement from its offer, until `release` undoes it or `put` replaces the node's offers. */
   allocate(demand: WayDemand, placement: Placement): void {
     this.#change(placement, (offer) => afterAllocation(offer, demand, placement.ways));
   }
@@ -127,8 +127,8 @@ export class Offers {
   }
 
   /**
-   * Best fit: the domain left with the fewest free ways, with ties going to the most free CPUs. If no domain has the
-   * wanted ways, one that has at least the needed ways grants all of its free ways.
+   * Places a demand by best fit: on the domain left with the fewest free ways, with ties going to the most free CPUs.
+   * If no domain has the wanted number of ways, a domain with at least the needed minimum grants all of its free ways.
    * @param isOpen whether the run may use a domain
    */
   place(demand: WayDemand, isOpen: IsOpen = ALL): Placement | null {
@@ -147,7 +147,7 @@ export class Offers {
     );
   }
 
-  /** Up to `count` domains of each shelf that have CPU time free, those with the most free ways first. */
+  /** Returns up to `count` domains per bucket that have free CPU time, ordered by most free ways. */
   withFreeCpu(demand: WayDemand, count: number, isOpen: IsOpen): DomainOffer[] {
     if (demand.pinnedTo) return [this.#pinned(demand, isOpen)].filter((offer) => offer !== null);
     const found: DomainOffer[] = [];
@@ -177,7 +177,7 @@ export class Offers {
     return nearest;
   }
 
-  /** Domains where the run could start now, most free ways first: up to `count` per shelf, and one per node. */
+  /** Domains where the run could start now, most free ways first: up to `count` per bucket, and one per node. */
   mostFree(demand: WayDemand, count: number, isOpen: IsOpen): DomainOffer[] {
     const found = new Map<NodeId, DomainOffer>();
     for (const bucket of this.#buckets.values()) {
@@ -291,7 +291,7 @@ export class Offers {
 
 const bucketKey = (of: Bucket | DomainOffer): string => `${geometryKey(of)} ${of.minWays ?? 1}`;
 
-/** Equivalent to comparing keys, without building a string for every change of an offer. */
+/** Whether an offer has the bucket's cache geometry. Comparing fields avoids building a key string on every change. */
 const belongsOn = (
   bucket: Bucket,
   { ways, wayBytes, l2Bytes, inclusive, reservedWays, minWays = 1 }: DomainOffer,

@@ -6,7 +6,7 @@ import type { DomainOffer } from './offers.ts';
 
 export interface Slot {
   offer: DomainOffer;
-  /** The level that contains it, if any. */
+  /** The level that contains this slot, if any. */
   level: Level | null;
   place: number;
 }
@@ -30,7 +30,7 @@ export class Level {
     this.#mostCpus = Math.max(this.#mostCpus, freeCpus);
   }
 
-  /** The slot must still have the free CPUs that it was added with. */
+  /** Removes a slot. Its offer must still have the same free CPUs as when the slot was added. */
   remove(slot: Slot): void {
     const equal = this.#slots[Math.ceil(slot.offer.freeCpus)] ?? [];
     const last = equal.pop();
@@ -43,8 +43,8 @@ export class Level {
   }
 
   /**
-   * The accepted offer with the most free CPUs. Ties go to the most recently used one, whose memory and disk caches
-   * may still be warm.
+   * Returns the offer with the most free CPUs that `isWanted` accepts. Ties go to the most recently used offer, whose
+   * node's memory and disk caches may still be warm.
    */
   firstOf(isWanted: (offer: DomainOffer) => boolean, leastCpus = 0): DomainOffer | undefined {
     for (let cpus = this.#mostCpus; cpus >= leastCpus; cpus--) {

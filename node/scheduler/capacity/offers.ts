@@ -29,15 +29,30 @@ export interface DomainOffer extends CacheGeometry {
   readonly node: NodeId;
   readonly domain: number;
   readonly freeWays: number;
-  /** Ways that overcommitted work counts for beyond `ways`. @default 0 */
+  /**
+   * How many ways overcommitted runs are counted for in excess of the domain's `ways`.
+   * @default 0
+   */
   readonly excessWays?: number;
-  /** Whether hardware enforces its partitions. @default false */
+  /**
+   * Whether hardware enforces the domain's partitions.
+   * @default false
+   */
   readonly isEnforced?: boolean;
-  /** False if its node neither enforces nor emulates partitions, so that ways are only counted. @default true */
+  /**
+   * False if the domain's node neither enforces nor emulates partitions, so that ways are only counted.
+   * @default true
+   */
   readonly isPartitioned?: boolean;
-  /** The most partitions that its CLOSIDs allow. @default any number */
+  /**
+   * The most partitions that the domain's CLOSIDs allow.
+   * @default any number
+   */
   readonly partitions?: number | undefined;
-  /** Whether any number of best-effort runs can share its partitions. @default false */
+  /**
+   * Whether any number of best-effort runs can share the domain's partitions.
+   * @default false
+   */
   readonly sharesPartitions?: boolean;
   /** Guaranteed runs that have their own partition. @default 0 */
   readonly dedicated?: number;
@@ -51,13 +66,25 @@ export interface DomainOffer extends CacheGeometry {
   readonly sharing?: number;
   /** Best-effort runs, which give up ways when cache is scarce. @default 0 */
   readonly yielding?: number;
-  /** Free ways plus those of best-effort runs; negative if the pool is overcommitted. @default freeWays */
+  /**
+   * Free ways plus the ways held by best-effort runs; negative if the pool is overcommitted.
+   * @default freeWays
+   */
   readonly openWays?: number;
-  /** Whether the replicated state or the node's gossip shows a run there. @default false */
+  /**
+   * Whether the replicated state or the node's gossip shows a run on the domain.
+   * @default false
+   */
   readonly isBusy?: boolean;
-  /** False if its node is drained, shutting down or out of disk space. @default true */
+  /**
+   * False if the domain's node is drained, shutting down or out of disk space.
+   * @default true
+   */
   readonly takesRuns?: boolean;
-  /** Its node's labels. @default none */
+  /**
+   * The labels of the domain's node.
+   * @default none
+   */
   readonly labels?: CapacityNotice['labels'];
 }
 
@@ -87,7 +114,7 @@ const LIMITS = DEFAULT_POOL_LIMITS;
 type Shares = CapacityNotice['runs'];
 const reported = new WeakMap<Shares, AllocatedWays>();
 
-/** The allocations that a node reports. Memoized, because they do not change until its next notice. */
+/** Returns the allocations that a node reports. Memoized, because they do not change until the node's next notice. */
 function reportedAllocations(node: NodeId, runs: Shares): AllocatedWays {
   const known = reported.get(runs);
   if (known !== undefined) return known;
@@ -101,9 +128,9 @@ function reportedAllocations(node: NodeId, runs: Shares): AllocatedWays {
 }
 
 /**
- * The domains in `notices`, minus the allocations in every element of `lent`. A domain's allocatable ways are the
- * allocated plus the free ways that its node reports. This is less than the cache's ways if some are reserved for the
- * rest of the machine.
+ * Returns an offer for each domain in `notices`, after subtracting the given allocations. A domain's allocatable ways
+ * are the allocated plus the free ways that its node reports. This is less than the cache's ways if some are reserved
+ * for the rest of the machine.
  */
 export function offersOf(
   notices: readonly (Pick<CapacityNotice, 'node' | 'domains' | 'runs' | 'takesRuns'> &
@@ -192,7 +219,7 @@ const poolWays = (sharing: number, minWays: number): number =>
   sharedWays(Math.min(sharing, poolCapacity(LIMITS)), Math.max(minWays, LIMITS.minWays), LIMITS);
 
 /**
- * The free ways that one more run consumes; infinite if it needs the pool and the pool is full.
+ * Returns how many free ways one more run consumes; infinite if the run needs the shared pool and the pool is full.
  * @param ways the ways to grant
  */
 export function costOn(
@@ -203,7 +230,7 @@ export function costOn(
   return isSharing(demand) ? poolCost(domain.sharing, domain.minWays) : waysOn(domain, ways);
 }
 
-/** The ways by which a pool with `sharing` runs grows when one more joins; infinite if it is full. */
+/** Returns how many ways a pool of `sharing` runs grows by when another run joins; infinite if the pool is full. */
 export function poolCost(sharing = 0, minWays = 1): number {
   if (sharing >= poolCapacity(LIMITS)) return Number.POSITIVE_INFINITY;
   return poolWays(sharing + 1, minWays) - poolWays(sharing, minWays);
@@ -223,11 +250,14 @@ export const rangeOn = (cache: CacheGeometry, demand: WayDemand): WayRange =>
 
 export const openWaysOf = ({ openWays, freeWays }: DomainOffer): number => openWays ?? freeWays;
 
-/** The most partitions that best-effort runs hold there. Each keeps a CLOSID and a minimal mask. */
+/**
+ * The most partitions that best-effort runs hold on the domain. Each such partition retains a CLOSID and a minimal
+ * mask.
+ */
 export const bestEffortHolders = ({ yielding = 0, sharesPartitions, partitions }: DomainOffer): number =>
   sharesPartitions ? Math.min(yielding, bestEffortPartitions(partitions)) : yielding;
 
-/** Whether ways are only counted there, and any number of runs may exceed them. */
+/** Whether the domain counts ways without partitioning the cache, and lets any number of runs exceed that count. */
 export const onlyCountsWays = ({ isPartitioned, sharesPartitions }: DomainOffer): boolean =>
   isPartitioned === false && sharesPartitions === true;
 
@@ -235,7 +265,7 @@ export const hasFreeClosid = (domain: DomainOffer): boolean =>
   domain.partitions === undefined || (domain.dedicated ?? 0) + bestEffortHolders(domain) < domain.partitions;
 
 /**
- * Whether the run could start there now.
+ * Whether the run could start on the domain now.
  * @param ways the ways to grant
  */
 export function fitsNow(

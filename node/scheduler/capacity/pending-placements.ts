@@ -31,7 +31,9 @@ export class PendingPlacements {
     return this.#waiting;
   }
 
-  /** How many new runs of a tenant and its sub-tenants are to be queued but are not yet in the replicated state. */
+  /**
+   * How many new runs of a tenant and its sub-tenants are proposed for the queue but not yet in the replicated state.
+   */
   within(tenant: string): number {
     let count = 0;
     for (const [name, newcomers] of this.#newcomers) if (isWithin(name, tenant)) count += newcomers;
@@ -55,7 +57,10 @@ export class PendingPlacements {
     this.#countNewcomer(pending, 1);
   }
 
-  /** Call when a proposal is applied or has failed. With `only`, a newer proposal for the run is left in place. */
+  /**
+   * Removes a run's pending proposal after it is applied or has failed. If `only` is given, a newer proposal for the
+   * same run is left in place.
+   */
   delete(runId: string, only?: Pending): void {
     const pending = this.#runs.get(runId);
     if (!pending || (only && only !== pending)) return;
@@ -81,5 +86,5 @@ export class PendingPlacements {
 
 const changeOf = ({ assignment, isNew }: Pending): number => Number(isNew) - Number(assignment !== null);
 
-/** A lane has a reservation under its own id, which covers its runs. */
+/** Whether the run is placed in a lane. The lane's own reservation covers such a run. */
 const isInLane = ({ spec, assignment }: Pending): boolean => (assignment?.lane ?? spec.id) !== spec.id;

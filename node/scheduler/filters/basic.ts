@@ -7,7 +7,7 @@ import { fitsNow, keyOf, rangeOn } from '../capacity/offers.ts';
 import { type Demand, isBestEffort } from '../demand.ts';
 import type { Accepts, Filter } from '../types.ts';
 
-/** Rejects the given nodes; null if there are none. */
+/** Returns a predicate that rejects the given nodes, or null if the set is empty. */
 export const excluding = (nodes: ReadonlySet<NodeId>): Accepts | null =>
   nodes.size === 0 ? null : ({ node }) => !nodes.has(node);
 
@@ -53,9 +53,9 @@ export const freeWays: Filter = {
 const waysKey = (domain: DomainOffer): string => `${keyOf(domain)} ways`;
 
 /**
- * What a starving demand reserves. While other guarantees are in its way, it reserves only the domain's ways:
- * best-effort work gives its ways back, so it may keep the CPUs busy. If the demand still does not fit then, it
- * reserves the domain.
+ * Returns the key of what a starving demand reserves. While other guaranteed runs block the demand, it reserves only
+ * the domain's ways. Best-effort runs may keep using the CPUs, because their ways can be reclaimed. If the demand
+ * still does not fit once the ways are available, it reserves the whole domain.
  */
 export function reservationKey(demand: Demand, domain: DomainOffer): string {
   const needsOnlyWays = !isBestEffort(demand) && !isAlone(demand) && demand.needs === undefined;

@@ -1,6 +1,7 @@
 /**
- * The only reason to delay a best-effort run beside a free CPU: measured times show that more concurrent runs of its
- * function finish less work. Predicted curves cannot show that, because a VM does not own the cache that it reports.
+ * Limits a function's concurrency if measured times show that more concurrent runs finish less work. This is the only
+ * reason to delay a best-effort run while a CPU is free. Predicted curves cannot show such contention, because a VM
+ * does not own the cache that it reports.
  */
 import { LRUCache } from 'lru-cache';
 import type { Run } from '../../../protocols/schema/run.ts';
@@ -11,12 +12,14 @@ import { Tally } from '../capacity/tally.ts';
 import { type Demand, isBestEffort } from '../demand.ts';
 import type { Filter } from '../types.ts';
 
-/** Times compared at each level of concurrency. */
+/** How many run times are compared at each level of concurrency. */
 const SAMPLES = 3;
 const MIN_GAIN = 1.1;
-/** Shorter runs are dominated by start-up, which overlaps well. */
+/** Shorter runs are ignored, because they are dominated by start-up, which overlaps well. */
 const MIN_SECONDS = 0.1;
-/** A limit prevents the runs that could refute it, so its evidence expires. */
+/**
+ * How long a sample counts. Samples must expire, because a concurrency limit prevents the runs that could refute it.
+ */
 const MAX_AGE_MS = 600_000;
 const MAX_WORKLOADS = 256;
 
@@ -69,7 +72,7 @@ export class ContentionTracker {
     }
   }
 
-  /** Returns the most concurrent runs per LLC domain of each node; null if no node has a limit. */
+  /** Returns a lookup of each node's concurrency limit per LLC domain, or null if no node has a limit. */
   limitsFor(demand: Demand): ((node: NodeId) => number) | null {
     const nowMs = this.#clock.monotonicMs();
     const limits =
@@ -82,7 +85,10 @@ export class ContentionTracker {
   }
 }
 
-/** The lowest level whose worst throughput clearly beats the best one at every higher level; null if there is none. */
+/**
+ * Returns the lowest concurrency whose worst throughput clearly beats the best throughput at every higher concurrency.
+ * Returns null if there is none.
+ */
 function bestConcurrency(levels: ByConcurrency, sinceMs: number): number | null {
   const recent = [...levels]
     .map(([level, samples]) => ({

@@ -57,8 +57,9 @@ export const freeMemory: Filter = {
 const MIN_AVAILABLE_SHARE = 0.1;
 
 /**
- * Limits the runs that reserve less than a CPU by measurement, beyond one per CPU. Gossip lags, so the processes of
- * placed runs count even if the node's free memory already reflects them. They therefore take at most half of it.
+ * Limits by memory how many runs a node takes beyond one per CPU, when their measured need is less than a CPU. Gossip
+ * lags, so the processes of placed runs count even if the node's free memory already reflects them. These processes
+ * therefore take at most half of the free memory.
  */
 export const measuredMemory: Filter = {
   kind: 'capacity',

@@ -24,7 +24,7 @@ export const freeClosids: Filter = {
   create: () => ({ prepare: (demand) => (isBestEffort(demand) ? null : hasFreeClosid) }),
 };
 
-/** The queue checks a tenant's limit against the ways chosen at submission, but a smaller cache may take more. */
+/** The queue checks a tenant's limit against the ways chosen at submission, but a smaller cache may need more ways. */
 export const tenantWayLimit: Filter = {
   kind: 'gate',
   code: 'tenant-ways',

@@ -28,7 +28,10 @@ export function canRun(
 export class NodeFitness {
   readonly #stateStore: Pick<StateStore, 'task'>;
   readonly #nodes = new Map<NodeId, Capabilities>();
-  /** A task record is replaced when it gains an environment, which invalidates its entry. */
+  /**
+   * The nodes that cannot run a task. The cache entry lapses when the task gains an environment, because the task
+   * record is then replaced.
+   */
   #unfit = new WeakMap<Task, ReadonlySet<NodeId>>();
 
   constructor({ stateStore }: { readonly stateStore: Pick<StateStore, 'task'> }) {

@@ -20,7 +20,7 @@ import type { Demand } from '../demand.ts';
 import type { Filter } from '../types.ts';
 import { excluding } from './basic.ts';
 
-/** A run is suspected only if its node dies within this time of its start. */
+/** A run is suspected only if its node dies within this time of the run's start. */
 const SOON_MS = 30_000;
 /** How long a suspected run avoids voters while the quorum is at risk: enough for a supervisor to restart a daemon. */
 const RECOVERY_MS = 5_000;
@@ -34,7 +34,9 @@ const deathsOf = ({ deaths = [] }: Run): readonly NodeId[] => deaths;
 export const startedShortlyBefore = ({ assignment }: Run, diedAtMs: number): boolean =>
   assignment !== null && diedAtMs - assignment.atMs < SOON_MS;
 
-/** Which of the runs that had just started on `node` crashed it; null if none did or the cause is ambiguous. */
+/**
+ * Returns the run that crashed `node`, among `runs` that had just started on it. Null if there is no clear culprit.
+ */
 export function culpritOf(node: NodeId, runs: readonly Run[]): Run | null {
   const before = (run: Run): number => deathsOf(run).filter((other) => other !== node).length;
   const most = Math.max(1, ...runs.map(before));
@@ -44,9 +46,9 @@ export function culpritOf(node: NodeId, runs: readonly Run[]): Run | null {
 
 export interface PoisonRunDetectorDependencies {
   readonly consensus: Pick<Consensus<ApplyResult>, 'status'>;
-  /** Whether a node other than these has free ways for the demand now. */
+  /** Whether a node outside `than` has free ways for the demand now. */
   readonly fitsOther: (demand: Demand, than: ReadonlySet<NodeId>) => boolean;
-  /** Whether a node other than these could start the run. */
+  /** Whether a node outside `than` could start the run. */
   readonly hasOther: (run: Run, than: ReadonlySet<NodeId>) => boolean;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
@@ -58,7 +60,7 @@ export class PoisonRunDetector {
   readonly #waiting = new Map<string, number>();
   /** Suspected runs that have been placed, with where and when. */
   readonly #placed = new Map<string, { readonly node: NodeId; readonly sinceMs: number }>();
-  /** The one run that may start among those that are retried in isolation. */
+  /** Of the runs that are retried in isolation, the id of the only one that may start now. */
   #tried: string | null = null;
 
   constructor(dependencies: PoisonRunDetectorDependencies) {
@@ -96,7 +98,9 @@ export class PoisonRunDetector {
     if (this.#tried === runId) this.#tried = null;
   }
 
-  /** The nodes that a run must avoid. Preferences are dropped as necessary to leave a node with capacity. */
+  /**
+   * Returns the nodes that a run must avoid. Optional exclusions are dropped if no node with capacity would remain.
+   */
   excludedNodes(demand: Demand): ReadonlySet<NodeId> {
     const { deaths = [] } = demand;
     if (deaths.length === 0) return NONE;

@@ -30,8 +30,8 @@ export class RuntimeFilter {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #found = new Map<string, StartFailure>();
   /**
-   * By interpreter: the nodes that report it as missing. They cause a warning until `untilMs`, which is extended
-   * whenever the interpreter runs elsewhere.
+   * The nodes that report an interpreter as missing, by interpreter. These nodes cause a health warning until
+   * `untilMs`, which is extended whenever the interpreter runs on another node.
    */
   readonly #reportedMissing: ReadonlyMap<string, { readonly nodes: Set<NodeId>; untilMs: number }>;
 

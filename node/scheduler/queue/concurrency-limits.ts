@@ -18,7 +18,7 @@ export interface ConcurrencyLimitsDependencies {
 export class ConcurrencyLimits {
   readonly #stateStore: ConcurrencyLimitsDependencies['stateStore'];
   readonly #running = new Tally<FunctionKey>();
-  /** Memoized by task record, which is immutable, because each run needs its key several times. */
+  /** Function keys, memoized by the immutable task record, because each run needs its function's key several times. */
   readonly #keys = new WeakMap<object, FunctionKey>();
 
   constructor({ stateStore }: ConcurrencyLimitsDependencies) {

@@ -1,9 +1,8 @@
 /**
  * Orders tenants when ways are scarce, by start-time fair queueing (Goyal, Vin and Cheng, 1996) over way-seconds. Each
  * tenant's virtual time advances at the rate of its allocated ways divided by its weight, and the lowest virtual time
- * goes first. Idle tenants accumulate no credit: they resume at the virtual time of the active ones. Sub-tenants
+ * goes first. Idle tenants accumulate no credit: they resume at the virtual time of the active tenants. Sub-tenants
  * divide their parent's share in the same way.
- *
  * A run's total usage is unknown when it starts, so allocated ways are charged `AHEAD_MS` in advance. Otherwise, of
  * two tenants that arrive together, the first one considered would get all the free capacity.
  */
@@ -18,7 +17,7 @@ const DAY_MS = 86_400_000;
 /** The usage of a tenant, or of a tenant's own runs as distinct from those of its sub-tenants. */
 export interface Account {
   readonly parent: Account | null;
-  /** Null for the account of the parent's own runs. */
+  /** The tenant's name. Null for the account that covers the parent tenant's own runs. */
   readonly name: string | null;
   /** Virtual time at `atMs`, in way-milliseconds divided by weight. */
   time: number;
@@ -26,12 +25,13 @@ export interface Account {
   ways: number;
   runs: number;
   /**
-   * Handler processes without a reservation. Each counts as one run and one way against a limit, but uses no share.
+   * Handler processes without a reservation. Each counts as one run and one way against the tenant's limits, but does
+   * not use up the tenant's fair share.
    */
   processes: number;
-  /** The sum over its runs of ways multiplied by allocation time, from which their way-time so far is derived. */
+  /** The sum of ways × start time over the account's runs. Their way-milliseconds so far are `ways * now - begun`. */
   begun: number;
-  /** The virtual time of its most recently served child. */
+  /** The virtual time of the account's most recently served child. */
   served: number;
   /** The cached rank, valid for the `order` call whose number is `ranked`. */
   rank: number;
@@ -87,7 +87,7 @@ export class FairShare {
     this.#held.set(id, held);
   }
 
-  /** Counts the way-time of what is held from now, because the earlier part has been charged. */
+  /** Restarts the way-time of allocation `id` from now, because its usage so far has already been charged. */
   restart(id: string): void {
     const held = this.#held.get(id);
     if (held === undefined) return;
@@ -114,7 +114,10 @@ export class FairShare {
     }
   }
 
-  /** Returns a comparator of account paths at the current time. Negative: the first goes first; 0: a tie. */
+  /**
+   * Returns a comparator of account paths at the current time. A negative result means that `one` is served before
+   * `other`, and 0 is a tie.
+   */
   order(): (one: readonly Account[], other: readonly Account[]) => number {
     const nowMs = this.#deps.clock.monotonicMs();
     this.#orderCalls += 1;
@@ -128,7 +131,7 @@ export class FairShare {
     };
   }
 
-  /** Why a tenant limit blocks this run, regardless of free capacity; null if it may start. */
+  /** Why a tenant limit blocks this run, regardless of free capacity; null if the run may start. */
   obstacle(spec: Pick<Demand, 'tenant' | 'ways'>, path = this.pathOf(tenantOf(spec))): string | null {
     for (const account of path) {
       const { name, processes } = account;
@@ -146,7 +149,7 @@ export class FairShare {
     return null;
   }
 
-  /** Whether the tenant or one of its parents has used up its way-seconds of today. */
+  /** Whether the tenant or one of its parents has used up today's quota of way-seconds. */
   isOverQuota(tenant: string): boolean {
     return this.pathOf(tenant).some((account) => {
       const quota =
@@ -157,7 +160,7 @@ export class FairShare {
     });
   }
 
-  /** How many more processes the limits of the tenant and of each parent allow. Negative if one is exceeded. */
+  /** How many more processes the limits of the tenant and of each parent allow. Negative if a limit is exceeded. */
   processHeadroom(tenant: string): { readonly tenant: string; readonly room: number }[] {
     return this.pathOf(tenant).flatMap(({ name, runs, ways, processes }) => {
       const limits = name === null ? undefined : this.#deps.tenants.get(name)?.limits;
@@ -190,7 +193,10 @@ export class FairShare {
     };
   }
 
-  /** A finished run is charged to the day on which it ends. Unfinished runs count toward today. */
+  /**
+   * Returns the account's way-milliseconds today. A finished run is charged to the day on which it ends, and
+   * unfinished runs count toward today.
+   */
   #wayMsToday({ name, ways, begun }: Account): number {
     const { clock, tenants } = this.#deps;
     const now = Math.max(0, ways * clock.monotonicMs() - begun);
@@ -221,7 +227,7 @@ export class FairShare {
       account.ways += by * ways;
       account.runs += by * runs;
       account.processes += by * processes;
-      // Rounding errors would otherwise add up.
+      // Reset the sum to exactly 0 when the account has no ways, so that rounding errors do not accumulate.
       account.begun = account.ways === 0 ? 0 : account.begun + by * ways * sinceMs;
     }
   }

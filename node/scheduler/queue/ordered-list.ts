@@ -1,6 +1,6 @@
 /**
- * A priority queue for items that mostly arrive in order, as runs do. Those go in a linked list. Only out-of-order
- * items go in a heap, because each step through a large heap misses the CPU cache.
+ * A priority queue for items that mostly arrive in order, as runs do. In-order items go in a linked list. Only
+ * out-of-order items go in a heap, because each step through a large heap misses the CPU cache.
  */
 import { Heap, type HeapItem } from '../../lib/heap.ts';
 

@@ -24,8 +24,8 @@ export class RunQueue {
   /** The queues of tenants that have waiting runs. */
   readonly #tenantQueues = new Map<string, TenantQueue>();
   /**
-   * The entry that `queue` has just yielded. It usually leaves next, and a lookup in a long queue misses the CPU
-   * cache.
+   * The entry that `queue` has just yielded. It is usually dequeued next, and remembering it avoids a lookup, which
+   * misses the CPU cache in a long queue.
    */
   #offered: Waiting | null = null;
   #made = 0;
@@ -54,7 +54,10 @@ export class RunQueue {
     this.#enter(run, known);
   }
 
-  /** Dequeues a run that has a committed or pending placement. It keeps its arrival order in case it is requeued. */
+  /**
+   * Dequeues a run that has a committed or pending placement. The run retains its arrival order in case it is
+   * requeued.
+   */
   leave(id: string): void {
     const offered = this.#offered;
     const known = offered?.run.spec.id === id && this.#waits(offered) ? offered.known : this.#known.get(id);
@@ -111,7 +114,7 @@ export class RunQueue {
     }
   }
 
-  /** How many of its tenant's runs are ahead of it; null if it is not queued. */
+  /** Returns how many runs of the same tenant are ahead of this run, or null if the run is not queued. */
   ahead(id: string): number | null {
     const waiting = this.#known.get(id)?.waiting;
     if (!waiting) return null;
@@ -121,7 +124,7 @@ export class RunQueue {
     return ahead;
   }
 
-  /** The tenant queue that contains the run; undefined if it is not queued. */
+  /** The tenant queue that contains the run; undefined if the run is not queued. */
   tenantQueueOf(id: string): Pick<TenantQueue, 'noteStart' | 'paceMs'> | undefined {
     return this.#known.get(id)?.waiting?.party;
   }

@@ -1,6 +1,6 @@
 /**
  * One tenant's queued runs. Runs with the same request share a list, so that all of them can be skipped when the first
- * does not fit. Most runs request only ways; for those, the first run is cached for each number of ways.
+ * does not fit. Most runs request only ways; for such runs, the first in line is cached per number of ways.
  */
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { FunctionKey } from '../../state/task-versions.ts';
@@ -9,10 +9,10 @@ import { type ListItem, OrderedList } from './ordered-list.ts';
 
 /** What a run requests. */
 export interface Requirement {
-  /** The fewest ways that it accepts; null if it has other requirements, which `demand` encodes. */
+  /** The fewest ways that the run accepts; null if the run has other requirements, which `demand` encodes. */
   readonly ways: number | null;
   readonly demand: string;
-  /** The key of its function if that has a concurrency limit; otherwise null. */
+  /** The key of the run's function, or null if the function has no concurrency limit. */
   readonly limited: FunctionKey | null;
   /** Whether `demand` includes the soft-filter key; see `setApart`. @default false */
   readonly isApart?: boolean;
@@ -21,7 +21,7 @@ export interface Requirement {
 /** An unfinished run. */
 export interface TrackedRun {
   readonly number: number;
-  /** Null if it has a committed or pending placement. */
+  /** The run's queue entry. Null if the run has a committed or pending placement. */
   waiting: Waiting | null;
 }
 
@@ -36,7 +36,7 @@ export interface Waiting extends ListItem<Waiting> {
   readonly number: number;
 }
 
-/** How many recent starts are used to estimate a queue's pace. Fewer than `least` may be a single burst. */
+/** How many recent placements are used to estimate a queue's pace. Fewer than `least` could be a single burst. */
 const STARTS = { least: 4, most: 64 } as const;
 
 type IsOpen = (requirement: Requirement) => boolean;
@@ -87,7 +87,7 @@ export class TenantQueue {
   /** Runs of functions that have a concurrency limit. */
   readonly #limited = new Map<FunctionKey, ByWays>();
   readonly #others = new Map<string, OrderedList<Waiting>>();
-  /** Times of the latest placements. A tenant queue is discarded when it empties, so these span no idle time. */
+  /** Times of the latest placements. A tenant queue is discarded when it empties, so these times span no idle time. */
   readonly #startsMs: number[] = [];
   #size = 0;
 
@@ -114,13 +114,16 @@ export class TenantQueue {
     if (this.#startsMs.push(nowMs) > STARTS.most) this.#startsMs.shift();
   }
 
-  /** The recent mean interval between starts, which grows while nothing starts; null if there are too few. */
+  /**
+   * Returns the mean interval between recent placements, which grows while no run is placed. Returns null if there
+   * have been too few placements.
+   */
   paceMs(nowMs: number): number | null {
     const { length, 0: oldestMs = nowMs } = this.#startsMs;
     return length < STARTS.least ? null : (nowMs - oldestMs) / (length - 1);
   }
 
-  /** Moves a run to the list for its soft-filter key, because nodes that suit other runs may not suit it. */
+  /** Moves a run to the list for its soft-filter key, because nodes that suit other runs may not suit this run. */
   setApart(waiting: Waiting, kind: string): Requirement {
     const { demand, limited, isApart } = waiting.requirement;
     if (isApart) return waiting.requirement;

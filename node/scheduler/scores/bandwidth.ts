@@ -11,7 +11,7 @@ import type { Score } from '../types.ts';
 
 /** Bytes per second that a server can supply to each of its CPUs at once. Lighter traffic is ignored. */
 const HEAVY = 1e9;
-/** Caps what a node's measurement can make one demand count for. */
+/** Caps the bandwidth counted for one demand, whatever a node claims to have measured. */
 const HEAVIEST = 1e12;
 
 export const bandwidth: Score = {

@@ -5,7 +5,7 @@
 import { reservedCpus } from '../../state/cpus.ts';
 import type { Score } from '../types.ts';
 
-/** Costs are in these parts of a CPU, so that noise does not outweigh the later scores. */
+/** Costs are rounded to this many steps per CPU, so that noise does not outweigh the later scores. */
 const STEPS_PER_CPU = 4;
 
 export const callLoad: Score = {

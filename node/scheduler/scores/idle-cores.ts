@@ -11,7 +11,7 @@ export const idleCores: Score = {
   create: ({ offers, resources }) => ({
     prepare: (demand) => {
       const { smt, idleCore } = offers().counts;
-      // An exact score would outweigh the spread that the caller requested.
+      // Skip a demand with `spread`, because this exact score would outweigh the spreading that the caller requested.
       if (smt === 0 || idleCore === 0 || demand.spread) return null;
       return (domain) => {
         const siblings = domain.cpus - (domain.cores ?? domain.cpus);

@@ -1,6 +1,7 @@
 /**
  * Keeps cache-sensitive work and streaming work on different LLC domains. Each demand has a sensitivity and a
- * pressure. A domain costs what the demand would suffer from its residents, plus what they would suffer from it.
+ * pressure. A domain's cost is the harm that its current runs would do to the demand, plus the harm that the demand
+ * would do to them.
  */
 import type { CacheGeometry } from '../../../predictor/types.ts';
 import { type DomainOffer, keyOf } from '../capacity/offers.ts';
@@ -9,17 +10,17 @@ import { type Demand, isBestEffort } from '../demand.ts';
 import type { ClusterView, Score } from '../types.ts';
 import { neededBandwidth } from './bandwidth.ts';
 
-/** Both are in whole thousandths, so that sums return to exactly zero. */
+/** Both traits are in whole thousandths, so that sums return to exactly zero. */
 interface Traits {
-  /** The extra time that it takes with one way. */
+  /** The extra time that the demand takes if it has only one way. */
   readonly sensitivity: number;
-  /** How fast it evicts the lines of others, relative to a core that only streams. */
+  /** How fast the demand evicts other runs' cache lines, relative to a core that only streams. */
   readonly pressure: number;
 }
 
 /** Bytes per second that one streaming core moves. */
 const STREAMING = 4e9;
-/** A slowdown target counts for this many best-effort runs. */
+/** A run with a slowdown limit weighs as much as this many best-effort runs. */
 const GUARANTEE_WEIGHT = 4;
 
 export const interference: Score = {
@@ -62,7 +63,10 @@ export const interference: Score = {
   },
 };
 
-/** Without measured bandwidth, the pressure is the share of its time that it waits for memory. */
+/**
+ * Estimates a demand's traits. Without a measured bandwidth, the pressure is the share of time spent waiting for
+ * memory.
+ */
 function traitsOf(demand: Demand, cache: CacheGeometry, { expected, profiles }: ClusterView): Traits {
   const known = expected?.(demand, cache);
   const slowdown = Math.max(1, known?.predictedCurve.slowdown[0] ?? 1);

@@ -1,6 +1,6 @@
 /**
  * Detects nodes on which consecutive runs take much longer than usual, for example because of overheating, outside
- * load or a failing disk. A program can fake this, so the only consequence is that other nodes are filled first.
+ * load or a failing disk. A program can fake slowness, so the only consequence is that other nodes are filled first.
  */
 
 import type { Run } from '../../../protocols/schema/run.ts';

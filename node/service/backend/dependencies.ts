@@ -1,4 +1,4 @@
-/** What the REST backend uses of the rest of the daemon. */
+/** What the REST backend needs from the rest of the daemon. */
 
 import type { ModelHost } from '../../../predictor/model-host.ts';
 import type { BlobTransferStore } from '../../../protocols/blob/index.ts';

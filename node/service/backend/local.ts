@@ -1,4 +1,4 @@
-/** This node itself: where its master is, its health, events and direct calls. */
+/** The REST backend for this node itself: the master's location, the node's health, events and direct calls. */
 
 import type { Duplex } from 'node:stream';
 import type { NodeId } from '../../consensus/types.ts';

@@ -25,12 +25,13 @@ export class MasterAccess {
     return (await this.#deps.consensus.confirmLeadership()).ok;
   }
 
-  /** Fails with `NO_MASTER` if this node is not the master. */
+  /** Runs `work` on the master role. Fails with `NO_MASTER` if this node is not the master. */
   async run<T>(work: Work<T>): Promise<Answer<T>> {
     const master = this.#deps.master();
     if (master === null) return fail(NO_MASTER);
     const answer = await work(master);
-    // A success was committed to the log. These refusals only read local state, which is stale on a deposed master.
+    // A success was committed to the log, but NOT_FOUND and CONFLICT come from local state. That state is stale on a
+    // deposed master, so confirm leadership before returning them.
     const isRead = !answer.ok && (answer.error.code === 'NOT_FOUND' || answer.error.code === 'CONFLICT');
     return isRead && !(await this.leads()) ? fail(NO_MASTER) : answer;
   }

@@ -52,7 +52,10 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
   const { history, clock, consensus, mesh } = deps;
   const runOutput = new RunOutput({ history, clock, consensus, call: mesh.call.bind(mesh), read });
 
-  /** The watch sees only runs in memory, and a repeated request or a snapshot can lead to an archived one. */
+  /**
+   * Waits for a run to finish. The watch sees only runs in memory, so the archive is checked too: after a repeated
+   * request or a snapshot, the run may already be archived.
+   */
   async function finished(id: string, signal: AbortSignal, waitMs: number | null): Promise<Answer<Run>> {
     const watched = await deps.watch.finished(id, signal, waitMs);
     if (deps.stateStore.run(id) || (watched.ok && watched.value.finishedAtMs !== null)) return watched;
@@ -69,7 +72,7 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
       return { run, functionName, stdout: null, stderr: null, waits };
     }
     const [stdout, stderr] = await Promise.all([read(result.stdout), read(result.stderr)]);
-    // Empty output would look like a valid result.
+    // Fail if the output is unavailable, because empty output would look like a valid result.
     if (stdout === null || stderr === null)
       throw failureToError({
         code: 'UNAVAILABLE',

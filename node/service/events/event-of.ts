@@ -7,7 +7,7 @@ import type { Applied, StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';
 
 export interface EventContext {
-  /** The state after the command was applied. */
+  /** The replicated state after the command was applied. */
   readonly stateStore: Pick<StateStore, 'run' | 'task' | 'member'>;
   /** The name of a removed member, or null if it is unknown. */
   readonly formerMember: (id: NodeId) => string | null;
@@ -21,7 +21,7 @@ type Step<T extends Command['type']> = Extract<Command, { type: T }>;
 
 const truncate = (text: string): string => text.slice(0, MAX_REASON_LENGTH);
 
-/** Returns null if the command changed nothing that users follow. */
+/** Returns the event for a command, or null if the command changed nothing that users follow. */
 export function eventOf(
   command: Command,
   result: ApplyResult,

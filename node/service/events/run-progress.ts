@@ -7,7 +7,7 @@ import type { ApplyResult } from '../../state/types.ts';
 
 /**
  * Returns null unless the command begins an attempt or ends a run. A speculative attempt counts as an attempt but not
- * as a run. `tables` is the state after the command was applied.
+ * as a run. `stateStore` is the state after the command was applied.
  */
 export function progressOf(
   command: Command,
@@ -22,7 +22,7 @@ export function progressOf(
       const spec = stateStore.run(id)?.spec;
       const { assignment } = command;
       if (spec === undefined || assignment === null) return null;
-      // A run with dependencies is excluded, because only part of its wait was for capacity.
+      // Do not record the wait of a run with dependencies, because only part of that wait was for capacity.
       const hasWaited = assignment.attempt === 1 && spec.after === undefined && spec.rivalOf === undefined;
       const waitSeconds = hasWaited ? Math.max(0, assignment.atMs - spec.createdAtMs) / 1000 : null;
       return { type: 'placed', purpose: spec.purpose, waitSeconds };

@@ -194,7 +194,7 @@ test('an oversized chunked upload gets a readable 413 as soon as it passes the l
   await until(() => received.includes('TOO_LARGE'), 'the refusal');
   assert.match(received, /^HTTP\/1\.1 413 /);
   await until(() => rest.backend.uploads[0]?.failed === true, 'the upload to fail');
-  // The server stops reading the rest after a while.
+  // After a while, the server stops reading the rest of the body and closes the connection.
   await closed;
   assert.equal((await rest.call('GET', '/healthz')).status, 200);
 });

@@ -25,7 +25,7 @@ import { findRuntimes } from '../../support/runtimes.ts';
 export type Files = Readonly<Record<string, string>>;
 
 interface Options {
-  /** One call for each. */
+  /** The harness makes one call for each event. */
   readonly events?: readonly (string | null)[];
   /** Whether the frames travel through the pipes of a resident process. @default true for several events */
   readonly isResident?: boolean;
@@ -83,7 +83,7 @@ function converse(child: ChildProcess, calls: Call[]): HandlerResponse[] {
   return responses;
 }
 
-/** The first file has the handler. `output` is what the function wrote to ./output. */
+/** Runs the handler in the first of `files`. In the result, `output` is what the function wrote to ./output. */
 export async function run(
   files: Files,
   {

@@ -1,4 +1,4 @@
-/** Compares the shims with the recorded answers of AWS's runtime clients. */
+/** Compares the shims with the recorded responses of AWS's runtime clients. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, test } from 'node:test';

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { callStopwatch, repeatVariable } from '../../../node/worker/profilers/warm-calls.ts';
 import { run } from './harness.ts';
 
-/** Each consumes its event, and fails from the call that the event names. */
+/** Each handler modifies its event, and starts to fail at the call number that the event contains. */
 const HANDLERS = {
   'app.py':
     'n = 0\ndef handler(event):\n    global n\n    n += 1\n    assert n < event.pop()\n    return n\n',

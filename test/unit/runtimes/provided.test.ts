@@ -14,7 +14,7 @@ import { replayFrames } from '../../../node/worker/workspace/replay-frames.ts';
 import { MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
 
 const ANNOUNCE = '#!/bin/sh\napi=http://$AWS_LAMBDA_RUNTIME_API/2018-06-01/runtime\necho $api\n';
-/** Leaves the part of the runtime to the test. */
+/** A bootstrap that only sleeps, so that the test can act as the Runtime API client. */
 const IDLE = `${ANNOUNCE}exec sleep 600\n`;
 const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
 const VARIABLES = { FSCHED_PARAMETERS: '{"FSCHED_QUALIFIER":"other"}', FSCHED_QUALIFIER: 'live' };

@@ -78,7 +78,7 @@ function start(source = SERVER, program = process.execPath, env = {}) {
       started: started.promise,
       retired: retired.promise,
     },
-    /** The value, the type of the exception, or `lost`. */
+    /** Returns the call's value, the type of its exception, or `lost`. */
     async call(event: object) {
       const { promise, resolve } = Promise.withResolvers<HandlerResponse | null>();
       session.submit({
@@ -202,7 +202,7 @@ test('the daemon follows no link in place of the socket', async () => {
 });
 
 test('a server that exits before it accepts a connection never becomes ready', async () => {
-  // As gunicorn does with an application that fails at import.
+  // This server listens and then exits, as gunicorn does if the application fails at import.
   await using listening =
     start(`require('node:net').createServer().listen(process.env.PORT, '127.0.0.1', () => {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { run } from './harness.ts';
 
-/** Each leaves a mark in ./output only if the process exits normally. */
+/** Each prelude leaves a mark in ./output only if the process exits normally. */
 const PRELUDES = {
   'app.py': 'import os, sys\nout = open("output", "w")\nout.write("exited")\n',
   'app.js': 'process.on("exit", () => require("fs").writeFileSync("output", "exited"));\n',

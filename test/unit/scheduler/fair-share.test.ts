@@ -30,7 +30,7 @@ function setUp(tenants: readonly Tenant[] = [], used: Readonly<Record<string, nu
 }
 
 /**
- * Simulates `ways` ways. Each free way goes to the first queued run for `lastsMs(tenant)`.
+ * Simulates a cache with `ways` ways. Each free way goes to the first queued run, for `durationMs(tenant)`.
  * @returns way-milliseconds by tenant
  */
 function serve(

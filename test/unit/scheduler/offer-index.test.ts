@@ -36,7 +36,7 @@ const demand: fc.Arbitrary<WayDemand> = fc.record({
   measure: fc.constantFrom(null, null, { profiler: 'resctrl' as const, ways: 1, wayBytes: 1 }),
 });
 
-/** All best fits: the offers left with the fewest ways, and among those the ones with the most free CPUs. */
+/** Returns all best fits: the offers left with the fewest ways, and among those the offers with the most free CPUs. */
 function best(wanted: WayDemand, offers: readonly DomainOffer[]): DomainOffer[] {
   const { pinnedTo } = wanted;
   const isThere = (each: DomainOffer): boolean =>

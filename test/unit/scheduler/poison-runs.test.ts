@@ -51,7 +51,7 @@ class World {
   readonly scheduler: SchedulingLoop;
   /** Runs that crash their machine. */
   readonly poison = new Set<string>();
-  /** Every start so far, as `run@node`. */
+  /** Every run start so far, as `run@node`. */
   readonly starts: string[] = [];
   readonly #statusCache: NodeStatusCache;
   #notices = 0;
@@ -122,7 +122,7 @@ class World {
     return run;
   }
 
-  /** The node that has the run, or else the run's state. */
+  /** Returns the node that has the run, or else the run's state. */
   at(id: string): string {
     const { state, assignment } = this.run(id);
     const machine = this.machines.find(({ held }) => held.has(id));

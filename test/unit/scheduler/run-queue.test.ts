@@ -115,7 +115,7 @@ function inOrder(one: Run, other: Run): number {
   return urgency || soon - later || numberOf(one) - numberOf(other);
 }
 
-/** Whether `spec` cannot fit if `other` does not. */
+/** Whether `spec` requests at least as much as `other`, so that it cannot fit where `other` does not. */
 function asksAsMuch(spec: RunSpec, other: RunSpec): boolean {
   if (!asksMore(other)) return !asksMore(spec) && spec.ways >= other.ways;
   return (
