@@ -105,7 +105,7 @@ describe('the audit trail', () => {
     ['DELETE', `/tokens/${ID}`, undefined, 'DELETE /tokens/:id', ID],
   ];
 
-  test('records the caller, action, subject and node, but no reads or submissions', async () => {
+  test('the audit trail records the caller, action, subject and node, but no reads or submissions', async () => {
     await using rest = await startRest();
     const token = rest.backend.addToken('of-a-person', 'admin');
     for (const [method, path, body] of AUDITED_REQUESTS) await rest.call(method, path, body, token);
@@ -129,7 +129,7 @@ describe('the audit trail', () => {
     assert.equal(rest.backend.auditEvents.length, AUDITED_REQUESTS.length);
   });
 
-  test('refuses an action that cannot be recorded', async () => {
+  test('an action is refused if the audit trail cannot record it', async () => {
     await using rest = await startRest();
     rest.backend.recordAnswer = fail({
       code: 'UNAVAILABLE',
@@ -142,7 +142,7 @@ describe('the audit trail', () => {
     assert.deepEqual([rest.backend.selected, rest.backend.tokenRequests], [[], []]);
   });
 
-  test('attributes a forwarded request to the node that it entered', async () => {
+  test('the audit trail attributes a forwarded request to the node that first received it', async () => {
     await using master = await startRest({}, undefined, { trusts: nobodyTrusted });
     await using follower = await startRest();
     follower.backend.authorityNow = other(master, 'node-m', 'node-c');
@@ -153,7 +153,7 @@ describe('the audit trail', () => {
     assert.deepEqual([who, node], ['node node-c', 'node-c']);
   });
 
-  test('truncates a subject and escapes its control characters', async () => {
+  test('the audit trail truncates a subject and escapes its control characters', async () => {
     await using rest = await startRest();
     await rest.call('DELETE', `/cluster/workers/${encodeURIComponent('a\u202eb\u0007')}`);
     await rest.call('POST', '/cluster/worker/add', { host: 'h'.repeat(512) });
@@ -163,7 +163,7 @@ describe('the audit trail', () => {
     );
   });
 
-  test('has stable pages even while entries are added', async () => {
+  test('pages of the audit trail stay stable while entries are added', async () => {
     await using rest = await startRest();
     const select = (version: number) => rest.call('POST', '/predictor/model/select', { version });
     const seen: unknown[] = [];
@@ -181,7 +181,7 @@ describe('the audit trail', () => {
     );
   });
 
-  test('returns entries to admins, up to the requested limit', async () => {
+  test('the audit trail returns entries to admins, up to the requested limit', async () => {
     await using rest = await startRest();
     await rest.call('POST', '/predictor/model/select', { version: 0 });
     const { json } = await rest.call('GET', '/audit');

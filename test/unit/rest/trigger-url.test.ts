@@ -20,7 +20,7 @@ test('broker URLs are accepted as other AMQP clients write them', () => {
     assert.equal(read(`amqp://me:secret@broker:5672${rest}`).settings.url, `amqp://broker:5672${rest}`);
 });
 
-test('a refusal names the faulty part of the URL, and never the password', () => {
+test('the error for an invalid broker URL names the faulty part, and never the password', () => {
   for (const [url, cause] of [
     ['amqp://me:secret@broker?connection_attempts=3', /"connection_attempts"/],
     ['amqp://me:secret@broker?heartbeat=-1', /heartbeat .* 0/],

@@ -53,13 +53,13 @@ test('an upload is streamed to the backend, with fields before and after the fil
   ]);
 });
 
-test('a form without extras has neither name nor command', async () => {
+test('an upload form with only a file sets neither a name nor a command', async () => {
   await using rest = await startRest();
   assert.equal((await post(rest, filePart('a.py') + end)).status, 200);
   assert.deepEqual([rest.backend.uploads[0]?.name, rest.backend.uploads[0]?.command], [null, null]);
 });
 
-test('a request without a file or a form gets 400 with instructions', async () => {
+test('an upload without a file or a form gets 400 with instructions', async () => {
   await using rest = await startRest();
   const forms = [end, part('name="name"', 'x') + end, part('name="file"', 'no file name') + end];
   for (const form of forms) {
@@ -92,7 +92,7 @@ const badNames: readonly [string, RegExp][] = [
   ['x'.repeat(256), /longer than 255 bytes/],
   ['ä'.repeat(128), /longer than 255 bytes/],
 ];
-test('a file name that is a path, has control characters, is empty or too long is 400', async () => {
+test('an upload gets 400 if its file name is a path, has control characters, is empty or is too long', async () => {
   await using rest = await startRest();
   for (const [name, message] of badNames) {
     const reply = await post(rest, filePart(name) + end);
@@ -199,7 +199,7 @@ test('an oversized chunked upload gets a readable 413 as soon as it passes the l
   assert.equal((await rest.call('GET', '/healthz')).status, 200);
 });
 
-test('a file of exactly the limit is accepted, and one more byte is refused', async () => {
+test('an upload of exactly the size limit is accepted, and one byte more is refused', async () => {
   await using rest = await startRest({ maxUploadBytes: 1000 });
   assert.equal((await post(rest, filePart('a.py', 'x'.repeat(1000)) + end)).status, 200);
   const over = await post(rest, filePart('a.py', 'x'.repeat(1001)) + end);
@@ -220,7 +220,7 @@ test('an upload that the client aborts leaves nothing behind', async () => {
   assert.equal((await rest.call('GET', '/healthz')).status, 200);
 });
 
-test('a backend refusal during the file reaches the client', async () => {
+test('if the backend refuses an upload while the file is streaming, the client gets the error', async () => {
   await using rest = await startRest();
   rest.backend.uploadAnswer = async () => fail({ code: 'UNAVAILABLE', message: 'The disk is full.' });
   const form = new FormData();
@@ -267,7 +267,7 @@ test('if the backend aborts an upload, as on a full disk, the client gets the ba
   assert.match(reply.text, /disk of this node is full/);
 });
 
-test('invalid variables, and those that could affect the launcher, are refused', async () => {
+test('an upload is refused if its environment variables are invalid or could affect the launcher', async () => {
   await using rest = await startRest();
   const large = JSON.stringify(Object.fromEntries([...'abcdefgh'].map((name) => [name, 'x'.repeat(8000)])));
   for (const environment of [

@@ -15,7 +15,7 @@ const choice = {
   modelVersion: 0,
 };
 
-test('the explanation of the ways of a run includes what it would have had alone', () => {
+test("the explanation of a run's cache ways includes how many the run would have had alone", () => {
   const why = (spec: Partial<RunSpec>, ways: number, result: Partial<RunResult> | null = null) => {
     const assignment = { node: 'n1', domain: 0, ways, term: 1, attempt: 1, atMs: 1 };
     const run = createRun(specOf({ choice, ways: 8, ...spec }), assignment);

@@ -12,7 +12,7 @@ const PYTHON = 'def handler(event):\n  return 1\n';
 const NODE = 'exports.handler = async (event) => 1;\n';
 
 describe('handler detection', () => {
-  test('knows the usual forms', async () => {
+  test('handler detection recognizes the usual ways to define a handler', async () => {
     const cases = [
       ['a.py', '\ufeffasync def lambda_handler(\r\n  e, c): pass', 'lambda_handler'],
       ['a.py', 'handler = Mangum(app)', 'handler'],
@@ -31,7 +31,7 @@ describe('handler detection', () => {
       assert.equal(await detect({ [file]: text }), `${file}:${name}`, text);
   });
 
-  test('finds nothing in comments, strings, classes or scripts', async () => {
+  test('handler detection finds nothing in comments, strings, classes or scripts', async () => {
     for (const files of [
       { 'a.py': `"""\n${PYTHON}"""\nclass A:\n  def handler(self): pass` },
       { 'a.py': 'def handler(signum, frame): pass\ndef handle(line): pass\nhandle(input())' },
@@ -41,7 +41,7 @@ describe('handler detection', () => {
       assert.match(await detect(files), /^NONE/);
   });
 
-  test('skips tests and vendored code', async () => {
+  test('handler detection skips tests and vendored code', async () => {
     const files = {
       'app.py': PYTHON,
       'tests/a.py': PYTHON,
@@ -55,19 +55,19 @@ describe('handler detection', () => {
     assert.equal(await detect(files), 'app.py:handler');
   });
 
-  test('takes a nested name, but prefers a nested module', async () => {
+  test('handler detection accepts a nested export name, but prefers a nested module', async () => {
     const files = { 'index.js': 'exports.nested = { deep() {} }' };
     assert.equal(await detect(files, 'index.nested.deep'), 'index.js:nested.deep');
     const both = { ...files, 'index/nested.js': 'exports.deep = () => {}' };
     assert.equal(await detect(both, 'index.nested.deep'), 'index/nested.js:deep');
   });
 
-  test('lists several candidates', async () => {
+  test('handler detection lists the candidates if there are several', async () => {
     assert.match(await detect({ 'a.py': PYTHON, 'b.js': NODE }), /^AMBIGUOUS.*a\.py:handler, b\.js:handler/);
     assert.match(await detect({ 'a.py': PYTHON, 'a.js': NODE }, 'a.handler'), /^AMBIGUOUS.*a\.py, a\.js/);
   });
 
-  test('accepts each spelling of a handler, and refuses mistakes', async () => {
+  test('handler detection accepts each spelling of a handler name, and refuses mistakes', async () => {
     const files = { 'src/app.py': PYTHON };
     for (const wanted of [
       'app.handler',
@@ -84,12 +84,12 @@ describe('handler detection', () => {
     assert.match(await detect({ 'a.py': Buffer.from(`\ufeff${PYTHON}`, 'utf16le') }), /^INVALID.*UTF-16/);
   });
 
-  test('refuses a handler that needs the HTTP objects of OpenFaaS', async () => {
+  test('handler detection refuses a handler that needs the HTTP objects of OpenFaaS', async () => {
     const source = 'module.exports = (event, context) => context\n  .status(201)\n  .succeed(event.body)';
     assert.match(await detect({ 'handler.js': source }), /^INVALID.*OpenFaaS/);
   });
 
-  test('stops at its limits', async () => {
+  test('handler detection stops at its limits', async () => {
     const many = Object.fromEntries(Array.from({ length: 2001 }, (_, index) => [`m${index}.py`, PYTHON]));
     assert.match(await detect(many), /^AMBIGUOUS.*2000 files/);
     assert.equal(await detect(many, 'm7.handler'), 'm7.py:handler');
@@ -97,7 +97,7 @@ describe('handler detection', () => {
       assert.match(await detect({ 'a.js': unit.repeat(2 ** 19) }), /^AMBIGUOUS.*too large/);
   });
 
-  test('tells a file that only defines a handler from a script', () => {
+  test('handler detection distinguishes a script from a file that only defines a handler', () => {
     assert.equal(definesOnlyHandler('a.py', PYTHON), true);
     assert.equal(definesOnlyHandler('a.js', NODE), true);
     assert.equal(definesOnlyHandler('a.py', `${PYTHON}print(handler({}))`), false);

@@ -12,7 +12,7 @@ const recorded: Record<string, string[]> = JSON.parse(readFileSync(RECORDING, 'u
 describe("as under AWS's runtime clients", { concurrency: 2 }, () => {
   for (const [language, cases] of Object.entries({ Python: PYTHON_CASES, Node: NODE_CASES }))
     for (const [name, { files, ours, ...options }] of Object.entries(cases))
-      test(`${language}: ${name}`, async () => {
+      test(`the ${language} runtime matches AWS's client: ${name}`, async () => {
         const { responses, stdout, stderr } = await run(files, {
           ...options,
           isResident: true,

@@ -13,7 +13,7 @@ const runEach = (cases: readonly string[]) =>
   );
 
 describe('Node runtime', () => {
-  test('serves several calls, flushes logs and ignores leftover timers', async () => {
+  test('the Node runtime serves several calls, flushes logs and ignores leftover timers', async () => {
     const source = `setInterval(() => {}, 1000);
       exports.handler = async (event) => {
         for await (const chunk of process.stdin) throw new Error('read ' + chunk);
@@ -25,7 +25,7 @@ describe('Node runtime', () => {
     assert.deepEqual([values, stdout.length, status], [['{}', large, '[1]'], 3e6, 0]);
   });
 
-  test('takes a result in every style', async () => {
+  test('the Node runtime accepts a result in every handler style', async () => {
     const { values } = await runEach([
       '1',
       'Promise.resolve(2n ** 70n)',
@@ -48,7 +48,7 @@ describe('Node runtime', () => {
     ]);
   });
 
-  test('reports failures without runtime frames', async () => {
+  test('the Node runtime reports failures without its own stack frames', async () => {
     const cases = {
       'null.x': 'TypeError',
       'callback("refused")': 'string',
@@ -123,9 +123,10 @@ describe('Node runtime', () => {
     },
   };
   for (const [name, files] of Object.entries(layouts))
-    test(`loads ${name}`, async () => assert.equal(await returnValue(files, { dependencies }), 7));
+    test(`the Node runtime loads ${name}`, async () =>
+      assert.equal(await returnValue(files, { dependencies }), 7));
 
-  test('is told its memory limit', async () => {
+  test('the Node runtime sizes its heap for the memory limit', async () => {
     const files = {
       'app.js': 'exports.handler = () => require("v8").getHeapStatistics().heap_size_limit / 2 ** 20',
     };
@@ -133,7 +134,7 @@ describe('Node runtime', () => {
     assert.ok(limit > 64 && limit <= 128, String(limit));
   });
 
-  test('has the qualifier of a call in its ARN', async () => {
+  test("the Node runtime puts a call's qualifier in the invoked ARN", async () => {
     const { values } = await run(
       {
         'app.js':
@@ -144,19 +145,19 @@ describe('Node runtime', () => {
     assert.deepEqual(values, ['["demo","live"]', '["demo"]']);
   });
 
-  test('calls default exports', async () => {
+  test('the Node runtime calls default exports', async () => {
     for (const source of ['module.exports = () => 7', 'export default () => 7'])
       assert.equal(await returnValue({ 'app.js': source }, { name: 'default' }), 7);
   });
 
-  test('keeps TypeScript line numbers', async () => {
+  test('the Node runtime preserves TypeScript line numbers', async () => {
     const { exceptions } = await run({
       'app.ts': '\ufeffenum A {\r\nB\r\n}\r\nexport function handler() { throw new Error() }',
     });
     assert.match(exceptions[0]?.stack ?? '', /app\.ts:4:/);
   });
 
-  test('locates syntax errors', async () => {
+  test('the Node runtime reports the position of a syntax error', async () => {
     for (const file of ['app.js', 'app.mjs', 'app.ts']) {
       const { exceptions } = await run({ [file]: '\nconst = 1' });
       assert.equal(exceptions[0]?.type, 'Runtime.UserCodeSyntaxError');
@@ -164,7 +165,7 @@ describe('Node runtime', () => {
     }
   });
 
-  test('gives a plain script its dependencies', async () => {
+  test('the Node runtime gives a plain script its dependencies', async () => {
     const { stdout } = await run(
       { 'app.mjs': `${imports} console.log(three + four)` },
       { dependencies, isScript: true },

@@ -27,7 +27,7 @@ for (const [file, code] of Object.entries(HANDLERS)) {
   });
 }
 
-test('the stopwatch reads a warm call, or the whole process if the durations are unusable', async () => {
+test('the stopwatch profiler times a warm call, or the whole process if the call durations are unusable', async () => {
   await using directory = await mkdtempDisposable(join(tmpdir(), 'fsched-calls-'));
   const cases = {
     '3 2 0.5 0.25': [0.25, 4],

@@ -10,17 +10,17 @@ const READY = '- ready 0\n';
 const replay = (frames: string) => replayFrames([Buffer.from(frames, 'latin1')], 'a');
 
 describe('runtime protocol', () => {
-  test('frames the event text unchanged', () => {
+  test('a call frame contains the event text unchanged', () => {
     const frame = encodeCall({ id: 'a', event: Buffer.from('["é", 1.0]') }, 5.5);
     assert.equal(frame.toString(), 'a 5 - 11\n["é", 1.0]');
   });
 
-  test('finds the response of a single-use process, or that there is none', async () => {
+  test("the runtime protocol finds a single-use process's response, or reports that there is none", async () => {
     assert.deepEqual(await replay(`${READY}- retire 0\na value 1\n1`), { value: Buffer.from('1') });
     for (const frames of ['', READY, `${READY}a value 2\n1`]) assert.equal(await replay(frames), null);
   });
 
-  test('refuses damaged responses', async () => {
+  test('the runtime protocol refuses damaged responses', async () => {
     const cases = {
       'a value 1\n1': /before any call/,
       [`${READY}hello\n`]: /no valid header/,
@@ -41,7 +41,7 @@ describe('runtime protocol', () => {
     }
   });
 
-  test('bounds an exception', async () => {
+  test('the runtime protocol limits the size of an exception', async () => {
     const text = 'x'.repeat(20_000);
     const body = JSON.stringify({ type: text, message: text, stack: text, extra: text });
     const response = await replay(`${READY}a exception ${body.length}\n${body}`);
@@ -52,7 +52,7 @@ describe('runtime protocol', () => {
     );
   });
 
-  test('accepts the same texts as JSON.parse', () => {
+  test('the JSON syntax check accepts the same texts as JSON.parse', () => {
     const insertion = fc.constantFrom('', ...'{}[],:"\\ \n01-.eu');
     fc.assert(
       fc.property(

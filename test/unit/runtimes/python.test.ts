@@ -9,13 +9,13 @@ const returning = (expression: string, prelude = ''): string =>
   `${prelude}\ndef handler(event):\n  return ${expression}\n`;
 
 describe('Python runtime', () => {
-  test('is the interpreter itself, and is absent without python3', async () => {
+  test('Python discovery finds the real interpreter binary, and finds nothing without python3', async () => {
     assert.equal(readFileSync(runtimes.python?.executable ?? '').toString('latin1', 1, 4), 'ELF');
     assert.match(runtimes.python?.platform ?? '', /^cpython-3\d+\w*-\w+-(glibc[\d.]+|musl)$/);
     assert.equal((await findRuntimes({ searchPath: '/nonexistent' })).python, undefined);
   });
 
-  test('serves several calls, whatever the function prints or reads', async () => {
+  test('the Python runtime serves several calls, whatever the function prints or reads', async () => {
     const large = JSON.stringify('é'.repeat(100_000));
     const events = ['{"n":\n12345678901234567890123}', null, large, '"\\ud800"'];
     const source = returning('print("call", end=sys.stdin.read()) or event', 'import sys; print("load")');
@@ -24,7 +24,7 @@ describe('Python runtime', () => {
     assert.equal(stdout, 'load\ncallcallcallcall');
   });
 
-  test('imports no slow module at start-up', async () => {
+  test('the Python runtime imports no slow module at start-up', async () => {
     const source = returning(
       'sorted({"re", "json", "logging", "typing", "collections"} & set(sys.modules))',
       'import sys',
@@ -32,7 +32,7 @@ describe('Python runtime', () => {
     assert.deepEqual(await returnValue({ 'app.py': source }, { dependencies: {} }), []);
   });
 
-  test('passes the context to an async handler and logs at the level set', async () => {
+  test('the Python runtime passes the context to an async handler and logs at the configured level', async () => {
     const source = `import logging, os
 log = logging.getLogger()
 log.setLevel(logging.INFO)
@@ -48,7 +48,7 @@ async def handler(event, c):
     assert.match(stderr, /^(\[INFO\]\t\S+\tcall-[01]\tshown\n){2}$/);
   });
 
-  test('gives the thread of a simultaneous call an event loop, its request id and its qualifier', async () => {
+  test("the Python runtime gives each concurrent call's thread an event loop, a request id and a qualifier", async () => {
     const source = `def handler(event, context):
   import asyncio, logging
   record = logging.makeLogRecord({})
@@ -102,9 +102,9 @@ async def handler(event, c):
     },
   };
   for (const [name, files] of Object.entries(layouts))
-    test(`handles ${name}`, async () => assert.equal(await returnValue(files), 7));
+    test(`the Python runtime handles ${name}`, async () => assert.equal(await returnValue(files), 7));
 
-  test("uses dependencies in place of the node's packages, in scripts and child processes too", async () => {
+  test("Python uses the function's packages instead of the node's, also in scripts and child processes", async () => {
     const dependencies = {
       'site-packages/extra.pth': 'extra\n',
       'site-packages/extra/x.py': x,
@@ -120,7 +120,7 @@ async def handler(event, c):
     assert.equal(script.stdout, '[7, 7, 0]\n');
   });
 
-  test('reports failures and goes on serving', async () => {
+  test('the Python runtime reports failures and goes on serving', async () => {
     const cases = [
       '1 / 0',
       'float("nan")',
@@ -148,7 +148,7 @@ async def handler(event, c):
     assert.equal(values[0]?.length, MAX_VALUE_BYTES);
   });
 
-  test('reports errors of loading without runtime frames', async () => {
+  test('the Python runtime reports load errors without its own stack frames', async () => {
     const cases = {
       'import absent': 'Runtime.ImportModuleError',
       'def (': 'Runtime.UserCodeSyntaxError',
@@ -162,7 +162,7 @@ async def handler(event, c):
     }
   });
 
-  test('supports multiprocessing, and exits despite leftover work with its files flushed', async () => {
+  test('the Python runtime supports multiprocessing, and flushes files and exits despite leftover work', async () => {
     const source = `import concurrent.futures as futures, multiprocessing as mp, time
 from .x import X
 out = open("output", "w")

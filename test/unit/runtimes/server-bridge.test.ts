@@ -100,7 +100,7 @@ function start(source = SERVER, program = process.execPath, env = {}) {
   };
 }
 
-test('events and connections reach a server', async (t) => {
+test('the bridge delivers events and relays connections to a web server', async (t) => {
   await using server = start();
   assert.equal(await server.started, null);
 
@@ -167,7 +167,7 @@ test('events and connections reach a server', async (t) => {
   );
 });
 
-test('another process that takes the port gets no traffic', async () => {
+test("the bridge sends no traffic to another process that takes the server's port", async () => {
   await using server = start();
   const { port } = await server.call({ stop: true });
   let connections = 0;
@@ -182,14 +182,14 @@ test('another process that takes the port gets no traffic', async () => {
   await server.retired;
 });
 
-test("a benchmark's call is repeated, and each one is timed", async () => {
+test("the bridge repeats a benchmark's call and times each repetition", async () => {
   await using server = start(SERVER, process.execPath, { FSCHED_PROFILE_FILE: 'calls' });
   assert.equal((await server.call({})).method, 'POST');
   const durations = readFileSync(join(server.directory, 'calls'), 'utf8').split(' ').map(Number);
   assert.ok(durations.length >= 2 && durations.every((seconds) => seconds > 0), String(durations));
 });
 
-test('the daemon follows no link in place of the socket', async () => {
+test("the daemon does not follow a symbolic link that replaces the bridge's socket", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'fsched-socket-'));
   await using other = createServer((socket) => socket.destroy()).listen(join(directory, 'other'));
   await once(other, 'listening');

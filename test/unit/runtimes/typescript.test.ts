@@ -11,7 +11,7 @@ const FIELDS = `class Model { constructor(fields: object) { Object.assign(this, 
   export const handler = () => new User({ name: 'Ada' });`;
 
 describe('TypeScript', () => {
-  test('reads tsconfig.json as editors save it', () => {
+  test('the tsconfig.json parser accepts a byte order mark, comments and trailing commas', () => {
     const text =
       '\ufeff{\r\n// why\r\n"extends": "./a", /* */ "compilerOptions": {"paths": {"@/*": ["*",],},},}';
     assert.deepEqual(parseTsconfig(text), {
@@ -21,7 +21,7 @@ describe('TypeScript', () => {
     });
   });
 
-  test('maps aliases relative to the file that declares them, the most specific first', () => {
+  test('path aliases resolve relative to the tsconfig file that declares them, the most specific first', () => {
     const paths = {
       '*': ['types/*.d.ts', 'node_modules/*'],
       'a/*': ['x/*', 'y/*'],
@@ -37,7 +37,7 @@ describe('TypeScript', () => {
     assert.deepEqual(aliasTargets(based, 'a/b/c'), ['/app/src/c.ts', '/app/src/a/b/c']);
   });
 
-  test('loads the compiler only for files that need it', () => {
+  test('the TypeScript compiler is loaded only for files that need it', () => {
     const needs = (text: string, options = {}) => needsCompiler({ path: 'a.ts', text, options });
     const plain = `import a from '@s/a';\n/** @param b me@example.com\n * @returns c */\n// @ts-ignore\nclass A {}`;
     assert.deepEqual(
@@ -49,7 +49,7 @@ describe('TypeScript', () => {
     assert.ok(needs(plain, { target: 'ES2021' }));
   });
 
-  test('defines class fields only if the options say so, through a chain of extends', async () => {
+  test('TypeScript class fields are defined only if the options say so, including inherited options', async () => {
     const files = {
       'src/app.ts': FIELDS,
       'tsconfig.json': config({}, { extends: ['./base', '@t/old'] }),
@@ -64,7 +64,7 @@ describe('TypeScript', () => {
   });
 
   for (const type of ['commonjs', 'module'])
-    test(`emits decorator metadata as tsc does, as ${type}`, async () => {
+    test(`the TypeScript loader emits decorator metadata like tsc for ${type}`, async () => {
       const files = {
         'src/app.ts': `import { Context } from 'aws-lambda';
           import { Kind, Service, Shape, Names } from '@lib/index';
@@ -97,7 +97,7 @@ describe('TypeScript', () => {
       ]);
     });
 
-  test('compiles a workspace member that an ES module imports', async () => {
+  test('the TypeScript loader compiles a workspace member that an ES module imports', async () => {
     const member = 'node_modules/.workspace/p/lib';
     const dependencies = {
       [`${member}/main.ts`]: 'export enum Size { Zero, One }',
@@ -110,7 +110,7 @@ describe('TypeScript', () => {
     assert.equal(await returnValue(files, { dependencies }), 1);
   });
 
-  test('runs standard decorators, JSX and a called namespace import, and keeps line numbers', async () => {
+  test('the TypeScript loader runs standard decorators, JSX and namespace calls, and preserves line numbers', async () => {
     const { exceptions } = await run({
       'app.ts': `import * as twice from './twice.cjs';\nimport { view } from './view';
         const named = (_: unknown, { name }: any) => () => name;

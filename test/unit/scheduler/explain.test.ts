@@ -6,7 +6,7 @@ import { PLUGINS } from '../../../node/scheduler/plugins.ts';
 import { NODE_A, NODE_B, notice, setUp } from '../master/runs/scheduling-fixture.ts';
 import { spec } from '../state/fixtures.ts';
 
-test('the log holds text below level 3 and codes from then on, and both read the same', async () => {
+test('a placement reason reads the same whether stored as text (below feature level 3) or as codes', async () => {
   const { scheduler, stateStore, apply } = setUp({
     nodes: [notice(NODE_A), { ...notice(NODE_B), labels: ['gpu'] }],
   });
@@ -26,7 +26,7 @@ test('the log holds text below level 3 and codes from then on, and both read the
   for (const run of [before, after]) assert.equal(nodeReason(run), before.assignment?.reason);
 });
 
-test('a code from a newer master is shown as it is', () => {
+test('an unknown reason code from a newer master is shown verbatim', () => {
   const explanation = { node: 'a', code: 'fit', others: [{ code: 'future', nodes: ['b'] }], omitted: 0 };
   assert.match(describeExplanation(explanation, spec('r1')), /b \(future\)$/);
 });

@@ -72,7 +72,7 @@ const about = (actual: number, expected: number, what: string): void =>
   assert.ok(Math.abs(actual / expected - 1) < 0.1, `${what}: ${actual}, not about ${expected}`);
 
 describe('fair sharing of scarce ways', () => {
-  test('shares are proportional to weights, regardless of run durations', () => {
+  test("tenants' shares are proportional to their weights, regardless of run durations", () => {
     const bench = setUp([tenantOf('a'), tenantOf('b', 3)]);
     const durationMs = (tenant: string): number => (tenant === 'a' ? 2000 : 50);
     const had = serve(bench, 16, { forMs: 120_000, wants: () => ['a', 'b'], durationMs });
@@ -87,7 +87,7 @@ describe('fair sharing of scarce ways', () => {
     about((had['a.y'] ?? 0) / (had['a.x'] ?? 1), 2, 'y to x');
   });
 
-  test("an idle tenant's share goes to the others and earns it no credit", () => {
+  test("an idle tenant's share goes to other tenants and earns the idle tenant no credit", () => {
     const bench = setUp();
     const wants = (atMs: number) => (atMs < 60_000 ? ['a'] : ['a', 'b']);
     const had = serve(bench, 8, { forMs: 120_000, wants, durationMs: () => 100 });
@@ -126,7 +126,7 @@ describe('tenant limits', () => {
     assert.equal(next(bench), 'a.x 1');
   });
 
-  test('a run above the way limit may start if its tenant holds no other ways', () => {
+  test("a run that requests more than its tenant's way limit may start if the tenant holds no other ways", () => {
     const { shares } = setUp([tenantOf('a', 1, { ways: 4 })]);
     assert.equal(shares.obstacle({ tenant: 'a', ways: 9 }), null);
     shares.hold({ id: 'r', tenant: 'a' }, 1);
@@ -134,7 +134,7 @@ describe('tenant limits', () => {
     assert.match(shares.obstacle({ tenant: 'a', ways: 4 }) ?? '', /4 ways at the same time, and has 1/);
   });
 
-  test('the daily quota counts runs in progress', () => {
+  test("a tenant's daily quota counts runs in progress", () => {
     const { shares, clock } = setUp([tenantOf('a', 1, { waySecondsPerDay: 10 })], { a: 4_000 });
     shares.hold({ id: 'r', tenant: 'a' }, 2);
     clock.advance(2_900);

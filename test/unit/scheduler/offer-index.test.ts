@@ -52,7 +52,7 @@ const unique = (offers: readonly DomainOffer[]): DomainOffer[] => [
   ...new Map(offers.map((each) => [`${each.node} ${each.domain}`, each])).values(),
 ];
 
-test('the best fit matches a linear scan, also after offers are allocated, changed or removed', () => {
+test('the offer index finds the same best fit as a linear scan, also after allocations, changes and removals', () => {
   const changes = fc.array(fc.tuple(fc.constantFrom(...NODES), fc.array(offer, { maxLength: 2 })));
   fc.assert(
     fc.property(fc.array(offer), fc.array(demand), changes, (first, demands, later) => {
@@ -83,7 +83,7 @@ test('the best fit matches a linear scan, also after offers are allocated, chang
   );
 });
 
-test('releasing all runs restores the original offer, in any order', () => {
+test("releasing all runs, in any order, restores a domain's original offer", () => {
   const quiet: DomainOffer = {
     ...{ node: 'a', domain: 0, ways: 12, wayBytes: 1, freeWays: 12, cpus: 64, freeCpus: 64, minWays: 2 },
     ...{ sharing: 0, yielding: 0, dedicated: 0, excessWays: 0, openWays: 12, isBusy: false },
@@ -111,7 +111,7 @@ test('releasing all runs restores the original offer, in any order', () => {
   );
 });
 
-test('if no domain has the wanted ways, one with the needed ways grants all of its free ways', () => {
+test("if no domain has a run's wanted ways, a domain with the needed minimum grants all of its free ways", () => {
   const offerOf = (node: string, freeWays: number): DomainOffer => ({
     ...{ node, domain: 0, ways: 12, wayBytes: 1, freeWays, cpus: 4, freeCpus: 4, minWays: 1, sharing: 0 },
     isBusy: true,

@@ -9,7 +9,7 @@ interface Item extends ListItem<Item> {
 
 const ITEMS = 12;
 
-test('the first item is the smallest after any sequence of additions and repeated removals', () => {
+test('an ordered list has its smallest item first after any sequence of additions and repeated removals', () => {
   const step = fc.record({ value: fc.nat(ITEMS - 1), comes: fc.boolean() });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 120, size: 'max' }), (steps) => {

@@ -70,14 +70,14 @@ class Domain {
 }
 
 describe('when there are too few free ways', () => {
-  test('a best-effort run starts beside other best-effort runs and counts for an equal share', () => {
+  test('when ways are scarce, a best-effort run starts beside other such runs and counts for an equal share', () => {
     const domain = new Domain();
     assert.deepEqual(domain.start(yielding('a', 'slope', 8), yielding('b', 'slope', 8)), { a: 8, b: 8 });
     assert.deepEqual(domain.start(yielding('c', 'slope', 8)), { c: 5 });
     assert.deepEqual(domain.start(yielding('d', 'slope', 8)), { d: 4 });
   });
 
-  test('a best-effort run starts with fewer ways beside a guaranteed run', () => {
+  test('when ways are scarce, a best-effort run starts with fewer ways beside a guaranteed run', () => {
     const domain = new Domain();
     assert.deepEqual(domain.start(specOf({ id: 'a', ways: 10 })), { a: 10 });
     assert.deepEqual(domain.start(yielding('b', 'slope', 8)), { b: 6 });
@@ -99,7 +99,7 @@ describe('when there are too few free ways', () => {
     assert.deepEqual(domain.start(shares), { e: 1 }, 'it takes its share of the pool');
   });
 
-  test('a run still waits for a free CPU', () => {
+  test('overcommitting ways does not let a run start without a free CPU', () => {
     const domain = new Domain(1);
     domain.start(yielding('a', 'slope', 8));
     assert.deepEqual(domain.start(yielding('b', 'slope', 8)), {});
@@ -131,7 +131,7 @@ describe('for any sequence of runs', () => {
     );
   });
 
-  test('every run eventually starts', () => {
+  test('under overcommit, every run eventually starts', () => {
     fc.assert(
       fc.property(fc.array(asked, { minLength: 1, maxLength: 12 }), (all) => {
         const domain = new Domain();

@@ -63,7 +63,7 @@ describe('place', () => {
   test('best fit chooses the domain left with the fewest free ways', () => {
     assert.equal(place(anywhere(4), [domain('a', 16), domain('b', 5), domain('c', 3)])?.node, 'b');
   });
-  test('there is no placement without enough ways or a free CPU', () => {
+  test('a run is not placed unless a domain has enough ways and a free CPU', () => {
     assert.equal(place(anywhere(4), [domain('a', 3)]), null);
     assert.equal(place(anywhere(4), [domain('a', 16, { freeCpus: 0 })]), null);
   });
@@ -76,7 +76,7 @@ describe('place', () => {
     assert.equal(place(specOf({ ways: 4, pinnedTo }), domains), null);
     assert.equal(place(specOf({ ways: 2, pinnedTo }), domains)?.domain, 1);
   });
-  test('ties go to the domain with more free CPUs', () => {
+  test('placement ties go to the domain with more free CPUs', () => {
     assert.equal(place(anywhere(1), [domain('b', 8, { freeCpus: 9 }), domain('a', 8)])?.node, 'b');
   });
 });
@@ -87,7 +87,7 @@ describe('a node that misreports its cache', () => {
   );
   const honest = ['a', 'b', 'c'].map((node) => domain(node, 16));
 
-  test("cannot inflate the cluster's free ways without bound", () => {
+  test("a node that misreports its cache cannot inflate the cluster's free ways without bound", () => {
     assert.equal(freeWaysOf(honest, 'a'), 48);
     assert.ok(freeWaysOf([...honest, ...liar], 'a') <= 48 + 4 * 16);
     assert.ok(
@@ -96,11 +96,11 @@ describe('a node that misreports its cache', () => {
     );
   });
 
-  test("cannot reduce the master's own free ways by reporting almost none", () => {
+  test('a node that reports almost no ways cannot reduce the free ways counted for the master', () => {
     assert.equal(freeWaysOf([...honest.slice(0, 1), domain('liar', 1, { ways: 1 })], 'a'), 17);
   });
 
-  test('does not determine the typical cache', () => {
+  test("a node that misreports its cache does not determine the cluster's typical cache", () => {
     assert.equal(typicalDomain([...liar, ...honest], 'a')?.node, 'a');
     assert.equal(
       typicalDomain([...liar, ...honest.slice(0, 1)], 'a')?.node,
@@ -110,12 +110,12 @@ describe('a node that misreports its cache', () => {
     assert.equal(typicalDomain([], 'a'), undefined);
   });
 
-  test("loses a tie to a larger cache if neither is the master's, like an honest node", () => {
+  test("a tie for the typical cache goes to the larger cache if neither is the master's", () => {
     const unequal = [domain('b', 8, { ways: 8 }), domain('c', 20, { ways: 20 })];
     assert.equal(typicalDomain(unequal, 'a')?.ways, 20);
   });
 
-  test('costs time linear in the size of its notice', () => {
+  test("processing a node's capacity notice takes time linear in the size of the notice", () => {
     const domains = Array.from({ length: 1024 }, (_, id) => domainOf({ id }));
     let looked = 0;
     const runs = Array.from({ length: 8192 }, (_, index) => {
@@ -134,7 +134,7 @@ describe('a node that misreports its cache', () => {
 
 describe('planQueue', () => {
   const options = { nowMs: 20_000, starvationMs: 10_000 };
-  test('a node is given no more runs at once than it has credit for', () => {
+  test('the planner gives a node no more runs at once than its dispatch credit allows', () => {
     const runs = Array.from({ length: 6 }, (_, index) => queuedRun(`r${index}`, 1));
     const credit = (node: string): number => ({ a: 2, b: 0 })[node] ?? 9;
     const domains = ['a', 'b', 'c'].map((node) => domain(node, node === 'c' ? 16 : 8));
@@ -200,7 +200,7 @@ describe('a run that is measured in a partition', () => {
   const plan = (queue: Parameters<typeof planQueue>[0], domains: readonly DomainOffer[]) =>
     planQueue(queue, domains, options).map(({ run, placement }) => `${run.spec.id}@${placement.domain}`);
 
-  test('gets the domain to itself, with the ways being measured', () => {
+  test('a run measured in a partition gets the domain to itself, with the ways being measured', () => {
     const [placed] = planQueue([measured(19_000)], view([]), options);
     assert.deepEqual(placed?.placement, { node: 'a', domain: 0, ways: 3 });
     const queue = [measured(19_000), queuedRun('small', 1, 19_500)];
@@ -209,24 +209,24 @@ describe('a run that is measured in a partition', () => {
     const held = [holderOf(measured(0).spec, { node: 'a', domain: 0, ways: 3 })];
     assert.deepEqual(plan([queuedRun('small', 1), shares], view(held).slice(0, 1)), []);
   });
-  test('waits while the replicated state or the node reports another run there', () => {
+  test('a run measured in a partition waits while the state or the node reports another run on the domain', () => {
     const held = [{ node: 'a', domain: 0, ways: 1 }];
     assert.deepEqual(plan([measured(19_000)], view(held)), []);
     const dying = [shareOf({ runId: 'dying' })];
     assert.deepEqual(plan([measured(19_000)], view([], dying)), []);
     assert.deepEqual(plan([measured(19_000)], view([{ node: 'a', domain: 1, ways: 1 }])), ['measured@0']);
   });
-  test('is overtaken until it starves, and then its domain is emptied for it', () => {
+  test('a run measured in a partition is overtaken until it starves, and then its domain is emptied', () => {
     const domains = view([{ node: 'a', domain: 0, ways: 1 }]).slice(0, 1);
     assert.deepEqual(plan([measured(19_000), queuedRun('small', 1, 19_500)], domains), ['small@0']);
     assert.deepEqual(plan([measured(1_000), queuedRun('small', 1, 19_500)], domains), []);
   });
-  test('does not overtake a run that has waited longer', () => {
+  test('a run measured in a partition does not overtake a run that has waited longer', () => {
     assert.deepEqual(plan([queuedRun('small', 1, 18_000), measured(19_000)], view([]).slice(0, 1)), [
       'small@0',
     ]);
   });
-  test('can share its domain if the cache is simulated', () => {
+  test('a measured run can share its domain if the cache is simulated', () => {
     const { spec: base } = measured(19_000);
     const simulated = createRun(
       { ...base, ways: 1, measure: { profiler: 'cachegrind', ways: 3, wayBytes: 1 } },
@@ -258,7 +258,7 @@ test('a node that accepts no runs is skipped, but its cache geometry is still kn
   assert.equal(offersOf(offers, [])[0]?.ways, 16);
 });
 
-test('skipping runs like those that did not fit gives the same plan', () => {
+test('the plan is the same whether or not the queue skips runs that are known not to fit', () => {
   const demand = fc.record({
     ways: fc.integer({ min: 1, max: 9 }),
     sensitive: fc.boolean(),
@@ -346,7 +346,7 @@ test('cluster capacity is cached briefly for many domains, and recomputed each t
 });
 
 describe('the work of a planning pass', () => {
-  test('examines only one of many equivalent runs that do not fit, and reaches the run behind them', () => {
+  test('the planner examines only one of many identical runs that do not fit, and reaches the next run', () => {
     for (const demandOf of [{ command: 'ruby' }, { needs: { cpus: 9 } }]) {
       const tenants = { get: () => undefined, wayMsOn: () => 0 };
       const waiting = new RunQueue(new FairShare({ tenants, clock: new FakeClock() }));
@@ -370,7 +370,7 @@ describe('the work of a planning pass', () => {
     }
   });
 
-  test('scores only a few of many nodes, including the emptiest', () => {
+  test('the planner scores only a few of many nodes, including the emptiest', () => {
     const domains = Array.from({ length: 1000 }, (_, at) => domain(`n${at}`, at === 500 ? 12 : 8));
     const seen = new Set<string>();
     assert.equal(
@@ -381,7 +381,7 @@ describe('the work of a planning pass', () => {
   });
 });
 
-test('a node with many domains does not crowd better nodes out of the sample', () => {
+test("a node with many domains does not crowd better nodes out of the planner's sample", () => {
   const many = Array.from({ length: 24 }, (_, id) => domain('many', id === 0 ? 1 : 16, { domain: id }));
   assert.equal(
     cheapest([domain('one', 8), ...many], ({ node }) => Number(node === 'many')),

@@ -182,7 +182,7 @@ test('a run that crashes two nodes fails with an explanation, and the other runs
   for (const id of ['one', 'two']) assert.equal(world.run(id).state, 'assigned');
 });
 
-test('runs that shared two crashed nodes are retried one at a time, and only the culprit fails', async () => {
+test('runs that were together on two crashed nodes are retried one at a time, and only the culprit fails', async () => {
   const world = new World(['a', 'b', 'c', 'd'], []);
   world.poison.add('poison');
   const others = names(15);
@@ -198,7 +198,7 @@ test('runs that shared two crashed nodes are retried one at a time, and only the
   for (const id of others) assert.notEqual(world.run(id).state, 'failed', id);
 });
 
-test('a run does not fail because of late crashes, or repeated crashes of the same node', async () => {
+test('a run is not blamed for crashes long after its start, or for repeated crashes of the same node', async () => {
   const world = new World(['a', 'b'], []);
   await world.submit('young');
   const crash = async (afterSeconds: number) => {
@@ -247,7 +247,7 @@ test('after its node crashes, a run moves to a non-voter that has capacity', asy
   assert.equal(second, `poison@${peerId('d')}`);
 });
 
-test('while the quorum is at risk, a suspected run waits five seconds or until a voter returns', async () => {
+test('while the quorum is at risk, a run suspected of a crash waits five seconds or until a voter returns', async () => {
   for (const returns of [false, true]) {
     const world = new World(['a', 'b'], ['a', 'b']);
     world.poison.add('poison');
@@ -266,7 +266,7 @@ test('while the quorum is at risk, a suspected run waits five seconds or until a
   }
 });
 
-test('a suspected run also waits if the only non-voter cannot start it', async () => {
+test('while the quorum is at risk, a run suspected of a crash waits if the only non-voter cannot start it', async () => {
   const world = new World(['a', 'b', 'c'], ['a', 'b']);
   world.machine('c').missingInterpreters = ['python3'];
   await world.pass(1);

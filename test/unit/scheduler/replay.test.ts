@@ -20,7 +20,7 @@ const steady = (count: number, changes: Partial<RunSpec> = {}): readonly PastRun
     tookMs: 2_000,
   }));
 
-test('waits grow on one overloaded node, and are zero on two nodes', () => {
+test('in a replay, queueing times grow on one overloaded node and are zero on two nodes', () => {
   const alone = replay(steady(5), [domain('a')], FREE);
   assert.deepEqual(alone, {
     waitsMs: [0, 1_000, 2_000, 3_000, 4_000],
@@ -45,7 +45,7 @@ test('concurrency limits apply in a replay', () => {
   assert.deepEqual(waitsMs, [0, 1_000, 2_000]);
 });
 
-test('runs that fit nowhere are counted, and an empty replay gives zeros', () => {
+test('a replay counts the runs that fit nowhere, and an empty replay reports zeros', () => {
   const { unplaced, waitsMs } = replay(steady(2, { requires: ['gpu'] }), [domain('a')], FREE);
   assert.deepEqual([unplaced, waitsMs], [2, []]);
   assert.deepEqual(replay([], [], FREE), {
@@ -57,13 +57,13 @@ test('runs that fit nowhere are counted, and an empty replay gives zeros', () =>
   });
 });
 
-test('runs in the shared pool release all of their capacity', () => {
+test('in a replay, runs in the shared pool release all of their capacity', () => {
   const sharing = steady(40, { ways: 1, sensitive: false });
   const { waitsMs, unplaced } = replay(sharing, [domain('a', 4)], FREE);
   assert.deepEqual([unplaced, waitsMs.every((ms) => ms === 0)], [0, true]);
 });
 
-test('CPU and memory reservations apply as they do on the master', () => {
+test('CPU and memory reservations apply in a replay as they do on the master', () => {
   const rules = { ...FREE, node: () => ({ memoryBytes: 2 ** 31 }) };
   for (const needs of [{ cpus: 5 }, { memoryBytes: 2 ** 30 }])
     assert.deepEqual(replay(steady(3, { ways: 1, needs }), [domain('a')], rules).waitsMs, [0, 1_000, 2_000]);

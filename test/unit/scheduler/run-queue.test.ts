@@ -36,7 +36,7 @@ const answer = fc.record({
 });
 const asksMore = ({ pinnedTo, sensitive }: RunSpec): boolean => pinnedTo !== null || !sensitive;
 
-test('the next run matches a linear scan, whatever happened to the earlier ones', () => {
+test('the run queue yields the same next run as a linear scan, whatever happened to earlier runs', () => {
   let shown = 0;
   const held = fc.array(fc.constantFrom(...TENANTS), { maxLength: 6 });
   fc.assert(

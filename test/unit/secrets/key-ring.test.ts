@@ -15,7 +15,7 @@ before(async () => {
 });
 after(() => rm(folder, { recursive: true }));
 
-test('keys are persisted in order, in a file that only the owner can read', async () => {
+test('the key ring persists its keys in order, in a file that only the owner can read', async () => {
   const file = join(folder, 'order');
   const ring = await KeyRing.open(file);
   assert.deepEqual(ring.ids(), []);
@@ -28,7 +28,7 @@ test('keys are persisted in order, in a file that only the owner can read', asyn
   assert.equal((await stat(file)).mode & 0o777, 0o600);
 });
 
-test('old keys are dropped once nothing is sealed under them, but a future key never is', async () => {
+test('the key ring drops an old key once no secret uses it, but never drops a key that is not yet active', async () => {
   const file = join(folder, 'old');
   const ring = await KeyRing.open(file);
   for (const n of [1, 2, 3, 4]) await ring.add(key(n));
@@ -42,7 +42,7 @@ test('old keys are dropped once nothing is sealed under them, but a future key n
   assert.doesNotMatch(await readFile(file, 'utf8'), /03030303/);
 });
 
-test('a key that could not be written is not held', async () => {
+test('the key ring does not use a key that it failed to write to disk', async () => {
   const file = join(folder, 'none', 'keys');
   await writeFile(join(folder, 'none'), '');
   await assert.rejects(KeyRing.open(file));
