@@ -1,6 +1,7 @@
 /**
  * Runs the master role while this node is the leader. The role starts only after an entry of the leader's own term has
- * been committed and applied. Before that, the state may lack what an earlier master acknowledged (Raft, section 8).
+ * been committed and applied. Before that, the state may lack changes that an earlier master acknowledged (Raft,
+ * section 8).
  */
 import type { Consensus, ConsensusStatus } from '../consensus/types.ts';
 import type { Cancel, Clock, Logger } from '../lib/ports.ts';

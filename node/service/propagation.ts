@@ -1,6 +1,7 @@
 /**
- * Every node resolves function names from its own copy of the state. A deploy or delete therefore responds only when
- * the reachable members have applied it, so that the client's next call gets the new version at any node.
+ * Waits for a change to reach other nodes. Every node resolves function names from its own copy of the state. A deploy
+ * or delete therefore responds only when the reachable members have applied it, so that the client's next call sees
+ * the change at any node.
  */
 import { supports } from '../../protocols/schema/features.ts';
 import type { Consensus } from '../consensus/types.ts';

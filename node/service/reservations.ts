@@ -11,7 +11,9 @@ interface Holder {
   readonly assignment: Assignment;
 }
 
-/** The runs of one lane share a reservation, so only one of them is listed. */
+/**
+ * Lists the holders of reservations by node. The runs of one lane share a reservation, so only one of them is listed.
+ */
 export function holdersByNode(stateStore: StateStore): ReadonlyMap<string, readonly Holder[]> {
   const lanes = new Map<string, Holder>();
   for (const { spec, assignment, state } of stateStore.activeRuns())

@@ -22,7 +22,7 @@ export async function listRuns(
   const search = filter.search?.trim() ?? '';
   const hasTask = taskMatcher(filter, stateStore);
   const passes = (run: Run): boolean => matchesFilter(run, filter) && hasTask(run.spec.taskId);
-  // A whole id is found through the index, however old the run is.
+  // If the search text is a complete run id, the index finds the run however old it is.
   const exact = search === '' ? undefined : await history.run(search);
   if (exact && passes(exact)) return { runs: [exact], total: 1, next: null };
   const hasText = textMatcher(search, stateStore);
@@ -30,7 +30,7 @@ export async function listRuns(
   if (stateStore.archive.segments.length === 0) return pageOfRuns([...stateStore.runs()], filter, isWanted);
   const { after, limit } = filter;
   const anchor = after && (await history.run(after.id));
-  // If the last run of the previous page has expired, its creation time stands in for it.
+  // Continue after the last run of the previous page. If that run has expired, compare creation times instead.
   const isOlder = (serial: number, createdAtMs: number): boolean =>
     after === null || (anchor ? serial < serialOf(anchor) : createdAtMs <= after.createdAtMs);
   const isCandidate = (run: Run): boolean => isOlder(serialOf(run), run.spec.createdAtMs);
@@ -42,13 +42,13 @@ export async function listRuns(
     .sort((a, b) => b.maxSerial - a.maxSerial);
   const unsearched = search === '' ? 0 : sumOf(segments.splice(SEARCHED_SEGMENTS), count);
   let total = recent.length + (search === '' ? sumOf(segments, count) : 0);
-  // One more than the limit shows whether there is a next page.
+  // Take one run more than the limit, to learn whether there is a next page.
   let newest = recent
     .filter(isCandidate)
     .slice(-(limit + 1))
     .reverse();
   for (const segment of segments) {
-    // A text search reads each segment, to count its matches.
+    // Segments are skipped only without a search text, because a text search must read them to count the matches.
     if (search === '') {
       if (newest.length > limit && serialOf(newest.at(-1)) > segment.maxSerial) break;
       if (!isOlder(segment.minSerial, segment.minCreatedAtMs)) continue;

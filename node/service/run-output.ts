@@ -51,7 +51,7 @@ export class RunOutput {
     while (!options.signal.aborted) {
       const run = await this.#deps.history.run(id);
       if (!run) throw new Error(`run ${id} expired while its output was being read`);
-      // What an attempt printed just before it failed is usually the cause.
+      // Send the rest of the failed attempt's output, because its last lines usually show the cause.
       const ended = run.earlierAttempts?.find((each) => each.attempt === attempt)?.result?.[stream];
       const tail = ended && ended.size > offset ? await this.#deps.read(ended) : null;
       if (tail) {

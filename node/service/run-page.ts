@@ -5,7 +5,7 @@ import type { RunFilter, RunPage } from '../rest/backend.ts';
 import type { Cursor } from '../rest/schemas/pages.ts';
 
 export interface Page extends Omit<RunPage, 'runs'> {
-  /** Newest first. */
+  /** The runs of this page, newest first. */
   readonly runs: readonly Run[];
 }
 
@@ -35,8 +35,8 @@ export function pageOfRuns(
 
 /**
  * Returns the runs before the cursor. The cursor's run may have expired or stopped matching the filter since the
- * previous page. If it has expired, its creation time is used: runs from the same millisecond may repeat, but none is
- * skipped.
+ * previous page. If that run has expired, its creation time is used instead. Runs from the same millisecond may then
+ * repeat, but no run is skipped.
  */
 function olderThan(all: readonly Run[], { id, createdAtMs }: Cursor): readonly Run[] {
   const index = all.findIndex(({ spec }) => spec.id === id);

@@ -13,7 +13,10 @@ export function taskMatcher(
   return (id) => (taskId ?? id) === id && (versions?.has(id) ?? true);
 }
 
-/** Every word must start the run's id or its node's id, or occur in its NAME@VERSION, node name or error. */
+/**
+ * Returns a predicate for a search text. Every search word must be a prefix of the run's id or node id, or occur in
+ * the run's NAME@VERSION, node name or error.
+ */
 export function textMatcher(search: string, stateStore: StateStore): (run: Run) => boolean {
   const words = search.toLowerCase().match(/\S+/g);
   if (words === null) return () => true;

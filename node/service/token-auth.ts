@@ -1,6 +1,6 @@
 /**
  * Maps API tokens to principals, using this node's copy of the replicated state. Besides the tokens that users create,
- * each node's own token is valid on every node, for anyone who can read it.
+ * each node's own token is valid on every node, for anyone who can read that token.
  */
 
 import { timingSafeEqual } from 'node:crypto';
@@ -19,10 +19,10 @@ import type { StateStore } from '../state/state-store.ts';
 import { faultOf } from '../state/tokens.ts';
 
 /**
- * How long to wait for an unknown token. One that was just created on another node arrives within a few heartbeats.
+ * How long to wait for an unknown token to replicate. A token created on another node arrives within a few heartbeats.
  */
 const REPLICATION_WAIT_MS = 500;
-/** Maximum waiting requests. The rate limit prevents a single address from reaching it. */
+/** The most requests that may wait for a token. The rate limit prevents a single address from reaching this number. */
 const MAX_WAITING = 256;
 
 export interface TokenAuthenticatorOptions {
@@ -39,7 +39,7 @@ export interface TokenAuthenticatorDependencies {
   readonly clock: Clock;
 }
 
-/** Returns null if this node does not know the credential yet. */
+/** Looks up a credential. Returns null if this node does not know the credential yet. */
 type LookUp<T> = () => Outcome<T, TokenRejection> | null;
 
 interface PresentedToken {
@@ -101,12 +101,15 @@ export class TokenAuthenticator {
     if (known !== null) return known;
     if (!this.#deps.mayLag()) return fail('UNKNOWN_TOKEN');
     await mayWait();
-    // Not UNKNOWN_TOKEN, which would make a client with a valid token conclude that it is invalid.
+    // Return UNDECIDED, because UNKNOWN_TOKEN would make a client conclude that its valid token is invalid.
     if (this.#waiting.size >= MAX_WAITING) return fail('UNDECIDED');
     return (await this.#awaitReplication(lookUp)) ?? fail('UNKNOWN_TOKEN');
   }
 
-  /** The principal for requests that a node makes without a token for callers it trusts. Null for a non-member. */
+  /**
+   * Returns the principal for tokenless requests that node `id` makes on behalf of callers that it trusts. Returns
+   * null if the node is not a member.
+   */
   nodePrincipal(id: NodeId | null): Principal | null {
     const { self, name } = this.#options;
     const member = this.#deps.stateStore.member(id ?? self);

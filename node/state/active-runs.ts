@@ -6,7 +6,7 @@ import { isPlaced, type Run } from '../../protocols/schema/run.ts';
 import { AllocatedWays, holderOf } from './allocated-ways.ts';
 
 export class ActiveRuns {
-  /** Oldest first. */
+  /** The unfinished runs by id, oldest first. */
   readonly #runs = new Map<string, Run>();
   readonly #lent = new AllocatedWays();
   #waiting = 0;

@@ -10,17 +10,23 @@ export interface Placement {
   readonly ways: number;
   /** All holders in one lane count as one. */
   readonly lane?: string;
-  /** The CPUs that it reserves, at most one. @default see `baseCpus` */
+  /**
+   * The CPUs that the holder reserves, at most one.
+   * @default see `baseCpus`
+   */
   readonly cpus?: number;
 }
 
 /** A run or an instance that holds ways. */
 export interface Holder extends Placement {
-  /** False if it gains nothing from dedicated ways, and so uses the shared pool. @default true */
+  /**
+   * False if the holder gains nothing from dedicated ways, and so uses the shared pool.
+   * @default true
+   */
   readonly sensitive?: boolean;
   /** True for best-effort work, which gives up its ways when cache is scarce. */
   readonly yields?: boolean;
-  /** True if it needs the whole domain to itself. */
+  /** True if the holder needs the whole domain to itself. */
   readonly alone?: boolean;
 }
 
@@ -52,7 +58,7 @@ export interface Allocated {
   readonly ways: number;
   /** The number of runs in the shared pool. */
   readonly sharing: number;
-  /** The number of best-effort runs. `yieldingWays` is their part of `ways`. */
+  /** The number of best-effort runs. `yieldingWays` is the part of `ways` that they hold. */
   readonly yielding: number;
   readonly yieldingWays: number;
   /** The number of runs that need the domain to themselves. */

@@ -17,7 +17,10 @@ import type { Table } from './table.ts';
 
 type ArchiveRow = RowOf<'segment' | 'expired-runs' | 'pinned-run'>;
 
-/** Grows with each change that a finished run can still have: a late result after a cancellation, or deleted files. */
+/**
+ * Returns a number that grows whenever one of these finished runs changes. The only possible changes are a late result
+ * after a cancellation, and the deletion of output files.
+ */
 export const revisionsOf = (runs: readonly Run[]): number =>
   runs.reduce((sum, run) => sum + Number(run.result !== null) + Number(run.filesDeleted === true), 0);
 
@@ -29,12 +32,12 @@ export const withoutFiles = (run: Run): Run =>
 export class ArchiveTable implements Table {
   readonly rowTypes = ['segment', 'expired-runs', 'pinned-run'] as const;
   #segments: Segment[] = [];
-  /** By tenant, oldest first. */
+  /** Hash lists of expired run ids by tenant, oldest list first. */
   readonly #expired = new Map<string, Uint8Array[]>();
-  /** Copies of runs that left the run table. They are neither listed nor counted. */
+  /** Copies of parent runs that have left the run table. They appear in no run list or total. */
   readonly pinned = new Map<string, Run>();
 
-  /** Oldest first. A change replaces the list, so a reader may keep it across an await. */
+  /** The segments, oldest first. A change replaces the list, so a reader may hold the list across an await. */
   get segments(): readonly Segment[] {
     return this.#segments;
   }
@@ -47,14 +50,16 @@ export class ArchiveTable implements Table {
     return this.#segments.length === 0 && this.#expired.size === 0 && this.pinned.size === 0;
   }
 
-  /** The tenant of an expired run. Call it only after the run was not found, because hashes can collide. */
+  /**
+   * Returns the tenant of an expired run, or null. Call this only after a lookup failed, because hashes can collide.
+   */
   expiredIn(runId: string): string | null {
     const hash = hashOf(runId);
     for (const [tenant, lists] of this.#expired) if (lists.some((list) => hasHash(list, hash))) return tenant;
     return null;
   }
 
-  /** False, without any effect, if the segment to remove is gone. */
+  /** Applies a change to the segments. Returns false and changes nothing if the segment to remove is gone. */
   change({ tenant, remove, add, expired }: ArchiveChange): boolean {
     const at =
       remove === null ? this.#segments.length : this.#segments.findIndex(({ sha256 }) => sha256 === remove);
@@ -80,7 +85,9 @@ export class ArchiveTable implements Table {
     else this.#expiredOf(row.tenant).push(row.ids);
   }
 
-  /** Lists segments, but not the blobs of the runs in them, which blob synchronization reads from disk. */
+  /**
+   * Lists the blobs of segments and pinned runs. Blob sync finds the blobs of archived runs by reading the segments.
+   */
   *blobs(): Iterable<BlobRef> {
     yield* this.#segments;
     for (const run of this.pinned.values()) yield* runBlobs(run);
@@ -92,7 +99,7 @@ export class ArchiveTable implements Table {
     this.pinned.clear();
   }
 
-  /** The content of a segment determines its row. */
+  /** Only a segment's hash is included, because the segment's content determines the rest of its row. */
   toJSON(): unknown {
     return [
       this.#segments.map(({ sha256 }) => sha256),
@@ -107,7 +114,7 @@ export class ArchiveTable implements Table {
     return lists;
   }
 
-  /** All lists but the last are full. */
+  /** Adds hashes of expired run ids to the tenant's last list. All earlier lists are full. */
   #rememberExpired(tenant: string, ids: Uint8Array): void {
     const lists = this.#expiredOf(tenant);
     const open = lists.at(-1)?.length === MAX_SEGMENT_RUNS * HASH_BYTES ? undefined : lists.pop();

@@ -1,11 +1,11 @@
-/** The state of every item of an array, in two bytes per item. It does not depend on finished runs being retained. */
+/** The state of every item of an array, in two bytes per item. These states outlive the records of the items' runs. */
 import { ITEM_STATES, type ItemState } from '../../protocols/schema/array.ts';
 
 const HAS_RUN = 0x80;
 
 export class ItemStates {
   readonly #states: Uint8Array;
-  /** The retry that last reset the item; 0 if none did. */
+  /** For each item, the number of the retry that last reset it; 0 if no retry did. */
   readonly #rounds: Uint8Array;
   readonly #counts = Object.fromEntries(ITEM_STATES.map((state) => [state, 0])) as Record<ItemState, number>;
 
@@ -52,7 +52,7 @@ export class ItemStates {
     this.#rounds[index] = round;
   }
 
-  /** Snapshots are encoded lazily, so they need a copy. */
+  /** Copies the item states. A snapshot needs a copy, because it is encoded lazily. */
   copy(): { readonly states: Uint8Array; readonly rounds: Uint8Array } {
     return { states: this.#states.slice(), rounds: this.#rounds.slice() };
   }

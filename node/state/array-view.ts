@@ -39,7 +39,10 @@ export const isFinished = ({ items: { counts } }: ArrayView): boolean =>
 
 export const isActive = (array: ArrayView): boolean => !isFinished(array) && stateOf(array) !== 'uploading';
 
-/** Run ids are derived, so they take no space, and two masters cannot create different runs for one item. */
+/**
+ * Derives the id of an item's run. Derived ids need no storage, and two masters cannot create different runs for one
+ * item.
+ */
 export const runIdOf = ({ header, items }: ArrayView, index: number): string =>
   createHash('sha256')
     .update(`${header.spec.id} ${index} ${items.round(index)}`)

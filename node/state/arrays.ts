@@ -123,14 +123,19 @@ export class ArrayTable implements Table {
     return OK;
   }
 
-  /** False for a run whose item was cancelled, or got its run, while this one was being proposed. */
+  /**
+   * Whether a run may be created. False if its array item was cancelled, or got a run, while this run was being
+   * proposed.
+   */
   admits({ id, array: item, rivalOf }: RunSpec): boolean {
     if (item === undefined || rivalOf !== undefined) return true;
     const array = this.#arrays.get(item.id);
     return array?.items.state(item.index) === 'pending' && runIdOf(array, item.index) === id;
   }
 
-  /** Records the new state of a run. A speculative attempt reports through the run that it duplicates. */
+  /**
+   * Updates an array item to the state of its run. Speculative attempts are ignored, because the original run reports.
+   */
   follow({ spec: { array: item, rivalOf }, state, finishedAtMs }: Run): void {
     const array = item && this.#arrays.get(item.id);
     if (item === undefined || array === undefined || rivalOf !== undefined) return;

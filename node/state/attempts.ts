@@ -17,7 +17,7 @@ export function recordAttempt({ assignment, startedAtMs }: Run, next: Run, end: 
     attempt: assignment.attempt,
     node: assignment.node,
     state,
-    // Half a surrogate pair would not survive a snapshot.
+    // Truncation can split a surrogate pair, and a lone surrogate would not survive a snapshot.
     error: error?.slice(0, MAX_ATTEMPT_ERROR).toWellFormed() ?? null,
     startedAtMs: result?.startedAtMs ?? startedAtMs,
     finishedAtMs: end.atMs,

@@ -8,10 +8,10 @@ export class ClusterKeyTable implements Table {
   readonly rowTypes = ['cluster-key'] as const;
   #current: KeyId | null = null;
   #removals = 0;
-  /** The number of removals that preceded the creation of the current key. */
+  /** The number of member removals before the current key was created. */
   #covered = 0;
 
-  /** Null until the first secret is submitted. */
+  /** The id of the current key. Null until the first secret is submitted. */
   get current(): KeyId | null {
     return this.#current;
   }
@@ -21,12 +21,14 @@ export class ClusterKeyTable implements Table {
     return this.#removals;
   }
 
-  /** Whether only members know the current key. */
+  /** Whether a key exists and no member has been removed since its creation, so that only members know it. */
   get isFresh(): boolean {
     return this.#current !== null && this.#removals === this.#covered;
   }
 
-  /** Rejects a key that was created before the last removal, because the removed member may know it. */
+  /**
+   * Sets the current key. Returns false for a key created before the last removal, which the removed member may know.
+   */
   put(id: KeyId, removals: number): boolean {
     if (removals !== this.#removals) return false;
     this.#current = id;
@@ -38,7 +40,7 @@ export class ClusterKeyTable implements Table {
     this.#removals += 1;
   }
 
-  /** Rejects secrets that are sealed under an old key, or under one that is due for rotation. */
+  /** Whether all secrets are sealed under the current key, and that key is not due for rotation. */
   accepts(secrets: readonly SealedSecret[]): boolean {
     return secrets.every(({ sealed }) => sealed?.keyId === this.#current && this.isFresh);
   }

@@ -7,7 +7,9 @@ import { Command } from '../../protocols/schema/command.ts';
 import { decode, decodeAny, encode } from '../../protocols/wire/codec.ts';
 import { WireError } from '../../protocols/wire/error.ts';
 
-/** Entries of formats 1 and 2 are applied with rule 1 of `protocols/schema/change.ts`. */
+/**
+ * The current format. Entries of formats 1 and 2 detect run time changes with rule 1 of `protocols/schema/change.ts`.
+ */
 const FORMAT = 2;
 
 /** @throws WireError MALFORMED if the command violates its schema, so that it never reaches the log */
@@ -21,7 +23,8 @@ export function encodeCommand(command: Command): Uint8Array {
 
 /**
  * Returns null for bytes that this release cannot decode. All nodes of one release reject such an entry alike, but a
- * newer release might apply it. A format or a bound may therefore be raised only after every member can read it.
+ * newer release might apply it. The format version or a schema limit may therefore be raised only after every member
+ * supports the new value.
  */
 export function decodeCommand(data: Uint8Array): Command | null {
   const body = data.subarray(1);

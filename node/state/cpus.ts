@@ -10,11 +10,11 @@ export const MILLI = 1000;
 
 export const roundCpus = (cpus: number): number => Math.round(cpus * MILLI) / MILLI;
 
-/** Rounded down, so that N concurrent runs fit into the CPUs of one process. */
+/** Returns the CPUs that one run reserves, rounded down so that N concurrent runs fit into the CPUs of one process. */
 export function reservedCpus({ needs, concurrency = 1, measured }: CpuDemand): number {
   if (measured !== undefined) return measured.cpus;
   return Math.max(1, Math.floor(Math.round((needs?.cpus ?? 1) * MILLI) / concurrency)) / MILLI;
 }
 
-/** The part that offers count, at most one CPU. The scheduler's `ResourceReservations` count the rest. */
+/** The part of a CPU reservation that offers count, at most one CPU. `ResourceReservations` counts the rest. */
 export const baseCpus = (demand: CpuDemand): number => Math.min(1, reservedCpus(demand));

@@ -14,7 +14,7 @@ function encodeBytes(this: Record<string, unknown>, key: string, value: unknown)
   return original instanceof Uint8Array ? Buffer.from(original).toString('base64') : sortKeys(key, value);
 }
 
-/** Tables that are not named here are hashed by their rows, and so have no effect while they are empty. */
+/** Hashes the whole state. Tables that are not named here are hashed by their rows, so an empty one has no effect. */
 export function fingerprintOf(state: State): string {
   const { members, tasks, profiles, runs, runTimes, models, tokens, audit, clusterKeys, ...rest } = state;
   const { versions, tenants, schedules, webhooks, files, arrays, archive, ...others } = rest;

@@ -1,7 +1,7 @@
 /**
- * Drops the inputs of a finished run. The size and hash of its parameters stay, so that a repeated request can be
- * recognized. Secrets keep only their names and sizes, because a hash would let a short secret be guessed. Only the
- * first parent run stays. Pure.
+ * Drops the inputs of a finished run's record. The record retains the size and hash of the parameters, so that a
+ * repeated request can be recognized. It retains only the names and sizes of secrets, because a hash would let a short
+ * secret be guessed. Of the parent runs, only the first is retained. Pure.
  */
 import { createHash } from 'node:crypto';
 import type { Run, RunSpec } from '../../protocols/schema/run.ts';
@@ -41,7 +41,10 @@ export function hasParameters(spec: RunSpec, parameters: string | null): boolean
   );
 }
 
-/** Compares names and sizes, because sealing is randomized. Both lists must be sorted by name. */
+/**
+ * Whether a run has these secrets. Only names and sizes are compared, because sealing is randomized. Both lists must
+ * be sorted by name.
+ */
 export function hasSecrets(spec: RunSpec, secrets: readonly Secret[]): boolean {
   return (
     spec.secrets.length === secrets.length &&

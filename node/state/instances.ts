@@ -22,7 +22,7 @@ export class InstanceTable implements Table {
     return this.#records.get(id);
   }
 
-  /** Oldest first, like the two lists below. */
+  /** Returns the instances, oldest first. `ofTask` and `onNode` use the same order. */
   all(): readonly InstanceRecord[] {
     return [...this.#records.values()];
   }
@@ -35,7 +35,7 @@ export class InstanceTable implements Table {
     return [...(this.#byNode.get(node)?.values() ?? [])];
   }
 
-  /** Precondition: an existing instance keeps its task and its node. */
+  /** Adds or updates an instance. An update must not change the instance's task or node. */
   put(record: InstanceRecord): void {
     const { spec, assignment } = record;
     this.#free(spec.id);

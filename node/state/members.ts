@@ -11,12 +11,15 @@ export class MemberTable implements Table {
   readonly #drained = new Set<NodeId>();
   #list: readonly Member[] | null = null;
 
-  /** Checked when a command is applied, because concurrent admissions may each have seen a free place. */
+  /**
+   * Whether the member limit is reached. It is checked when a command is applied, because concurrent admissions may
+   * each have seen a free slot.
+   */
   get isFull(): boolean {
     return this.#members.size >= MAX_MEMBERS;
   }
 
-  /** Returns the same list until a member changes. */
+  /** Returns all members. The same array is returned until a member changes. */
   all(): readonly Member[] {
     this.#list ??= [...this.#members.values()];
     return this.#list;

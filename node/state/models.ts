@@ -5,7 +5,7 @@ import { type DroppedModel, type ModelVersion, SHIPPED_VERSION } from '../../pro
 import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
-/** The number of versions that can be rolled back to. The weights of older ones are deleted. */
+/** The number of versions that can be rolled back to. The weights of older versions are deleted. */
 export const KEPT_MODELS = 16;
 const KEPT_DROPPED = 16;
 
@@ -43,7 +43,8 @@ export class ModelTable implements Table {
   }
 
   /**
-   * Returns the new version number; null if the model was not trained from, and compared with, the current version.
+   * Adds a model and returns its version number. Returns null unless the model was trained from the current version
+   * and compared with it.
    */
   put(model: Omit<ModelVersion, 'version'>): number | null {
     if (model.base !== this.#current) return null;
@@ -58,7 +59,7 @@ export class ModelTable implements Table {
     this.#dropped = [...this.#dropped, model].slice(-KEPT_DROPPED);
   }
 
-  /** Returns false for a version that is unknown or no longer retained. */
+  /** Makes a version current. Returns false if the version is unknown or no longer retained. */
   select(version: number): boolean {
     if (version !== SHIPPED_VERSION && !this.version(version)) return false;
     this.#current = version;

@@ -21,7 +21,7 @@ export class ProfileTable implements Table {
     this.#byTask.set(profile.taskId, bySize);
   }
 
-  /** Returns false if the task had no profile. */
+  /** Deletes a task's profiles. Returns false if the task had none. */
   drop(taskId: string): boolean {
     return this.#byTask.delete(taskId);
   }

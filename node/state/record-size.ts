@@ -1,12 +1,12 @@
 /** The size of a run record. Retention depends on it, so the result for stored records must never change. Pure. */
 import type { Run, RunResult } from '../../protocols/schema/run.ts';
 
-/** The hash, size and keys of one file entry. */
+/** The bytes counted for the hash, size and keys of one file entry. */
 const FILE_ENTRY_BYTES = 100;
-/** The fixed fields of an earlier attempt. */
+/** The bytes counted for the fixed fields of an earlier attempt. */
 const ATTEMPT_BYTES = 256;
 
-/** Counts only the parts that can be large. */
+/** Estimates a run record's size from the parts that can be large. */
 export function recordBytes({ spec, result, earlierAttempts = [] }: Run): number {
   let bytes = inlineBytes(result ?? {});
   for (const each of earlierAttempts)

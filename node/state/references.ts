@@ -1,4 +1,6 @@
-/** Resolves NAME, NAME@VERSION and NAME@ALIAS. Nothing here is random: callers draw an alias's weight. */
+/**
+ * Resolves NAME, NAME@VERSION and NAME@ALIAS deterministically. Callers make the random choice for a weighted alias.
+ */
 
 import { type Alias, parseAlias } from '../../protocols/schema/alias.ts';
 import type { Command } from '../../protocols/schema/command.ts';
@@ -10,7 +12,10 @@ import { keyOfFunction } from './task-versions.ts';
 
 type Functions = Pick<State, 'tasks' | 'aliases'>;
 
-/** A function whose own name has the form NAME@ALIAS takes precedence, because released versions allow such names. */
+/**
+ * Resolves NAME@ALIAS to an alias. A function whose own name has that form takes precedence, because released versions
+ * allow such names.
+ */
 export function aliasNamed(
   { tasks, aliases }: Functions,
   reference: string,
@@ -21,7 +26,7 @@ export function aliasNamed(
   return aliases.get({ ...parts, tenant });
 }
 
-/** For an alias, this is its main version. */
+/** Resolves a reference to a task. An alias resolves to its main version. */
 export function taskNamed(state: Functions, reference: string, tenant: string): Task | undefined {
   const alias = aliasNamed(state, reference, tenant);
   if (alias === undefined) return state.tasks.named(reference, tenant);

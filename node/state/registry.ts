@@ -26,7 +26,7 @@ import { TriggerTable } from './triggers.ts';
 import { VersionTable } from './versions.ts';
 import { WebhookTable } from './webhooks.ts';
 
-/** The order is that of the rows in a snapshot, so new tables go at the end. */
+/** Creates all tables. Their order is the order of the rows in a snapshot, so add new tables at the end. */
 export function createState(retention: RunRetention) {
   const versions = new VersionTable();
   return {

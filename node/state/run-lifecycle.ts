@@ -15,7 +15,10 @@ import {
   type RunSpec,
 } from '../../protocols/schema/run.ts';
 
-/** The limit on attempts that do not count. Without it, a node could claim forever that it is stopping. */
+/**
+ * The most attempts that may be exempt from the attempt limit. Otherwise a node could claim forever that it is
+ * stopping.
+ */
 export const MAX_EXCUSED = 100;
 
 export function createRun(spec: RunSpec, assignment: Assignment | null): Run {
@@ -68,7 +71,7 @@ export function finishRun(run: Run, step: Step<'run-finish'>): Run | null {
   };
 }
 
-/** The delay before a run whose program failed is retried; null if it is not retried. */
+/** Returns the delay before retrying a run whose program failed, or null if the run is not retried. */
 export function retryAfterMs(
   { spec, retried = 0 }: Run,
   { state, result }: Pick<Run, 'state'> & { readonly result: { readonly exitStatus: number } | null },

@@ -12,7 +12,7 @@ import type { RunTimes } from './types.ts';
 
 /** The limit on times per series. A series is one task with one command at one input size. */
 export const KEPT_TIMES = 64;
-/** The limit on series per task. The least recently used one is evicted. */
+/** The limit on series per task. The least recently used series is evicted. */
 export const KEPT_SIZES = 32;
 /** The limit on series across all tasks. */
 const KEPT_SERIES = 4096;
@@ -32,7 +32,7 @@ export class RunTimeTable implements Table {
     if (time === null) return false;
     const { taskId, command, inputSize } = run.spec;
     const known = this.#byTask.get(taskId)?.get(keyOfRun(run));
-    // Times with and without start-up are not comparable. Warm handler calls replace the others.
+    // Times with and without start-up are not comparable, so times of warm handler calls replace those of cold starts.
     const isWarm = run.result?.warm === true;
     if (known?.warm && !isWarm) return false;
     const comparable = isWarm && !known?.warm ? undefined : known;
@@ -85,7 +85,7 @@ export class RunTimeTable implements Table {
     return [...(this.#byTask.get(taskId)?.values() ?? [])];
   }
 
-  /** Omits `pages`, which is not part of snapshots or fingerprints. */
+  /** Returns all series without `pages`, which is not part of snapshots or fingerprints. */
   all(): readonly Omit<RunTimes, 'pages'>[] {
     return [...this.#byTask.values()].flatMap((sizes) =>
       [...sizes.values()].map(({ pages: _, ...series }) => series),
@@ -132,14 +132,14 @@ export class RunTimeTable implements Table {
 }
 
 const PAGE_BYTES = 4096;
-/** Below this size, the reported peak memory may be that of the process that launched the program. */
+/** Below this size, the reported peak memory may belong to the process that launched the program. */
 const HUGE_FROM_BYTES = 16 * 1024 * 1024;
 /** With normal pages, peak memory including mapped files is at most this multiple of the faulted pages. */
 const MAX_MAPPED_FACTOR = 4;
 
 /**
- * The pages that a program faulted in. Undefined if they were not counted, or were huge pages, whose count says
- * little.
+ * Returns how many pages a program faulted in. Undefined if faults were not counted, or if the program used huge
+ * pages, whose fault count says little about memory use.
  */
 export function pagesOf(result: Pick<RunResult, 'usage'> | null): number | undefined {
   const { minorFaults = 0, peakMemoryBytes = 0 } = result?.usage ?? {};
@@ -163,13 +163,17 @@ function timeOf({ spec, state, assignment, result, finishedAtMs }: Run): RunTime
     return null;
   const seconds = result.executionTimeNs / 1e9;
   if (!(seconds > 0) || finishedAtMs === null) return null;
-  // Only handlers return a value, and they are warm only with the feature `instances`.
+  // Skip a pre-warmed plain program, recognized by its lack of a return value. Handlers are warm only with the feature
+  // `instances`.
   if (result.warm && result.value === undefined) return null;
   const { llc, enforcement, usualWays: ways = assignment.ways } = result;
   return ways === 0 ? null : { seconds, ways, llc, enforcement, atMs: finishedAtMs };
 }
 
-/** Only the series of the newest time is checked for a change, because the others have no new data. */
+/**
+ * Returns the latest change in run time. Only times that are comparable with the newest time are checked, because the
+ * other times include no new data.
+ */
 function changeAfter(known: Change | null, times: readonly RunTime[]): Change | null {
   const newest = times.at(-1);
   if (newest === undefined) return known;

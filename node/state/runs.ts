@@ -23,7 +23,10 @@ export class RunTable implements Table {
   readonly #idByKey = new Map<string, string>();
   readonly #finished = new Set<string>();
   readonly #retention: RunRetention;
-  /** Reused between evictions, because a new iterator would first skip every deleted entry. */
+  /**
+   * An iterator over finished runs. It is reused between evictions, because a new iterator would first have to skip
+   * every deleted entry.
+   */
   #oldest: Iterator<string, undefined> | null = null;
   #finishedBytes = 0;
 
@@ -39,7 +42,7 @@ export class RunTable implements Table {
     return { count: this.#finished.size, bytes: this.#finishedBytes };
   }
 
-  /** In creation order. */
+  /** Returns the runs in creation order. */
   all(): IterableIterator<Run> {
     return this.#runs.values();
   }
@@ -53,7 +56,7 @@ export class RunTable implements Table {
     return id === undefined ? undefined : this.#runs.get(id);
   }
 
-  /** In the order in which they finished. */
+  /** Yields the finished runs in the order in which they finished. */
   *finished(): Generator<Run> {
     for (const id of this.#finished) {
       const run = this.#runs.get(id);
@@ -91,9 +94,12 @@ export class RunTable implements Table {
     }
   }
 
-  /** Numbers the existing runs. Later serials are versions of this table, which exceed the number of runs. */
+  /**
+   * Gives each existing run a serial number. Later runs use the table's version as their serial, which is always
+   * higher because the version exceeds the number of runs.
+   */
   beginHistory(): void {
-    // An idle iterator retains every backing store that its set has had since.
+    // Drop the iterator, because an idle iterator keeps the set's outgrown hash tables in memory.
     this.#oldest = null;
     for (const [serial, run] of [...this.#runs.values()].entries()) this.#store({ ...run, serial });
   }

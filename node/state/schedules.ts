@@ -1,5 +1,6 @@
 /**
- * The table of schedules. Each records the time up to which it is settled, so that a due time is handled only once.
+ * The table of schedules. Each schedule records the time up to which its due times are settled (run or skipped), so
+ * that a due time is handled only once.
  */
 
 import type { Command } from '../../protocols/schema/command.ts';
@@ -31,7 +32,7 @@ export class ScheduleTable implements Table {
 
   /** Returns false if the name or the id is taken. */
   put(schedule: Schedule): boolean {
-    // Entries from before `tenantNames` must replay with the result they had then.
+    // Log entries from before the feature `tenantNames` had cluster-wide names, and must replay with the same result.
     const existing = schedule.tenantScoped
       ? this.named(schedule.name, tenantOf(schedule))
       : this.all().find((state) => state.schedule.name === schedule.name);
@@ -46,7 +47,7 @@ export class ScheduleTable implements Table {
     return true;
   }
 
-  /** Returns false for an unknown id. */
+  /** Pauses or resumes a schedule. Returns false for an unknown id. */
   pause({ id, paused, atMs }: Step<'schedule-pause'>): boolean {
     const state = this.#states.get(id);
     if (!state) return false;
@@ -56,7 +57,7 @@ export class ScheduleTable implements Table {
     return true;
   }
 
-  /** Settles a due time if the new run's idempotency key names one. Clients' keys are ignored. */
+  /** Settles the due time that a new run's idempotency key names, if any. Keys chosen by clients are ignored. */
   recordRun(key: string, runId: string): void {
     const due = parseOccurrenceKey(key);
     const state = due && this.#states.get(due.scheduleId);
@@ -66,7 +67,7 @@ export class ScheduleTable implements Table {
     this.#states.set(due.scheduleId, { ...state, settledAtMs, lastRun: { runId, dueAtMs } });
   }
 
-  /** Returns false if that time is already settled. */
+  /** Records a due time as skipped. Returns false if that time is already settled. */
   skip({ id, dueAtMs, reason }: Step<'schedule-skip'>): boolean {
     const state = this.#states.get(id);
     if (!state || dueAtMs <= state.settledAtMs) return false;

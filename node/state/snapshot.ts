@@ -1,7 +1,7 @@
 /**
  * The snapshot format: the rows of all tables, in chunks, each validated by its entity's schema. Derived data is not
  * written. The first byte of a chunk is the format version. A format change must take the next version and keep
- * reading the old ones.
+ * reading the old formats.
  */
 
 import Type from 'typebox';
@@ -57,7 +57,7 @@ const row = <const T extends string, const P extends Type.TProperties>(type: T, 
 
 export const Row = Type.Union([
   row('versions', { versions: TableVersions }),
-  /** Absent at level 1, whose nodes cannot read this row. */
+  /** Absent at feature level 1, whose nodes cannot read this row. */
   row('feature-level', { level: FeatureLevel, foundedLevel: Type.Optional(FeatureLevel) }),
   row('member', { member: Member }),
   /** A member that takes no new runs. */
@@ -107,7 +107,7 @@ export const Row = Type.Union([
   row('project', { project: Project }),
   row('blob-storage', { storage: BlobStorage }),
   row('webhook', { state: WebhookState }),
-  /** Continues the pending events of a webhook. Absent at level 1. */
+  /** Further pending events of a webhook. Absent at feature level 1. */
   row('webhook-events', { id: WebhookId, pending: WebhookState.properties.pending }),
   row('array', { header: ArrayHeader, states: ItemBytes, rounds: ItemBytes }),
   row('array-chunk', { arrayId: ArrayId, chunk: ArrayChunk }),
@@ -155,7 +155,7 @@ function encodeChunk(rows: readonly Row[]): Uint8Array {
 /** Estimates a row's size from the parts that can be large. */
 function weightOf(each: Row): number {
   if (each.type === 'array') return specBytes(each.header.spec);
-  // The decoder also limits the number of values in a chunk, so short items weigh more than their text.
+  // The decoder also limits the number of values in a chunk, so each item adds a fixed weight to its size.
   if (each.type === 'array-chunk') return bytesOf(each.chunk.items) + 8 * each.chunk.items.length;
   if (
     each.type === 'webhook-events' ||

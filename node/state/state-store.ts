@@ -28,11 +28,11 @@ import type { ApplyResult, RunTimes } from './types.ts';
 
 /** Facts about an applied command that cannot be read from the state afterwards. */
 export interface Applied {
-  /** The index of its log entry. */
+  /** The index of the command's log entry. */
   readonly index: number;
-  /** Whether it only repeated a known fact: that a node is a member, or its drain state. */
+  /** Whether the command only repeated a known fact, namely a node's membership or drain state. */
   readonly wasKnown: boolean;
-  /** The member or task that it removed. */
+  /** The member or task that the command removed. */
   readonly removed: Pick<Task, 'name' | 'tenant' | 'staged'> | null;
 }
 export type AppliedListener = (command: Command, result: ApplyResult, applied: Applied) => void;
@@ -110,11 +110,11 @@ export class StateStore implements StateMachine<ApplyResult> {
   get featureLevel(): number {
     return this.#state.versions.featureLevel;
   }
-  /** Undefined if a release below level 4 founded the cluster. */
+  /** The feature level at which the cluster was created. Undefined if it was created by a release below level 4. */
   get foundedLevel(): number | undefined {
     return this.#state.versions.foundedLevel;
   }
-  /** Returns the same list until a member changes. */
+  /** Returns all members. The same array is returned until a member changes. */
   members(): readonly Member[] {
     return this.#state.members.all();
   }
@@ -158,7 +158,9 @@ export class StateStore implements StateMachine<ApplyResult> {
   profiles(taskId: string): readonly Profile[] {
     return this.#state.profiles.of(taskId);
   }
-  /** Unfinished runs, their parents and recently finished runs. `RunHistory` also finds archived ones. */
+  /**
+   * Looks up an unfinished run, a parent of one, or a recently finished run. `RunHistory` also finds archived runs.
+   */
   run(id: string): Run | undefined {
     return this.#state.runs.get(id) ?? this.#state.archive.pinned.get(id);
   }
@@ -261,7 +263,7 @@ export class StateStore implements StateMachine<ApplyResult> {
     const { members, tasks, profiles, runs, models, observations } = this.#state.versions.counters;
     return members + tasks + profiles + runs + models + observations;
   }
-  /** Whether the cluster is still unused. The founding member and the founding token do not count. */
+  /** Whether the cluster is still unused. Its first member and first join token do not count. */
   get isEmpty(): boolean {
     const { members, tokens, tasks, runs, archive, schedules, webhooks, files, triggers } = this.#state;
     const isUnused = [tasks, runs, archive, schedules, webhooks, files, triggers].every(

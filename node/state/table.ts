@@ -6,8 +6,8 @@ export interface Table {
   /** The snapshot rows that belong to this table. */
   readonly rowTypes: readonly Row['type'][];
   /**
-   * The current content, in a deterministic order. Rows are encoded later, so a table replaces its records and never
-   * mutates them. A table must have no rows below the feature level that introduced it.
+   * Returns the table's rows, in a deterministic order. Rows are encoded later, so a table replaces its records and
+   * never mutates them. A table must have no rows below the feature level that introduced it.
    */
   rows(featureLevel: number): Iterable<Row>;
   /** Receives the table's own rows in their original order, after `clear`. */

@@ -1,6 +1,7 @@
 /**
- * Tasks with the same name are the versions of one function, numbered from 1 in upload order. A task stores its number
- * only if counting would be wrong, as after an earlier version was deleted. Pure.
+ * Tasks with the same name are the versions of one function, numbered from 1 in upload order. A task stores its
+ * version number only if its position would give the wrong number, for example after an earlier version was deleted.
+ * Pure.
  */
 import { type BuiltEnvironment, MAX_PLATFORMS } from '../../protocols/schema/function.ts';
 import type { Task } from '../../protocols/schema/task.ts';
@@ -8,7 +9,7 @@ import { tenantOf } from '../../protocols/schema/tenant.ts';
 
 /** Identifies a function by tenant and name. The separator is safe because tenant names contain no line break. */
 export type FunctionKey = `${string}\n${string}`;
-/** A staged task has a key that no lookup by tenant and name produces. */
+/** Returns the key of a task's function. A staged task gets a key that no lookup by tenant and name produces. */
 export const keyOfFunction = (task: Pick<Task, 'name' | 'tenant' | 'staged'>): FunctionKey =>
   `${task.staged ? 'staged ' : ''}${tenantOf(task)}\n${task.name}`;
 export const nameOfFunction = (key: FunctionKey): string => key.slice(key.indexOf('\n') + 1);
@@ -30,7 +31,10 @@ export function parseVersion(text: string): { readonly name: string; readonly ve
   return name === undefined ? null : { name, version: Number(version) };
 }
 
-/** The task with an environment for one more platform; null if it has no dependencies or already has that platform. */
+/**
+ * Returns the task with an environment added for another platform. Returns null if the task has no dependencies or
+ * already has an environment for that platform.
+ */
 export function withEnvironment(task: Task, environment: BuiltEnvironment): Task | null {
   const { deployment } = task;
   const dependencies = deployment?.dependencies;

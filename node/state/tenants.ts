@@ -20,10 +20,10 @@ const DAY_MS = 86_400_000;
 /** Days since the epoch, in UTC. */
 export const dayOf = (atMs: number): number => Math.floor(atMs / DAY_MS);
 
-/** Members report these sums, and a larger number could not be written to a snapshot. */
+/** Caps a usage sum. Members report the amounts, and a larger number could not be written to a snapshot. */
 const bounded = (sum: number): number => Math.min(sum, Number.MAX_SAFE_INTEGER);
 
-/** How long a pipelined run used its lane. It is not charged for the wait behind other runs. */
+/** Returns how long a pipelined run used its lane. The run is not charged for its wait behind other runs. */
 function turnMs({ result, startedAtMs }: Run, finishedAtMs: number): number {
   if (result === null) return finishedAtMs - (startedAtMs ?? finishedAtMs);
   const startupMs = result.startedAtMs - (result.preparedAtMs ?? result.startedAtMs);
@@ -53,12 +53,12 @@ export class TenantTable implements Table {
     return [...this.#tenants.values()].sort((left, right) => (left.name < right.name ? -1 : 1));
   }
 
-  /** Includes its sub-tenants. Undefined before its first charge. */
+  /** Returns a tenant's usage, including that of its sub-tenants. Undefined until the tenant is first charged. */
   account(name: string): TenantAccount | undefined {
     return this.#accounts.get(name);
   }
 
-  /** The way-milliseconds that were charged on that UTC day. */
+  /** The way-milliseconds that were charged to the tenant on the given UTC day. */
   wayMsOn(name: string, day: number): number {
     const account = this.#accounts.get(name);
     return account?.day === day ? account.wayMsOfDay : 0;
@@ -103,7 +103,7 @@ export class TenantTable implements Table {
     const today = dayOf(atMs);
     for (const name of this.#payersOf(tenant)) {
       const known = this.#accounts.get(name) ?? { name, runs: 0, wayMs: 0, day: today, wayMsOfDay: 0 };
-      // The day never goes back, although a new master's clock may be behind that of the previous one.
+      // Never move the account's day backwards, even if a new master's clock is behind the previous master's.
       const day = Math.max(known.day, today);
       this.#accounts.set(name, {
         ...known,
@@ -119,7 +119,10 @@ export class TenantTable implements Table {
     }
   }
 
-  /** Usage can arrive after its tenant was deleted. A later tenant with the same name must not inherit it. */
+  /**
+   * Returns the tenants to charge. Deleted tenants are omitted, because usage can arrive after the deletion and a
+   * later tenant with the same name must not inherit that usage.
+   */
   #payersOf(tenant: string): readonly string[] {
     if (!this.#versions.supports('defaultUsage')) return this.isEmpty ? [] : lineageOf(tenant);
     return lineageOf(tenant).filter((name) => name === DEFAULT_TENANT || this.#tenants.has(name));

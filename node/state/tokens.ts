@@ -8,7 +8,7 @@ import type { Row, RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 import type { TokenFault } from './types.ts';
 
-/** Beyond this many tokens of one kind, the oldest invalid ones are deleted. The rest stay for inspection. */
+/** Beyond this many tokens of one kind, the oldest invalid tokens are deleted. Until then they stay for inspection. */
 const KEPT_TOKENS = 1_000;
 const KEPT_REMOVED = 10_000;
 
@@ -25,7 +25,7 @@ export class TokenTable implements Table {
   /** The sequence number of each join token, starting at 1. */
   readonly #numbers = new Map<TokenId, number>();
   #createdCount = 0;
-  /** The first join token, which the cluster's founder holds. */
+  /** The first join token, held by the node that created the cluster. */
   #founding: TokenId | null = null;
   /** Oldest first. */
   readonly #removed = new Map<NodeId, Removal>();
@@ -44,11 +44,11 @@ export class TokenTable implements Table {
   apiTokens(): readonly ApiToken[] {
     return [...this.#api.values()];
   }
-  /** Whether no token exists except the founding one. */
+  /** Whether no token exists except the cluster's first join token. */
   get hasOnlyFounding(): boolean {
     return this.#createdCount <= 1 && this.#api.size === 0;
   }
-  /** Null if the node was never removed, or has rejoined. */
+  /** Returns when the node was removed. Null if it was never removed, or has rejoined. */
   removedAt(id: NodeId): number | null {
     return this.#removed.get(id)?.atMs ?? null;
   }
@@ -102,8 +102,9 @@ export class TokenTable implements Table {
   }
 
   /**
-   * Bars a removed member from rejoining, and revokes the token that admitted it. For the founder and for members from
-   * older releases, which joined without one, the founding token is revoked because they know it.
+   * Bars a removed member from rejoining, and revokes the token that admitted it. The cluster's first node and members
+   * from older releases joined without a token. For them, the cluster's first join token is revoked, because they know
+   * it.
    */
   remove(member: Member, atMs: number): void {
     this.#removed.delete(member.id);

@@ -10,7 +10,7 @@ export interface RunTimes {
   readonly taskId: string;
   readonly command: string;
   readonly inputSize: number;
-  /** The size was guessed, so these times say nothing about how the task depends on its size. */
+  /** The input size was guessed, so these times say nothing about how the duration depends on the input size. */
   readonly guessed?: true;
   /** The times are of warm handler calls, without start-up. */
   readonly warm?: true;

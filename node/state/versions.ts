@@ -10,14 +10,17 @@ export class VersionTable implements Table {
   readonly rowTypes = ['versions', 'feature-level'] as const;
   readonly counters = { ...NO_CHANGES };
   featureLevel = BASE_LEVEL;
-  /** The level that the cluster began with, which selects defaults. Levels below 4 did not record it. */
+  /** The feature level at which the cluster was created, which selects defaults. Levels below 4 did not record it. */
   foundedLevel: number | undefined;
 
   supports(feature: Feature): boolean {
     return supports(this.featureLevel, feature);
   }
 
-  /** Empty at level 1, where snapshots and fingerprints must equal those of nodes that know no levels. */
+  /**
+   * Returns the snapshot rows for the feature level. There are none at level 1, where snapshots and fingerprints must
+   * equal those of releases that predate feature levels.
+   */
   levelRows(): RowOf<'feature-level'>[] {
     const { featureLevel: level, foundedLevel } = this;
     return level > BASE_LEVEL

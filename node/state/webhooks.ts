@@ -17,7 +17,10 @@ const toState = ({ pending, ...state }: Entry): WebhookState => ({
   pending: Array.from(pending, ([runId, endedAtMs]) => ({ runId, endedAtMs })),
 });
 
-/** A tenant's webhook also covers its sub-tenants, unless it names a function: a name belongs to one tenant. */
+/**
+ * Whether a webhook gets events for a run of this tenant and function. A tenant's webhook also covers sub-tenants,
+ * unless the webhook names a function, because a function name belongs to one tenant.
+ */
 function receives(webhook: Webhook, tenant: string, functionName: string | undefined): boolean {
   if (webhook.functionName === null) return webhook.tenant === undefined || isWithin(tenant, webhook.tenant);
   return webhook.functionName === functionName && (webhook.tenant === undefined || webhook.tenant === tenant);
@@ -35,7 +38,7 @@ export class WebhookTable implements Table {
   all(): readonly WebhookState[] {
     return Array.from(this.#entries.values(), toState);
   }
-  /** Without the pending events, which are expensive to copy. */
+  /** Returns a webhook's state without the pending events, which are expensive to copy. */
   get(id: string): Omit<WebhookState, 'pending'> | undefined {
     return this.#entries.get(id);
   }
@@ -46,7 +49,7 @@ export class WebhookTable implements Table {
     return [...this.#entries.values()].flatMap(({ webhook }) => webhook.secrets);
   }
 
-  /** Returns false if its id is taken, or if its name is taken in its tenant. */
+  /** Adds a webhook. Returns false if its id is taken, or if its name is taken in its tenant. */
   put(webhook: Webhook): boolean {
     const isTaken = [...this.#entries.values()].some(
       (entry) =>
@@ -91,7 +94,7 @@ export class WebhookTable implements Table {
     return true;
   }
 
-  /** Pending events get rows of their own, except at level 1, which cannot read those. */
+  /** Pending events get their own snapshot rows, except at feature level 1, whose nodes cannot read such rows. */
   *rows(featureLevel: number): Generator<RowOf<'webhook' | 'webhook-events'>> {
     const splits = supports(featureLevel, 'runHistory');
     for (const state of this.all()) {

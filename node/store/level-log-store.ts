@@ -62,7 +62,10 @@ const NOTHING: Head = { sequence: 0, lastIndex: 0, lastCheck: 0, hardState: INIT
 const FROM_THE_FIRST: Base = { base: ORIGIN, check: 0, image: null };
 
 export interface LevelLogStoreOptions {
-  /** Created if missing, and must contain nothing else. The mark file is stored next to it as `DIRECTORY.mark`. */
+  /**
+   * The log's directory. It is created if missing, and must contain nothing else. The mark file is stored next to it
+   * as `DIRECTORY.mark`.
+   */
   readonly directory: string;
 }
 
@@ -163,15 +166,15 @@ class LevelLogStore implements LogStore {
   readonly #database: Database;
   readonly #directory: string;
   readonly #mark: LogMark;
-  /** Serializes writes. LevelDB runs batches on several threads, so concurrent ones could be reordered. */
+  /** Serializes writes. LevelDB runs batches on several threads, so concurrent batches could be reordered. */
   readonly #turns = new Mutex();
   #head: Head;
   #base: Base;
   #closed = false;
   #pruning: Promise<void> = Promise.resolve();
   /**
-   * A failed write can leave a torn record that would hide later ones, so nothing is written until the store is
-   * reopened.
+   * The error of a failed write. Such a write can leave a torn record that would hide later records, so nothing more
+   * is written until the store is reopened.
    */
   #failure: unknown = null;
 
@@ -226,7 +229,7 @@ class LevelLogStore implements LogStore {
   }
 
   async writeChunk(index: number, number: number, chunk: Uint8Array): Promise<void> {
-    // Delete the chunks of an abandoned snapshot at this index, which may have been longer.
+    // Delete the chunks of any abandoned snapshot at this index, because that snapshot may have had more chunks.
     if (number === 0)
       await this.#guarded(() => this.#deleteRange(imageKey(index, 0), imageKey(index + 1, 0)));
     await this.#inTurn(() =>
@@ -330,8 +333,9 @@ class LevelLogStore implements LogStore {
   }
 
   /**
-   * Deletes what a snapshot replaced, in the background: appends queue behind `begin`, and a leader whose appends
-   * stall steps down. The next snapshot deletes whatever a crash leaves.
+   * Deletes the entries and older snapshots that a snapshot replaced. This runs in the background, because appends
+   * wait for `begin` to finish, and a leader steps down if its appends stall. If a crash interrupts the deletion, the
+   * next snapshot deletes the rest.
    */
   async #prune(current: Base, imageIndex: number): Promise<void> {
     // After `clear` or another snapshot, the same keys may be in use again.
@@ -344,7 +348,10 @@ class LevelLogStore implements LogStore {
     }
   }
 
-  /** Listing keys takes many turns of the event loop, so only each small batch holds the write lock. */
+  /**
+   * Deletes a key range in small batches. Listing keys takes many turns of the event loop, so the write lock is held
+   * only during each batch.
+   */
   async #deleteRange(gte: string, lt: string, isWanted = (): boolean => true): Promise<void> {
     for (let from: string | undefined = gte; from !== undefined && isWanted(); ) {
       const keys: string[] = await this.#database.keys({ gte: from, lt, limit: DELETED_AT_ONCE }).all();

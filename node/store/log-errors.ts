@@ -9,7 +9,8 @@ export const foreign = (directory: string, detail: string): LogStoreError =>
   );
 
 /**
- * The node no longer knows what it acknowledged, so it must not vote or count towards a quorum with the remaining log.
+ * The error for a damaged log. The node no longer knows what it acknowledged, so it must not vote or count towards a
+ * quorum with the remaining log.
  */
 export const damaged = (directory: string, detail: string, cause?: unknown): LogStoreError =>
   new LogStoreError(

@@ -90,8 +90,9 @@ function upgradeField(key: string, value: unknown): unknown {
 }
 
 /**
- * These weights are for feature version 1, which is no longer computed. As the current model they could not be loaded
- * and would block all training. Without them, the cluster trains again from its profiles.
+ * Retires a model from a format 1 log. Its weights are for feature version 1, which is no longer computed. If it
+ * stayed the current model, it could not be loaded and would block all training. Without the model, the cluster trains
+ * again from its profiles.
  */
 function retireModel(command: Command): Command {
   if (command.type !== 'model-put' && command.type !== 'model-drop') return command;

@@ -35,7 +35,10 @@ export const imageKey = (index: number, chunk: number): string =>
 
 const LEVEL_PREFIX = `${FORMAT}, feature level `;
 
-/** The level is part of the format name, because that is the one thing that a level 1 build checks and reports. */
+/**
+ * Returns the format name for a feature level. The name includes the level, because a level 1 build checks and reports
+ * only the format name.
+ */
 export const formatAt = (level: number): Uint8Array =>
   new TextEncoder().encode(level === BASE_LEVEL ? FORMAT : LEVEL_PREFIX + level);
 

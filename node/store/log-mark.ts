@@ -2,8 +2,7 @@
  * A high-water mark of the log, written to a separate file after each write. LevelDB skips unreadable records, and a
  * directory can be emptied or rolled back, so the log alone cannot show that its tail is missing. A log that ends
  * before the mark is damaged.
- *
- * The file has two slots that are written alternately, so a torn write leaves the other one intact. A change of term
+ * The file has two slots that are written alternately, so a torn write leaves the other slot intact. A change of term
  * or vote is synced before any peer learns of it. Appends do not wait for the mark: after a crash it may lag behind
  * the latest writes, but it is never ahead of the log on disk.
  */
@@ -23,7 +22,10 @@ export interface Progress {
 
 const FORMAT = 1;
 const PLACE_BYTES = 512;
-/** Format, length of the hard state, sequence and last index. The hard state and a checksum of the slot follow. */
+/**
+ * The size of a slot's header: format, hard state length, sequence and last index. The hard state and a checksum
+ * follow.
+ */
 const HEAD_BYTES = 24;
 
 export class LogMark {
@@ -37,7 +39,10 @@ export class LogMark {
     this.#known = known;
   }
 
-  /** Returns null if the file does not exist. @throws if both slots are unreadable */
+  /**
+   * Returns the recorded progress, or null if the file does not exist.
+   * @throws if both slots are unreadable
+   */
   static async read(path: string): Promise<Progress | null> {
     let bytes: Buffer;
     try {

@@ -1,9 +1,8 @@
 /**
  * The record formats of the log database (`level-log-store.ts`). Records carry their own checksums, because LevelDB
  * skips unreadable records in its write-ahead log and does not verify checksums when it reads a table.
- *
- * Each entry's checksum is chained to that of the previous entry. This detects an entry that is missing, that is a
- * stale one from the same index, or that differs from the other members' copies.
+ * Each entry's checksum is chained to that of the previous entry. This detects an entry that is missing, is left over
+ * from an earlier write at the same index, or differs from the other members' copies.
  */
 import { crc32 } from 'node:zlib';
 import { ByteReader, ByteWriter, MalformedError } from '../consensus/byte-buffer.ts';

@@ -42,7 +42,7 @@ export interface Salvage {
   readonly lastIndex: number;
   /** Index of the last entry before the damage, or null if unknown. */
   readonly hadIndex: number | null;
-  /** The node's term before the damage. Null if the term, and therefore its vote, is unknown. */
+  /** The node's term before the damage. Null if the term, and therefore the node's vote, is unknown. */
   readonly promisedTerm: number | null;
   /** The voters of the newest readable configuration. Empty if none is readable. */
   readonly voters: readonly NodeId[];
@@ -50,7 +50,7 @@ export interface Salvage {
 
 type Rest = Pick<Head, 'lastIndex' | 'lastCheck'> & Pick<Salvage, 'voters'>;
 
-/** @throws LogStoreError LOCKED while a node has it open */
+/** @throws LogStoreError LOCKED while a node has the log open */
 export async function assertUnused(directory: string): Promise<void> {
   const database = new Level(directory);
   try {
@@ -62,7 +62,10 @@ export async function assertUnused(directory: string): Promise<void> {
   await database.close();
 }
 
-/** Returns null and changes nothing if the log is intact. @throws LogStoreError if the log cannot be rebuilt at all */
+/**
+ * Rebuilds a damaged log from its intact part. Returns null and changes nothing if the log is intact.
+ * @throws LogStoreError if the log cannot be rebuilt at all
+ */
 export async function salvageLog(directory: string): Promise<Salvage | null> {
   try {
     await using store = await openLevelLogStore({ directory });

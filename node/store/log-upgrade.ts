@@ -73,7 +73,8 @@ export async function upgradeFormat2(
 }
 
 /**
- * Early commands of format 2 have no `secrets` and would be skipped on replay. Read as format 1, they get the field.
+ * Early commands of format 2 have no `secrets` field and would be skipped on replay. This relabels them as format 1,
+ * whose decoder adds the field.
  */
 function withReadableCommand(entry: Entry): Entry {
   if (entry.kind !== 'command' || entry.data[0] !== 2 || decodeCommand(entry.data) !== null) return entry;

@@ -1,8 +1,7 @@
 /**
- * A log store that treats a full disk as a slow one. A write that fails for lack of space is retried until it
+ * A log store that treats a full disk as a slow disk. A write that fails for lack of space is retried until it
  * succeeds, and nothing is acknowledged meanwhile. A program that fills the disk therefore does not permanently cost
  * the cluster a voter.
- *
  * A failed write can leave a torn record in LevelDB's write-ahead log, and records appended after it would be lost in
  * a crash. Each retry therefore reopens the database, which recovers the intact records, and then repeats the write.
  * This is safe because a batch of puts and deletes is idempotent.
@@ -20,7 +19,7 @@ import type { Clock, Logger } from '../lib/ports.ts';
 
 export interface RetryingLogStoreDependencies {
   readonly open: () => Promise<LogStore>;
-  /** Called after each attempt that found the disk full, so that the runs that fill it can be stopped. */
+  /** Called after each attempt that found the disk full, so that the runs that fill the disk can be stopped. */
   readonly onFull: () => void;
   /** Releases disk space that was reserved for the log. Returns false if no reserve is left. */
   readonly makeRoom: () => Promise<boolean>;
@@ -47,7 +46,7 @@ export class RetryingLogStore implements LogStore {
   readonly #deps: RetryingLogStoreDependencies;
   readonly #givenUp = new AbortController();
   #store: LogStore | null = null;
-  /** Serializes operations, so that none overtakes one that is waiting. */
+  /** Serializes operations, so that no operation overtakes one that is waiting for disk space. */
   readonly #turns = new Mutex();
   #waits = false;
   #closed = false;

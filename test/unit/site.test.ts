@@ -11,7 +11,9 @@ import { readOpenApi } from '../../site/rest/document.ts';
 import { restPages } from '../../site/rest/pages.ts';
 import { SCOPE_OF } from './rest/routes.ts';
 
-/** Rewrites links in a repository with two documents and a picture. Its other files have no page. */
+/**
+ * Rewrites links for a fake repository with two documents and a picture. The repository's other files have no page.
+ */
 function relinked(text: string, from = 'docs/a.md') {
   const needed: string[] = [];
   const known = {

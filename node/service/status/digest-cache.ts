@@ -58,7 +58,10 @@ export class DigestCache {
     if (this.isCaughtUp()) this.#caughtUpAtMs = this.#receivedAtMs;
   }
 
-  /** Whether this node has applied the commit index in the current master's digest. Earlier terms prove nothing. */
+  /**
+   * Whether this node has applied the commit index in the current master's digest. Digests of earlier terms don't
+   * count.
+   */
   isCaughtUp(): boolean {
     const { leader, term, appliedIndex } = this.#deps.status();
     const newest = this.#newest;

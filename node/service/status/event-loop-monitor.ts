@@ -1,6 +1,6 @@
 /**
- * Monitors event loop lag. Lag delays heartbeats, so a master that is repeatedly late will soon lose an election. It
- * transfers leadership first, which avoids the downtime of an election.
+ * Monitors event loop lag. Lag delays heartbeats, so a master that is repeatedly late will soon lose an election. Such
+ * a master transfers leadership first, which avoids the downtime of an election.
  */
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 

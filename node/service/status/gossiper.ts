@@ -15,7 +15,7 @@ export interface GossiperDependencies {
   readonly mesh: Pick<Mesh, 'publishCapacity' | 'publishDigest'>;
   readonly statusCache: NodeStatusCache;
   readonly self: Pick<NodeStatusReporter, 'capacity' | 'digest'>;
-  /** Raised on a change, which is then published soon. */
+  /** Raised when the node's status changes. The gossiper then publishes the status soon. */
   readonly changed: Signal;
   /** The number of members. */
   readonly members: () => number;

@@ -103,7 +103,7 @@ export class NodeStatusReporter {
     };
   }
 
-  /** Null while this node isn't master. */
+  /** Builds the cluster digest. Returns null while this node is not the master. */
   digest(): ClusterDigest | null {
     const { consensus, stateStore, mesh, masterLifecycle, check } = this.#deps;
     if (!masterLifecycle.master) return null;

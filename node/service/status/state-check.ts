@@ -40,7 +40,9 @@ export class StateCheck {
     this.#number = this.#due();
   }
 
-  /** Call before the log is replayed, because all nodes count changes from its beginning. */
+  /**
+   * Starts the checks. Call this before the log is replayed, because all nodes count changes from the log's beginning.
+   */
   start(): void {
     const { stateStore } = this.#deps;
     this.#stops = [
@@ -76,7 +78,7 @@ export class StateCheck {
     const number = this.#due();
     if (number === this.#number) return;
     this.#number = number;
-    // A checksum reads every queued run, so a long queue is checked less often. All nodes skip the same ones.
+    // A checksum reads every queued run, so a long queue is checked less often. All nodes skip the same checksums.
     const stride = 2 ** Math.ceil(Math.log2(Math.max(1, this.#deps.stateStore.queueLength / LONG_QUEUE)));
     if (number % stride !== 0) return;
     // Skip this checksum if the previous one is still being computed. The next one will reveal any difference.

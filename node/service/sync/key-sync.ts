@@ -1,7 +1,7 @@
 /**
- * Keeps the keys that encrypt secrets on every node that may become the master. It accepts new keys from the master,
- * requests missing keys from other members, serves its own keys to them and deletes unused keys. Worker-only members
- * get no keys: the master decrypts the secrets of their runs.
+ * Distributes the keys that encrypt secrets to every node that may become the master. Each such node accepts new keys
+ * from the master, requests missing keys from other members, serves its own keys to them and deletes unused keys.
+ * Worker-only members get no keys: the master decrypts the secrets of their runs.
  */
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { KeyId } from '../../../protocols/schema/secret.ts';
@@ -79,7 +79,7 @@ export class KeySync {
     return key === null ? REFUSED : { type: 'cluster-key', key };
   }
 
-  /** Deletes all keys after this node was removed. If it is readmitted, it requests them again. */
+  /** Deletes all keys after this node was removed. If the node is readmitted, it requests the keys again. */
   forget(): void {
     void this.#deps.keys.forgetAll().catch((error: unknown) => {
       this.#deps.logger.error({ err: error }, 'cluster keys could not be removed');
@@ -101,7 +101,7 @@ export class KeySync {
     this.#deps.clock.after(0, () => void this.#sync());
   }
 
-  /** Never rejects. */
+  /** Requests missing keys and deletes unused keys. The promise never rejects. */
   async #sync(): Promise<void> {
     const { clock, stateStore, keys, logger } = this.#deps;
     if (this.#state !== 'idle') return;
@@ -123,7 +123,7 @@ export class KeySync {
     this.#retry = clock.after(backOff(RETRY, this.#failures - 1), () => void this.#sync());
   }
 
-  /** A method, because the state can change during an `await`. */
+  /** This is a method so that TypeScript does not narrow the state, which can change during an `await`. */
   #isStopped(): boolean {
     return this.#state === 'stopped';
   }
@@ -153,7 +153,7 @@ const REFUSED: ControlResponse = {
   message: 'cluster keys are for members that may become master, and this node has no such key',
 };
 
-/** The current key, and those that something is still sealed under. */
+/** Returns the ids of the current key and of every key that still seals a secret. */
 function keysInUse(stateStore: StateStore): Set<KeyId> {
   const sealed = [
     ...stateStore.tasks().flatMap((task) => task.secrets),

@@ -1,7 +1,7 @@
 /**
  * Keeps this node on the model version that the cluster has selected. It fetches the weights by their SHA-256, loads
  * them into the model host and reports the loaded version. If it cannot load that version, the node keeps its current
- * one.
+ * model.
  */
 import { buffer } from 'node:stream/consumers';
 import type { ModelHost } from '../../../predictor/model-host.ts';
@@ -47,7 +47,7 @@ export class ModelSync {
     this.#state = 'idle';
     this.#stops = [
       this.#deps.stateStore.onApplied((command) => {
-        // Deferred, so that only the last of the versions in a replayed log is loaded.
+        // Defer the sync, so that replaying the log loads only the last model version.
         if (command.type === 'model-put' || command.type === 'model-select') this.#scheduleSync();
         if (command.type === 'profile-put') this.#warmUp();
       }),
@@ -92,7 +92,10 @@ export class ModelSync {
     }
   }
 
-  /** Any node can become the master at any time, but without profiles there is almost nothing to predict. */
+  /**
+   * Warms up the model on every node, because any node can become the master. This is skipped until the cluster has a
+   * profile, because there is almost nothing to predict before then.
+   */
   #warmUp(): void {
     const { stateStore, host } = this.#deps;
     if (stateStore.versions().profiles > 0) void host.warmUp();

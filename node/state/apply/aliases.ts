@@ -1,6 +1,6 @@
 /**
- * Commands for aliases. Every alias has its versions, because `task-delete` refuses to remove them. A tenant with
- * versions cannot be deleted, so no alias outlives its tenant either.
+ * Commands for aliases. An alias's versions always exist, because `task-delete` refuses to remove them. A tenant that
+ * has versions cannot be deleted, so an alias's tenant always exists too.
  */
 
 import { type Alias, type AliasKey, MAX_ALIASES_PER_FUNCTION } from '../../../protocols/schema/alias.ts';

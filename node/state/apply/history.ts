@@ -9,7 +9,7 @@ import { changed, type Handlers } from './handler.ts';
 export const HISTORY_HANDLERS = {
   'runs-forget': (state, { endedBeforeMs, keep }) => {
     let surplus = state.runs.finishedSize.count - keep;
-    // Every run is checked, because the clocks of two masters may differ.
+    // Check every run, because finish times may be out of order if the clocks of two masters differ.
     for (const { spec, finishedAtMs } of state.runs.finished()) {
       if (surplus > 0 || (finishedAtMs ?? 0) < endedBeforeMs) state.runs.forget(spec.id);
       surplus -= 1;
@@ -38,7 +38,7 @@ export const HISTORY_HANDLERS = {
   'run-files-delete': (state, command) => deleteOutputs(state, command.runId),
 } satisfies Partial<Handlers>;
 
-/** A speculative attempt that won has the same files in its own record. */
+/** Deletes a run's output files, also from its speculative attempt's record, which lists the same files if it won. */
 function deleteOutputs(state: State, runId: string): ApplyResult {
   const { runs, archive } = state;
   const run = runs.get(runId) ?? archive.pinned.get(runId);

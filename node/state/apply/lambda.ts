@@ -43,7 +43,10 @@ function publish({ tasks }: State, task: Task, publishedAs?: string): void {
   tasks.replace({ ...task, lambda });
 }
 
-/** Adds a version. One from Lambda's API takes the place and the number of an unpublished $LATEST. */
+/**
+ * Adds a function version. A version created through Lambda's API replaces an unpublished $LATEST and reuses its
+ * number.
+ */
 export function addVersion({ tasks, aliases }: State, task: Task): void {
   const latest =
     task.lambda?.state && !task.staged ? tasks.versionsOf(task.name, tenantOf(task)).at(-1) : undefined;
@@ -57,13 +60,13 @@ export function addVersion({ tasks, aliases }: State, task: Task): void {
   tasks.replace({ ...latest, lambda: { ...latest.lambda, state: 'superseded' } });
 }
 
-/** Call before storing an alias. It publishes the alias's versions. */
+/** Publishes the versions that an alias points to. Call this before storing the alias. */
 export function beforeAliasPut(state: State, alias: Alias): void {
   for (const id of targetsOf(alias)) {
     const task = state.tasks.get(id);
     if (task !== undefined) publish(state, task);
   }
-  // Setting the alias's URL access directly replaces its URL configuration.
+  // Changing the alias's own `url` setting discards the URL configuration made through Lambda's API.
   if (state.aliases.get(alias)?.url !== alias.url) state.lambdaResources.delete(resourceOfAlias(alias));
 }
 

@@ -7,7 +7,7 @@ export const MEMBER_HANDLERS = {
   'member-put': (state, { member }) => {
     const isKnown = state.members.has(member.id);
     if (!isKnown && state.members.isFull) return FULL;
-    // An address update may reach the log after the member's removal. Rejoining needs a token.
+    // Refuse an address update that reaches the log after the member's removal, because rejoining needs a token.
     if (!isKnown && state.tokens.removedAt(member.id) !== null) return { ok: false, code: 'REMOVED' };
     state.members.put(member);
     return changed(state, 'members');

@@ -6,7 +6,7 @@ import { changed, type Handlers } from './handler.ts';
 export const LOGIN_HANDLERS = {
   'registry-login-put': (state, { login }) => {
     if (!state.versions.supports('images') || !state.clusterKeys.accepts(login.secrets)) return STALE;
-    // A later tenant of the same name must not inherit the credentials.
+    // Require the tenant to exist, so that a later tenant with the same name cannot inherit the credentials.
     if (login.tenant !== DEFAULT_TENANT && state.tenants.get(login.tenant) === undefined) return NOT_FOUND;
     state.registryLogins.put(login);
     return changed(state, 'members');

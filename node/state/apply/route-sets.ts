@@ -24,8 +24,8 @@ export const hasRoomForRouteSet = (
   MAX_ROUTE_SETS_PER_TENANT;
 
 /**
- * Why the route set cannot be stored, or null.
- * @param added the tasks of its tenant that the same log entry creates
+ * Returns why the route set cannot be stored, or null if it can.
+ * @param added the tasks that the same log entry creates in the route set's tenant
  */
 export function routeSetRefusal(
   state: State,

@@ -10,7 +10,7 @@ import type { ApplyResult } from '../types.ts';
 import { changed, type Handlers } from './handler.ts';
 import { addVersion, afterTaskDelete } from './lambda.ts';
 
-/** Why the task cannot be added, or replace its staged copy; null if it can. */
+/** Returns the reason to refuse a new task or the replacement of its staged copy, or null if the task is accepted. */
 export function versionRefusal(state: State, task: Task): ApplyResult | null {
   const known = state.tasks.get(task.id);
   if (known !== undefined && !known.staged) return EXISTS;

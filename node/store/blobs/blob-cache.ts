@@ -1,4 +1,7 @@
-/** Bounds the local store while a bucket holds every committed blob, by evicting the least recently used ones. */
+/**
+ * Limits the size of the local store by evicting the least recently used blobs, while a bucket has every committed
+ * blob.
+ */
 import { usesVoters } from '../../../protocols/schema/blob-storage.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
@@ -10,7 +13,7 @@ import type { Buckets } from './buckets.ts';
 const PERIOD_MS = 2000;
 /** A caller that has asked for a blob has this long to open it. An open file survives its eviction. */
 export const IN_USE_MS = 30_000;
-/** Evicting below the limit keeps the directory from being listed for every new blob. */
+/** Eviction shrinks the store to this share of its limit, so that the directory is not listed for every new blob. */
 const TARGET_SHARE = 0.9;
 
 export interface BlobCacheOptions {
@@ -24,7 +27,10 @@ export interface BlobCacheDependencies {
   readonly buckets: Pick<Buckets, 'isDown'>;
   /** Blobs that may exist only on this node. */
   readonly held: () => Iterable<string>;
-  /** Stale state could hide that the cluster has returned to the voters' disks. */
+  /**
+   * Whether this node has applied all committed entries. Stale state could hide that the cluster has moved its blobs
+   * back to the voters' disks.
+   */
   readonly caughtUp: () => boolean;
   readonly isDiskShort: () => boolean;
   readonly clock: Clock;
@@ -82,7 +88,10 @@ export class BlobCache {
     return !usesVoters(this.#deps.stateStore.blobStorage) && this.#deps.caughtUp();
   }
 
-  /** The code of this node's runs, and during an outage all code, because it could not be fetched again. */
+  /**
+   * Returns the blobs that must not be evicted. They include the code of this node's runs, and during a bucket outage
+   * all code, because evicted code could not be fetched again.
+   */
   #needed(): Set<string> {
     const { self, stateStore, buckets, held } = this.#deps;
     const own = stateStore.activeRuns().filter(({ assignment }) => assignment?.node === self);

@@ -58,8 +58,8 @@ export function isErrno(error: unknown, code: string): boolean {
 }
 
 /**
- * Merges chunks into larger ones and calls `see` on each as it arrives. Source errors become `BlobWriteError`s, which
- * distinguishes them from disk errors.
+ * Merges small chunks into larger ones, and calls `see` on each source chunk as it arrives. Source errors become
+ * `BlobWriteError`s, which distinguishes them from disk errors.
  */
 async function* gathered(
   content: AsyncIterable<Uint8Array>,

@@ -75,7 +75,7 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
     return this.#intact.healthWarning;
   }
 
-  /** The size of all blobs as of the last `list`, adjusted for later changes. Null before the first. */
+  /** The size of all blobs as of the last `list`, adjusted for later changes. Null until `list` has run. */
   get bytes(): number | null {
     return this.#bytes;
   }
@@ -88,7 +88,7 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
     return true;
   }
 
-  /** Like `has`, but returns the file. */
+  /** Like `has`, but returns the file's path and size, or null. */
   async locate(sha256: string): Promise<{ readonly path: string; readonly size: number } | null> {
     const path = (await this.has(sha256)) ? this.path(sha256) : null;
     const marks = path === null ? null : await marksOf(path);
@@ -101,7 +101,10 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
     return path !== null && this.#intact.looksWhole(sha256, path, size);
   }
 
-  /** Returns null unless the blob is present and intact. The caller must read `content` to its end or destroy it. */
+  /**
+   * Opens a blob, or returns null if it is missing or corrupt. The caller must read `content` to its end or destroy
+   * it.
+   */
   async open(sha256: string): Promise<{ readonly size: number; readonly content: Readable } | null> {
     const path = (await this.has(sha256)) ? this.path(sha256) : null;
     const file = path === null ? null : await open(path, 'r').catch(() => null);
@@ -149,7 +152,7 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
       }),
     );
     const blobs = found.filter((blob) => blob !== null);
-    // Blobs stored meanwhile may count twice, which only causes another listing.
+    // A blob stored during the listing may be counted twice. The only effect is an extra listing.
     this.#bytes = blobs.reduce((sum, { size }) => sum + size, Math.max(0, (this.#bytes ?? 0) - before));
     return blobs;
   }

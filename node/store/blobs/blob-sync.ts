@@ -1,6 +1,6 @@
 /**
- * Copies blobs to this node from wherever the cluster stores them, and removes unreferenced ones from its disk.
- *
+ * Copies blobs to this node from wherever the cluster stores them, and removes unreferenced blobs from the node's
+ * disk.
  * Any node fetches a blob on demand. With the embedded store, voters also fetch all referenced blobs in the
  * background, so that a blob acknowledged by a majority soon reaches every voter and a new voter catches up. Garbage
  * collection removes failed uploads, and the outputs and model weights that are no longer retained.
@@ -46,7 +46,7 @@ export class BlobSync {
   readonly #fetching = new Map<string, Promise<FetchResult>>();
   #stops: Cancel[] = [];
   #sweeping = false;
-  /** Segments whose runs had all their blobs on this node. Checked again after each collection. */
+  /** Archive segments whose runs' blobs were all found on this node. The set is cleared at each garbage collection. */
   #complete = new WeakSet<Segment>();
 
   constructor(dependencies: BlobSyncDependencies) {
@@ -71,7 +71,9 @@ export class BlobSync {
     for (const stop of this.#stops.splice(0)) stop();
   }
 
-  /** Concurrent callers share one transfer. `fetched` means that an intact copy is in the local store. */
+  /**
+   * Fetches a blob. Concurrent callers share one transfer. `fetched` means that an intact copy is in the local store.
+   */
   fetch(sha256: string, size?: number): Promise<FetchResult> {
     const fetching =
       this.#fetching.get(sha256) ?? this.#fetch(sha256, size).finally(() => this.#fetching.delete(sha256));
@@ -117,10 +119,10 @@ export class BlobSync {
   }
 
   /**
-   * The size of every blob that was referenced at the beginning or at the end of this call, including those of
-   * archived runs, by SHA-256.
+   * Returns the size of every referenced blob by SHA-256, including the blobs of archived runs. A blob is included if
+   * it was referenced at the beginning or at the end of this call.
    * @param maySkip whether to continue without the runs of an unreadable segment
-   * @throws ArchiveUnavailableError
+   * @throws ArchiveUnavailableError if a segment is unreadable and may not be skipped
    */
   async referenced(maySkip: (segment: Segment) => boolean = () => false): Promise<Map<string, number>> {
     const { stateStore } = this.#deps;
@@ -163,12 +165,16 @@ export class BlobSync {
     }
   }
 
-  /** Runs on voters and non-voters alike. @throws ArchiveUnavailableError, because any blob could belong to it */
+  /**
+   * Deletes unreferenced blobs from this node's disk, on voters and non-voters alike.
+   * @throws ArchiveUnavailableError if an archive segment is unreadable, because that segment could refer to any blob
+   */
   async collect(): Promise<void> {
     const { stateStore, quorum, caughtUp, held } = this.#deps;
     if (!caughtUp()) return;
     this.#complete = new WeakSet();
-    // A cache may lose the blobs of archived runs, so it need not download the archive to learn their names.
+    // With a bucket, the local store is only a cache and may drop the blobs of archived runs. The node then need not
+    // download the archive to list those blobs.
     const live = usesVoters(stateStore.blobStorage) ? (await this.referenced()).keys() : this.named();
     await quorum.collect(new Set([...live, ...held()]));
   }
@@ -196,7 +202,10 @@ export class BlobSync {
     });
   }
 
-  /** With a bucket, the members' caches are the fallback. They come first if they are more likely to succeed. */
+  /**
+   * Tries each blob source in turn. Buckets normally come first, and other members are the fallback. Members come
+   * first while the voters store blobs or a bucket is down.
+   */
   async #fetch(sha256: string, size?: number): Promise<FetchResult> {
     const { blobStore, stateStore, quorum, buckets } = this.#deps;
     if (await blobStore.has(sha256)) return 'fetched';

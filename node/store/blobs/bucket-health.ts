@@ -1,4 +1,4 @@
-/** What this node has observed of a bucket. */
+/** The health of a bucket, as observed by this node. */
 
 import type { Clock, Logger } from '../../lib/ports.ts';
 import type { BucketOperation } from './statistics.ts';

@@ -1,6 +1,7 @@
 /**
  * This node's access to one namespace in a bucket. A marker object proves that the node's endpoint leads to the store
- * that the cluster uses. Without it, a misconfigured master could acknowledge blobs that no other node can read.
+ * that the cluster uses. Without the marker, a misconfigured master could acknowledge blobs that no other node can
+ * read.
  */
 
 import { text } from 'node:stream/consumers';
@@ -20,9 +21,11 @@ const MARKER = 'fsched-namespace';
 const CHECK_LIMIT_MS = 5000;
 /** A probe makes several requests, and a store may be slow to take its first write. */
 const PROBE_LIMIT_MS = 30_000;
-/** During an outage, operations fail at once, and cause at most one check in this period. */
+/** During an outage, operations fail at once, and trigger at most one health check in this period. */
 const RECHECK_MS = 1000;
-/** For a download that breaks off. The client retries only requests that got no response. */
+/**
+ * Backoff for resuming a download that breaks off. The S3 client itself retries only requests that got no response.
+ */
 const RESUME = { firstMs: 200, longestMs: 2000, attempts: 4 };
 
 export interface BucketDependencies {
@@ -60,7 +63,9 @@ export class Bucket {
     this.#store?.then((store) => store.close()).catch(() => undefined);
   }
 
-  /** Writes, lists, reads and deletes an object, and leaves nothing behind. Returns the obstacle, or null. */
+  /**
+   * Writes, lists, reads and deletes an object, and leaves nothing behind. Returns the reason for a failure, or null.
+   */
   probe(): Promise<string | null> {
     const key = `${this.prefix}probe`;
     return this.#withinLimit(PROBE_LIMIT_MS, async (store, signal) => {
@@ -74,7 +79,7 @@ export class Bucket {
     });
   }
 
-  /** Creates the namespace. Returns the obstacle, or null. */
+  /** Creates the namespace. Returns the reason for a failure, or null. */
   async create(): Promise<string | null> {
     const content = Buffer.from('One fsched cluster stores its files in this folder. Do not change it.\n');
     const writeMarker = () =>
@@ -100,7 +105,7 @@ export class Bucket {
     return this.#checking;
   }
 
-  /** Runs an operation unless the store is down. A failure is the reason, and starts a check. */
+  /** Runs an operation unless the store is down. On failure, it returns the reason and starts a health check. */
   async use<T>(
     operation: BucketOperation,
     work: (store: ObjectStore) => Promise<T>,
@@ -136,7 +141,7 @@ export class Bucket {
     });
   }
 
-  /** A blob of which every object is damaged counts as missing. */
+  /** Downloads a blob into the local store. If every object for the blob is damaged, the blob counts as missing. */
   async fetch(sha256: string): Promise<FetchResult> {
     const listed = await this.list(`${sha256}.`);
     if (!listed.ok) return 'unavailable';

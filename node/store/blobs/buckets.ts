@@ -1,4 +1,4 @@
-/** Keeps a connection to each bucket that the replicated state names, and checks it periodically. */
+/** Keeps a connection to each bucket that the replicated state names, and checks each bucket periodically. */
 import { addressOf, type BucketLocation, bucketsOf, QUORUM } from '../../../protocols/schema/blob-storage.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Cancel } from '../../lib/ports.ts';
@@ -8,7 +8,7 @@ import { BucketCounters } from './statistics.ts';
 
 const CHECK_PERIOD_MS = 10_000;
 
-/** Read on each use, because a reload may change them. */
+/** The node's bucket settings. They are read on each use, because a configuration reload may change them. */
 export interface BucketOptions {
   /** `quorum`, the URL of a bucket, or null for whatever the cluster uses. */
   readonly blobStore: string | null;
@@ -54,7 +54,7 @@ export class Buckets {
     return bucketsOf(this.#deps.stateStore.blobStorage).map((location) => this.get(location));
   }
 
-  /** Null while new blobs go to the voters. */
+  /** Returns the bucket that new blobs go to, or null while they go to the voters. */
   current(): Bucket | null {
     const { current } = this.#deps.stateStore.blobStorage;
     return current === QUORUM ? null : this.get(current);
@@ -68,7 +68,10 @@ export class Buckets {
     return this.all().flatMap(({ health }) => health.warning ?? [])[0] ?? null;
   }
 
-  /** This node's endpoint and region apply to the bucket that its own `--blob-store` names. */
+  /**
+   * Returns the bucket at a recorded location. If this node's `--blob-store` names the same bucket, this node's own
+   * endpoint and region are used.
+   */
   get(recorded: BucketLocation): Bucket {
     const { blobStore, blobStoreEndpoint, blobStoreRegion } = this.#options;
     const own = {

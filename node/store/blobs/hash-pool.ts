@@ -32,8 +32,8 @@ interface Waiting {
 }
 
 /**
- * `FAILED`: the file could not be read or the thread died. `STOPPED`: the request was pending at or made after
- * `stop()`.
+ * The code is `FAILED` if the file could not be read or the thread died. It is `STOPPED` if `stop()` was called before
+ * the request completed.
  */
 export class HashError extends Error {
   readonly code: 'FAILED' | 'STOPPED';
@@ -64,7 +64,7 @@ export class HashPool implements AsyncDisposable {
     return this.#worker !== null;
   }
 
-  /** Rejects with a `HashError`. */
+  /** Hashes a file in the worker thread. On failure, the promise rejects with a `HashError`. */
   hashFile(path: string): Promise<FileHash> {
     if (this.#stopped) return Promise.reject(new HashError('STOPPED', 'hashing has been stopped'));
     this.#cancelIdle?.();

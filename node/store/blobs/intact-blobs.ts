@@ -107,7 +107,7 @@ export class IntactBlobs {
     });
   }
 
-  /** Returns null if the file cannot be read. */
+  /** Returns the file's SHA-256, or null if the file cannot be read. */
   async #hash(path: string, size: number): Promise<string | null> {
     try {
       if (size > INLINE_HASH_BYTES) return (await this.#deps.pool.hashFile(path)).sha256;
@@ -122,7 +122,7 @@ export class IntactBlobs {
   }
 }
 
-/** Returns null if the file does not exist. */
+/** Returns the file's metadata, or null if the file does not exist. */
 export async function marksOf(path: string): Promise<Marks | null> {
   const found = await stat(path).catch(() => null);
   return found?.isFile() ? { size: found.size, mtimeMs: found.mtimeMs, ino: found.ino } : null;

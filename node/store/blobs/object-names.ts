@@ -1,6 +1,7 @@
 /**
  * The names of objects in a namespace: `SHA256.TERM-SERIAL`. The term is that of the master that wrote the object, and
- * the serial counts its uploads. No name is written twice, so a delayed delete cannot hit a later copy of the blob.
+ * the serial counts that master's uploads. No name is written twice, so a delayed delete cannot hit a later copy of
+ * the blob.
  */
 
 export interface ObjectName {
@@ -15,7 +16,7 @@ export interface BlobObject extends ObjectName {
 
 export const formatName = ({ sha256, term, serial }: ObjectName): string => `${sha256}.${term}-${serial}`;
 
-/** Null for anything that fsched did not write as a blob. */
+/** Parses an object name. Returns null for any object that fsched did not write as a blob. */
 export function parseName(text: string): ObjectName | null {
   const [, sha256, term, serial] = /^([0-9a-f]{64})\.(0|[1-9]\d{0,14})-([1-9]\d{0,14})$/.exec(text) ?? [];
   return sha256 === undefined ? null : { sha256, term: Number(term), serial: Number(serial) };

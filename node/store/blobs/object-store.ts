@@ -1,4 +1,6 @@
-/** The port to one bucket of an S3-compatible store. Keys are relative to the bucket. A failed operation rejects. */
+/**
+ * The interface to one bucket of an S3-compatible store. Keys are relative to the bucket. A failed operation rejects.
+ */
 
 export interface StoredObject {
   readonly key: string;
@@ -11,7 +13,7 @@ export interface UnfinishedUpload {
 }
 
 export interface ObjectStore {
-  /** The object appears whole or not at all. */
+  /** Writes an object atomically. */
   put(key: string, content: Uint8Array | { readonly path: string }, signal?: AbortSignal): Promise<void>;
   /** The content from `offset` on, or null if there is no such object. Reading rejects if the transfer breaks. */
   get(key: string, offset: number, signal?: AbortSignal): Promise<AsyncIterable<Uint8Array> | null>;
@@ -26,7 +28,7 @@ export interface ObjectStore {
 
 export interface ObjectStoreAddress {
   readonly bucket: string;
-  /** Null: the default of the AWS SDK. */
+  /** The store's endpoint, or null for the default of the AWS SDK. */
   readonly endpoint: string | null;
   readonly region: string | null;
 }

@@ -1,6 +1,7 @@
 /**
  * Tracks the outputs of this node's runs until their results are committed. Until then this node may have the only
- * copy, for as long as the cluster lacks a master or its bucket, so neither eviction nor collection may remove it.
+ * copy, so neither eviction nor garbage collection may remove an output. The wait lasts as long as the cluster has no
+ * master or cannot reach its bucket.
  */
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/ports.ts';
@@ -31,8 +32,9 @@ export class PendingOutputs {
   }
 
   /**
-   * Drops outputs that are older than every unfinished run of this node, because their attempt ended without them. The
-   * grace period absorbs the difference between this node's clock and the master's.
+   * Returns the outputs to retain. An output older than every unfinished run of this node is dropped, because its
+   * attempt ended without committing it. The grace period absorbs the difference between this node's clock and the
+   * master's.
    */
   held(): Iterable<string> {
     const { self, stateStore, clock } = this.#deps;

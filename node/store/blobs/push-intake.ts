@@ -72,7 +72,7 @@ export class PushIntake implements PushGate {
   }
 
   /**
-   * Marks blobs as committed. The state may list some too briefly for `#forget` to notice, such as archived outputs.
+   * Marks blobs as committed. `#forget` would miss blobs that the state lists only briefly, such as archived outputs.
    */
   committed(blobs: readonly { readonly sha256: string }[]): void {
     for (const { sha256 } of blobs) this.#uncommitted.delete(sha256);

@@ -1,4 +1,4 @@
-/** The embedded store: a blob is durable once a majority of the voters has it. The others catch up in `BlobSync`. */
+/** The embedded store: a blob is durable once a majority of the voters has it. Other voters catch up in `BlobSync`. */
 import { type Answer, fail } from '../../../protocols/schema/outcome.ts';
 import type { Configuration, NodeId } from '../../consensus/types.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
@@ -61,8 +61,8 @@ export class QuorumBackend implements BlobBackend {
   }
 
   /**
-   * Each node collects its own disk. A blob that was recently reported as present is retained, because an entry that
-   * refers to it may be in flight, for example when a deleted task is uploaded again.
+   * Deletes unreferenced blobs from this node's own disk. A blob that was recently reported as present is retained,
+   * because an entry that refers to it may be in flight, for example when a deleted task is uploaded again.
    */
   async collect(live: ReadonlySet<string>): Promise<void> {
     const { blobStore, clock, logger } = this.#deps;
@@ -72,7 +72,7 @@ export class QuorumBackend implements BlobBackend {
         logger.info({ sha256 }, 'unreferenced blob removed');
   }
 
-  /** Returns the reason for a failure, or null. */
+  /** Pushes a blob to a voter. Returns the reason for a failure, or null on success. */
   async #push(voter: NodeId, sha256: string): Promise<string | null> {
     const outcome = await this.#deps.mesh.pushBlob(voter, sha256);
     if (outcome.ok) return null;

@@ -18,7 +18,7 @@ import { type BlobObject, formatName, newestFirst, type ObjectName, parseName } 
 import type { BucketCounters } from './statistics.ts';
 
 export interface S3BackendDependencies {
-  /** A function, because a reload may change this node's endpoint. */
+  /** Returns the bucket. This is a function because a configuration reload may change this node's endpoint. */
   readonly bucket: () => Bucket;
   readonly blobStore: Pick<BlobStore, 'locate'>;
   readonly counters: BucketCounters;
@@ -52,12 +52,12 @@ export class S3Backend implements BlobBackend {
     return this.#deps.bucket().fetch(sha256);
   }
 
-  /** Blobs whose reference may not be committed yet. */
+  /** Returns the recently persisted blobs, whose references may not be committed yet. */
   recent(): Iterable<string> {
     return this.#recent.keys();
   }
 
-  /** Failures show in the bucket's health, and the next collection tries again. */
+  /** Deletes garbage objects. A failure is recorded in the bucket's health, and the next collection tries again. */
   async collect(live: ReadonlySet<string>): Promise<void> {
     const { clock, logger } = this.#deps;
     const bucket = this.#deps.bucket();
@@ -77,14 +77,18 @@ export class S3Backend implements BlobBackend {
     });
   }
 
-  /** Synchronous, so that no `persist` can come to rely on an object between its check and its selection. */
+  /**
+   * Selects the objects to delete. This is synchronous, so that `persist` cannot start to rely on an object after the
+   * object is checked but before it is selected.
+   */
   #selectGarbage(objects: readonly BlobObject[], live: ReadonlySet<string>, nowMs: number): string[] {
     for (const [sha256, { atMs }] of this.#recent)
       if (nowMs - atMs >= UNREFERENCED_MS && !this.#persisting.has(sha256)) this.#recent.delete(sha256);
     const since = new Map<string, number>();
     for (const [sha256, copies] of Map.groupBy(objects, (object) => object.sha256)) {
       if (this.#recent.has(sha256)) continue;
-      // Of a referenced blob, the newest copy is the one that no earlier collection can have selected.
+      // Keep the newest copy of a referenced blob, because no earlier collection can have selected that copy for
+      // deletion.
       const garbage = copies.sort(newestFirst).slice(live.has(sha256) ? 1 : 0);
       for (const name of garbage.filter((copy) => this.#mayDelete(copy)).map(formatName))
         since.set(name, this.#garbageSinceMs.get(name) ?? nowMs);

@@ -19,7 +19,7 @@ import type { ObjectStore, ObjectStoreAddress, StoredObject, UnfinishedUpload } 
 
 /** Larger files are uploaded in parts of this size. */
 const PART_BYTES = 8 * 1024 ** 2;
-/** The limit of S3. */
+/** The most parts that S3 allows in one upload. */
 const MAX_PARTS = 10_000;
 const PARTS_PER_UPLOAD = 4;
 /** Bounds the memory of all uploads together. */
@@ -110,7 +110,7 @@ class S3ObjectStore implements ObjectStore {
     await this.#client.send(new DeleteObjectCommand(this.#at(key)), this.#until(signal));
   }
 
-  /** Lists one page of 1,000. The next collection finds any others. */
+  /** Lists only the first page of 1,000 unfinished uploads. The next garbage collection finds the rest. */
   async *unfinishedUploads(prefix: string): AsyncGenerator<UnfinishedUpload> {
     const command = new ListMultipartUploadsCommand({ Bucket: this.#bucket, Prefix: prefix });
     const { Uploads = [] } = await this.#client.send(command, this.#until());
@@ -173,7 +173,7 @@ class S3ObjectStore implements ObjectStore {
   }
 }
 
-/** The SDK's idle limit does not cover the body of a response. */
+/** Yields a response body, and fails if it stalls. The SDK's idle timeout does not cover the body of a response. */
 async function* unlessStalled(body: Readable): AsyncGenerator<Uint8Array> {
   const watch = () => setTimeout(() => body.destroy(new Error('the download stalled')), IDLE_MS).unref();
   let timer = watch();

@@ -2,7 +2,7 @@
 
 export type BucketOperation = 'check' | 'put' | 'get' | 'list' | 'delete';
 
-/** Shared by all buckets of a node. */
+/** Counters that all buckets of a node share. */
 export class BucketCounters {
   /** Each operation counts once, however many requests and retries it took. */
   readonly operations = new Map<BucketOperation, { ok: number; failed: number }>();

@@ -10,11 +10,11 @@ export type RunLookupResult =
 /** Both methods reject if a segment that they need is on no reachable node. REST reports that as 503. */
 export interface RunLookup {
   find(id: string): Promise<RunLookupResult>;
-  /** In the order of `ids`. Ask for about 1,000 at a time, to bound memory. */
+  /** Returns results in the order of `ids`. To bound memory, pass about 1,000 ids at a time. */
   findMany(ids: readonly string[]): Promise<RunLookupResult[]>;
 }
 
-/** An unreadable run must never be taken for one that does not exist. */
+/** Thrown if an archive segment cannot be read, so that an unreadable run is never mistaken for a nonexistent run. */
 export class ArchiveUnavailableError extends Error {
   override readonly name = 'ArchiveUnavailableError';
 
@@ -25,7 +25,7 @@ export class ArchiveUnavailableError extends Error {
   }
 }
 
-/** Rethrows any other error. */
+/** Converts an `ArchiveUnavailableError` into an UNAVAILABLE failure, and rethrows any other error. */
 export function asUnavailable(error: unknown): Answer<never> {
   if (error instanceof ArchiveUnavailableError) return fail({ code: 'UNAVAILABLE', message: error.message });
   throw error;

@@ -14,7 +14,7 @@ type RunIndex = ReadonlyMap<string | null, Run>;
 export class RunHistory implements RunLookup {
   readonly #stateStore: StateStore;
   readonly segments: SegmentReader;
-  /** An entry lives as long as its segment is cached. */
+  /** Lookup indexes for each segment's runs. An index lives as long as its segment is cached. */
   readonly #indexes: Record<'ids' | 'keys', WeakMap<readonly Run[], RunIndex>> = {
     ids: new WeakMap(),
     keys: new WeakMap(),
@@ -34,12 +34,12 @@ export class RunHistory implements RunLookup {
     return ids.map((id) => this.#classify(id, found.get(id)));
   }
 
-  /** Undefined if the run is expired or unknown. */
+  /** Returns the run, or undefined if it is expired or unknown. */
   async run(id: string): Promise<Run | undefined> {
     return this.#stateStore.run(id) ?? (await this.#search('ids', [id])).get(id);
   }
 
-  /** By stored idempotency key. A new key needs no disk access. */
+  /** Looks up runs by their stored idempotency keys. A key that was never used needs no disk access. */
   withKeys(keys: readonly string[]): Promise<ReadonlyMap<string, Run>> {
     return this.#search('keys', keys);
   }

@@ -10,11 +10,11 @@ const CACHED_SEGMENTS = 8;
 
 export interface SegmentSource {
   readonly blobStore: Pick<BlobTransferStore, 'open'>;
-  /** Fetches a blob unless it is here. False if no reachable node has it. */
+  /** Fetches a blob unless it is stored locally. Returns false if no reachable node has the blob. */
   readonly ensureBlob: (sha256: string) => Promise<boolean>;
 }
 
-/** Bypasses the cache, for scans. Null if no reachable node has the segment. */
+/** Loads a segment's runs without the cache, for scans. Returns null if no reachable node has the segment. */
 export async function loadSegment(
   { sha256 }: Segment,
   source: SegmentSource,

@@ -1,4 +1,4 @@
-/** The content of a segment, gzipped JSON, and the row that describes it. */
+/** Encodes an archive segment as gzipped JSON, and builds the row that describes the segment. */
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import type { Segment } from '../../../protocols/schema/archive.ts';
@@ -9,7 +9,7 @@ import { hashOf, packHashes } from '../../state/hash-list.ts';
 import { recordBytes } from '../../state/record-size.ts';
 
 const FORMAT = 1;
-/** The fields that every record has. */
+/** The bytes counted for the fields that every run record has. */
 const BASE_RECORD_BYTES = 1024;
 
 export const sumOf = <T>(items: readonly T[], amount: (item: T) => number): number =>
@@ -18,7 +18,10 @@ export const sumOf = <T>(items: readonly T[], amount: (item: T) => number): numb
 export const memoryBytes = (run: Run): number =>
   BASE_RECORD_BYTES + recordBytes(run) + run.spec.command.length + (run.error?.length ?? 0);
 
-/** Output files are left out: the storage quota limits them, and it refuses new files instead of deleting old ones. */
+/**
+ * Returns the bytes that a run counts for in retention limits. Output files are not counted, because the storage quota
+ * limits them by refusing new files instead of deleting old files.
+ */
 export const retainedBytes = (run: Run): number =>
   memoryBytes(run) + sumOf(logAndValueBlobs(run), ({ size }) => size);
 
@@ -28,7 +31,10 @@ export const hashIds = (runs: readonly Run[]): Uint8Array =>
 export const encodeSegment = (runs: readonly Run[]): Promise<Uint8Array> =>
   promisify(gzip)(JSON.stringify({ format: FORMAT, runs }));
 
-/** The records were validated on their way into the log, and the blob store has checked the hash of these bytes. */
+/**
+ * Decodes a segment without validation. The records were validated when they entered the log, and the blob store has
+ * checked the hash of these bytes.
+ */
 export async function decodeSegment(bytes: Uint8Array): Promise<readonly Run[]> {
   const content: { format: number; runs: Run[] } = JSON.parse((await promisify(gunzip)(bytes)).toString());
   if (content.format !== FORMAT)

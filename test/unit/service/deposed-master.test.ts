@@ -1,4 +1,4 @@
-/** A master that does not know that it was deposed sends requests to a worker that follows its successor. */
+/** A master that is unaware of being deposed sends requests to a worker that already follows the new master. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { emptyStatus } from '../../../node/consensus/status-view.ts';

@@ -42,7 +42,7 @@ test('a removed member cannot rejoin with its own token or any older one', () =>
   assert.deepEqual(apply({ type: 'member-remove', id: A, atMs: 10 }), { ok: true });
   assert.deepEqual(apply(admit(A, 11)), { ok: false, code: 'REVOKED' });
   assert.deepEqual(apply(admit(A, 11, tokenId('another token of before'))), { ok: false, code: 'REMOVED' });
-  // The token that admitted it is revoked for other nodes too.
+  // The token that admitted the removed member is revoked for other nodes too.
   assert.deepEqual(apply(admit(B, 11)), { ok: false, code: 'REVOKED' });
   apply(put({ createdAtMs: 12 }, 'a token made afterwards'));
   assert.deepEqual(apply(admit(A, 13, tokenId('a token made afterwards'))), { ok: true });

@@ -40,7 +40,7 @@ export async function bucketNode(t: TestContext, { level = 4, remote = new Memor
     blobStoreRegion: null,
     blobCacheBytes: 100,
   };
-  /** The other voters, which are never connected, with their settings. */
+  /** The other voters and their `--blob-store` settings. These voters are never connected. */
   const others = new Map<string, string | undefined>();
   const flags = { caughtUp: true, isDiskShort: false };
   const base = {

@@ -12,7 +12,7 @@ async function setUp(t: TestContext) {
   const backend = node.backend(1);
   const sha256 = await node.store('some content');
   assert.ok((await backend.persist(sha256)).ok);
-  /** Collects once after each of several grace periods. */
+  /** Runs garbage collection `times` times, each after a grace period. */
   const collect = async (master: S3Backend, times: number, live: readonly string[] = []) => {
     for (let round = 0; round < times; round++) {
       node.clock.advance(UNREFERENCED_MS);
