@@ -35,7 +35,7 @@ test('links in a document are rewritten to pages, or to files that the site incl
   assert.deepEqual(needed, ['LICENSE', 'docs/b.svg']);
 });
 
-test('a link without a target, or to a document without a page, is refused', () => {
+test('the site build refuses a link to a missing file, or to a document that has no page', () => {
   assert.throws(() => relinked('[x](gone.md)'), /docs\/a\.md: the link gone\.md leads nowhere/);
   assert.throws(() => relinked('[x](hidden.md)'), /docs\/hidden\.md has no page/);
 });

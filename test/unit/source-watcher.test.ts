@@ -19,7 +19,7 @@ function setUp(t: TestContext) {
   return { root, at, saveAtomically };
 }
 
-test('saves, new directories, deletions and changes during a deployment are all noticed', async (t) => {
+test('the source watcher notices saves, new directories, deletions and changes during a deployment', async (t) => {
   const { root, at, saveAtomically } = setUp(t);
   using watcher = new SourceWatcher(root);
   const makeLibrary = () => {
@@ -38,7 +38,7 @@ test('saves, new directories, deletions and changes during a deployment are all 
   await watcher.changed();
 });
 
-test('ignored files, editor files and the siblings of a watched file do not count as changes', async (t) => {
+test('the source watcher skips ignored files, editor files and the siblings of a watched file', async (t) => {
   for (const isFile of [false, true]) {
     const { root, at, saveAtomically } = setUp(t);
     using watcher = new SourceWatcher(isFile ? at('app.py') : root);

@@ -10,7 +10,7 @@ import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { assignment, spec, stateWithTask } from '../state/fixtures.ts';
 
-test('health reports a member that recently violated the Raft protocol, with a remedy', () => {
+test('cluster health reports a member that recently violated the Raft protocol, with a remedy', () => {
   const [self, liar] = [peerId('self'), peerId('liar')];
   const clock = new FakeClock(10_000_000);
   const { stateStore, apply } = stateWithTask();
@@ -35,7 +35,7 @@ test('health reports a member that recently violated the Raft protocol, with a r
   ]);
 });
 
-test('health reports a member that runs twice, with both addresses and a remedy', () => {
+test('cluster health reports a member that runs as two processes, with both addresses and a remedy', () => {
   const [self, id] = [peerId('self'), peerId('voter')];
   const clock = new FakeClock(10_000_000);
   const { stateStore, apply } = stateWithTask();
@@ -56,7 +56,7 @@ test('health reports a member that runs twice, with both addresses and a remedy'
   ]);
 });
 
-test('health reports a member whose clock differs from the majority, with the difference', () => {
+test("cluster health reports how far a member's clock differs from the majority", () => {
   const ids = ['self', 'right', 'wrong', 'old'].map(peerId) as [string, string, string, string];
   const [self, right, wrong, old] = ids;
   const clock = new FakeClock(10_000_000);
@@ -95,7 +95,7 @@ const peerOf = (id: string): PeerView => ({
   redial: null,
 });
 
-test("the view shows each member's drain state, run count and replication lag", () => {
+test("the cluster view shows each member's drain state, run count and replication lag", () => {
   const [master, other, silent] = ['master', 'other', 'silent'].map(peerId) as [string, string, string];
   const { stateStore, apply } = stateWithTask();
   for (const id of [master, other, silent]) apply({ type: 'member-put', member: memberOf(id) });
@@ -125,7 +125,7 @@ test("the view shows each member's drain state, run count and replication lag", 
   );
 });
 
-test("the view prefers a member's non-loopback address", () => {
+test("the cluster view prefers a member's non-loopback address", () => {
   const [self, id] = [peerId('self'), peerId('voter')];
   const clock = new FakeClock();
   const { stateStore, apply } = stateWithTask();

@@ -47,7 +47,7 @@ test("an unchanged digest is accepted at most at the master's heartbeat rate", (
   assert.ok(statusCache.receive(digestOf(5)));
 });
 
-test('staleness is measured from the last time the node was known to be caught up', () => {
+test("a node's staleness is measured from the last time it was known to be caught up", () => {
   const { clock, status, statusCache } = setUp();
   assert.equal(statusCache.staleMs(), null);
   statusCache.receive(digestOf(5));

@@ -174,7 +174,7 @@ test('events contain no parameters, secrets or output of a program', () => {
   assert.doesNotMatch(JSON.stringify(events), /hunter2/);
 });
 
-test('events are filtered by type, run, task and node, and missed events are always reported', () => {
+test('the event log filters by type, run, task and node, and always reports missed events', () => {
   const { log, apply } = setUp({ retainedEvents: 3 });
   apply({ type: 'run-create', spec: spec('r1'), assignment: assignment({ node: M1 }) });
   apply({ type: 'run-create', spec: spec('r2'), assignment: assignment({ node: M2 }) });
@@ -203,7 +203,7 @@ test('events are filtered by type, run, task and node, and missed events are alw
   assert.equal(allOf(log, 5)[0]?.id, 6, 'who had come so far has missed nothing');
 });
 
-test('a node restored from a snapshot reports the same later events as one with the whole log, and the gap', () => {
+test('a node restored from a snapshot reports the gap, and then the same events as other nodes', () => {
   const seen = new Set<string>();
   for (let seed = 1; seed <= 4; seed += 1) {
     const workload = stateWorkload(prng(seed));

@@ -49,7 +49,7 @@ test('a master that is repeatedly late transfers leadership, at most once in fiv
   assert.deepEqual(did.length, 2);
 });
 
-test('isolated late periods trigger no transfer, and a follower only reports its lag', async () => {
+test('isolated event loop lag causes no leadership transfer, and a follower only reports its lag', async () => {
   const apart = watchOf(Array.from({ length: 60 }, (_, second) => (second % 6 === 0 ? 500 : 1)));
   await apart.clock.pass(60_000);
   assert.equal(apart.did.length, 0);

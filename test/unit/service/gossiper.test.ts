@@ -5,7 +5,7 @@ import { HEARTBEAT_MS, silenceMs, spacingMs } from '../../../node/membership/pac
 import { Gossiper, type GossiperDependencies } from '../../../node/service/status/gossiper.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
-test('a node counts as unresponsive only after three lost notices, for any cluster size', () => {
+test('a node counts as unresponsive only after three lost capacity notices, for any cluster size', () => {
   for (const members of [1, 3, 100, 1_000, 4_096]) {
     const spacing = Math.max(HEARTBEAT_MS, spacingMs(members));
     assert.ok(silenceMs(members) > 3 * spacing);
@@ -44,7 +44,7 @@ test('1,000 members publish at most 100 notices per second, and the master one d
   gossiper.stop();
 });
 
-test('a node publishes soon after a change, at most four times a second, and once a second when idle', () => {
+test('a node gossips soon after a change, at most four times a second, and once a second when idle', () => {
   const { clock, changed, gossiper, told } = setUp(3);
   clock.advance(500);
   changed.raise();

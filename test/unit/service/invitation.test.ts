@@ -42,7 +42,7 @@ async function reportedFailure(error: JoinFailure, durationMs = 0) {
 }
 
 describe('worker/add', () => {
-  test('a closed port, another service and a timeout give the same response after the same delay', async () => {
+  test('worker/add reports a closed port, another service and a timeout alike, after the same delay', async () => {
     const tries: readonly (readonly [JoinFailure, number])[] = [
       [{ code: 'UNREACHABLE', message: `${HOST} can't be reached (ECONNREFUSED)` }, 1],
       [{ code: 'UNREACHABLE', message: `${HOST} can't be reached (getaddrinfo ENOTFOUND)` }, 40],
@@ -60,14 +60,14 @@ describe('worker/add', () => {
       ]);
   });
 
-  test('a refusal from an fsched node is returned immediately', async () => {
+  test('worker/add immediately returns a refusal from an fsched node', async () => {
     const message = 'has another join token';
     const { answer, tookMs } = await reportedFailure({ code: 'WRONG_TOKEN', message });
     assert.equal(tookMs < 500, true);
     assert.match(answer.ok ? '' : answer.error.message, /another join token/);
   });
 
-  test('a blocked address is rejected immediately with BAD_REQUEST', async () => {
+  test('worker/add immediately rejects a blocked address with BAD_REQUEST', async () => {
     const { answer, tookMs } = await reportedFailure({
       code: 'FORBIDDEN',
       message: 'no member should be there',
@@ -76,7 +76,7 @@ describe('worker/add', () => {
     assert.equal(tookMs < 500, true);
   });
 
-  test('the dial to a port that accepts but never responds times out early', async () => {
+  test('worker/add times out early on a port that accepts connections but never responds', async () => {
     const silent = createServer(() => {});
     await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
     const address = silent.address();

@@ -69,7 +69,7 @@ function setUp() {
   };
 }
 
-test('loads the selected version: the newest, an older one, or the shipped one', async () => {
+test('model sync loads the selected version: the newest, an older one, or the shipped one', async () => {
   const { keeper, put, apply, host, rest, changes } = setUp();
   keeper.start();
   await rest();
@@ -87,7 +87,7 @@ test('loads the selected version: the newest, an older one, or the shipped one',
   keeper.stop();
 });
 
-test('only the current version is fetched after log replay', async () => {
+test('model sync fetches only the current version after log replay', async () => {
   const { keeper, put, host, rest } = setUp();
   put('one', 0);
   put('two', 1);
@@ -97,7 +97,7 @@ test('only the current version is fetched after log replay', async () => {
   keeper.stop();
 });
 
-test('keeps the current model if the weights are missing, warns once, and retries with backoff', async () => {
+test('if weights are missing, model sync keeps the current model, warns once, and retries with backoff', async () => {
   const { keeper, put, host, elsewhere, rest, told, clock } = setUp();
   put('one', 0);
   const kept = new Map(elsewhere.blobs);
@@ -122,7 +122,7 @@ test('keeps the current model if the weights are missing, warns once, and retrie
   assert.deepEqual(clock.pending(), []);
 });
 
-test('weights that fail to load are verified in the blob store and retried', async () => {
+test('model sync verifies the blob of weights that fail to load, and retries', async () => {
   const { keeper, put, host, rest, verified } = setUp();
   host.refusal = 'the weights are damaged';
   put('one', 0);
@@ -136,7 +136,7 @@ test('weights that fail to load are verified in the blob store and retried', asy
   keeper.stop();
 });
 
-test('loads the newest version if the selection changes during a load', async () => {
+test('model sync loads the newest version if the selection changes during a load', async () => {
   const { keeper, put, host, rest } = setUp();
   keeper.start();
   put('one', 0);
@@ -155,7 +155,7 @@ test('loads the newest version if the selection changes during a load', async ()
   keeper.stop();
 });
 
-test('warms the model up once there is a profile, whether that came before its start or after', (t) => {
+test('model sync warms up the model once a profile exists, whether added before or after startup', (t) => {
   for (const isBefore of [true, false]) {
     const { keeper, apply, host } = setUp();
     const { mock } = t.mock.method(host, 'warmUp');

@@ -74,11 +74,11 @@ describe('a query about the runs and output of a worker', () => {
     { type: 'output', runId: 'r', attempt: 1, stream: 'stdout', offset: 0 },
   ];
   for (const question of questions) {
-    test(`is accepted from the master (${question.type})`, async () => {
+    test(`a worker accepts a ${question.type} query from the master`, async () => {
       assert.equal(await setUp().ask(MASTER, question), question.type);
     });
 
-    test(`is refused from other members (${question.type})`, async () => {
+    test(`a worker refuses a ${question.type} query from other members`, async () => {
       const { ask, clock } = setUp();
       const answer = ask(LIAR, question);
       await settled();
@@ -91,7 +91,7 @@ describe('a query about the runs and output of a worker', () => {
 describe('the cluster key', () => {
   const keep: ControlRequest = { type: 'cluster-key-keep', term: 5, key: new Uint8Array(32) };
 
-  test('is accepted only from the master of the current term', async () => {
+  test('a node accepts the cluster key only from the master of the current term', async () => {
     const { ask, done } = setUp();
     assert.equal(await ask(LIAR, keep), 'NOT_MASTER');
     assert.equal(await ask(MASTER, { ...keep, term: 4 }), 'NOT_MASTER');
@@ -100,7 +100,7 @@ describe('the cluster key', () => {
     assert.deepEqual(done, ['key kept']);
   });
 
-  test('is requested on behalf of the authenticated sender only', async () => {
+  test('a request for the cluster key is handled only on behalf of its authenticated sender', async () => {
     const { ask, done } = setUp();
     await ask(LIAR, { type: 'cluster-key-ask', id: '0'.repeat(32) });
     assert.deepEqual(done, [`key given to ${LIAR}`]);
@@ -108,13 +108,13 @@ describe('the cluster key', () => {
 });
 
 describe('commands to a worker', () => {
-  test('are accepted from the master of the current term', async () => {
+  test('a worker accepts commands from the master of the current term', async () => {
     const { ask, done } = setUp();
     assert.deepEqual([await ask(MASTER, dispatchIn(5)), await ask(MASTER, CANCEL)], ['ok', 'ok']);
     assert.deepEqual(done, ['dispatch of term 5', 'cancel']);
   });
 
-  test('are refused from other members and from earlier terms', async () => {
+  test('a worker refuses commands from other members and from earlier terms', async () => {
     const { ask, clock, done, listeners } = setUp();
     assert.equal(await ask(LIAR, dispatchIn(5)), 'NOT_MASTER');
     assert.equal(await ask(MASTER, dispatchIn(4)), 'NOT_MASTER');
@@ -126,7 +126,7 @@ describe('commands to a worker', () => {
     assert.deepEqual([done, listeners.size, clock.pending()], [[], 0, []]);
   });
 
-  test('can set the log level', async () => {
+  test("the master can set a worker's log level", async () => {
     const { ask, log } = setUp();
     assert.equal(await ask(MASTER, { type: 'log-level', level: 'debug', masterTerm: 5 }), 'ok');
     assert.equal(await ask(LIAR, { type: 'log-level', level: 'silent', masterTerm: 4 }), 'NOT_MASTER');
@@ -140,20 +140,20 @@ describe('commands to a worker', () => {
     { type: 'output', runId: 'r', attempt: 1, stream: 'stdout', offset: 0 },
   ];
 
-  test('from an earlier term are refused immediately, even if that master leads again', async () => {
+  test('a worker refuses a command from an earlier term at once, even if its sender leads again', async () => {
     const { ask, clock, done } = setUp();
     for (const order of ORDERS)
       assert.equal(await ask(MASTER, { ...order, masterTerm: 4 } as ControlRequest), 'NOT_MASTER');
     assert.deepEqual([done, clock.pending()], [[], []]);
   });
 
-  test('may dispatch an assignment made by an earlier master', async () => {
+  test("a worker accepts the master's dispatch of an assignment made by an earlier master", async () => {
     const { ask, done } = setUp();
     assert.equal(await ask(MASTER, { ...dispatchIn(4), masterTerm: 5 } as ControlRequest), 'ok');
     assert.deepEqual(done, ['dispatch of term 4']);
   });
 
-  test('are wire-compatible with the older release, whose commands have no term', () => {
+  test('worker commands are wire-compatible with the older release, whose commands have no term', () => {
     const Before = Type.Object({ type: Type.Literal('cancel'), runId: RunId, attempt: Attempt });
     const now = { ...CANCEL, term: 5, masterTerm: 5 } as const;
     assert.deepEqual(decode(Before, encode(ControlRequest, now)), CANCEL);
@@ -161,7 +161,7 @@ describe('commands to a worker', () => {
     assert.deepEqual(decode(ControlRequest, encode(ControlRequest, now)), now);
   });
 
-  test('from a new master wait until this node learns of that master', async () => {
+  test('a command from a new master waits until the worker learns of that master', async () => {
     const { ask, clock, done, learn } = setUp({ term: 5, leader: null });
     const early = [ask(MASTER, dispatchIn(6)), ask(MASTER, CANCEL)];
     await settled();

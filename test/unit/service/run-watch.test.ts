@@ -4,7 +4,7 @@ import { RunWatch } from '../../../node/service/run-watch.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { assignment, finish, spec, stateWithTask } from '../state/fixtures.ts';
 
-test('waiters for a run and for its speculative attempt both wake on the entry that ends them', async () => {
+test('one log entry wakes the waiters for both a run and its speculative attempt', async () => {
   const { stateStore, apply } = stateWithTask();
   const watch = new RunWatch({ stateStore, clock: new FakeClock() });
   apply({ type: 'run-create', spec: spec('r', { race: true }), assignment: assignment() });

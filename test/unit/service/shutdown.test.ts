@@ -70,14 +70,14 @@ function setUp(runs: number) {
 
 const FIRST = ['takes nothing new', 'says so', 'hands over to b'];
 
-test('a leader without runs transfers leadership and stops immediately', async () => {
+test('on shutdown, a leader without runs transfers leadership and stops immediately', async () => {
   const { did, said, shutdown } = setUp(0);
   await said;
   assert.deepEqual(did, [...FIRST, 'is gone']);
   assert.match(shutdown.healthWarning ?? '', /being stopped/);
 });
 
-test('a node waits for its runs, and transfers leadership again if it was re-elected meanwhile', async () => {
+test('a stopping node waits for its runs, and transfers leadership again if it is re-elected', async () => {
   const { clock, did, said, end, elect } = setUp(1);
   await clock.pass(20_000);
   assert.deepEqual(did, FIRST);
@@ -88,7 +88,7 @@ test('a node waits for its runs, and transfers leadership again if it was re-ele
 });
 
 for (const why of ['time is over', 'somebody is in a hurry']) {
-  test(`runs are returned to the master when ${why}`, async () => {
+  test(`a stopping node returns its runs to the master when ${why}`, async () => {
     const { clock, did, said, hurry } = setUp(2);
     await settled();
     if (why === 'time is over') await clock.pass(30_000);

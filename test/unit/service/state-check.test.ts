@@ -22,7 +22,7 @@ function nodeWith(master: () => StateCheck | null) {
   return { stateStore, check, run };
 }
 
-test('a long queue is checksummed less often', async (t) => {
+test('the state is checksummed less often while the run queue is long', async (t) => {
   const { stateStore, check, run } = nodeWith(() => null);
   t.mock.getter(stateStore, 'queueLength', () => 20_000);
   for (let id = 0; id < 45; id += 1) run(`r${id}`);
@@ -30,7 +30,7 @@ test('a long queue is checksummed less often', async (t) => {
   assert.equal(check.newest?.number, 4);
 });
 
-test('checksums are compared at the same change count, also after a snapshot, and a mismatch is reported', async () => {
+test('state checksums are compared at equal change counts, also after a snapshot, and a mismatch warns', async () => {
   const master = nodeWith(() => null);
   const same = nodeWith(() => master.check);
   const other = nodeWith(() => master.check);

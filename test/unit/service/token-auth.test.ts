@@ -106,7 +106,7 @@ test('a lagging node waits briefly for a token that was just created on another 
   assert.deepEqual(await wrong, fail('UNKNOWN_TOKEN'));
 });
 
-test('requests with unknown tokens are rate-limited before they wait, and the waiters are bounded', async () => {
+test('requests with unknown tokens are rate-limited before they wait, and their number is capped', async () => {
   const { ask, clock, apply } = setUp({ mayLag: true });
   const tooOften = async () => Promise.reject(new Error('too often'));
   await assert.rejects(ask('a guess', tooOften), /too often/);
@@ -140,7 +140,7 @@ test('an access key needs its whole id, and expires with its token', async () =>
   assert.deepEqual(await ask(key.id), fail('EXPIRED'));
 });
 
-test('an access key of an earlier release can only invoke, whatever the scope of its token', async () => {
+test("an access key from an earlier release can only invoke functions, whatever its token's scope", async () => {
   const { authenticator, apply } = setUp();
   for (const [scope, manages, expected] of [
     ['admin', false, 'submit'],

@@ -54,7 +54,7 @@ function started(changes: Partial<ArraySpec> = {}) {
   return { table, array, specAt, step };
 }
 
-test('an item gets one run, and none after the array is cancelled', () => {
+test('an array item gets only one run, and gets no run after the array is cancelled', () => {
   const { table, array, specAt, step } = started();
   step(0, 'queued');
   assert.deepEqual([table.admits(specAt(0)), table.admits(specAt(1))], [false, true]);
@@ -67,7 +67,7 @@ test('an item gets one run, and none after the array is cancelled', () => {
   assert.equal(stateOf(array), 'cancelled');
 });
 
-test('a speculative attempt does not change the state of its item', () => {
+test('a speculative attempt does not change the state of its array item', () => {
   const { table, array, specAt, step } = started();
   step(0, 'running');
   const rival = { ...specAt(0), id: 'rival', rivalOf: { runId: specAt(0).id, expectedMs: 1 } };
@@ -75,7 +75,7 @@ test('a speculative attempt does not change the state of its item', () => {
   assert.deepEqual([table.admits(rival), array.items.state(0)], [true, 'running']);
 });
 
-test('a retry applies once per key, and inputs are kept until all items succeed', () => {
+test("an array retry applies once per key, and the array's inputs are retained until all items succeed", () => {
   const { table, array, specAt, step } = started({
     secrets: [{ name: 'KEY', size: 1, sealed: null }],
     template: { maxSlowdown: null, inputs: [{ name: 'in', sha256: digest }] },
@@ -124,7 +124,7 @@ test('a snapshot restores full-size arrays as they were when it was taken', () =
   );
 });
 
-test("only the tenant's own finished arrays are evicted", () => {
+test("making space for a tenant's array evicts only that tenant's finished arrays", () => {
   const table = new ArrayTable();
   table.apply(create({ tenant: 'other' }));
   table.apply({ type: 'array-cancel', ...target });
@@ -136,7 +136,7 @@ test("only the tenant's own finished arrays are evicted", () => {
   assert.deepEqual([plan(0), plan(64 * 1024 ** 2).ok], [{ ok: true, value: ['9'] }, false]);
 });
 
-test('an array that does not fit into the queue leaves half of it free', () => {
+test("an array that does not fit in the run queue takes only half of the queue's free space", () => {
   assert.equal(releasable({ pending: 1000, queued: 0 }, 1024), 1000);
   assert.equal(releasable({ pending: 5000, queued: 0 }, 1024), 512);
   assert.equal(releasable({ pending: 5000, queued: 512 }, 512), 0);

@@ -48,7 +48,7 @@ function setUp() {
 const versions = (stateStore: StateStore) =>
   stateStore.versionsOf('f').map(({ id, version }) => `${id}@${version}`);
 
-test('an update reuses the version number only of an unpublished version', () => {
+test('a function update reuses a version number only if that version is unpublished', () => {
   const { stateStore, apply, add, lookUp } = setUp();
   add('a', 'unpublished');
   add('b', 'unpublished');
@@ -67,7 +67,7 @@ test('an update reuses the version number only of an unpublished version', () =>
   );
 });
 
-test('a superseded version never comes back, also after a snapshot', () => {
+test('a superseded function version is never live again, even after a snapshot', () => {
   const { stateStore, apply, add, remove } = setUp();
   add('a', 'published');
   add('b', 'unpublished');
@@ -92,7 +92,7 @@ test('an alias publishes the version that it points to', () => {
   assert.deepEqual([versions(stateStore), lookUp('1')?.task.id], [['a@1', 'b@2'], 'a']);
 });
 
-test("a URL is deleted with its function or alias, and an alias mirrors its URL's access", () => {
+test("a function URL is deleted with its function or alias, and an alias mirrors its URL's access", () => {
   const { stateStore, apply, add, put, remove } = setUp();
   const ofAlias = { ...PUBLIC, alias: 'live', url: { ...URL, label: 'f--live' } };
   const key = { tenant: 'default', functionName: 'f', name: 'live' };
@@ -118,7 +118,7 @@ test("a URL is deleted with its function or alias, and an alias mirrors its URL'
   assert.deepEqual(hosts(), []);
 });
 
-test('the revision of $LATEST follows its version and its policy, and that of a published version stays', () => {
+test("the revision of $LATEST changes with its version and policy, but a published version's does not", () => {
   const { add, put, lookUp } = setUp();
   const revisions = () => [null, '1'].map((qualifier) => revisionOf(lookUp(qualifier) ?? assert.fail()));
   add('a', 'published');
@@ -130,7 +130,7 @@ test('the revision of $LATEST follows its version and its policy, and that of a 
   assert.deepEqual([new Set(seen).size, seen[3], seen[5]], [4, seen[1], seen[1]]);
 });
 
-test("a URL gets a free and valid host name, and one from fsched's settings is read-only", () => {
+test("a function URL gets an unused, valid host name, and a URL from fsched's settings is read-only", () => {
   const { add, lookUp } = setUp();
   add('a');
   add('b', undefined, { name: 'My_Shop' });

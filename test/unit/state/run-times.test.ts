@@ -25,7 +25,7 @@ function setUp() {
 }
 
 describe('run times', () => {
-  test('warm handler calls replace cold ones, and are compared only with a benchmark of warm calls', () => {
+  test('times of warm calls replace cold ones, and are compared only with a benchmark of warm calls', () => {
     const { run, of } = setUp();
     const cold = { seconds: 1, result: { value: { json: '1' } } };
     run(cold);
@@ -92,7 +92,7 @@ describe('run times', () => {
     assert.equal(counted.of().at(-1)?.pages, undefined, 'huge pages are not counted');
   });
 
-  test('failed runs, benchmarks, measured runs, pre-warmed runs and runs of older nodes record no time', () => {
+  test('no run time is recorded for failed, benchmark, measured or pre-warmed runs, or by older nodes', () => {
     const { run, of, stateStore } = setUp();
     run({}, { state: 'failed' });
     run({}, { result: null });
@@ -106,13 +106,13 @@ describe('run times', () => {
     assert.equal(stateStore.versions().runs, 16);
   });
 
-  test('a time is recorded for the ways that the run had, including spare ones', () => {
+  test('a run time is recorded under the number of ways that the run had, including spare ways', () => {
     const { run, of } = setUp();
     run({ result: { usualWays: 11 } });
     assert.equal(of()[0]?.times[0]?.ways, 11);
   });
 
-  test('only the latest times of the most recently used sizes are retained', () => {
+  test('only the latest run times of the most recently used input sizes are retained', () => {
     const { run, of } = setUp();
     for (let i = 0; i < KEPT_TIMES + 5; i += 1) run({ seconds: 1 + i / 1e6 });
     const [series] = of();
@@ -127,7 +127,7 @@ describe('run times', () => {
     assert.ok(of().some(({ inputSize }) => inputSize === 100));
   });
 
-  test('times of different commands are separate series', () => {
+  test('run times of different commands are separate series', () => {
     const { run, of } = setUp();
     run();
     run({ command: 'pypy' });
@@ -144,7 +144,7 @@ describe('run times', () => {
 describe('a change in run time', () => {
   const held = { enforcement: 'enforced' } as const;
 
-  test('a change is detected once five runs agree, and is remembered after the earlier times are evicted', () => {
+  test('a change in run time is detected once five runs agree, and outlasts the earlier times', () => {
     const { run, of } = setUp();
     for (let i = 0; i < 8; i += 1) run({ seconds: 1 + i / 100, result: held });
     for (let i = 0; i < 4; i += 1) run({ seconds: 2, result: held });
@@ -159,13 +159,13 @@ describe('a change in run time', () => {
     assert.deepEqual(of()[0]?.change, change);
   });
 
-  test('a change is forgotten when the times return to their old level', () => {
+  test('a change in run time is forgotten when the times return to their old level', () => {
     const { run, of } = setUp();
     for (const seconds of [1, 2, 1]) for (let i = 0; i < 10; i += 1) run({ seconds, result: held });
     assert.equal(of()[0]?.change, null);
   });
 
-  test('noise, a single outlier and runs with other ways do not count as a change', () => {
+  test('noise, a single outlier and runs with other way counts do not count as a change in run time', () => {
     const { run, of } = setUp();
     for (let i = 0; i < 30; i += 1) run({ seconds: i % 2 ? 1 : 2, result: held });
     assert.equal(of()[0]?.change, null);
@@ -174,7 +174,7 @@ describe('a change in run time', () => {
     assert.equal(of().at(-1)?.change, null);
   });
 
-  test('detecting a change takes more runs if the ways were not enforced', () => {
+  test('detecting a change in run time takes more runs if the ways were not enforced', () => {
     const { run, of } = setUp();
     for (let i = 0; i < 20; i += 1) run({ seconds: 1 });
     for (let i = 0; i < 9; i += 1) run({ seconds: 2 });

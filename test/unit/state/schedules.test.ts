@@ -35,7 +35,7 @@ test('creating a scheduled run settles its due time in the same step, and a sett
   assert.equal(state()?.lastRun?.runId, 'a');
 });
 
-test('resuming a schedule settles the paused period, and resuming again changes nothing', () => {
+test('resuming a schedule skips the times due during the pause, and resuming again changes nothing', () => {
   const { apply, state } = withSchedule();
   const pause = (paused: boolean, atMs: number) => apply({ type: 'schedule-pause', id, paused, atMs });
   pause(true, 200);
@@ -64,7 +64,7 @@ test('a recreated schedule ignores the runs of the deleted one', () => {
   assert.equal(state()?.lastRun?.runId, 'own');
 });
 
-test('a state without schedules has the fingerprint of a release that predates them', () => {
+test('a state without schedules has the fingerprint of a release that predates schedules', () => {
   const { stateStore, apply, before } = withSchedule();
   // The fingerprint from the last version without schedules.
   assert.equal(before, 'd9a0eb6659e696dd274fe5e179943c15e49800f2e921135ea6519677b9c3d875');
@@ -73,7 +73,7 @@ test('a state without schedules has the fingerprint of a release that predates t
   assert.deepEqual(stateStore.schedules.all(), []);
 });
 
-test('names are unique per tenant, but cluster-wide for entries from before tenantNames', () => {
+test('schedule names are unique per tenant, but cluster-wide in log entries from before tenantNames', () => {
   const { apply, stateStore } = withSchedule();
   const red = { ...SCHEDULE, id: 'red', tenant: 'red' };
   const exists = { ok: false, code: 'EXISTS' };

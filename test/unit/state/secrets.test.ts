@@ -17,7 +17,7 @@ const task = (id: string, keyId: string) => ({ ...TASK, id, secrets: [sealed(key
 const STALE = { ok: false, code: 'STALE' };
 const MEMBER = memberOf(peerId('a'));
 
-test('secrets are accepted only under the current key, and not while a removed member knows it', () => {
+test('secrets are accepted only under the current key, and not while a removed member knows that key', () => {
   const { stateStore, apply } = stateWithTask();
   const create = (id: string, keyId: string) => apply({ type: 'task-create', task: task(id, keyId) });
   assert.deepEqual(create('t2', K1), STALE);
@@ -36,7 +36,7 @@ test('secrets are accepted only under the current key, and not while a removed m
   assert.deepEqual(apply({ type: 'task-create', task: { ...TASK, id: 't4' } }), { ok: true });
 });
 
-test("a key that was created before a member's removal is refused", () => {
+test("a cluster key that was created before a member's removal is refused", () => {
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'member-put', member: MEMBER });
   apply({ type: 'member-remove', id: MEMBER.id, atMs: 1 });

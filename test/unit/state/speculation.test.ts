@@ -98,7 +98,7 @@ describe('an unsuccessful attempt', () => {
     ['loses its node', requeue('s'), 'lost'],
     ['is cancelled by itself', cancel('s'), 'cancelled'],
   ] as const)
-    test(`when the speculative attempt ${what}, the run continues and gets no other`, () => {
+    test(`when the speculative attempt ${what}, the run continues and gets no second one`, () => {
       const { stateStore, apply, statesOf } = race();
       assert.deepEqual(apply(step), OK);
       assert.deepEqual(statesOf(), ['assigned', ended]);
@@ -109,7 +109,7 @@ describe('an unsuccessful attempt', () => {
     });
 });
 
-test('a speculative attempt needs opt-in, a placed run and a placement of its own, and is created only once', () => {
+test('a speculative attempt is created only once, for a placed run that opted in, with its own placement', () => {
   const { stateStore, apply } = race();
   assert.deepEqual(apply({ ...enter, spec: rivalSpec('t') } as Command), STALE);
   const of = (runId: string, id: string) => rivalSpec(id, { rivalOf: { runId, expectedMs: 1 } });
@@ -138,7 +138,7 @@ test('a speculative attempt needs opt-in, a placed run and a placement of its ow
   );
 });
 
-test('a tenant is charged for the ways of both attempts but one run, and a webhook gets one event', () => {
+test("with speculation, a tenant pays for both attempts' ways but one run, and a webhook gets one event", () => {
   const { stateStore, apply } = stateWithTask();
   const tenant = { name: 'acme', weight: 1, limits: NO_LIMITS, createdAtMs: 1 };
   apply({ type: 'tenant-put', tenant });
@@ -152,7 +152,7 @@ test('a tenant is charged for the ways of both attempts but one run, and a webho
   assert.deepEqual(pending, ['r']);
 });
 
-test('in any order of commands, a speculative attempt ends with its run, and a snapshot agrees', () => {
+test('a speculative attempt ends with its run in any order of commands, also after a snapshot', () => {
   const steps: readonly Command[] = [
     ...[bySecond, secondFails, byFirst(), byFirst('failed'), cancel('r'), cancel('s')],
     ...[requeue('r'), requeue('s'), enter],

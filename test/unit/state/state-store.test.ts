@@ -32,7 +32,7 @@ describe('tasks', () => {
     assert.equal(stateStore.task('task-1')?.id, 'task-1');
   });
 
-  test('after a deletion, the name resolves to the newest remaining task', () => {
+  test('after a task is deleted, its function name resolves to the newest remaining task', () => {
     const { stateStore, apply } = stateWithTask();
     for (const id of ['task-2', 'task-3', 'task-4']) apply({ type: 'task-create', task: { ...TASK, id } });
     apply({ type: 'task-create', task: { ...TASK, id: 'other', name: 'other' } });
@@ -52,7 +52,7 @@ describe('tasks', () => {
     assert.equal(stateStore.taskNamed('sort')?.id, 'task-1');
   });
 
-  test('versions keep their numbers when others are deleted, also in a snapshot', () => {
+  test('function versions keep their numbers when other versions are deleted, also in a snapshot', () => {
     const { stateStore, apply } = stateWithTask();
     for (const id of ['task-2', 'task-3', 'task-4']) apply({ type: 'task-create', task: { ...TASK, id } });
     apply({ type: 'task-create', task: { ...TASK, id: 'other', name: 'other' } });
@@ -148,7 +148,7 @@ describe('the run lifecycle', () => {
     assert.equal(stateStore.run('r')?.attempts, 2);
   });
 
-  test('an assignment must carry the next attempt', () => {
+  test("a run's assignment is accepted only with the next attempt number", () => {
     const { apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('r'), assignment: null });
     const ahead = { type: 'run-assign', runId: 'r', assignment: assignment({ attempt: 2 }) } as const;
@@ -167,7 +167,7 @@ describe('the run lifecycle', () => {
     assert.match(stateStore.run('r')?.error ?? '', /node gone/);
   });
 
-  test('attempts that end in a graceful shutdown do not count, up to a limit', () => {
+  test('attempts that end in a graceful shutdown are exempt from the attempt limit, up to a cap', () => {
     const { stateStore, apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('r'), assignment: null });
     const fail = (attempt: number, excused: boolean): string | undefined => {
@@ -214,7 +214,7 @@ describe('the run lifecycle', () => {
     assert.equal(stateStore.runWithKey('k')?.spec.id, 'r');
   });
 
-  test('the oldest finished runs are evicted with their keys, and unfinished runs never are', () => {
+  test('the oldest finished runs are evicted with their idempotency keys, but no unfinished run is', () => {
     const { stateStore, apply } = stateWithTask({ keptFinishedRuns: 2 });
     for (const id of ['a', 'b', 'c', 'd']) {
       apply({
@@ -250,7 +250,7 @@ test('a run keeps its parameters until it finishes, and then only their size and
   );
 });
 
-test('finished runs are also evicted by output size, except for the latest', () => {
+test('finished runs are also evicted to limit total output size, but the latest run is retained', () => {
   const { stateStore, apply } = stateWithTask({ keptFinishedBytes: 100 });
   const end = (id: string, bytes: number): void => {
     apply({ type: 'run-create', spec: spec(id), assignment: assignment() });
@@ -283,7 +283,7 @@ test('finished runs are also evicted by output size, except for the latest', () 
   assert.deepEqual(kept(), ['f', 'g'], 'a reset clears the byte count');
 });
 
-test('the output of cancelled runs counts towards the size limit', () => {
+test('the output of cancelled runs counts towards the size limit for finished runs', () => {
   const { stateStore, apply } = stateWithTask({ keptFinishedBytes: 100 });
   const stdout = {
     kind: 'inline',

@@ -8,7 +8,7 @@ import { assignment, spec, stateWithTask } from './fixtures.ts';
 
 const tenantNamed = (name: string) => ({ name, weight: 1, limits: NO_LIMITS, createdAtMs: 0 });
 
-test('a run is charged from its placement, and a pipelined one only for its turn', () => {
+test('a run is charged from its placement, and a pipelined run only while it uses its lane', () => {
   const inLane = assignment({ ways: 2, atMs: 1000, lane: 'l' as never });
   const result = resultOf({
     startedAtMs: 1500,
@@ -35,7 +35,7 @@ test('a run is charged from its placement, and a pipelined one only for its turn
   }
 });
 
-test('below defaultUsage, accounts last as long as any tenant', () => {
+test('without the defaultUsage feature, deleting the last tenant deletes all usage accounts', () => {
   const table = new TenantTable({ supports: () => false });
   const charged = () => ['a', 'b', 'default'].filter((name) => table.account(name));
   for (const name of ['a', 'b']) table.put(tenantNamed(name));

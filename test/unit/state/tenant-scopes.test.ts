@@ -30,7 +30,7 @@ function setUp() {
   return { stateStore, code };
 }
 
-test('the limits on projects and route sets count the other names of the same tenant', () => {
+test('the limits on projects and route sets apply per tenant, and do not block replacing one', () => {
   for (const [hasRoom, limit] of [
     [hasRoomForProject, MAX_PROJECTS_PER_TENANT],
     [hasRoomForRouteSet, MAX_ROUTE_SETS_PER_TENANT],
@@ -89,7 +89,7 @@ test('a schedule, webhook or trigger name is unique only within its tenant', () 
   );
 });
 
-test("a webhook hears of sub-tenants unless it names a function, and never of another tenant's runs", () => {
+test("a webhook covers sub-tenants unless it names a function, and never covers another tenant's runs", () => {
   const { code, stateStore } = setUp();
   const scopes = [
     {},
@@ -111,7 +111,7 @@ test("a webhook hears of sub-tenants unless it names a function, and never of an
   );
 });
 
-test('versions and aliases resolve within their tenant, and a literal name comes first', () => {
+test('versions and aliases resolve within their tenant, and a literal function name takes precedence', () => {
   const { code, stateStore } = setUp();
   const add = (id: string, name: string) =>
     code({ type: 'task-create', task: { ...TASK, id, name, tenant: 'red' } });
@@ -138,7 +138,7 @@ test('versions and aliases resolve within their tenant, and a literal name comes
   assert.deepEqual(resolve('red'), ['red', 'second', 'literal', 'numbered']);
 });
 
-test("an array's key and input files belong to its tenant", () => {
+test("an array's idempotency key and input files belong to its tenant", () => {
   const table = new ArrayTable();
   const sha256 = 'a'.repeat(64);
   const create = (id: string, tenant: string, idempotencyKey: string) => {

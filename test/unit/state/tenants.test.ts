@@ -120,7 +120,7 @@ function atLevel(level: number) {
   return state;
 }
 
-test('from level 4, calls and runs are counted in a cluster without tenants', () => {
+test('from feature level 4, calls and runs are counted in a cluster without tenants', () => {
   const accounts = [3, 4].map((level) => {
     const { stateStore, apply } = atLevel(level);
     apply(CALLS);
@@ -133,7 +133,7 @@ test('from level 4, calls and runs are counted in a cluster without tenants', ()
   ]);
 });
 
-test('from level 4, the usage of the default tenant survives the deletion of the last tenant', () => {
+test("from feature level 4, the default tenant's usage survives the deletion of the last tenant", () => {
   const calls = [3, 4].map((level) => {
     const { stateStore, apply } = atLevel(level);
     for (const command of [put('a'), CALLS, { type: 'tenant-delete', name: 'a' } as const]) apply(command);
@@ -142,7 +142,7 @@ test('from level 4, the usage of the default tenant survives the deletion of the
   assert.deepEqual(calls, [undefined, 3]);
 });
 
-test('from level 4, late usage of a deleted tenant is charged only to its parent', () => {
+test('from feature level 4, late usage of a deleted tenant is charged only to its parent', () => {
   const calls = [3, 4].map((level) => {
     const { stateStore, apply } = atLevel(level);
     apply(put('a'));
@@ -155,7 +155,7 @@ test('from level 4, late usage of a deleted tenant is charged only to its parent
   ]);
 });
 
-test('reported way-time cannot grow an account beyond what a snapshot holds', () => {
+test("reported way-time is capped so that a tenant's account still fits in a snapshot", () => {
   const { stateStore, apply } = atLevel(4);
   const usage = Array.from({ length: 100 }, () => ({ tenant: 'default', calls: 1, callMs: 1, wayMs: 1e14 }));
   apply({ type: 'call-usage', usage, atMs: 5 });

@@ -34,7 +34,7 @@ test('a join token admits nodes until its uses or its lifetime run out', () => {
   assert.equal(stateStore.tokens.join(ID)?.used, 2);
 });
 
-test('a removed member cannot rejoin with its own token or any older one', () => {
+test('a removed member cannot rejoin with its own token or any token created before the removal', () => {
   const { stateStore, apply } = stateWithTask();
   apply(put());
   apply(put({ createdAtMs: 9 }, 'another token of before'));
@@ -49,7 +49,7 @@ test('a removed member cannot rejoin with its own token or any older one', () =>
   assert.equal(stateStore.tokens.removedAt(A), null);
 });
 
-test('a rotation creates the new token and revokes the old one atomically', () => {
+test('a token rotation creates the new token and revokes the old one atomically', () => {
   const { stateStore, apply } = stateWithTask();
   apply(put());
   apply(put({ createdAtMs: 7 }, 'the next token of all', ID));
@@ -69,7 +69,7 @@ test('a token id can be created only once, and revoking keeps the first revocati
   assert.deepEqual(apply({ type: 'token-revoke', id: ID, atMs: 4 }), { ok: false, code: 'NOT_FOUND' });
 });
 
-test('beyond a thousand tokens the oldest invalid ones are deleted, and valid ones stay', () => {
+test('beyond a thousand tokens, the oldest invalid tokens are deleted and valid tokens are retained', () => {
   const { stateStore, apply } = stateWithTask();
   apply(put());
   for (let at = 0; at < 1_100; at += 1)

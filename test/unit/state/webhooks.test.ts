@@ -35,7 +35,7 @@ test('a webhook gets an event for each run of its function, however the run ends
   assert.deepEqual(pending(), { all: 'bc', sort: 'bc', other: '' });
 });
 
-test('an event is settled only once, and the last delivery and failure are recorded', () => {
+test('a webhook event is settled only once, and the last delivery and failure are recorded', () => {
   const { apply, put, start, pending, stateStore } = setUp();
   put('all');
   for (const id of 'ab') {
@@ -81,7 +81,7 @@ test('webhook secrets are refused unless they are sealed under the current key',
   assert.deepEqual(anew(secrets), { ok: true });
 });
 
-test('a webhook receives the runs of its tenant; one stored without a tenant receives those of all', () => {
+test("a webhook covers its tenant's runs, and a webhook stored without a tenant covers all runs", () => {
   const { apply, put, pending } = setUp();
   put('all');
   put('legacy', TASK.name);

@@ -15,7 +15,7 @@ describe('HashPool', () => {
   });
   after(() => rm(directory, { recursive: true, force: true }));
 
-  test('returns the right hash for each of many concurrent requests', async () => {
+  test('the hash pool returns the right hash for each of many concurrent requests', async () => {
     await using pool = new HashPool({}, { clock: systemClock });
     const hashed = Array.from({ length: 6 }, async (_, index) => {
       const content = Buffer.alloc(index * 700_000, index);
@@ -29,14 +29,14 @@ describe('HashPool', () => {
     await Promise.all(hashed);
   });
 
-  test('reports why a file could not be hashed, and continues with the next', async () => {
+  test('the hash pool reports why a file could not be hashed, and continues with the next file', async () => {
     await using pool = new HashPool({}, { clock: systemClock });
     await assert.rejects(pool.hashFile(join(directory, 'missing')), { code: 'FAILED', message: /ENOENT/ });
     await writeFile(join(directory, 'there'), '');
     assert.equal((await pool.hashFile(join(directory, 'there'))).size, 0);
   });
 
-  test('stops its thread when idle and starts another when needed', async () => {
+  test('the hash pool stops its thread when idle and starts another when needed', async () => {
     let idle: (() => void) | null = null;
     const clock: Clock = {
       ...systemClock,
@@ -57,7 +57,7 @@ describe('HashPool', () => {
     assert.deepEqual(await pool.hashFile(join(directory, 'idle')), first);
   });
 
-  test('rejects pending and later requests once it is stopped', async () => {
+  test('the hash pool rejects pending and later requests once it is stopped', async () => {
     const pool = new HashPool({}, { clock: systemClock });
     const pending = assert.rejects(pool.hashFile(join(directory, 'idle')), { code: 'STOPPED' });
     await pool.stop();

@@ -21,7 +21,7 @@ async function setUp(t: TestContext, level = 4) {
   return { ...node, names, copies, wait };
 }
 
-test('the cluster moves only once all voters agree', async (t) => {
+test('blobs migrate to a bucket only once all voters are configured for that bucket', async (t) => {
   const { master, options, others, remote, stateStore, isSettledOn, until, wait, copies } = await setUp(t);
   options.blobStore = URL;
   others.set('b', URL).set('c', undefined);
@@ -33,7 +33,7 @@ test('the cluster moves only once all voters agree', async (t) => {
   assert.deepEqual(copies(), [1, 1, 1, 1, 1, 1]);
 });
 
-test('an older member or an unusable bucket leaves the cluster on the voters, with a warning', async (t) => {
+test('blobs stay on the voters, with a warning, if a member is too old or the bucket is unusable', async (t) => {
   for (const level of [3, 4]) {
     const { master, options, remote, isSettledOn, until, store } = await setUp(t, level);
     options.blobStore = URL;
@@ -60,7 +60,7 @@ test('a new master resumes a stalled migration without copying a blob twice', as
   assert.deepEqual(copies(), [1, 1, 1, 1, 1, 1]);
 });
 
-test('a blob that was stored before the migration and is committed after it is migrated', async (t) => {
+test('a blob is migrated even if it is stored before the migration and committed afterwards', async (t) => {
   const { master, options, remote, store, isSettledOn, until } = await setUp(t);
   const service = master(1);
   const sha256 = await store('slow deploy');
@@ -70,7 +70,7 @@ test('a blob that was stored before the migration and is committed after it is m
   assert.equal(remote.keysOf(sha256).length, 1);
 });
 
-test('a blob that exists nowhere is left out, but not while a voter that may have it is down', async (t) => {
+test('the migration skips a lost blob, but waits while a voter that may have the blob is down', async (t) => {
   const { master, options, others, blobStore, names, isSettledOn, until, wait, copies } = await setUp(t);
   await blobStore.remove(names[0] ?? '');
   options.blobStore = URL;
@@ -84,7 +84,7 @@ test('a blob that exists nowhere is left out, but not while a voter that may hav
   assert.deepEqual(copies(), [0, 1, 1, 1, 1, 1]);
 });
 
-test('the migration back waits for the bucket, takes uploads meanwhile, and deletes no object', async (t) => {
+test('migrating back to the voters waits for the bucket, accepts uploads, and deletes no object', async (t) => {
   const { master, options, remote, blobStore, stateStore, names, store, isSettledOn, until, copies } =
     await setUp(t);
   options.blobStore = URL;
@@ -102,7 +102,7 @@ test('the migration back waits for the bucket, takes uploads meanwhile, and dele
   assert.deepEqual([stateStore.blobStorage.retired, copies()], [[current], [1, 1, 1, 1, 1, 1]]);
 });
 
-test("a recovered cluster copies its blobs and never changes the original's objects", async (t) => {
+test("a recovered cluster copies its blobs and never changes the original cluster's objects", async (t) => {
   const {
     master,
     options,

@@ -68,7 +68,7 @@ class Shelf implements AsyncDisposable {
 }
 
 describe('BlobStore', () => {
-  test('refuses large blobs when disk space is low, even in the middle of a write', async () => {
+  test('the blob store refuses large blobs when disk space is low, even in the middle of a write', async () => {
     await using blobStore = await Shelf.create();
     const refused = { ok: false, error: { code: 'DISK', message: 'the disk is full' } };
     blobStore.shortage = 'the disk is full';
@@ -90,7 +90,7 @@ describe('BlobStore', () => {
   });
 
   for (const size of [0, 1, 64 * 1024, 64 * 1024 + 1, 3 * 1024 * 1024 + 17]) {
-    test(`ingests ${size} bytes under their hash, read-only`, async () => {
+    test(`the blob store saves ${size} bytes as a read-only file named by their hash`, async () => {
       await using blobStore = await Shelf.create();
       const content = Buffer.alloc(size, 'fsched');
       const outcome = await blobStore.store.ingest(Readable.from(chunks(content)), size);
@@ -104,7 +104,7 @@ describe('BlobStore', () => {
     });
   }
 
-  test('stores content that arrives in many tiny chunks', async () => {
+  test('the blob store accepts content that arrives in many tiny chunks', async () => {
     await using blobStore = await Shelf.create();
     const content = Buffer.from(Array.from({ length: 100_000 }, (_, index) => index % 251));
     async function* drops() {
@@ -117,7 +117,7 @@ describe('BlobStore', () => {
     assert.deepEqual(await readFile(join(blobStore.directory, sha256(content))), content);
   });
 
-  test('stops reading beyond the limit and leaves nothing behind', async () => {
+  test('the blob store stops reading at the size limit and leaves no file behind', async () => {
     await using blobStore = await Shelf.create();
     let produced = 0;
     async function* endless() {
@@ -134,7 +134,7 @@ describe('BlobStore', () => {
     assert.ok(produced < 1_000_000);
   });
 
-  test('leaves nothing behind when the sender stops half-way', async () => {
+  test('the blob store leaves no file behind when the sender stops half-way', async () => {
     await using blobStore = await Shelf.create();
     const outcome = await blobStore.store.ingest(broken(Buffer.alloc(300_000)), 1_000_000);
     assert.equal(!outcome.ok && outcome.error.code, 'INTERRUPTED');
@@ -144,7 +144,7 @@ describe('BlobStore', () => {
     assert.deepEqual(await blobStore.files(), []);
   });
 
-  test('stores content only if it has the announced hash and size', async () => {
+  test('the blob store accepts content only if it has the announced hash and size', async () => {
     await using blobStore = await Shelf.create();
     const name = sha256('hello');
     assert.deepEqual(await blobStore.store.put(name, 5, chunks('hel', 'lo')), { ok: true, value: undefined });
@@ -161,7 +161,7 @@ describe('BlobStore', () => {
     }
   });
 
-  test('accepts concurrent writes of the same content', async () => {
+  test('the blob store accepts concurrent writes of the same content', async () => {
     await using blobStore = await Shelf.create();
     const content = Buffer.alloc(200_000, 7);
     const name = sha256(content);
@@ -171,7 +171,7 @@ describe('BlobStore', () => {
     assert.equal(await blobStore.store.verify(name), true);
   });
 
-  test('treats names that are not hashes as absent, including paths', async () => {
+  test('the blob store treats a name that is not a hash, such as a path, as absent', async () => {
     await using blobStore = await Shelf.create();
     for (const name of [
       '',
@@ -191,7 +191,7 @@ describe('BlobStore', () => {
     assert.deepEqual(await blobStore.files(), []);
   });
 
-  test('removes a corrupt blob on verification, and accepts an intact copy afterwards', async () => {
+  test('the blob store removes a corrupt blob on verification, and then accepts an intact copy', async () => {
     await using blobStore = await Shelf.create();
     const content = Buffer.alloc(100_000, 1);
     const name = sha256(content);
@@ -243,7 +243,7 @@ describe('BlobStore', () => {
     });
   }
 
-  test('hashes a file once, and again only when its metadata changes', async () => {
+  test('the blob store hashes a file once, and again only when its metadata changes', async () => {
     await using blobStore = await Shelf.create();
     const content = Buffer.alloc(1000, 1);
     const name = sha256(content);
@@ -261,7 +261,7 @@ describe('BlobStore', () => {
     assert.equal(await store.verify(name), false, 'unless somebody asks for just that');
   });
 
-  test('reports corrupt blobs as a health warning for a day', async () => {
+  test('the blob store reports corrupt blobs as a health warning for a day', async () => {
     const clock = new FakeClock();
     await using blobStore = await Shelf.create(clock);
     const damage = async (text: string) => {
@@ -297,7 +297,7 @@ describe('BlobStore', () => {
     assert.deepEqual(await blobStore.files(), [names[0]]);
   });
 
-  test('removes only partial files at startup', async () => {
+  test('the blob store removes only partial files at startup', async () => {
     await using blobStore = await Shelf.create();
     assert.ok((await blobStore.store.ingest(chunks('kept'), 10)).ok);
     await writeFile(join(blobStore.directory, 'incoming-0123'), 'half');
@@ -305,7 +305,7 @@ describe('BlobStore', () => {
     assert.deepEqual(await blobStore.files(), [sha256('kept')]);
   });
 
-  test('reports a directory that cannot be written as a failure of the disk', async () => {
+  test('the blob store reports an unwritable directory as a disk failure', async () => {
     await using blobStore = await Shelf.create();
     await rm(blobStore.directory, { recursive: true });
     const outcome = await blobStore.store.ingest(chunks('x'), 10);

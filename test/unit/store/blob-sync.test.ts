@@ -71,13 +71,13 @@ function setUp(options: { readonly voters?: readonly string[]; readonly holders?
   return { blobSync, apply, clock, stored, damaged, asked, atMost, state };
 }
 
-test('tries voters first, then other connected members, and skips disconnected ones', async () => {
+test('a blob fetch tries voters, then other connected members, and skips disconnected members', async () => {
   const { blobSync, asked } = setUp();
   assert.equal(await blobSync.ensure(TASK.sha256), true);
   assert.deepEqual(asked, ['a', 'b']);
 });
 
-test('a fetch is limited to the recorded size of the blob, or to the maximum size if none is recorded', async () => {
+test('a blob fetch is limited to the recorded size, or to the maximum size if none is recorded', async () => {
   const { blobSync, atMost } = setUp({ holders: ['a'] });
   await blobSync.ensure(TASK.sha256);
   assert.deepEqual([...atMost], [TASK.size]);
@@ -134,7 +134,7 @@ test('ensure() fails if the local blob is corrupt and no other member has it', a
   assert.equal(await blobSync.ensure(TASK.sha256), false);
 });
 
-test('a non-voter collects the blob of a deleted task, unless it was requested recently', async () => {
+test('a non-voter deletes the blob of a deleted task, unless the blob was requested recently', async () => {
   const { blobSync, apply, clock, stored, state } = setUp({ voters: ['a'] });
   blobSync.start();
   stored.set(TASK.sha256, clock.nowMs());
@@ -153,7 +153,7 @@ test('a non-voter collects the blob of a deleted task, unless it was requested r
   blobSync.stop();
 });
 
-test('collects blobs that are unreferenced and an hour old, but only while the node is caught up', async () => {
+test('blob sync deletes unreferenced blobs that are an hour old, but only while the node is caught up', async () => {
   const { blobSync, apply, clock, stored, state } = setUp();
   const hour = 3_600_000;
   apply({ type: 'run-create', spec: spec('r'), assignment: assignment() });
@@ -172,7 +172,7 @@ test('collects blobs that are unreferenced and an hour old, but only while the n
   assert.deepEqual([...stored.keys()], [TASK.sha256, OUTPUT_SHA, 'fresh']);
 });
 
-test('recovers after temporary disk errors', async () => {
+test('blob sync recovers after temporary disk errors', async () => {
   const { blobSync, clock, stored, state } = setUp({ holders: ['a'] });
   blobSync.start();
   state.broken = true;

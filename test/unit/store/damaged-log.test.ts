@@ -175,7 +175,7 @@ test('salvage keeps the intact prefix of a damaged log, and leaves an intact log
   }
 });
 
-test('salvage falls back to the snapshot if earlier entries are damaged, and keeps nothing if the snapshot is', async () => {
+test('log salvage uses the snapshot if earlier entries are damaged, and keeps nothing of a bad snapshot', async () => {
   const configuration = { voters: ['a', 'b', 'c'], learners: [] };
   const checkpoint = (index: number) => ({
     index,

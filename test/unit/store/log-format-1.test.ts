@@ -30,7 +30,7 @@ async function migrate(directory: string) {
   return { ...(await store.load()), identity: await loadIdentity(store) };
 }
 
-test('a crash at any point of the migration leads to the same log', async () => {
+test('a crash at any point of the format 1 migration leads to the same migrated log', async () => {
   using fixture = unpack('83533c5');
   const log = join(fixture.dataDir, 'log');
   const expected = await migrate(log);
@@ -49,7 +49,7 @@ test('a crash at any point of the migration leads to the same log', async () => 
   }
 });
 
-test('a record that cannot be migrated is named, and the log is unchanged', async () => {
+test('the log migration names a record that it cannot convert, and leaves the log unchanged', async () => {
   using fixture = unpack('83533c5');
   const log = join(fixture.dataDir, 'log');
   await append(log, [{ type: 'run-cancel' }]);
@@ -62,7 +62,7 @@ test('a record that cannot be migrated is named, and the log is unchanged', asyn
   assert.deepEqual(await records(), before);
 });
 
-test('a member that rejoined stays a member, and an obsolete model is retired', async () => {
+test('the log migration retains a member that rejoined, and retires an obsolete model', async () => {
   using fixture = unpack('83533c5');
   const log = join(fixture.dataDir, 'log');
   const { peer: id } = fixture;

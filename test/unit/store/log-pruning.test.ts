@@ -50,7 +50,7 @@ test('pruning does not delete entries that were written after the log was cleare
   assert.deepEqual(await stored(), [1, 2]);
 });
 
-test('nothing is acknowledged after a failed deletion', async (t) => {
+test('the log store refuses appends after a deletion of old entries has failed', async (t) => {
   const { append, resume } = await compacted(t);
   const full = () => Promise.reject(new Error('IO error: No space left on device'));
   const { mock } = t.mock.method(Level.prototype, 'batch', full, { times: 1 });

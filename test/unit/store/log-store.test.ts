@@ -57,14 +57,14 @@ for (const [name, newHome] of [
   ['level', levelHome],
 ] as const) {
   describe(`the log store contract: ${name}`, () => {
-    test('a new store is empty', async () => {
+    test('a new log store is empty', async () => {
       await using home = await newHome();
       await using store = await home.open();
       assert.deepEqual(await store.load(), EMPTY);
       assert.equal(await store.get('cluster'), null);
     });
 
-    test('written data survives closing and reopening', async () => {
+    test("a log store's data survives closing and reopening", async () => {
       await using home = await newHome();
       const configuration = { voters: ['a', 'b'], learners: ['c'] };
       const entries: Entry[] = [
@@ -93,7 +93,7 @@ for (const [name, newHome] of [
       assert.deepEqual(third?.kind === 'command' && [...third.data], [2, 3]);
     });
 
-    test('entries replace the log from their first index onwards, including entries from before a reopen', async () => {
+    test('written entries replace the log from their first index onwards, even after a reopen', async () => {
       await using home = await newHome();
       {
         await using store = await home.open();
@@ -186,7 +186,7 @@ for (const [name, newHome] of [
       }
     });
 
-    test('writes that are not awaited are applied in order', async () => {
+    test('log store writes that are not awaited are applied in order', async () => {
       await using home = await newHome();
       await using store = await home.open();
       // Repeat, because a multi-threaded store can get the order right by chance.
@@ -205,7 +205,7 @@ for (const [name, newHome] of [
       }
     });
 
-    test('a closed store refuses with CLOSED; closing twice is harmless', async () => {
+    test('a closed log store fails with CLOSED, and closing it twice is harmless', async () => {
       await using home = await newHome();
       const store = await home.open();
       await store.close();
@@ -217,7 +217,7 @@ for (const [name, newHome] of [
 }
 
 describe('the log store in memory', () => {
-  test('loses unsynced writes in a crash', async () => {
+  test('the in-memory log store loses unsynced writes in a crash', async () => {
     const store = new MemoryLogStore();
     await store.write({ hardState: hard(1), entries: run(1, 1, 2) });
     store.autoSync = false;
@@ -229,7 +229,7 @@ describe('the log store in memory', () => {
 });
 
 describe('the log store on disk', () => {
-  test('a directory that another daemon uses is LOCKED, with a remedy in the message', async () => {
+  test('opening a log that another daemon uses fails with LOCKED and a remedy', async () => {
     await using home = await levelHome();
     await using _first = await home.open();
     await assert.rejects(home.open(), (error: Error & { code?: string }) => {
@@ -239,14 +239,14 @@ describe('the log store on disk', () => {
     });
   });
 
-  test('a directory with other files is FOREIGN and stays unchanged', async () => {
+  test('opening a log in a directory with other files fails with FOREIGN and changes nothing', async () => {
     await using home = await levelHome();
     await writeFile(join(home.directory, 'holiday.jpg'), 'x');
     await assert.rejects(openLevelLogStore({ directory: home.directory }), { code: 'FOREIGN' });
     assert.deepEqual(await readdir(home.directory), ['holiday.jpg']);
   });
 
-  test("another program's database is FOREIGN", async () => {
+  test("opening another program's database as a log fails with FOREIGN", async () => {
     await using home = await levelHome();
     const database = new Level(join(home.directory, 'log'));
     await database.put('a', 'b');
@@ -254,14 +254,14 @@ describe('the log store on disk', () => {
     await assert.rejects(home.open(), { code: 'FOREIGN' });
   });
 
-  test('a database whose files are broken is DAMAGED', async () => {
+  test('opening a log whose files are corrupt fails with DAMAGED', async () => {
     await using home = await levelHome();
     await (await home.open()).close();
     await writeFile(join(home.directory, 'log', 'CURRENT'), 'nonsense');
     await assert.rejects(home.open(), { code: 'DAMAGED' });
   });
 
-  test('a directory that cannot be created is a DISK error', async () => {
+  test('opening a log whose directory cannot be created fails with DISK', async () => {
     await using home = await levelHome();
     await writeFile(join(home.directory, 'file'), 'x');
     await assert.rejects(openLevelLogStore({ directory: join(home.directory, 'file', 'log') }), {

@@ -70,7 +70,7 @@ async function openFullable(ballast = 0) {
 }
 
 describe('a log store on a full disk', () => {
-  test('waits for space, reports the full disk, reopens the store and keeps writes in order', async () => {
+  test('the log store reports a full disk, waits for space, reopens, and keeps writes in order', async () => {
     const { clock, store, seen } = await openFullable();
     seen.full = true;
     let written = 0;
@@ -92,7 +92,7 @@ describe('a log store on a full disk', () => {
     );
   });
 
-  test('releases its reserved space if no other space is freed', async () => {
+  test('on a full disk, the log store releases its reserved space if no other space is freed', async () => {
     const { clock, store, seen } = await openFullable(1);
     seen.full = true;
     const write = store.write(writeOf(entry(1)));
@@ -102,7 +102,7 @@ describe('a log store on a full disk', () => {
     await write;
   });
 
-  test('fails waiting writes when the node stops', async () => {
+  test('the log store fails writes that wait for disk space when the node stops', async () => {
     const { clock, store, seen } = await openFullable();
     seen.full = true;
     const write = store.write(writeOf(entry(1)));
@@ -113,7 +113,7 @@ describe('a log store on a full disk', () => {
     await assert.rejects(store.write(writeOf(entry(1))), { code: 'CLOSED' });
   });
 
-  test('reports other disk errors immediately', async () => {
+  test('the log store immediately reports disk errors other than a full disk', async () => {
     const broken = { write: () => Promise.reject(new LogStoreError('DISK', 'broken')) };
     const store = await openPatientLogStore({
       open: async () => broken as unknown as LogStore,

@@ -19,7 +19,7 @@ function setUp() {
   return { intake, clock, named, push };
 }
 
-test('only the master may push, and only up to the maximum blob size', async () => {
+test('only the master may push blobs, and only up to the maximum blob size', async () => {
   const { intake, push } = setUp();
   assert.equal(await push(1, MAX_BYTES), true);
   assert.equal(await push(2, 1, 'a member'), false);
@@ -40,7 +40,7 @@ test('uncommitted blobs are limited to four times the maximum size, and stop cou
   assert.equal(await push(9, 1), true);
 });
 
-test('committed blobs and failed pushes stop counting against the limit', async () => {
+test('committed blobs and failed pushes stop counting against the limit on uncommitted blobs', async () => {
   const { intake, named, push } = setUp();
   for (let index = 0; index < 4; index += 1) await push(index, MAX_BYTES);
   assert.equal(await push(4, MAX_BYTES), false);
@@ -52,7 +52,7 @@ test('committed blobs and failed pushes stop counting against the limit', async 
   assert.equal(await push(5, MAX_BYTES), true);
 });
 
-test('a push in progress still counts when another push of the same blob fails', async () => {
+test('a push in progress still counts against the limit when another push of the same blob fails', async () => {
   const { intake, push } = setUp();
   for (let index = 0; index < 4; index += 1) await push(index, MAX_BYTES);
   await push(0, MAX_BYTES);

@@ -22,7 +22,7 @@ async function setUp(t: TestContext) {
   return { ...node, backendOf: node.backend, backend, sha256, collect };
 }
 
-test('a download that breaks off resumes where it stopped', async (t) => {
+test('a bucket download that breaks off resumes where it stopped', async (t) => {
   const { blobStore, blobSync, remote, sha256, until } = await setUp(t);
   await blobStore.remove(sha256);
   remote.breaksAfter = 2;
@@ -44,7 +44,7 @@ test('an object that does not match its hash is never served, and a new upload r
   assert.deepEqual([await blobSync.fetch(sha256), buckets.healthWarning], ['fetched', null]);
 });
 
-test('during an outage uploads fail, cached blobs are served, and runs wait for the others', async (t) => {
+test('during a bucket outage, uploads fail, cached blobs are served, and runs wait for uncached blobs', async (t) => {
   const { blobStore, blobSync, buckets, backend, remote, sha256, store, until } = await setUp(t);
   blobSync.start();
   t.after(() => blobSync.stop());
@@ -66,7 +66,7 @@ test('during an outage uploads fail, cached blobs are served, and runs wait for 
   assert.deepEqual([result, buckets.healthWarning], [{ ensured: true }, null]);
 });
 
-test('a node whose endpoint leads to another store acknowledges nothing', async (t) => {
+test('a node whose endpoint leads to the wrong object store acknowledges no blob', async (t) => {
   const { options, backend, store } = await setUp(t);
   Object.assign(options, { blobStore: URL, blobStoreEndpoint: 'http://wrong' });
   assert.equal((await backend.persist(await store('more'))).ok, false);
@@ -81,7 +81,7 @@ test('the same content is uploaded once, unless its object has disappeared', asy
   assert.equal(remote.keysOf(sha256).length, 1);
 });
 
-test('collection spares referenced objects, uncommitted uploads, other namespaces and foreign keys', async (t) => {
+test('garbage collection spares referenced and uncommitted blobs, other namespaces and foreign keys', async (t) => {
   const { backend, bucket, remote, sha256, store, collect } = await setUp(t);
   const [live, again] = [await store('live'), await store('again')];
   for (const each of [live, again]) await backend.persist(each);
@@ -112,7 +112,7 @@ test("a deposed master does not delete its successor's objects", async (t) => {
   );
 });
 
-test('a delayed delete cannot take a blob that was uploaded again meanwhile', async (t) => {
+test('a delayed delete cannot remove a blob that was uploaded again meanwhile', async (t) => {
   const { backend, blobStore, blobSync, remote, sha256, collect } = await setUp(t);
   remote.before = (request) => request.startsWith('delete') && backend.persist(sha256);
   await collect(backend, 2);
@@ -121,7 +121,7 @@ test('a delayed delete cannot take a blob that was uploaded again meanwhile', as
   assert.equal(await blobSync.fetch(sha256), 'fetched');
 });
 
-test('collection keeps the newest copy of a referenced blob, and aborts abandoned uploads', async (t) => {
+test('garbage collection keeps the newest copy of a referenced blob, and aborts abandoned uploads', async (t) => {
   const { backendOf, bucket, remote, sha256, collect } = await setUp(t);
   const master = backendOf(10);
   await backendOf(9).persist(sha256);
@@ -134,7 +134,7 @@ test('collection keeps the newest copy of a referenced blob, and aborts abandone
   );
 });
 
-test('the cache evicts the least recently used blobs, and only while a bucket has them all', async (t) => {
+test('the blob cache evicts the least recently used blobs, and only while a bucket has them all', async (t) => {
   const { cache, blobStore, clock, flags, store, useBucket } = await bucketNode(t);
   const names: string[] = [];
   for (const letter of 'abcd') {
@@ -158,7 +158,7 @@ test('the cache evicts the least recently used blobs, and only while a bucket ha
   assert.deepEqual([await left(), await left(), blobStore.bytes], [[3], [3], 40]);
 });
 
-test("a run's code and its uncommitted output stay on the node until the run is over", async (t) => {
+test("a run's code and its uncommitted output stay on the node until the run has finished", async (t) => {
   const { cache, blobStore, blobSync, pending, options, apply, clock, store } = await setUp(t);
   const [code, output] = [await store('code'), await store('output')];
   apply({ type: 'task-create', task: { ...TASK, sha256: code } });

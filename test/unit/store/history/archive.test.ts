@@ -19,7 +19,7 @@ import { blobOutput, setUp, throughSnapshot } from './rig.ts';
 
 const FILE = { name: 'out', sha256: 'f'.repeat(64), size: 700 };
 
-test('records, pages, filters and totals are the same after archiving and a snapshot', async () => {
+test('run records, pages, filters and totals are unchanged by archiving and by a snapshot', async () => {
   const rig = setUp({ runsInMemory: 100 });
   const ids = Array.from({ length: 1200 }, (_, index) => `r${index}`);
   for (const [index, id] of ids.entries()) rig.start(id, { tenant: index % 9 ? 'acme.web' : 'other' });
@@ -54,7 +54,7 @@ test('records, pages, filters and totals are the same after archiving and a snap
   assert.deepEqual(await read({ stateStore, ...memoryArchive(stateStore, rig.blobs) }), before);
 });
 
-test('ids with the same hash are told apart', async () => {
+test('the archive distinguishes run ids that have the same hash', async () => {
   const { end, tick, history } = setUp();
   const [first, second] = ['r50007', 'r102831'] as const;
   assert.equal(hashOf(first), hashOf(second));
@@ -63,7 +63,7 @@ test('ids with the same hash are told apart', async () => {
   assert.deepEqual(await history.find(second), { status: 'unknown' });
 });
 
-test('an unreadable segment is an error, and never frees an idempotency key', async () => {
+test('an unreadable archive segment is an error, and never frees an idempotency key', async () => {
   const { end, tick, history, blobs } = setUp();
   end('a', { idempotencyKey: 'k' });
   await tick();
@@ -79,7 +79,7 @@ test('an unreadable segment is an error, and never frees an idempotency key', as
   assert.equal(await holder('k'), 'a');
 });
 
-test('without a quorum for the segment, runs stay in memory and admission pushes back', async () => {
+test('if a segment cannot be replicated, its runs stay in memory and the archiver applies backpressure', async () => {
   const { end, tick, hooks, archiver, stateStore } = setUp({ runsInMemory: 1 });
   hooks.replicate = async () => fail({ code: 'UNAVAILABLE', message: 'disk full' });
   for (const id of 'abcdefghij') end(id);
@@ -104,7 +104,7 @@ test('a late result that arrives while its run is being archived is kept', async
   assert.equal((await history.run('a'))?.result?.exitStatus, 143);
 });
 
-test('archived files count for the quota until they are deleted', async () => {
+test('the output files of archived runs count towards the storage quota until they are deleted', async () => {
   const { end, tick, writer, history, stateStore } = setUp();
   end('a', { outputs: ['out'] }, { files: [FILE] });
   end('b');

@@ -43,12 +43,12 @@ test('failed and lost attempts keep their outcome and their blobs', () => {
   assert.ok([...stateStore.blobs()].some(({ sha256 }) => sha256 === stderr.sha256));
 });
 
-test('level 1 records nothing that released nodes do not', () => {
+test('at feature level 1, a run record has no earlier attempts and no serial, as on released nodes', () => {
   const run = afterThreeAttempts(1).run('r');
   assert.deepEqual([run?.state, run?.earlierAttempts, run?.serial], ['succeeded', undefined, undefined]);
 });
 
-test('a follower gets the last output of an attempt that failed between two polls', async () => {
+test("following a run's output includes the last bytes of an attempt that failed between two polls", async () => {
   let run = createRun(spec('r'), assignment());
   const output = new RunOutput({
     history: { run: async () => run },

@@ -11,7 +11,7 @@ for (const [where, runsInMemory] of [
   ['in the archive', 0],
 ] as const)
   describe(`retention ${where}`, () => {
-    test('each tenant has its own count, and inherits an override from its parent', async () => {
+    test("the limit on retained runs applies per tenant, and a sub-tenant inherits its parent's override", async () => {
       const { end, tick, kept, options, apply, stateStore } = setUp({ runsInMemory });
       apply({
         type: 'tenant-put',
@@ -26,7 +26,7 @@ for (const [where, runsInMemory] of [
       assert.equal(throughSnapshot(stateStore).archive.expiredIn('w'), 'acme.web');
     });
 
-    test('by age', async () => {
+    test('a finished run expires once it exceeds the age limit', async () => {
       const { end, tick, kept } = setUp({ runsInMemory, keepRunsFor: 60_000 });
       end('a');
       await tick(30_000);
@@ -39,7 +39,7 @@ for (const [where, runsInMemory] of [
       assert.equal(await kept('ab'), '');
     });
 
-    test('by bytes, which spares the newest run', async () => {
+    test('finished runs expire to meet the byte limit, but the newest run is retained', async () => {
       const { end, tick, kept, options } = setUp({ runsInMemory });
       end('x', { tenant: 'other' });
       for (const id of 'abcd') end(id, {}, { stdout: blobOutput(id, 100_000) });
@@ -52,7 +52,7 @@ for (const [where, runsInMemory] of [
       assert.equal(await kept('abcdx'), 'dx');
     });
 
-    test('a run stays until its webhook event is settled', async () => {
+    test('a finished run is retained until its webhook event is settled', async () => {
       const { end, tick, kept, apply } = setUp({ runsInMemory, keepRunsFor: 60_000 });
       const webhook = webhookOf('hook');
       apply({ type: 'webhook-put', webhook });

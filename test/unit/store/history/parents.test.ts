@@ -8,7 +8,7 @@ import { setUp, throughSnapshot } from './rig.ts';
 
 const after = { runId: 'p', succeeded: true };
 
-test('a parent outlives archiving and expiry until its child finishes', async () => {
+test('a parent run stays readable despite archiving and expiry until its child run finishes', async () => {
   const { start, end, tick, stateStore, writer } = setUp({ keepRunsFor: 60_000 });
   end('p', {}, { exitStatus: 1 });
   start('c', { inputs: [{ name: 'in', runId: 'p', output: null }] });
@@ -22,7 +22,7 @@ test('a parent outlives archiving and expiry until its child finishes', async ()
   assert.ok((await writer.holdParents({ after, within: 'other' })).ok, 'another tenant learns nothing');
 });
 
-test('a submission gets a parent whose archiving is already proposed', async () => {
+test('a submission can depend on a parent run whose archiving is already proposed', async () => {
   const { end, tick, stateStore, writer, hooks } = setUp();
   end('p');
   let holding: ReturnType<typeof writer.holdParents> | undefined;
@@ -39,7 +39,7 @@ test('a submission gets a parent whose archiving is already proposed', async () 
   assert.equal(stateStore.run('p'), undefined);
 });
 
-test('at level 1, an evicted parent counts as succeeded only for a master that saw it succeed', () => {
+test('at feature level 1, an evicted parent run counts as succeeded only if the master saw it succeed', () => {
   const { stateStore, apply } = stateWithTask({ keptFinishedRuns: 1 });
   for (const id of 'pq') apply({ type: 'run-create', spec: spec(id), assignment: assignment() });
   apply({ type: 'run-create', spec: spec('c', { after: { ...after, others: ['q'] } }), assignment: null });

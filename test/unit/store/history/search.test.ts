@@ -13,7 +13,7 @@ async function find(rig: ReturnType<typeof setUp>, filter: Partial<RunFilter>) {
   return { ...page, ids: page.runs.map(({ spec }) => spec.id) };
 }
 
-test('a search gives the same pages before and after archiving, within the tenant', async () => {
+test('a run search gives the same pages before and after archiving, and stays within the tenant', async () => {
   const rig = setUp();
   for (const id of ['xa1', 'xb1', 'xa2', 'xa3']) rig.end(id);
   rig.end('xa4', { tenant: 'other' });
@@ -30,7 +30,7 @@ test('a search gives the same pages before and after archiving, within the tenan
   }
 });
 
-test('a search reports the runs that it did not read, and still finds them by id', async () => {
+test('a run search reports how many runs it did not read, and still finds those runs by id', async () => {
   const rig = setUp();
   // Each tenant has its own segment.
   for (let index = 0; index < 23; index += 1) rig.end(`x${index}`, { tenant: `t${index}` });
