@@ -8,7 +8,7 @@ import { FakeClock } from '../../support/fake-clock.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { sendRaw, startRest } from './harness.ts';
 
-test('by default, the server caps a wait only for HTTP/1.0 requests to routes that no released client uses', async (t) => {
+test('by default, waits are capped only for HTTP/1.0 requests to routes that no released client uses', async (t) => {
   const [invoke, submit] = ['/functions/f/invoke?durable=true', '/submit?wait=300'];
   for (const [proxyTimeout, version, path, waitMs] of [
     ['auto', '1.0', invoke, 45_000],
@@ -47,7 +47,7 @@ test('a polled job starts once, and is cancelled when the polling stops', async 
   assert.equal(started[0]?.aborted, true);
 });
 
-test('the output reader throws on a truncated stream, and neither repeats nor skips bytes after reconnecting', async () => {
+test('the output reader throws if a stream breaks, and repeats or skips no bytes on reconnecting', async () => {
   const reader = new OutputReader();
   let text = '';
   async function connect(attempt: number, output: string, isBroken: boolean): Promise<void> {

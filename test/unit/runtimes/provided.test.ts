@@ -132,7 +132,7 @@ test('a bootstrap that cannot start fails the call', async () => {
   assert.deepEqual(await exiting.exited, [7, null]);
 });
 
-test('bootstrap detection rejects a set-up script and a program for another system', async () => {
+test('bootstrap detection ignores a set-up script, and refuses a program for another system', async () => {
   const detect = async (files: Record<string, string>) => {
     const found = await detectBootstrap(
       { paths: Object.keys(files), read: async (path) => Buffer.from(files[path] ?? '') },

@@ -48,7 +48,7 @@ async def handler(event, c):
     assert.match(stderr, /^(\[INFO\]\t\S+\tcall-[01]\tshown\n){2}$/);
   });
 
-  test("the Python runtime gives each concurrent call's thread an event loop, a request id and a qualifier", async () => {
+  test("the Python runtime gives each concurrent call's thread an event loop, request id and qualifier", async () => {
     const source = `def handler(event, context):
   import asyncio, logging
   record = logging.makeLogRecord({})

@@ -110,7 +110,7 @@ describe('TypeScript', () => {
     assert.equal(await returnValue(files, { dependencies }), 1);
   });
 
-  test('the TypeScript loader runs standard decorators, JSX and namespace calls, and preserves line numbers', async () => {
+  test('the TypeScript loader runs standard decorators, JSX and namespace calls, and keeps line numbers', async () => {
     const { exceptions } = await run({
       'app.ts': `import * as twice from './twice.cjs';\nimport { view } from './view';
         const named = (_: unknown, { name }: any) => () => name;
