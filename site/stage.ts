@@ -24,11 +24,11 @@ const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 function write(page: string, text: string): void {
   const path = join(STAGE, page);
   mkdirSync(dirname(path), { recursive: true });
-  // Skip unchanged files, because the development server would reload them.
+  // Do not rewrite an unchanged file, because the development server would reload it.
   if (!existsSync(path) || readFileSync(path, 'utf8') !== text) writeFileSync(path, text);
 }
 
-/** A page without headings needs no outline, so its text gets that space. */
+/** Hides the "on this page" sidebar of a page without headings, so that the text can use the space. */
 const framed = (text: string): string => (/^## /m.test(text) ? text : `---\naside: false\n---\n\n${text}`);
 
 /** Gives each error's row an anchor, so that the REST reference can link to it. */
@@ -37,7 +37,7 @@ const withAnchors = (text: string): string =>
     return `| <a id="${code.toLowerCase()}"></a>${shown} |`;
   });
 
-/** The README's introduction and examples, for the home page. */
+/** Returns the README's introduction and examples, for the home page. */
 function beginning(readme: string): string {
   const end = readme.indexOf('\n## When to use it\n');
   if (end === -1) throw new Error('README.md has no heading "When to use it", which ends the home page');

@@ -12,7 +12,8 @@ import { filesOf, SUITES } from './suites.ts';
 const SLOWEST_SHOWN = 10;
 
 async function runFiles(files: readonly string[], concurrency: number): Promise<boolean> {
-  // Holds type-stripped sources and bytecode for tests and their child processes, validated by content.
+  // This cache holds type-stripped sources and bytecode for tests and their child processes. Entries are validated by
+  // content.
   process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, '../node_modules/.cache/tests');
   const durations: { file: string; ms: number }[] = [];
   let passed = false;

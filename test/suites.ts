@@ -4,7 +4,10 @@ import { join, matchesGlob } from 'node:path';
 
 const ROOT = join(import.meta.dirname, '..');
 
-/** The first match wins. The last rule matches everything, so that a new directory is never left out. */
+/**
+ * Rules that map file patterns to suites. The first match wins. The last rule matches everything, so that the tests in
+ * a new directory always belong to a suite.
+ */
 const RULES: readonly (readonly [pattern: string, suite: string | null])[] = [
   // `test:install` and `test:upgrade` run these.
   ['{install/routes,compat/*-upgrade}', null],

@@ -3,8 +3,8 @@
  *
  *     npm run bench:cluster
  *
- * It reports the start-up time, idle memory, and the latency of a trivial run against a bare spawn of the same
- * program. The gauntlet measures recovery time.
+ * The benchmark reports the start-up time, idle memory, and the latency of a trivial run against a bare spawn of the
+ * same program. The gauntlet measures recovery time.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

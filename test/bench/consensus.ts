@@ -90,7 +90,7 @@ const names = (Object.keys(WRITERS) as Name[]).filter(isChosen);
 const rates = new Map<string, number[]>();
 for (let round = 0; round < Number(values.rounds); round += 1) {
   for (const name of names) {
-    // Only one system runs at a time, because the idle nodes of the others would use CPU too.
+    // Only one system runs at a time, because idle nodes of the other systems would use CPU too.
     await using stack = new AsyncDisposableStack();
     const write = await WRITERS[name](stack);
     for (const clients of CLIENTS) await rateOf(write, clients, Number(values['warm-up']) / CLIENTS.length);

@@ -1,6 +1,6 @@
 /**
  * A local three-node etcd cluster from Debian's `etcd-server`, the baseline for the consensus benchmark. Like etcd's
- * own clients, this one uses gRPC on one connection. A message is a five-byte header followed by protobuf.
+ * own clients, this client uses gRPC on one connection. A message is a five-byte header followed by protobuf.
  */
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect } from 'node:http2';

@@ -1,6 +1,7 @@
 /**
- * What fsched adds to the numpy example once its bundle is cached: a durable invocation over REST beside the same
- * script in a local virtual environment, interleaved. Also times a deployment, and a redeployment with changed code.
+ * Measures the latency that fsched adds to the numpy example once its bundle is cached. Durable invocations over REST
+ * alternate with executions of the same script in a local virtual environment. Also times a deployment, and a
+ * redeployment with changed code.
  *
  *     npm run bench:functions -- [--nodes 3] [--rounds 40]
  */

@@ -1,4 +1,7 @@
-/** Preloaded into a daemon. On SIGWINCH it collects garbage and writes its memory usage to $HEAP_PROBE_FILE. */
+/**
+ * This module is preloaded into a daemon. On SIGWINCH it collects garbage and writes the daemon's memory usage to
+ * $HEAP_PROBE_FILE.
+ */
 import { renameSync, writeFileSync } from 'node:fs';
 
 process.on('SIGWINCH', () => {

@@ -1,10 +1,11 @@
 /**
- * Finishes many runs on one real daemon, restarts it, reads every run back, and prints its memory along the way.
+ * Finishes many runs on one real daemon, restarts it, reads every run back, and prints the daemon's memory usage along
+ * the way.
  *
  *     npm run bench:history -- [--runs 100000] [--execute-every 100]
  *
- * One run in `--execute-every` executes and prints its number. The others depend on a failed run, which cancels them
- * without a process.
+ * One run in `--execute-every` executes and prints its number. The other runs depend on a failed run, so they are
+ * cancelled without starting a process.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, rmSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * What fsched adds to a cold start from a cached image: from a call until its first response, against starting the
- * same server directly. Run `node test/bench/image-start.ts` after `npm run build`.
+ * Measures the latency that fsched adds to a cold start from a cached image. The time from a call to its response is
+ * compared with starting the same server directly. Run `node test/bench/image-start.ts` after `npm run build`.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -55,7 +55,7 @@ async function directMs(): Promise<number> {
   return elapsedMs;
 }
 
-/** Each round has a new function, which has neither an instance nor a node yet. */
+/** Deploys a new function, which has no instance on any node yet, and returns the latency of its first call. */
 async function coldMs(name: string): Promise<number> {
   await api.ok('POST', '/functions', { image, name, verify: false });
   await setTimeout(200);

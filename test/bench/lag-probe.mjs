@@ -1,6 +1,6 @@
 /**
- * Preloaded into daemons by `loop-lag.ts`. On SIGUSR2 it writes the event-loop lag since the previous signal, in
- * milliseconds.
+ * `loop-lag.ts` preloads this module into daemons. On SIGUSR2 it writes the event-loop lag since the previous signal,
+ * in milliseconds.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

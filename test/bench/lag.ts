@@ -74,7 +74,7 @@ await measure('training the model', async () => {
     return training.running === null;
   });
 });
-// This comes last, because its runs keep going for a long time.
+// This load comes last, because its runs keep going for a long time.
 await measure(`a stampede: ${STAMPEDE.clients} batches of ${STAMPEDE.runs} runs at once`, async () => {
   await master.upload('many.sh', 'echo many\n');
   const runs = Array.from({ length: STAMPEDE.runs }, () => ({ function_name: 'many' }));

@@ -23,7 +23,9 @@ import { dispatchOf } from '../builders/entities.ts';
 import { silentLogger } from '../support/silent-logger.ts';
 import { printHead, printRow, summarize } from './statistics.ts';
 
-/** Accepts every process, so that each program waits at the latch. */
+/**
+ * Fake partitions that accept every process, so that each program waits at the start latch as it would with resctrl.
+ */
 class LatchedPartitions extends UnenforcedPartitions {
   override view(): PartitionsView {
     return { ...super.view(), state: 'holding' };

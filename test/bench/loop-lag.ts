@@ -6,15 +6,15 @@ import type { DaemonProcess } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { temporaryDirectory } from './processes.ts';
 
-/** In milliseconds. */
+/** Event-loop lag, in milliseconds. */
 export interface Lag {
   readonly p99: number;
   readonly max: number;
 }
 
 /**
- * Instruments the daemons that start after this call. The returned function gives the worst lag among `nodes` since
- * they were last sampled.
+ * Instruments the daemons that start after this call. The returned function gives the worst lag of `nodes` since the
+ * previous sample.
  */
 export async function watchLag(
   stack: AsyncDisposableStack,

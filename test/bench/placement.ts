@@ -3,8 +3,8 @@
  *
  *     npm run bench:placement [-- --domains 10,1000,10000 --queued 100000 --tenants 16 --json FILE]
  *
- * The queue, fair shares, limits, plugins and index are production code. The log, node health and explanations are
- * left out.
+ * The queue, fair shares, limits, plugins and index are production code. The log, node health and explanations are not
+ * part of the measurement.
  */
 import { writeFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';

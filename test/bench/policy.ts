@@ -1,6 +1,6 @@
 /**
- * `npm run bench:policy` divides one cache among fixed mixes. With `--arrivals` or `--calls` it simulates whole
- * servers.
+ * `npm run bench:policy` compares policies that divide one cache among fixed sets of programs. With `--arrivals` or
+ * `--calls` it simulates whole servers.
  */
 import { benchmarkArrivals } from './policy/arrivals.ts';
 import { benchmarkCalls } from './policy/calls.ts';

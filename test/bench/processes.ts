@@ -12,7 +12,10 @@ export async function temporaryDirectory(stack: AsyncDisposableStack, name: stri
   return directory;
 }
 
-/** @param signal stops the server when the stack is disposed of */
+/**
+ * Starts a server process.
+ * @param signal the signal that stops the server when the stack is disposed of
+ */
 export async function startServer(
   stack: AsyncDisposableStack,
   [program = '', ...args]: readonly string[],

@@ -44,7 +44,7 @@ const median = (sample: readonly number[]): number => quantile(sample, 0.5);
 const isChosen = ({ name }: System): boolean =>
   values.only.split(',').some((word) => name.toLowerCase().includes(word.toLowerCase()));
 
-/** Prints a note if the system is not installed. */
+/** Returns whether the system is installed, after installing it if `--install` is set. Prints a note if it is not. */
 function isInstalled(system: System): boolean {
   if (values.install && system.missing() !== null) system.install?.();
   const missing = system.missing();

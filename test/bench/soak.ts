@@ -16,7 +16,7 @@ const { values } = parseArgs({
   options: {
     minutes: { type: 'string', default: '15' },
     rate: { type: 'string', default: '25' },
-    /** A lower value reaches the retention limit sooner, after which any growth is a leak. */
+    /** With a lower value, nodes reach the retention limit sooner. After that point, any growth is a leak. */
     'keep-runs': { type: 'string', default: '10000' },
     svg: { type: 'string' },
   },
@@ -28,7 +28,7 @@ const SAMPLES = 60;
 interface Sample {
   readonly minute: number;
   readonly runs: number;
-  /** Per node, in MiB. */
+  /** The memory usage of each node, in MiB. */
   readonly memory: readonly number[];
   readonly disk: readonly number[];
 }

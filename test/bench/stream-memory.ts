@@ -1,5 +1,6 @@
 /**
- * The resident memory of two daemons while large bodies stream through them: node test/bench/stream-memory.ts [MIB]
+ * Measures the resident memory of two daemons while large bodies stream through them. Run:
+ * `node test/bench/stream-memory.ts [MIB]`.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -25,7 +26,7 @@ await user.ok('deploy', 'site', '--serve', 'node server.js', ...flags);
 
 async function download(url: string): Promise<number> {
   const response = await getUrl(`${url}/bytes/${size}`);
-  // Without backpressure, this is when the body would pile up.
+  // Without backpressure, the body would pile up in the daemons during this pause.
   await sleep(3000);
   return countBytes(response);
 }

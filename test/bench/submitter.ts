@@ -6,7 +6,10 @@ import { once } from 'node:events';
 import { Agent, request } from 'node:http';
 import type { DaemonProcess } from '../support/daemon-process.ts';
 
-/** @param status the expected response status. The body is discarded. */
+/**
+ * Returns a function that sends the request and discards the response body.
+ * @param status the expected response status
+ */
 export function submitterTo(
   stack: AsyncDisposableStack,
   node: DaemonProcess,

@@ -1,6 +1,6 @@
 /**
- * The consensus API alone: three voters in this process, each with a synced log on disk, and in-memory links. Learners
- * keep their logs in memory, because in production they would not share the voters' disk.
+ * Runs the consensus API without a daemon: three voters in this process, each with a synced log on disk, and in-memory
+ * links. Learners keep their logs in memory, because in production they would not share the voters' disk.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -20,7 +20,7 @@ const machine = (): StateMachine<null> => ({
   restore: () => ({ take: () => {}, finish: () => {} }),
 });
 
-/** @returns the leader */
+/** Starts three voters and the learners, and returns the leader. */
 export async function startVoters(stack: AsyncDisposableStack, learners = 0): Promise<ConsensusDriver<null>> {
   const root = await mkdtemp(join(tmpdir(), 'fsched-consensus-'));
   stack.defer(() => rm(root, { recursive: true }));

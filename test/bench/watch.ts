@@ -1,6 +1,6 @@
 /**
- * The time from saving a file under `fsched deploy --watch` until a call returns the new code's value. The goal is
- * under a second while the dependencies are unchanged.
+ * Measures the time from saving a file under `fsched deploy --watch` until a call returns the new code's value. The
+ * goal is under a second while the dependencies are unchanged.
  *
  *     npm run bench:watch -- [--nodes 3] [--rounds 20]
  */

@@ -6,7 +6,7 @@ import type { TestContext } from 'node:test';
 
 export type FileContents = Readonly<Record<string, string | Uint8Array>>;
 
-/** The directory is removed after the test. */
+/** Creates a directory with these files and returns its path. The directory is removed after the test. */
 export function directoryWith(t: TestContext, files: FileContents = {}): string {
   const directory = realpathSync(mkdtempSync(join(tmpdir(), 'fsched-files-')));
   t.after(() => rmSync(directory, { recursive: true, force: true }));

@@ -1,6 +1,9 @@
 import type { Route, RouteSet } from '../../protocols/schema/route-set.ts';
 
-/** @param key a method and a path, such as `GET /items/{id}` */
+/**
+ * Builds an HTTP route.
+ * @param key a method and a path, such as `GET /items/{id}`
+ */
 export function aRoute(key: string, more: Partial<Route> = {}): Route {
   const [method, path = ''] = key.split(' ');
   return {

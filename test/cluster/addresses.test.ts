@@ -41,8 +41,8 @@ test('members reach one node through its announced port forward, and another ove
     ['/ip6/::1/tcp/', '/ip4/127.0.0.3/tcp/'],
   );
   const [, , , , port] = (addresses[0] ?? '').split('/');
-  // The third node knows only the second, over IPv6, and must find the first in the member table. Nothing listens at
-  // its announced address, so the first cannot connect to it before it has dialled.
+  // The third node knows only the second node's IPv6 address, and must find the first node in the member table.
+  // Nothing listens at the third node's announced address, so the third node has to open the connection.
   const unreachable = ['--announce', `127.0.0.5:${await ownPort()}`];
   await cluster.add(['--join', `[::1]:${port}`, '--token-file', cluster.tokenFile, ...unreachable]);
   await cluster.untilVoters(3);

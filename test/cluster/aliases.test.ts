@@ -1,4 +1,4 @@
-/** Aliases on three real daemons, and changes of a function under load. */
+/** Tests aliases on three real daemons, including changes to a function under load. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -135,7 +135,7 @@ test('moving an alias, updating and rolling back under load fails no call', asyn
     call: () => requestUrl(address).then(({ status = 0, json }) => ({ status, json: json() }) as never),
   });
   const failures: unknown[] = [];
-  /** The latest answer of each caller, and the step in which that call began. */
+  /** The latest response that each caller got, and the step in which that call began. */
   const latest = callers.map(() => ({ step: -1, answer: '' }));
   let step = 0;
   let isOver = false;

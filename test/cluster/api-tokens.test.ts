@@ -13,8 +13,8 @@ const BUNDLE = join(import.meta.dirname, '../../dist/fsched.js');
 const SANDBOXES = ['auto', 'off'] as const;
 
 /**
- * Attempts what a program must not do: read the token and API data, submit, upload, remove a member and create a
- * token.
+ * A script that attempts what a program must not do: read the token and API data, submit a run, upload a task, remove
+ * a member and create a token.
  */
 const intruder = (url: string, tokenFile: string): string => `
 head -c 4 '${tokenFile}' 2>/dev/null || echo unread
@@ -40,8 +40,8 @@ describe('a program that calls the API of its node', () => {
       const { json } = await first.post('/submit?wait=300', body);
       assert.equal(json.state, 'succeeded', JSON.stringify(json));
       const [token, ...lines] = json.result.stdout.trim().split(/\s*\n/);
-      // Without a sandbox, a program that runs as the daemon's user can read its files. The daemon warns of that at
-      // start.
+      // Without a sandbox, a program that runs as the daemon's user can read the daemon's files. The daemon warns
+      // about this at startup.
       if (!first.logs.includes("programs run as the daemon's user")) assert.equal(token, 'unread');
       assert.equal(lines.length, 12, json.result.stdout);
       // curl prints 000 when the program has no network.

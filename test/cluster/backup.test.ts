@@ -11,7 +11,7 @@ import { NODE, SLEEPER, UNTIL_WOKEN } from './programs.ts';
 
 const run = promisify(execFile);
 
-/** Prints its secret, and more output than a run record stores inline. */
+/** A program that prints its secret, and more output than a run record stores inline. */
 const REPORTER = `
 import { readFileSync } from 'node:fs';
 console.log(readFileSync(process.env.FSCHED_SECRETS_DIR + '/WORD', 'utf8') + 'x'.repeat(100_000));

@@ -35,7 +35,9 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
   });
 
   let uploads = 0;
-  /** Each upload has a new name. Otherwise it would resolve to the existing task, with its profiles. */
+  /**
+   * Uploads a program under a new name each time. A repeated name would resolve to the existing task and its profiles.
+   */
   const upload = (name: keyof typeof PROGRAMS): Promise<string> =>
     node.upload(name, readFileSync(compile(PROGRAMS[name], folder)), {
       command: `./${name}`,

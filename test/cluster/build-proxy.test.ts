@@ -1,4 +1,6 @@
-/** What a dependency build can reach. The daemon and all listeners are in a network namespace of this test. */
+/**
+ * Tests which addresses a dependency build can reach. The daemon and all listeners run in a private network namespace.
+ */
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -14,7 +16,7 @@ import { startRegistry } from '../support/package-registry.ts';
 
 const [PUBLIC, PRIVATE, LISTED] = ['192.0.2.2', '10.9.0.2', '10.9.0.3'];
 
-/** An install script. Each path names its attempt. */
+/** An install script that tries to reach several addresses. The path of each URL identifies the attempt. */
 const probe = (api: string): string => `
 const { spawnSync } = require('child_process');
 const attempt = (url) => fetch(url).then((response) => response.status, () => 'failed');
@@ -31,7 +33,7 @@ const skip = NO_NAMESPACE || noCertificates || (RUN_AS.length > 0 && 'builds do 
 const options = { file: import.meta.filename, prepare: async () => {}, skip };
 
 testOnLoopback('a build reaches only public addresses and registries', options, async (t) => {
-  // Unlike addresses of an interface, these do not count as the node's own.
+  // These addresses are local routes, because the node would treat addresses of an interface as its own.
   for (const address of [PUBLIC, PRIVATE, LISTED])
     execFileSync('ip', ['route', 'add', 'local', address, 'dev', 'lo']);
   using authority = new Authority();

@@ -1,4 +1,4 @@
-/** Rejections, cache and instances as an operator sees them, on two real daemons with emulated resctrl. */
+/** Tests how an operator sees rejected calls, cache ways and instances, on two real daemons with emulated resctrl. */
 import assert from 'node:assert/strict';
 import { setMaxListeners } from 'node:events';
 import { after, test } from 'node:test';

@@ -1,4 +1,4 @@
-/** REST clients that others wrote: the documented example, and clients of the original API. */
+/** Tests REST clients other than the CLI: the documented example, the typed client and clients of the original API. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
@@ -107,7 +107,7 @@ class OriginalClient {
       await this.#ask('/cluster/worker/list');
     return Object.values(workers).map(({ free_cache: free, total_cache: total }) => [free, total]);
   }
-  /** The file part has no content type. */
+  /** Uploads a task. As in the original client, the file part has no content type. */
   async newTask(fileName: string, content: string): Promise<string> {
     const line = 'd2d5a0b2c8f14c6d';
     const head = `Content-Disposition: form-data; name="file"; filename="${fileName}"`;

@@ -1,4 +1,4 @@
-/** Starts both a voter and a copy of its data directory. The two must not cast one vote twice. */
+/** Starts a voter and a second node from a copy of its data directory. The shared identity must not vote twice. */
 import assert from 'node:assert/strict';
 import { cp } from 'node:fs/promises';
 import { test } from 'node:test';
@@ -24,7 +24,8 @@ test('when two nodes share an identity, the newer one exits with an explanation,
   assert.equal(copy.isUp, false);
   assert.ok(await isHealthy());
 
-  // In the opposite order, the previous address is unused. The node starts, and the members detect the duplicate.
+  // Now start the copy first. Its address is not the one that the voter last used, so the voter's own check finds
+  // nothing there. The members detect the duplicate instead.
   await voter.kill('SIGTERM');
   await copy.start();
   await eventually('the copy to be accepted as the voter at a new address', isHealthy);

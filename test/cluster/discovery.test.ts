@@ -45,7 +45,7 @@ test('a node finds members by mDNS, and joins the cluster whose token it has', {
   await using cluster = await TestCluster.create();
   using lan = await OwnLan.open();
   const first = await cluster.add(['--mdns'], undefined, lan.command);
-  // This node of another cluster is discovered too.
+  // mDNS also discovers this node, which belongs to another cluster.
   await cluster.add(['--mdns'], undefined, lan.command);
   const flags = ['--join', 'mdns', '--token-file', first.tokenFile];
   const joined = await cluster.add(flags, undefined, lan.command);

@@ -28,7 +28,10 @@ interface Expectation {
   readonly text: string;
 }
 
-/** The script saves the output and exit code of expectation N in N.out, N.err and N.code. */
+/**
+ * Turns the shell blocks into one script. For expectation N, the script saves standard output, standard error and the
+ * exit code in N.out, N.err and N.code.
+ */
 function scriptOf(markdown: string, api: string): { script: string; expectations: Expectation[] } {
   const expectations: Expectation[] = [];
   const script = [...markdown.matchAll(/^```sh\n(.*?)^```$/gms)]

@@ -14,13 +14,15 @@ after(async () => {
   await cluster[Symbol.asyncDispose]();
 });
 
-/** Submits events with n = 0, 1, 2, … at once, and checks that each run returns its own. Returns the runs' pids. */
+/**
+ * Submits events with n = 0, 1, 2, … at once, and checks that each run returns its own event. Returns the runs' pids.
+ */
 async function expectEchoes(name: string, count: number): Promise<Set<number>> {
   const submit = async (_: unknown, n: number): Promise<string> =>
     (await node.post('/submit', { function_name: name, parameters: { n } })).json.run_id;
   const ids = await Promise.all(Array.from({ length: count }, submit));
   const pids = new Set<number>();
-  // One at a time, because on a loaded machine the backlog can take longer than one request may wait.
+  // Wait for one run at a time, because on a loaded machine the backlog can take longer than one request may wait.
   for (const [n, id] of ids.entries()) {
     const run = await eventually(`run ${n} finishes`, async () => {
       const { json } = await node.get(`/runs/${id}`);
@@ -45,7 +47,7 @@ test('each run of a backlog gets its own result, from a few processes', async ()
   user.write({ 'echo/app.py': 'def handler(event, context):\n    return event["n"]\n' });
   await user.ok('deploy', 'echo');
   const { size } = await expectEchoes('echo', 100);
-  // One per CPU is the rule. The margin is for an extreme stall, which can pass for waiting.
+  // Normally there is one process per CPU. The margin allows for an extreme stall, which looks like a waiting handler.
   assert.ok(size <= availableParallelism() + 20, `${size} processes`);
 });
 

@@ -1,4 +1,6 @@
-/** Whole nodes on an emulated kernel that runs out of resources, loses groups, and outlives the daemon. */
+/**
+ * Tests whole nodes on an emulated kernel that runs out of resources, loses resctrl groups, and outlives the daemon.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -74,7 +76,7 @@ class Node implements AsyncDisposable {
     return (await fetch(this.#daemon.ready.rest + path, { ...init, headers })).json();
   }
 
-  /** Starts a sleeper; returns the run's id. */
+  /** Submits a run of the sleeping program, and returns the run's id. */
   async submit(sleepMs = UNTIL_WOKEN): Promise<string> {
     const body = JSON.stringify({ function_name: 'sleeper', parameters: { input_size: sleepMs } });
     const headers = { 'content-type': 'application/json' };
@@ -98,7 +100,7 @@ class Node implements AsyncDisposable {
     return this.end(await this.submit(1));
   }
 
-  /** Returns how each run holds its ways, as the cluster view reports it. */
+  /** Returns the `hold` field of each run in the cluster view, which says how the run's ways are enforced. */
   async holds(): Promise<string[]> {
     const { llc } = (await this.call('/cluster')).members[0];
     return llc.flatMap(({ runs }: { runs: { hold: string }[] }) => runs.map(({ hold }) => hold)).sort();

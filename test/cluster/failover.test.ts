@@ -36,7 +36,7 @@ test('a run that outlives its master reports to the next master, and the client 
   const follower = await cluster.follower();
   const task = await follower.upload('survivor.mjs', SLEEPER);
   await follower.post('/controller/task/benchmark', { command: NODE, task_id: task, input_size: 1 });
-  // The master is kept busy, so that the run lands on another node and survives it.
+  // The master is kept busy, so that the run is placed on another node and survives the master.
   const request = { command: NODE, task_id: task, input_size: UNTIL_WOKEN };
   const answers = [1, 2, 3, 4, 5, 6].map(() => follower.post('/controller/task/run', request));
   const running = await eventually('six runs', async () => {

@@ -12,12 +12,15 @@ import { NO_SMALL_DISK, SmallDisk } from '../support/small-disk.ts';
 import { NODE } from './programs.ts';
 
 const MIB = 1024 ** 2;
-/** Pins the work directory to the disk. It would be elsewhere if programs ran as another user without a sandbox. */
+/**
+ * Returns flags that put the work directory on the small disk. By default it would be elsewhere if programs ran as
+ * another user without a sandbox.
+ */
 const flagsOf = (disk: SmallDisk): readonly string[] => [
   ...['--disk-reserve', '32MiB', '--work-dir', join(disk.path, 'work')],
 ];
 
-/** Writes until the disk is full, and keeps running. */
+/** A program that writes until the disk is full, and then keeps running. */
 const FILLER = `
 const fs = require('node:fs');
 const step = Buffer.alloc(1024 * 1024, 7);
@@ -114,7 +117,7 @@ test('a node whose disk was filled by another program reports it, refuses work, 
     return reply.status === 200 && reply.json.health.state === 'degraded' && reply;
   });
   assert.match(json.health.reasons.join(), /node-1 .*the disk of .* is full/);
-  // The log keeps growing in its reserve, while the run waits for free space.
+  // The log keeps growing into the reserved disk space, while the run waits for free space.
   const large = { function_name: 'hello', parameters: { input_size: 1, text: 'x'.repeat(200_000) } };
   const waiting = await node.post('/submit', large);
   assert.equal(waiting.status, 202, JSON.stringify(waiting.json));

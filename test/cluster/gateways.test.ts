@@ -40,7 +40,7 @@ function clientOf(node: DaemonProcess, token = node.apiToken, ca?: string) {
     );
   const call = (event: object, name = 'f') =>
     send('POST', `/functions/${name}/invoke`, JSON.stringify(event));
-  /** Simultaneous calls, each of which must get its own event back. */
+  /** Sends simultaneous calls, each of which must get its own event back. */
   const burst = (extra = {}, name = 'f') =>
     Promise.all(
       Array.from({ length: BURST }, async (_, n) => {

@@ -1,4 +1,7 @@
-/** Images on a real daemon. unit/images/ has the details, and external/images.test.ts real tools on three nodes. */
+/**
+ * Tests images on a real daemon. unit/images/ tests the details, and external/images.test.ts tests real tools on three
+ * nodes.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { gzipSync } from 'node:zlib';

@@ -38,7 +38,7 @@ const logged = (name: string, text: string) =>
     JSON.stringify((await node.get(`/functions/${name}/logs`)).json.entries).includes(text),
   );
 
-/** Calls without pause during `action`, and fails if any call does. */
+/** Calls the function continuously during `action`, and fails if any call fails. */
 async function underLoad(name: string, nodes: DaemonProcess[], action: () => Promise<unknown>) {
   let isOver = false;
   const client = async (via: DaemonProcess) => {
@@ -177,7 +177,7 @@ test('a drain fails no call', async () => {
 });
 
 test('calls between the surviving nodes continue when the master is killed', async () => {
-  // The only instance is moved off the master if necessary, by a drain, which also transfers leadership.
+  // If the only instance is on the master, a drain moves it away. The drain also transfers leadership.
   const master = await eventually('an instance on a follower', async () => {
     await invoke('stop');
     const leader = await cluster.master();

@@ -13,7 +13,7 @@ import { ownPort } from '../support/own-port.ts';
 
 const FOUNDING = 'the founding token of a cluster';
 
-/** Starts a one-node cluster whose log has these join tokens, and writes a file for each. */
+/** Starts a one-node cluster whose log has these join tokens, and writes a token file for each token. */
 async function clusterWith<T extends string>(tokens: Readonly<Record<T, Partial<JoinToken>>>) {
   const cluster = await TestCluster.create();
   const dataDir = cluster.nextDataDir;
@@ -44,7 +44,7 @@ async function clusterWith<T extends string>(tokens: Readonly<Record<T, Partial<
   return { cluster, files, joining, textOf };
 }
 
-/** Returns the error message of a start that must fail. */
+/** Returns the error message of a node startup that must fail. */
 const refusal = (start: Promise<unknown>): Promise<string> =>
   start.then(
     () => assert.fail('it started'),

@@ -1,4 +1,4 @@
-/** boto3 manages functions through a follower. test/external/lambda-tools.test.ts has the AWS CLI and OpenTofu. */
+/** boto3 manages functions through a follower. test/external/lambda-tools.test.ts tests the AWS CLI and OpenTofu. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { TestCluster } from '../support/daemon-process.ts';

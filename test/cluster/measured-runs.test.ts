@@ -1,4 +1,4 @@
-/** Durable runs of a handler that waits reserve their measured CPU. */
+/** Tests that durable runs of a mostly waiting handler reserve only the CPU that the handler was measured to use. */
 import assert from 'node:assert/strict';
 import { availableParallelism } from 'node:os';
 import { test } from 'node:test';

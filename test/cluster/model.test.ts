@@ -9,7 +9,7 @@ import { type DaemonProcess, type Reply, TestCluster } from '../support/daemon-p
 import { eventually } from '../support/eventually.ts';
 import { NODE, SQUARES } from './programs.ts';
 
-/** Sleeps for the time in its parameters, regardless of its input size, so that its behaviour can drift. */
+/** A program that sleeps for the time in its parameters, whatever its input size, so that its run time can drift. */
 const VARIABLE_SLEEPER = `
 const { sleepMs } = JSON.parse(process.env.FSCHED_PARAMETERS);
 setTimeout(() => console.log('done'), sleepMs);

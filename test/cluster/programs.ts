@@ -4,7 +4,7 @@ import { constants } from 'node:os';
 import { readEnvironment } from '../../node/os/procfs.ts';
 import { eventually } from '../support/eventually.ts';
 
-/** The command that runs them: the Node of the test. */
+/** The command that runs these programs: the Node executable of the test process. */
 export const NODE = process.execPath;
 
 /** Prints the sum of the squares below its input size. */
@@ -28,7 +28,7 @@ function done() {
 }
 `;
 
-/** An input size with which a sleeper never wakes by itself, however slow the machine is. */
+/** An input size with which `SLEEPER` never wakes by itself, however slow the machine is. */
 export const UNTIL_WOKEN = 3_600_000;
 
 /** Prints its input size and parameters. */
@@ -47,7 +47,7 @@ export function processesOf(runId: string): number[] {
   return pids.filter((pid) => readEnvironment(pid)?.includes(`FSCHED_RUN_ID=${runId}\0`));
 }
 
-/** Keeps waking the sleepers of these runs, including restarted attempts, until `work` settles. */
+/** Keeps waking the `SLEEPER` processes of these runs, including restarted attempts, until `work` settles. */
 export async function wakeUntil<T>(work: Promise<T>, runIds: readonly string[]): Promise<T> {
   let over = false;
   const end = work.finally(() => {

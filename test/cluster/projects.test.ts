@@ -9,7 +9,7 @@ import { FunctionUser } from '../support/function-user.ts';
 import { requestUrl } from '../support/lambda/url-request.ts';
 import { TenantCaller } from '../support/tenant-caller.ts';
 
-/** With GATE, loading waits until the test closes the connection. */
+/** If GATE is set, the module connects to that port while it loads, and waits until the test closes the connection. */
 const APP = `import os, socket
 from greeting import TEXT
 if os.environ.get("GATE"):
@@ -51,7 +51,7 @@ test('a SAM project', async (t) => {
     user.write({ 'shop/template.yaml': template(release, second) });
   user.write({ 'shop/app.py': APP, 'shop/layer/python/greeting.py': 'TEXT = "hello"' });
 
-  /** The versions, the alias, the routes and the schedules. */
+  /** Returns the project's function versions, alias, routes and schedules. */
   async function state() {
     const paths = [
       '/functions/shop-first',

@@ -1,4 +1,7 @@
-/** Waiting and streaming through nginx and a forwarding node. nginx keeps its 60 s; the node's own limit is short. */
+/**
+ * Tests waiting and streaming through nginx and a forwarding node. nginx keeps its default timeout of 60 s, and the
+ * node's own limit on waiting is short.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FakeNode } from '../long/cli/run-cli.ts';

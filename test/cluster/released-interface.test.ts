@@ -1,4 +1,7 @@
-/** Routes, fields, flags, config keys, metrics and client exports of each release, as recorded by compat/record.ts. */
+/**
+ * Checks this build against the routes, fields, flags, config keys, metrics and client exports of each release, as
+ * recorded by compat/record.ts.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

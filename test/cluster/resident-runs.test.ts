@@ -19,7 +19,8 @@ test('a process enters the partition of each run, serves no run with secrets, an
   await using cluster = await TestCluster.of(1, ['--llc', 'emulated']);
   using user = new FunctionUser(await cluster.master());
   user.write({ 'counter.py': COUNTER, key: 'secret' });
-  // Loading counts as a direct call, with which runs would share their ways for a while.
+  // Verification is skipped, because it counts as a direct call, and runs would share their ways with calls for a
+  // while.
   const { task_id } = await user.json('deploy', 'counter.py', '--no-verify');
   const run = async (...flags: string[]) =>
     (await user.json('submit', 'counter', '{}', '--wait', '5m', '--max-slowdown', '1.01', ...flags)).result;

@@ -35,7 +35,7 @@ test('archived runs', async (t) => {
     submit({ function_name: 'flaky', retries: 1, outputs: ['out'] }, { 'idempotency-key': 'once' });
   const { run_id: id } = await submitFlaky();
   const { run_id: failed } = await submit({ function_name: 'child' });
-  // These are cancelled at once. Their entries push the archived runs out of the log.
+  // These runs are cancelled at once. Their log entries push the archived runs out of the log.
   const fillLog = () =>
     api().ok('POST', '/runs/batch', {
       runs: Array(COMPACT_AFTER).fill({ function_name: 'child', after: failed }),

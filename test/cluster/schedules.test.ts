@@ -1,4 +1,4 @@
-/** Takes up to a minute, almost all of it waiting, because a minute is the shortest schedule interval. */
+/** This test takes up to a minute, almost all of it waiting, because a minute is the shortest schedule interval. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TestCluster } from '../support/daemon-process.ts';
@@ -10,7 +10,7 @@ test('a schedule survives a master failover, and each due time gets exactly one 
   const master = await cluster.master();
   await master.upload('squares.mjs', SQUARES, { command: NODE });
   const asked = { name: 'each-minute', function_name: 'squares', cron: '* * * * *', missed: 'all' };
-  // The master refuses until all members have reported that they support schedules.
+  // The master refuses to create the schedule until all members have reported that they support schedules.
   const made = await eventually('the schedule', async () => {
     const { status, json } = await master.post('/schedules', { ...asked, parameters: { input_size: 4 } });
     return status === 201 && json;

@@ -1,6 +1,6 @@
 /**
- * Passes secrets through every cluster operation at debug log level, and then searches all files, logs and responses
- * for them.
+ * Passes secrets through every cluster operation at debug log level. Then searches all files, logs and responses for
+ * the secrets.
  */
 import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';

@@ -1,5 +1,6 @@
 /**
- * Web servers on a real daemon. unit/runtimes/server-bridge.test.ts has the details, and external/ real frameworks.
+ * Tests web servers on a real daemon. unit/runtimes/server-bridge.test.ts tests the details, and external/ tests real
+ * frameworks.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';

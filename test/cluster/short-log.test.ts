@@ -1,4 +1,4 @@
-/** With compacted logs, a member that was away, joins or restarts still gets the whole state. */
+/** Tests that a member gets the whole state although the logs are compacted, when it returns, joins or restarts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type DaemonProcess, TestCluster } from '../support/daemon-process.ts';

@@ -9,7 +9,7 @@ import { BUNDLE, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { HAS_NAMESPACES, NEEDS_ROOT } from '../unit/isolation/machine.ts';
 
-/** The master learns a node's capacity shortly after it joins, and cannot place runs there before that. */
+/** Waits until both nodes have reported their capacity. The master cannot place runs on a node before that. */
 const untilBothReport = (cluster: TestCluster) =>
   eventually('both nodes to report their capacity', async () => {
     const { members } = (await (await cluster.master()).get('/cluster')).json;
@@ -40,7 +40,7 @@ test('runs whose interpreter is missing on one node all succeed on the other, an
         ['succeeded', 'hello\n', able?.peer],
         JSON.stringify(json),
       );
-    // The runs exceed one node's capacity, so some were first tried where they cannot start.
+    // The runs exceed the capacity of the working node, so some were first tried on the node without the interpreter.
     assert.ok(replies.some(({ json }) => json.attempts > 1));
     await eventually('health that names the node', async () => {
       const { health } = (await master.get('/cluster')).json;
@@ -56,7 +56,7 @@ test('runs whose interpreter is missing on one node all succeed on the other, an
 test('a node reports the common interpreters that it lacks, so no such run or benchmark is tried there', async (t) => {
   const { PATH = '' } = process.env;
   const program = 'lua';
-  // A search path with everything except that interpreter, which this machine may have.
+  // A search path with every program except the interpreter under test, which may be installed.
   const without = await mkdtemp(join(tmpdir(), 'fsched-path-'));
   t.after(() => rm(without, { recursive: true }));
   await chmod(without, 0o755);

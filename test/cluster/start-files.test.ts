@@ -16,7 +16,7 @@ before(async () => {
 });
 after(() => rm(folder, { recursive: true }));
 
-/** A non-blocking open of a FIFO for writing succeeds only if it has a reader. */
+/** Returns whether the FIFO has a reader. A non-blocking open for writing succeeds only in that case. */
 function isRead(path: string): boolean {
   try {
     closeSync(openSync(path, constants.O_WRONLY | constants.O_NONBLOCK));
@@ -44,9 +44,10 @@ for (const option of ['token-file', 'api-token-file', 'config']) {
     const ended = once(node, 'exit');
     try {
       await eventually('the node to open the FIFO', () => isRead(path));
-      // A process that blocks in open(2) would survive these signals, because its exit waits for that thread.
+      // A process with a thread blocked in open(2) would survive these signals, because its exit waits for that
+      // thread.
       node.kill('SIGTERM');
-      // Two signals within 400 ms count as one.
+      // The node treats two signals within 400 ms as one signal.
       await delay(500);
       node.kill('SIGTERM');
       const [code, signal] = await ended;

@@ -1,4 +1,4 @@
-/** Data that real daemons of earlier commits wrote (compat/record.ts) is served by this build. */
+/** Tests that this build serves the data that real daemons of earlier commits wrote (see compat/record.ts). */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { rm } from 'node:fs/promises';
@@ -20,7 +20,7 @@ const FORMATS = {
   '6155459': 'second release',
   b2ef38a6: 'third release, with a resident instance',
 };
-/** Prose that is rendered on read, not stored. */
+/** Text fields that are generated on each read instead of being stored. */
 const RENDERED = ['basis', 'ways_reason'];
 const WITH_SECRET = ['df8b843', '6155459', 'b2ef38a6'];
 const WITH_HANDLER = ['b2ef38a6'];
@@ -77,7 +77,7 @@ test('a founder whose log was removed does not found a second cluster', async ()
   await node.kill('SIGTERM');
   await remove('log');
   await assert.rejects(node.start(), /damaged/);
-  // That attempt left an empty log behind.
+  // The failed startup left an empty log behind.
   await remove('log.mark');
   await assert.rejects(node.start(), /second cluster/);
   for (const name of ['log', 'log.mark', 'missing-log']) await remove(name);

@@ -1,4 +1,4 @@
-/** Streams through function URLs. Each function has one instance, so one of the two nodes needs a mesh hop. */
+/** Tests streaming through function URLs. Each function has one instance, so one of the two nodes needs a mesh hop. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';

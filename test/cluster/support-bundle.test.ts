@@ -12,7 +12,7 @@ import { BUNDLE, type DaemonProcess, TestCluster } from '../support/daemon-proce
 const PLANTED = 'a secret that was planted in the environment';
 const OF_A_FUNCTION = 'a secret of a function';
 
-/** Asserts that no byte sequence of `secrets` is in the archive, and returns its texts by name. */
+/** Asserts that the archive contains none of the `secrets`, and returns the text of its files by name. */
 async function open(file: string, secrets: readonly (string | Buffer)[]) {
   const packed = await readFile(file);
   const archive = gunzipSync(packed);
@@ -42,7 +42,7 @@ test('a support bundle describes a node with a master, without one, and when dow
   const node = await cluster.follower();
   const secret = { S: Buffer.from(OF_A_FUNCTION).toString('base64') };
   await node.upload('f.sh', 'echo', { command: 'sh', name: 'f', secrets: JSON.stringify(secret) });
-  // After the restart its log goes to a file, as under many supervisors.
+  // After the restart, the node's log goes to a file, as it does under many supervisors.
   await node.kill('SIGKILL');
   const logFile = join(node.dataDir, '..', 'node.log');
   await node.start(['--log-level', 'debug'], openSync(logFile, 'a'));

@@ -13,7 +13,8 @@ const sha256 = createHash('sha256').update(SQUARES).digest('hex');
 const fileOn = ({ dataDir }: DaemonProcess): string => join(dataDir, 'blobs', sha256);
 
 /**
- * Replaces the file with another program that also exits. The node may notice and drop the file before this returns.
+ * Overwrites the node's copy of the task file with another valid program. The node may notice the damage and delete
+ * the file before this function returns.
  */
 async function overwrite(node: DaemonProcess): Promise<void> {
   await chmod(fileOn(node), 0o600);

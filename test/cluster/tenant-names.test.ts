@@ -21,14 +21,14 @@ import { TenantCaller } from '../support/tenant-caller.ts';
 
 interface TenantFixture {
   readonly tenant: string;
-  /** Uses the tenant's own token; for `default`, the operator's. */
+  /** A caller with the tenant's own token. For the tenant `default`, that is the operator's token. */
   readonly api: TenantCaller;
   /** The operator, acting for this tenant. */
   readonly admin: TenantCaller;
   /** The task ids of report@1 and report@2. */
   readonly v1: string;
   readonly v2: string;
-  /** The tenants that appear in its lists, sorted. */
+  /** The tenants that appear in this tenant's listings, sorted. */
   readonly sees: readonly string[];
 }
 
@@ -72,7 +72,7 @@ const untilIdle = (): Promise<boolean> =>
 
 before(async () => {
   cluster = await TestCluster.of(1, ['--allow-dial', '127.0.0.0/8']);
-  // Callers that see more come first, so the newest `report` in their lists is never their own.
+  // Callers that see more tenants are created first, so the newest `report` in their listings is never their own.
   operator = await addTenant('default', ['blue', 'default', 'red', 'red.web']);
   red = await addTenant('red', ['red', 'red.web']);
   blue = await addTenant('blue', ['blue']);

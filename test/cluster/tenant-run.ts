@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { DaemonProcess } from '../support/daemon-process.ts';
 import { SQUARES } from './programs.ts';
 
-/** Creates a tenant and runs its function with retries and a priority, all of which are level 1 features. */
+/** Creates a tenant and runs its function with retries and a priority. All of these need only feature level 1. */
 export async function runAsTenant(node: DaemonProcess): Promise<void> {
   const headers = { 'content-type': 'application/json' };
   const put = await node.request('/tenants/red', { method: 'PUT', headers, body: '{}' });

@@ -25,7 +25,7 @@ const jsonOf = ({ content }: { content: Buffer }) => JSON.parse(content.toString
 
 test('RabbitMQ triggers', { skip: WITHOUT_RABBITMQ || noCertificates }, async (t) => {
   using authority = new Authority();
-  // Only the daemons trust it: Node reads the variable at startup.
+  // Only the daemons will trust this CA, because Node reads the variable at startup.
   process.env.NODE_EXTRA_CA_CERTS = authority.caFile;
   await using broker = await RabbitMq.create({ tls: authority.issue() });
   await broker.start();
@@ -238,7 +238,7 @@ test('RabbitMQ triggers', { skip: WITHOUT_RABBITMQ || noCertificates }, async (t
     const before = await runCount();
     await channel.assertQueue('results');
     await add('bulk', { prefetch: 32 });
-    /** Publishes one half, and returns when half of that has been answered. */
+    /** Publishes half of the messages, starting at number `first`. Returns when half of those have replies. */
     const load = async (first: number) => {
       for (let n = first; n < first + MESSAGES / 2; n++)
         send('bulk', String(n), { messageId: String(n), replyTo: 'results' });

@@ -90,7 +90,7 @@ test('new nodes join an old cluster, which stays at level 1 while an old member 
   await using cluster = await TestCluster.of(1, ['--compact-after', '10'], older);
   const { first } = cluster;
   await addCurrent(cluster, ['--join', first.meshTarget]);
-  // This one founds its own cluster at the newest level, and gives that up when it is invited.
+  // This node founds its own cluster at the newest feature level, and abandons that cluster when it is invited.
   const invited = await addCurrent(cluster, []);
   assert.equal((await first.post('/cluster/worker/add', { host: invited.meshTarget })).status, 200);
   await cluster.untilVoters(3);
@@ -104,7 +104,7 @@ test('new nodes join an old cluster, which stays at level 1 while an old member 
   });
   assert.match(status, new RegExp(`level 1; for level ${SUPPORTED_LEVEL}, upgrade or start node-1`));
 
-  // The old build reads the snapshots of the new one, both from a peer and after a rollback.
+  // The old build reads the new build's snapshots, both from a peer and after a rollback.
   await first.start();
   await cluster.untilStatesAreEqual();
   await invited.kill('SIGTERM');

@@ -27,7 +27,7 @@ test('the next master delivers a webhook event that the first could not', async 
     await using cluster = await TestCluster.of(3, ['--allow-dial', '127.0.0.0/8']);
     const master = await cluster.master();
     await master.upload('squares.mjs', SQUARES, { command: NODE });
-    // The master refuses until all members have reported that they support webhooks.
+    // The master refuses to create the webhook until all members have reported that they support webhooks.
     await eventually('the webhook', async () => {
       const body = { name: 'ci', url, secret: secret.toString('base64') };
       return (await master.post('/webhooks', body)).status === 201;

@@ -1,4 +1,4 @@
-/** Earlier commits from git history. They use this tree's node_modules, so nothing is downloaded. */
+/** Checks out earlier commits from git history. They use this tree's node_modules, so nothing is downloaded. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** The command lines of the releases against this version, after and during an upgrade. */
+/** Tests the CLIs of earlier releases against this version, during and after an upgrade. */
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -21,7 +21,7 @@ const FILES = {
   sizes: '1\n2\n',
 };
 
-/** Runs a release's command line, and returns its output if it ends with `exitCode`. */
+/** Runs a release's CLI and returns its output. Rejects unless the CLI exits with `exitCode`. */
 function run(program: string, user: FunctionUser, line: string, exitCode = 0): Promise<string> {
   const options = { env: user.node.environment, cwd: user.directory, timeout: HANG_MS };
   return new Promise((resolve, reject) =>
@@ -67,7 +67,8 @@ test('released command lines work with an upgraded cluster', async (t) => {
         [restored.tasks, restored.files, restored.term],
         [current.tasks, current.files, current.term],
       );
-      // A release must not run a cluster on the outline, which is the only part of the backup that it can read.
+      // An earlier release can read only part of the backup, so it must refuse to start a cluster from the restored
+      // data.
       await ok(`restore ${name}.backup --data-dir ${name}-outline`);
       await run(
         program,

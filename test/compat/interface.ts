@@ -42,7 +42,7 @@ function* routes(document: Json): Generator<string> {
   }
 }
 
-/** Lists that are empty or not, depending on the moment. */
+/** Matches the paths of lists that are only sometimes empty. Their items are not part of the recorded interface. */
 const TRANSIENT = /\.(runs|instances|troubles|reasons)$/;
 
 /** Paths of all keys of a value that has no published schema. */
@@ -69,7 +69,10 @@ function* commands(helpOf: Cli, words: readonly string[] = []): Generator<string
   }
 }
 
-/** Avoids one process per command where the tree exports its command line. */
+/**
+ * Returns a function that gives a command's help. If the tree exports its CLI program, the function uses that export
+ * instead of starting one process per command.
+ */
 async function helpReader(tree: string, cli: Cli): Promise<Cli> {
   const file = join(tree, 'cli/program.ts');
   if (!existsSync(file)) return (...words) => cli(...words, '--help');
@@ -95,7 +98,10 @@ function* clientExports(tree: string): Generator<string> {
   }
 }
 
-/** @param node a running master of the same tree */
+/**
+ * Returns the lines that describe the public interface of `tree`.
+ * @param node a running master of the same tree
+ */
 export async function listInterface(tree: string, node: DaemonProcess): Promise<string[]> {
   const cli: Cli = (...args) =>
     execFileSync(process.execPath, [node.bundle, ...args], { encoding: 'utf8', env: node.environment });

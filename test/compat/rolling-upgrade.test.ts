@@ -1,6 +1,6 @@
 /**
- * Release b2ef38a6 reserves a CPU for each instance, and this build grants blocks of processes. They must
- * interoperate.
+ * Release b2ef38a6 reserves a CPU for each instance, whereas this build grants blocks of processes. The two versions
+ * must interoperate.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -16,13 +16,13 @@ def handler(event):
     return {"echo": event["echo"], "start": start, "end": time.time()}
 `;
 const MAX_RUNNING = 1;
-/** The clients of each node. */
+/** Each node has one client per entry, which calls the function of that name. */
 const CALLED = ['waiting', 'waiting', 'limited'];
 
-/** Calls each node in rotation without pause, like a load balancer that never retries. */
+/** Continuously calls each node that is in the rotation, like a load balancer that never retries. */
 class Traffic implements AsyncDisposable {
   readonly failures: string[] = [];
-  /** When the handler of `limited` ran. */
+  /** The start and end time of each execution of the function `limited`. */
   readonly spans: { readonly start: number; readonly end: number }[] = [];
   readonly #clients = new Map<DaemonProcess, { responses: number; done?: Promise<void> }[]>();
   readonly #inRotation = new Set<DaemonProcess>();
@@ -41,14 +41,17 @@ class Traffic implements AsyncDisposable {
     this.#clients.set(node, clients);
   }
 
-  /** Waits for the calls that entered at this node. Calls from other nodes may still run on it. */
+  /**
+   * Stops calling this node, and waits for the calls that were sent to it. Calls sent to other nodes may still run on
+   * it.
+   */
   async remove(node: DaemonProcess): Promise<void> {
     this.#inRotation.delete(node);
     await Promise.all((this.#clients.get(node) ?? []).map(({ done }) => done));
     this.#clients.delete(node);
   }
 
-  /** Waits until every client has completed a call that it sent after now. Fails if any call has failed. */
+  /** Waits until every client has completed a newly sent call. Fails if any call has failed. */
   async flows(phase: string): Promise<void> {
     const marks = [...this.#clients.values()].flat().map((client) => ({ client, at: client.responses }));
     await eventually(
@@ -110,7 +113,10 @@ test('three nodes of b2ef38a6 are upgraded under direct calls, and no call fails
     await eventually(`${node.name} to lead`, async () => (await cluster.master()) === node);
     await traffic.flows(`after ${node.name} became the master`);
   };
-  /** Drains the other nodes for a while. A drained master would step down, so `host` becomes the master first. */
+  /**
+   * Moves the functions to `host` by draining the other nodes for a while. A drained master would step down, so `host`
+   * becomes the master first.
+   */
   const hostOn = async (host: DaemonProcess): Promise<void> => {
     const drainOthers = async (drained: boolean): Promise<void> => {
       for (const { peer } of cluster.nodes.filter((node) => node !== host))
@@ -134,14 +140,14 @@ test('three nodes of b2ef38a6 are upgraded under direct calls, and no call fails
   await hostOn(c);
   await lead(a);
   await upgrade(c);
-  // An old master with a new host.
+  // The master has the old version, and the node that hosts the functions has the new version.
   await hostOn(c);
   await lead(a);
-  // A new master with an old host, which then stops.
+  // The master has the new version. The node that hosts the functions has the old version, and then stops.
   await hostOn(b);
   await lead(c);
   await upgrade(b);
-  // The last old node is the master and the host.
+  // The last node with the old version is the master and hosts the functions.
   await hostOn(a);
   assert.equal(await level(), 3);
   await upgrade(a);

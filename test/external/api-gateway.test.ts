@@ -1,4 +1,7 @@
-/** The listener's events against libraries written for API Gateway, and against SAM's. Installs from PyPI and npm. */
+/**
+ * Tests the HTTP listener's events with libraries written for API Gateway, and compares them with SAM's events.
+ * Installs packages from PyPI and npm.
+ */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { mkdtempDisposableSync } from 'node:fs';
@@ -139,8 +142,8 @@ test('events and responses agree with the tools for API Gateway', async (t) => {
 });
 
 /**
- * Leaves out ids, times and generated headers. In format 2.0, SAM differs from API Gateway's documentation: it keeps
- * empty fields, the case of header names and the Cookie header.
+ * Returns the event without ids, times and generated headers. It also normalizes format 2.0, in which SAM differs from
+ * API Gateway's documentation: SAM keeps empty fields, the case of header names and the Cookie header.
  */
 function comparable(
   { headers = {}, multiValueHeaders, requestContext = {}, ...rest }: Event,

@@ -77,7 +77,7 @@ test('files in an S3 store', { skip: NO_CONDA }, async (t) => {
     (await node.get('/healthz')).json.troubles.join();
   const listed = async (node: DaemonProcess): Promise<string> =>
     JSON.stringify((await node.get('/files')).json);
-  /** A backup reads every stored file and verifies its hash. */
+  /** Asserts that all acknowledged uploads are intact, by taking a backup, which verifies the hash of every file. */
   const assertIntact = async (node = user.node): Promise<void> => {
     const files = await listed(node);
     for (const sha256 of acknowledged) assert.ok(files.includes(sha256));
@@ -167,7 +167,7 @@ test('files in an S3 store', { skip: NO_CONDA }, async (t) => {
 
   await t.test('ten times the cache is stored, and the disks stay within it', async () => {
     for (let count = 0; count < 20; count++) await upload(MIB);
-    // Enough runs to archive the first.
+    // Submit enough runs for the first run to be archived.
     for (let count = 0; count < 3; count++) await Promise.all(Array.from({ length: 5 }, () => submit()));
     await eventually('bounded caches', () => cluster.up.every((node) => bytesOn(node) <= CACHE_BYTES));
     await assertIntact();
@@ -233,7 +233,7 @@ test('files in an S3 store', { skip: NO_CONDA }, async (t) => {
     assert.equal((await outputOf(early, restored)).length, 1000);
     await restored.kill('SIGKILL');
 
-    // Collect everything in the restored cluster's folder, with a clock that skips the grace periods.
+    // Garbage-collect everything in the restored cluster's folder, with a clock that skips the grace periods.
     const clock = new FakeClock();
     const unused = () => assert.fail();
     const ports = { clock, random: systemRandom, logger: silentLogger, counters: new BucketCounters() };

@@ -1,4 +1,7 @@
-/** Images that buildah builds from Dockerfiles, in Debian's registry with authentication, on three nodes. */
+/**
+ * Tests images on three nodes. buildah builds them from Dockerfiles, and Debian's registry serves them with
+ * authentication.
+ */
 
 import assert from 'node:assert/strict';
 import { execFile, spawn, spawnSync } from 'node:child_process';
@@ -101,7 +104,7 @@ test('images from buildah', { skip }, async (t) => {
   const call = async (node: DaemonProcess, name: string) =>
     (await node.post(`/functions/${name}/invoke`, { name: 'Ada' })).json;
   const GREETING = { message: 'Hello, Ada!' };
-  /** Every node starts it in a process of its own. */
+  /** Runs the function `web` once on every node, and checks the result. */
   async function runEverywhere(): Promise<void> {
     for (const { name } of cluster.nodes) {
       const { result } = await user.json(

@@ -1,4 +1,4 @@
-/** The AWS CLI, and OpenTofu with the real AWS provider, manage functions. The provider takes 1.3 GB. */
+/** The AWS CLI and OpenTofu manage functions. OpenTofu uses the real AWS provider, which takes 1.3 GB. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -23,7 +23,7 @@ testOnLoopback("Lambda's tools manage functions", options, async (t) => {
   const node = await cluster.follower();
   using user = new FunctionUser(node);
   const key = await user.json('token', 'create', '--aws', '--scope', 'operate');
-  // No profile, proxy or metadata service of the machine takes part.
+  // The tools must not use the machine's AWS profile, proxy or metadata service.
   const env = {
     PATH: process.env.PATH,
     HOME: user.directory,

@@ -1,4 +1,7 @@
-/** Node builds against plain npm, pnpm and Yarn on the same projects. Only those tools come from a real registry. */
+/**
+ * Compares fsched's Node builds with plain npm, pnpm and Yarn on the same projects. Only those tools come from a real
+ * registry.
+ */
 import assert from 'node:assert/strict';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -31,7 +34,9 @@ const TOOLS = {
 };
 
 const json = JSON.stringify;
-/** Prints what each chain of imports gives, such as `top>leaf`. */
+/**
+ * Returns a script that prints the value exported at the end of each import chain. In `top>leaf`, top imports leaf.
+ */
 const probe = (...chains: string[]): string => `const { createRequire } = require('module');
   console.log(${json(chains)}.map((chain) => {
     const [first, ...rest] = chain.split('>');
@@ -64,7 +69,10 @@ async function run(t: TestContext, files: FileContents, entry: string) {
   return { ...rest, environment, value: await output(code, words, variables) };
 }
 
-/** Locks with the real tool, publishes newer versions, and compares what both installs give to the last file. */
+/**
+ * Creates a lock file with the real tool and publishes newer package versions. Then installs with both the tool and
+ * fsched, and compares the output of the last file in `files`.
+ */
 async function compare(
   t: TestContext,
   tool: keyof typeof TOOLS,

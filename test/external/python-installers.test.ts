@@ -1,4 +1,6 @@
-/** Python builds against plain uv, pip, Poetry, PDM and Pipenv. Only those tools come from a real index. */
+/**
+ * Compares fsched's Python builds with plain uv, pip, Poetry, PDM and Pipenv. Only those tools come from a real index.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -53,12 +55,15 @@ build_editable = build_wheel`,
 
 interface Case {
   readonly files: (index: string) => FileContents;
-  /** Shell commands before and after newer versions are published. They install into .venv or plain/. */
+  /**
+   * The shell command `lock` runs before newer package versions are published, and `install` runs afterwards. Packages
+   * are installed into .venv or plain/.
+   */
   readonly lock?: string;
   readonly install: string;
   readonly expected: string;
   readonly entry?: string;
-  /** The project names its index, so the nodes get none. */
+  /** The project names its own package index, so the nodes are not configured with one. */
   readonly hasIndex?: true;
 }
 

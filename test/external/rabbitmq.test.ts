@@ -13,13 +13,13 @@ import { FunctionUser } from '../support/function-user.ts';
 import { RabbitMq, WITHOUT_RABBITMQ } from '../support/rabbitmq.ts';
 import { TenantCaller } from '../support/tenant-caller.ts';
 
-/** The broker takes back a message that is unacknowledged for this long. Its default is 30 minutes. */
+/** The broker requeues a message that is unacknowledged for this long. The broker's default is 30 minutes. */
 const CONSUMER_TIMEOUT_MS = 1000;
 /** Long enough for a trigger that keeps reconnecting to exceed the delivery limit. */
 const STALL_MS = 10 * CONSUMER_TIMEOUT_MS;
 const TYPES = {
   classic: { 'x-queue-type': 'classic' },
-  // RabbitMQ 4 has a limit of 20 by default, and 3.10 has none.
+  // RabbitMQ 4 has a delivery limit of 20 by default, and 3.10 has none.
   quorum: { 'x-queue-type': 'quorum', 'x-delivery-limit': 2 },
 };
 type QueueType = keyof typeof TYPES;
@@ -73,7 +73,7 @@ async function testBroker(t: TestContext, prefix?: string): Promise<void> {
     });
   const post = (queue: string, more: object = {}) =>
     api.request('POST', '/triggers', { name: queue, queue, function_name: 'echo', url: broker.url, ...more });
-  /** Adds a trigger with its own queues for each type, and returns their names. */
+  /** Adds one trigger with its own queues for each queue type, and returns the names of the consumed queues. */
   const addEach = async (name: string, more: object = {}, queueArguments: object = {}) => {
     const queues = [];
     for (const type of Object.keys(TYPES) as QueueType[]) {
@@ -205,7 +205,7 @@ async function testBroker(t: TestContext, prefix?: string): Promise<void> {
   await t.test('a dead letter has the bytes of its message', async () => {
     const body = Buffer.alloc(200_000, 0xff);
     for (const queue of await addEach('copy')) {
-      // The broker may order the headers, so the reference passes through a queue too.
+      // The broker may reorder the headers, so the reference message passes through a queue too.
       for (const to of [queue, `${queue}.replies`])
         sendRaw(channel, { queue: to, properties: propertiesWith(AWKWARD_HEADERS), body }, () => {});
       const [copy, reference] = [await next(`${queue}.dead-letter`), await next(`${queue}.replies`)];

@@ -1,6 +1,6 @@
 /**
- * Checks that AWS's runtime clients give the recorded answers, with which unit/runtimes/like-lambda.test.ts compares
- * the shims. FSCHED_REWRITE=1 records them.
+ * Checks that AWS's runtime clients still give the recorded responses. unit/runtimes/like-lambda.test.ts compares
+ * fsched's shims with the same recording. FSCHED_REWRITE=1 updates the recording.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

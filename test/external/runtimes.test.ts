@@ -13,7 +13,7 @@ const extra = NO_CONDA
   ? []
   : [await condaPrefix('python=3.13'), await condaPrefix('nodejs=22'), await condaPrefix('nodejs=20')];
 
-// Only the third node has the other versions.
+// Only the third node has the other interpreter versions.
 Object.assign(process.env, { PYENV_ROOT: '/nonexistent', UV_PYTHON_INSTALL_DIR: '/nonexistent' });
 const cluster = await TestCluster.of(2);
 const { PATH } = process.env;
@@ -27,7 +27,9 @@ after(async () => {
   await cluster[Symbol.asyncDispose]();
 });
 
-/** The same result is required of a direct call and of a durable run. */
+/**
+ * Invokes the function both directly and as a durable run, asserts that the results are equal, and returns the result.
+ */
 async function invoke(name: string, event: unknown = {}) {
   const direct = await cluster.first.post(`/functions/${name}/invoke`, event);
   const durable = await cluster.first.post(`/functions/${name}/invoke?durable=true`, event);

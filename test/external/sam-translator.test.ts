@@ -1,4 +1,7 @@
-/** Compares the reading of a template with the output of AWS's own SAM translator, which is installed from PyPI. */
+/**
+ * Compares fsched's interpretation of a SAM template with the output of AWS's own SAM translator, which is installed
+ * from PyPI.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempDisposableSync } from 'node:fs';
@@ -9,7 +12,7 @@ import { planOf } from '../unit/projects/read.ts';
 
 const TRANSLATOR = 'aws-sam-translator==1.115.0';
 
-/** Without policies and applications, the translator makes no request. */
+/** Runs the translator. It makes no network request, because the template has no policies or applications. */
 const TRANSLATE = `
 import json, sys
 from samtranslator.parser.parser import Parser

@@ -21,10 +21,10 @@ after(async () => {
 
 const JSON_TYPE = { 'content-type': 'application/json' };
 
-/** Returns its URL at each node. It has one instance, so two of them lead across the mesh. */
+/** Deploys a server and returns its URL at each node. It has one instance, so two of the URLs need a mesh hop. */
 async function deploy(name: string, command: string): Promise<string[]> {
   const urls: string[] = [];
-  // The later deployments change nothing.
+  // Only the first deployment changes anything. The later ones just return the URL at their node.
   for (user.node of cluster.nodes)
     urls.push(
       (await user.json('deploy', name, '--serve', command, '--url', 'public', '--max-instances', '1'))
@@ -33,7 +33,10 @@ async function deploy(name: string, command: string): Promise<string[]> {
   return urls;
 }
 
-/** The same result is required of a direct call at each node and of a durable run. */
+/**
+ * Invokes the function directly at each node and as a durable run. Asserts that the results are equal, and returns
+ * one.
+ */
 async function invoke(name: string, event: unknown) {
   const durable = await cluster.first.post(`/functions/${name}/invoke?durable=true`, event);
   for (const node of cluster.nodes)

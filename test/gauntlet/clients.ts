@@ -1,6 +1,6 @@
 /**
- * REST clients that write and read through all nodes while nodes fail. A write that gets no response, or a retryable
- * one, is repeated on another node with the same idempotency key.
+ * REST clients that write and read through all nodes while nodes fail. A write that gets no response or a retryable
+ * status is repeated on another node with the same idempotency key.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isTerminal } from '../../protocols/schema/run.ts';
@@ -52,7 +52,10 @@ export class Clients implements AsyncDisposable {
     this.#loops = this.#nodes.map((_, at) => this.#runClient(at));
   }
 
-  /** Writes until `over` has settled and writes succeed. Returns the longest gap between accepted writes, in ms. */
+  /**
+   * Keeps writing until the promise `over` has settled and writes succeed. Returns the longest gap between accepted
+   * writes, in ms.
+   */
   async longestGap(via: readonly DaemonProcess[], over: Promise<unknown>): Promise<number> {
     const accepted = [performance.now()];
     let isOver = false;
@@ -139,7 +142,7 @@ export class Clients implements AsyncDisposable {
     return eventually(`a response from ${node.name} for ${runId}`, () => this.#read(node, runId));
   }
 
-  /** Returns whether the node gave a definite response. */
+  /** Reads a run and records the result in the history. Returns whether the node gave a definite response. */
   async #read(node: DaemonProcess | undefined, runId: string): Promise<boolean> {
     const beganAtMs = performance.now();
     const reply = await ask(node, `/runs/${runId}`);
@@ -157,7 +160,7 @@ export class Clients implements AsyncDisposable {
   }
 }
 
-/** Returns null if the node is down or the request times out. */
+/** Sends a request and returns the reply, or null if the node is down or the request times out. */
 async function ask(
   node: DaemonProcess | undefined,
   path: string,

@@ -29,7 +29,7 @@ function x(ms: number): number {
 }
 const y = (share: number): number => round(bottom - share * (bottom - PLOT.top));
 
-/** A step curve that rises by one trial at each gap. */
+/** Returns the SVG path of the cumulative distribution of `gapsMs`, with one step per trial. */
 function curve(gapsMs: readonly number[]): string {
   const sorted = gapsMs.toSorted((left, right) => left - right);
   return `M${x(0)},${y(0)}${sorted.map((ms, at) => `H${x(ms)}V${y((at + 1) / sorted.length)}`).join('')}`;

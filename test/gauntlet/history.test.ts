@@ -5,7 +5,9 @@ import { History, type SeenRun } from './history.ts';
 const DONE: SeenRun = { state: 'succeeded', attempts: 1, outcome: 'hello' };
 const RUNNING: SeenRun = { state: 'running', attempts: 1, outcome: null };
 
-/** The history of one run that was accepted at time 10. Each read has its start, its end and what it returned. */
+/**
+ * Builds the history of one run that was accepted at time 10. Each read has a start time, an end time and a result.
+ */
 function historyOf(...seen: readonly (readonly [from: number, to: number, run: SeenRun | null])[]): History {
   const history = new History();
   history.accepted.push({ key: 'k', runId: 'run1', via: 'node-1', endedAtMs: 10 });

@@ -20,7 +20,7 @@ export interface Read {
   readonly via: string;
   readonly beganAtMs: number;
   readonly endedAtMs: number;
-  /** Null if the node reported that the run does not exist. */
+  /** The run as it was read, or null if the node reported that the run does not exist. */
   readonly run: SeenRun | null;
 }
 
@@ -56,7 +56,7 @@ export class History {
   }
 }
 
-/** Orders the states of a run. `queued` ranks after the attempt that was abandoned. */
+/** Returns a number that grows as a run advances. A requeued run ranks after the attempt that was abandoned. */
 function progressOf(run: SeenRun | null): number {
   if (run === null) return -1;
   if (isTerminal(run)) return Number.POSITIVE_INFINITY;
@@ -99,7 +99,7 @@ function results(reads: readonly Read[]): Violation[] {
   return [new Violation('one result a run', `${first.runId}: ${[...outcomes].join(' and ')}`)];
 }
 
-/** Checks the last read, which happens well after the faults have ended. */
+/** Checks that the last read of the run shows success. That read happens well after the faults have ended. */
 function ending({ runId }: Acceptance, reads: readonly Read[]): Violation[] {
   const last = reads.toSorted((left, right) => left.beganAtMs - right.beganAtMs).at(-1);
   if (last === undefined)

@@ -25,11 +25,16 @@ import { enterNamespaces, isInNamespaces } from './networks.ts';
 import { type Result, Results } from './results.ts';
 import { SCENARIOS, type Scenario, type ScenarioName, type Stage, untilHealthy } from './scenarios.ts';
 
-/** The number of trials after which faults stop and the history is checked. A cluster retains 10,000 runs. */
+/**
+ * The number of trials after which faults stop and the history is checked. It is limited because a cluster retains
+ * only 10,000 runs.
+ */
 const ROUND = 25;
-/** At these sizes, all nodes are voters by default. */
+/** The cluster sizes. At these sizes, all nodes are voters by default. */
 const SIZES: readonly number[] = [3, 5];
-/** A random pause before each fault lets it strike at any point between two heartbeats. */
+/**
+ * Each fault follows a random pause of at most this length, so that it can strike at any point between two heartbeats.
+ */
 const MAX_PAUSE_MS = 300;
 
 const { values } = parseArgs({

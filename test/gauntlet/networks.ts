@@ -3,8 +3,8 @@
  * down resets no connection, so the node just stops responding.
  *
  * Call `enterNamespaces` first. All links and mounts then live in this process's namespaces, and the kernel removes
- * them with the last process, however this one exits. Never use the rest while `isInNamespaces` is false, because it
- * would change the host's network.
+ * them with the last process, no matter how this process exits. Never use the other exports while `isInNamespaces` is
+ * false, because they would change the host's network.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';

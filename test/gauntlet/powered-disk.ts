@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 const run = promisify(execFile);
-/** The ext4 commit interval in seconds. By default, unsynced data would be written after five. */
+/** The ext4 commit interval in seconds. By default, unsynced data would be written after five seconds. */
 const COMMIT_INTERVAL_S = 300;
 
 export class PoweredDisk implements AsyncDisposable {
@@ -41,7 +41,7 @@ export class PoweredDisk implements AsyncDisposable {
     return join(this.#directory, `image-${this.#images}`);
   }
 
-  /** Call this only after every process that writes to the disk has been killed. */
+  /** Simulates the power cut. Call this only after every process that writes to the disk has been killed. */
   async cutPower(): Promise<void> {
     const before = this.#image;
     this.#images += 1;

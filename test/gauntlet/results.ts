@@ -1,4 +1,7 @@
-/** Collects and prints the results of trials. A file lets a long measurement be made in several parts. */
+/**
+ * Collects and prints the results of trials. They can be saved in a file, so that a long measurement can be split over
+ * several executions.
+ */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { quantile } from '../bench/statistics.ts';
 import { SCENARIOS, type ScenarioName } from './scenarios.ts';

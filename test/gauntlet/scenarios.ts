@@ -14,7 +14,7 @@ import { PoweredDisk } from './powered-disk.ts';
 
 export interface Stage {
   readonly cluster: TestCluster;
-  /** Returns the longest time without an accepted write, in ms. */
+  /** Injects and repairs one fault. Returns the longest time without an accepted write, in ms. */
   readonly trial: (clients: Clients, random: Prng) => Promise<number>;
 }
 
@@ -22,7 +22,10 @@ export interface Scenario {
   readonly title: string;
   /** Creates a sample of the privileged resource that the scenario needs, to check that this machine can run it. */
   readonly probe: (() => Disposable | AsyncDisposable | Promise<AsyncDisposable>) | null;
-  /** @param stack disposes of the cluster and its resources in reverse order */
+  /**
+   * Builds the scenario's cluster.
+   * @param stack disposes of the cluster and its resources in reverse order
+   */
   readonly build: (size: number, stack: AsyncDisposableStack) => Promise<Stage>;
 }
 
@@ -32,10 +35,10 @@ const CALM_MS = 100;
 const MIB = 1024 ** 2;
 const DISK_MIB = 256;
 const SMALLEST_DISK_MIB = 16;
-/** The interval at which the filler tries to take space that was freed on the full disk. */
+/** The interval at which `fill` tries to use up any space that was freed on the full disk. */
 const REFILL_MS = 20;
 
-/** Kills a daemon when this process exits for any reason. */
+/** A command prefix that kills a daemon when this process exits for any reason. */
 const KILL_WITH_PARENT = ['setpriv', '--pdeathsig', 'KILL'];
 const COMMAND_PREFIX = spawnSync('env', [...KILL_WITH_PARENT, 'true']).status === 0 ? KILL_WITH_PARENT : [];
 
@@ -182,7 +185,8 @@ const disk: Scenario = {
 };
 
 /**
- * Fills the disk, including the ballast that the node frees for its log, until `enough` aborts. Then frees the space.
+ * Keeps the disk full until `enough` aborts, and then frees the space. It also uses up the space that the node gains
+ * by deleting its ballast.
  */
 async function fill(file: string, enough: AbortSignal): Promise<void> {
   while (!enough.aborted) await appendFile(file, Buffer.alloc(MIB)).catch(() => sleep(REFILL_MS));

@@ -7,7 +7,7 @@ import { eventually } from '../support/eventually.ts';
 import type { AttackTarget } from './attacks.ts';
 import { HostilePeer } from './hostile-peer.ts';
 
-/** A daemon normally uses a fifth of this. */
+/** The bound on a daemon's resident memory. A daemon normally uses a fifth of this. */
 const MAX_RESIDENT_MIB = 1024;
 const SUM_OF_100 = '328350\n';
 
@@ -36,7 +36,8 @@ async function runOnce(node: DaemonProcess): Promise<string> {
 }
 
 /**
- * Asserts that all three daemons are alive, within the memory bound, voting under one master, and able to serve a run.
+ * Asserts that all three daemons are alive, stay within the memory bound, are voters with the same master, and can
+ * serve a run.
  */
 export async function assertHealthy({ nodes, attacker, cluster }: AttackTarget): Promise<void> {
   for (const node of nodes) assert.ok(node.isUp, `${node.name} has ended:\n${node.logs.slice(-4000)}`);

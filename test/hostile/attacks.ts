@@ -1,4 +1,4 @@
-/** The attacks of a hostile peer. `attacks.test.ts` and `bench/hostile.ts` run each one separately. */
+/** The attacks of a hostile peer. `attacks.test.ts` and `bench/hostile.ts` run each attack separately. */
 import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
 import { connect, type Socket } from 'node:net';

@@ -1,4 +1,4 @@
-/** What every installation must be able to do. */
+/** Exercises the basic workflow that every installation of fsched must support. */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,7 +9,7 @@ import { VERSION } from '../../node/lib/version.ts';
 import { RUN_AS } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 
-/** A user's shell: the machine's own Node, and nothing of this tree. */
+/** The environment of a user's shell. It has the machine's own Node, and nothing from this working tree. */
 const USER_ENVIRONMENT: NodeJS.ProcessEnv = {
   ...Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !/^(FSCHED_|NODE_TEST|npm_package_)/.test(name)),
@@ -40,7 +40,10 @@ const { data } = await client.GET('/tasks');
 console.log(data.tasks.map((task) => task.name).sort().join());
 `;
 
-/** @param project a directory in which `fsched/client` resolves */
+/**
+ * Runs the basic workflow with an installed program.
+ * @param project a directory in which `fsched/client` resolves
+ */
 export async function runMainJob(program: readonly string[], project: string): Promise<void> {
   assert.equal(await run(project, [...program, '--version']), VERSION);
   const dataDir = join(project, 'data');

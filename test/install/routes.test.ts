@@ -1,4 +1,6 @@
-/** Installs the working tree by each route into a temporary prefix. This uses the machine's npm registry. */
+/**
+ * Installs the working tree into a temporary prefix by each installation method. This uses the machine's npm registry.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import {
@@ -34,7 +36,10 @@ function makeProject(name: string): string {
   return project;
 }
 
-/** As `npm link` does: Node does not look for imports in system-wide installations. */
+/**
+ * Links the package into a project as `npm link` does, because Node does not resolve imports from system-wide
+ * installations.
+ */
 const link = (installed: string, project: string): void =>
   symlinkSync(installed, join(project, 'node_modules/fsched'));
 

@@ -24,7 +24,7 @@ async function heard(from: Node, to: readonly Node[], sequence: number) {
         recorder.notices.some(({ node, sequence: at }) => node === from.mesh.id && at >= sequence),
       ),
     );
-    // Backs off: on a busy machine, repeated notices would delay the first one further.
+    // Back off, because on a busy machine repeated notices would delay the first notice further.
     const late = AbortSignal.timeout(500 * 2 ** Math.min(round, 3));
     const timeout = new Promise<'late'>((resolve) => late.addEventListener('abort', () => resolve('late')));
     if ((await Promise.race([Promise.all(all), timeout])) !== 'late') return;
@@ -110,7 +110,7 @@ test('a member that floods is throttled and then ignored, without affecting the 
     flooder.services.gossip.subscribe(capacityTopic('test'));
     await flooder.dial(multiaddr(a.mesh.addresses()[0] ?? ''));
     await a.recorder.until(() => a.recorder.isConnected(id) && a.recorder.isConnected(b.mesh.id));
-    // Check the flooder's own stream. The one on which it receives may take longer to close.
+    // Check the stream on which the flooder sends. The stream on which it receives may take longer to close.
     const hasStream = () =>
       flooder
         .getConnections()
@@ -120,7 +120,8 @@ test('a member that floods is throttled and then ignored, without affecting the 
           ),
         );
     await eventually('a gossip stream', hasStream);
-    // Large notices use more of the allowance. A slow machine cannot sign small ones much faster than the limit.
+    // Large notices use more of the rate limit. A slow machine cannot sign small notices fast enough to exceed it by
+    // much.
     const share = { attempt: 1, domain: 0, ways: 1, hold: 'counted', mask: null, sensitive: true } as const;
     const runs = Array.from({ length: 400 }, (_, i) => ({
       ...share,
@@ -138,7 +139,7 @@ test('a member that floods is throttled and then ignored, without affecting the 
     }
     await heard(b, [a], 1);
     const count = a.recorder.notices.filter(({ node }) => node === id).length;
-    // One author's burst allowance plus its rate, over the time that the test actually took.
+    // The bound is one author's burst allowance, plus its allowed rate times the duration of the test.
     const most = 2 + MAX_MESSAGE_BYTES / 4096 + (32 * (performance.now() - begun)) / 1000;
     assert.ok(
       count > 0 && count <= most,

@@ -1,6 +1,6 @@
 /**
- * The code that is mutated, and the unit tests that must notice. List only tests that use fakes and loopback, and no
- * source that decides which addresses a node may connect to (`node/net/`, `node/mesh/`).
+ * Lists the code that is mutated, and the unit tests that must catch the mutants. List only tests that use fakes and
+ * loopback. Do not list a source that decides which addresses a node may connect to (`node/net/`, `node/mesh/`).
  */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,9 +10,9 @@ export const ROOT = join(import.meta.dirname, '../..');
 
 export interface Area {
   readonly sources: readonly string[];
-  /** Files of which only the statements and conditions that match `mentioning` are mutated. */
+  /** In these files, only the statements and conditions that match `mentioning` are mutated. */
   readonly partly?: { readonly sources: readonly string[]; readonly mentioning: RegExp };
-  /** Relative to `test/unit/`, without `.test.ts`. */
+  /** Patterns of test files, relative to `test/unit/` and without `.test.ts`. */
   readonly tests: readonly string[];
 }
 
@@ -42,7 +42,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
 
 export const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 
-/** @throws if a pattern matches nothing, so that a moved file cannot leave its area unnoticed */
+/**
+ * Returns the files that match the patterns.
+ * @throws if a pattern matches nothing, so that a moved file cannot silently drop out of its area
+ */
 const expand = (patterns: readonly string[]): string[] =>
   patterns.flatMap((pattern) => {
     const files = globSync(pattern, { cwd: ROOT }).sort();

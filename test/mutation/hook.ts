@@ -1,4 +1,7 @@
-/** Preloaded into a test process. Applies the edit in FSCHED_MUTANT while its module loads, so no file changes. */
+/**
+ * This module is preloaded into a test process. It applies the edit in FSCHED_MUTANT while the target module loads, so
+ * no file on disk changes.
+ */
 import { registerHooks } from 'node:module';
 
 const { url: target, start, end, replacement } = JSON.parse(process.env.FSCHED_MUTANT ?? '{}');

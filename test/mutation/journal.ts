@@ -14,7 +14,10 @@ export class Journal {
       this.#results.set(...(JSON.parse(line) as [string, unknown]));
   }
 
-  /** @param inputs the step is repeated when any of them changes */
+  /**
+   * Returns the recorded result of the step, or runs the step and records its result.
+   * @param inputs the step is repeated when any of these values changes
+   */
   async once<T>(inputs: readonly unknown[], step: () => Promise<T>): Promise<T> {
     const key = hash('sha256', JSON.stringify(inputs));
     if (this.#results.has(key)) return this.#results.get(key) as T;

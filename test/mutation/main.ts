@@ -1,5 +1,5 @@
 /**
- * Measures which share of a seeded sample of mutants the nearest unit tests catch, and lists the others:
+ * Runs the nearest unit tests on a seeded sample of mutants. Prints the share that is caught, and lists the survivors:
  *
  *     npm run test:mutation -- [AREA...] [--seed S] [--size N] [--journal FILE [--seconds N]]
  *

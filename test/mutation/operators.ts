@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import ts from 'typescript6';
 
 export interface Mutant {
-  /** Relative to the root of the repository. */
+  /** The path of the source file, relative to the root of the repository. */
   readonly file: string;
   readonly line: number;
   /** The replaced range, in UTF-16 code units. */
@@ -13,7 +13,10 @@ export interface Mutant {
   readonly replacement: string;
   /** The simple statement or the condition that contains the range. */
   readonly context: string;
-  /** Depends only on the structure of the enclosing declaration, so renames and edits elsewhere do not change it. */
+  /**
+   * Identifies the mutant. It depends only on the structure of the enclosing declaration, so renames and edits
+   * elsewhere do not change it.
+   */
   readonly shape: string;
 }
 
@@ -128,7 +131,7 @@ export function mutantsOf(file: string, source: string): Mutant[] {
   return mutants;
 }
 
-/** A uniform sample, in source order. A mutant's rank depends only on the seed and its shape. */
+/** Returns a uniform sample in source order. A mutant's rank depends only on the seed and the mutant's `shape`. */
 export function sample(mutants: readonly Mutant[], seed: string, size: number): Mutant[] {
   const ranked = mutants.map((mutant) => ({ mutant, rank: hash('sha256', `${seed}:${mutant.shape}`) }));
   ranked.sort((a, b) => a.rank.localeCompare(b.rank));

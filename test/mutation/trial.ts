@@ -11,7 +11,7 @@ import { NO_NAMESPACE, UNSHARE } from '../support/loopback-only.ts';
 import { ROOT } from './areas.ts';
 import type { Mutant } from './operators.ts';
 
-/** Baselines load it too, so that a fault in it cannot make mutants look caught. */
+/** Baseline runs load the hook too, so that a bug in the hook cannot make mutants look caught. */
 const HOOK = './test/mutation/hook.ts';
 
 export type Outcome = 'passed' | 'failed' | 'timed out';
@@ -26,7 +26,7 @@ export interface Baseline {
 
 type Edit = Pick<Mutant, 'file' | 'start' | 'end' | 'replacement'>;
 
-/** Stops at the first failure. The child's temporary files are removed even if it is killed. */
+/** Runs a test file until its first failure. The child's temporary files are removed even if the child is killed. */
 async function runNode(test: string, variables: NodeJS.ProcessEnv, limitMs: number) {
   const { NODE_TEST_CONTEXT: _context, ...inherited } = process.env;
   const scratch = await mkdtemp(join(tmpdir(), 'fsched-mutant-'));
@@ -61,7 +61,10 @@ async function runNode(test: string, variables: NodeJS.ProcessEnv, limitMs: numb
   return { outcome: stopped ?? (code === 0 ? 'passed' : 'failed'), output };
 }
 
-/** @throws if the test file does not pass, because every mutant would then count as caught */
+/**
+ * Runs the test file without a mutant, and returns its duration and coverage.
+ * @throws if the test file does not pass, because every mutant would then count as caught
+ */
 export async function measureBaseline(test: string): Promise<Baseline> {
   const directory = await mkdtemp(join(tmpdir(), 'fsched-coverage-'));
   try {
@@ -100,7 +103,8 @@ export async function tryMutant({ test, durationMs }: Baseline, edit: Edit): Pro
     FSCHED_MUTANT: JSON.stringify({ url: pathToFileURL(join(ROOT, file)).href, start, end, replacement }),
     NODE_COMPILE_CACHE: join(ROOT, 'node_modules/.cache/mutation'),
   };
-  // A timeout counts as caught, so the limit is far above the baseline, which coverage has already slowed down.
+  // A mutant that times out counts as caught, so the limit is generous. The baseline duration already includes the
+  // overhead of coverage.
   const limitMs = 2 * durationMs + 5000;
   return (await runNode(test, variables, limitMs)).outcome;
 }

@@ -126,7 +126,7 @@ export class ConformanceFixture implements AsyncDisposable {
     return text.split('\n').filter(Boolean).map(Number);
   }
 
-  /** The same mask in every domain of every cache. */
+  /** Returns schemata lines that set `mask` in every domain of every cache. */
   fullLines(mask: number): string {
     return this.topology.caches
       .map((cache) => {

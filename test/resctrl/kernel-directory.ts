@@ -24,7 +24,7 @@ export class KernelDirectory implements ResctrlFs {
     return directory;
   }
 
-  /** A missing file is left for the real adapter to report. */
+  /** Copies the file from the emulator and reads it through the real adapter, which also reports a missing file. */
   async read(path: string): Promise<string> {
     const text = await nullIf(['ENOENT', 'ENOTDIR', 'EISDIR'], this.#kernel.read(path));
     if (text !== null) await writeFile(join(this.#root, path), text);

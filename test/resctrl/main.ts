@@ -26,7 +26,7 @@ async function openReal(root: string): Promise<Subject> {
   };
 }
 
-/** The handlers restore resctrl synchronously, because the process is about to exit. */
+/** Installs signal handlers that restore resctrl. They work synchronously, because the process is about to exit. */
 function restoreOnSignals(root: string): void {
   const schemata = readFileSync(`${root}/schemata`, 'utf8');
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {

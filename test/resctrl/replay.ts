@@ -15,7 +15,9 @@ export class Replay {
   readonly #isCdp: boolean;
   readonly #infoFiles = new Set<string>();
   readonly #rootNames: string[] = [];
-  /** The pid that the transcript moves first. `#threaded` is the process whose threads it moves. */
+  /**
+   * The first pid that the transcript moves to a group. `#threaded` is the process whose threads the transcript moves.
+   */
   readonly #firstProcess: number;
   #threaded = 0;
   #lastMade = '';
@@ -131,7 +133,7 @@ export class Replay {
     if (path.startsWith('info/')) this.#infoFiles.add(path);
   }
 
-  /** The listings before the first command name every file of the root and of info. */
+  /** Asserts that the emulator has exactly the files that the transcript lists in the root directory and in info. */
   async #nothingLeftOut(): Promise<void> {
     assert.deepEqual(await this.#emulator.list(''), this.#rootNames.splice(0));
     const files: string[] = [];
@@ -169,7 +171,7 @@ export class Replay {
     }
   }
 
-  /** Writing 0 moves the writer, which exits immediately afterwards. */
+  /** Writes a file. Writing 0 to `tasks` moves the writing process, which exits immediately afterwards. */
   async #write(path: string, text: string): Promise<void> {
     if (!(path.endsWith('tasks') && text === '0\n')) return this.#emulator.write(path, text);
     const writer = this.#processes.fork();
@@ -258,7 +260,7 @@ export class Replay {
     return (await this.#emulator.read(path)).split('\n').filter(Boolean).map(Number);
   }
 
-  /** The recorder joined the lines of the status with `|`. */
+  /** Returns `last_cmd_status` with its lines joined by `|`, as in the recording. */
   async #lastStatus(): Promise<string> {
     return (await this.#emulator.read('info/last_cmd_status')).trimEnd().replaceAll('\n', '|');
   }

@@ -30,13 +30,13 @@ export class SimulatedProcesses implements ProcessTable {
     this.#threads.set(1, { tid: 1, pid: 1, lineage: [] });
   }
 
-  /** A new process, forked by `creator`. */
+  /** Adds a process forked by `creator`, and returns its pid. */
   fork(creator = 1, tid = this.#newTid()): number {
     this.#threads.set(tid, { tid, pid: tid, lineage: this.#lineageFrom(creator) });
     return tid;
   }
 
-  /** A new thread in the process of `creator`. */
+  /** Adds a thread to the process of `creator`, and returns its id. */
   clone(creator: number, tid = this.#newTid()): number {
     const lineage = this.#lineageFrom(creator);
     this.#threads.set(tid, { tid, pid: this.#threads.get(creator)?.pid ?? tid, lineage });
@@ -50,7 +50,7 @@ export class SimulatedProcesses implements ProcessTable {
     }
   }
 
-  /** Sets the thread that the emulator treats as the writer, which is 1 at first. */
+  /** Sets the thread that the emulator treats as the writer. Initially that is thread 1. */
   actAs(tid: number): void {
     this.#writer = tid;
   }
@@ -75,7 +75,10 @@ export class SimulatedProcesses implements ProcessTable {
   }
 }
 
-/** As in `/proc/TID/cpu_resctrl_groups`. */
+/**
+ * Returns the thread's control group and monitor group, as `/proc/TID/cpu_resctrl_groups` would, or null if it is in
+ * no group.
+ */
 export async function groupsOf(
   fs: ResctrlFs,
   tid: number,
@@ -105,11 +108,11 @@ async function groupWith(
   return null;
 }
 
-/** unlink(2) is never permitted. */
+/** Simulates unlink(2), which resctrl never permits. */
 export const unlink = (fs: ResctrlFs, path: string): Promise<void> =>
   refuse(fs, `unlink ${path}`, path, { directory: 'EISDIR', file: 'EPERM' });
 
-/** open(2) with O_CREAT and O_EXCL: no file can be added. */
+/** Simulates open(2) with O_CREAT and O_EXCL, which always fails because resctrl permits no new files. */
 export const create = (fs: ResctrlFs, path: string): Promise<void> =>
   refuse(fs, `create ${path}`, path, { directory: 'EEXIST', file: 'EEXIST', ENOENT: 'EACCES' });
 

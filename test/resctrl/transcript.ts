@@ -18,7 +18,10 @@ type StepKind =
   | { readonly kind: 'cpus'; readonly state: 'on' | 'off'; readonly cpus: readonly number[] }
   | { readonly kind: 'listing'; readonly path: string; readonly names: readonly string[] }
   | { readonly kind: 'writer-reads'; readonly path: string; readonly lines: number }
-  /** Creates a monitor group after all were removed, either immediately or after their RMIDs have left limbo. */
+  /**
+   * Creates a monitor group after all monitor groups were removed, either immediately or after their RMIDs have left
+   * limbo.
+   */
   | { readonly kind: 'refill'; readonly result: string; readonly last: string | null }
   | { readonly kind: 'flags'; readonly flags: readonly string[] }
   | { readonly kind: 'filesystems'; readonly listed: string }

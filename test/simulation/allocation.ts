@@ -89,7 +89,8 @@ export class AllocationMachine implements SimMachine {
   }
 
   /**
-   * Returns this node's next proposal. Unless it is `ready` as master of `term`, it places nothing and may be stale.
+   * Returns this node's next proposal. If the node is not `ready` as the master of `term`, the proposal places no run
+   * and may be stale.
    */
   next(atMs: number, term: number, ready: boolean): Uint8Array {
     if (term !== this.#term) this.#forget();
@@ -104,7 +105,7 @@ export class AllocationMachine implements SimMachine {
     if (command?.type === 'run-assign') this.#pending.delete(command.runId);
   }
 
-  /** Commands that end every run. */
+  /** Returns commands that finish every run. */
   drain(atMs: number): Uint8Array[] {
     const outgoing = this.#outgoing.splice(0);
     const ends = this.stateStore.activeRuns().map((run) => endOf(run, atMs));

@@ -36,7 +36,7 @@ export function sameEntry(a: Entry, b: Entry): boolean {
   return true;
 }
 
-/** The simulation calls these checks on each event, and `logsMatch` periodically. */
+/** The safety checks. The simulation calls `logsMatch` periodically, and the other checks on each event. */
 export interface Checks {
   readonly committedCount: number;
   leads(node: SimNode, term: number): void;
@@ -100,7 +100,9 @@ export class Checker implements Checks {
     return this.#committed.length;
   }
 
-  /** Checks election safety (at most one leader per term) and leader completeness (it has every committed entry). */
+  /**
+   * Checks election safety (at most one leader per term) and leader completeness (a leader has every committed entry).
+   */
   leads(node: SimNode, term: number): void {
     const other = this.#leaders.get(term);
     if (other !== undefined && other !== node.id) {
@@ -173,7 +175,7 @@ export class Checker implements Checks {
         if (!configuration.voters.includes(other.id)) return false;
         // Only committed entries are compacted, so a compacted entry counts as stored.
         if (entry.index <= other.disk.base.index) return true;
-        // A voter that lost the entry to disk damage abstains until it has recovered it.
+        // A voter that lost the entry to disk damage abstains from voting until it has the entry again.
         if (entry.index <= (other.disk.lost?.index ?? 0)) return true;
         const stored = other.disk.entryAt(entry.index);
         return stored !== undefined && sameEntry(stored, entry);

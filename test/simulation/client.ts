@@ -22,7 +22,7 @@ export class Client {
     return this.#acknowledged.size;
   }
 
-  /** Returns the index of the first command, or null if `node` refused the proposal. */
+  /** Proposes `count` commands. Returns the index of the first one, or null if `node` refused the proposal. */
   propose(node: SimNode, count = 1): number | null {
     const commands: Uint8Array[] = [];
     for (let made = 0; made < count; made++) commands.push(this.#workload.nextCommand(node));

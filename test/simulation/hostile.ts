@@ -33,7 +33,7 @@ export const HOSTILITIES = [
 export type Hostility = (typeof HOSTILITIES)[number];
 
 export const HOSTILE: NodeId = 'h';
-/** With one lying voter among five, three honest voters are a majority even without the fourth. */
+/** There are four honest voters and one lying voter, so any three honest voters form a majority. */
 const HONEST_VOTERS = 4;
 /** The number of observed frames that are kept for replay. */
 const REPLAY_BUFFER_SIZE = 200;
@@ -52,7 +52,7 @@ export function withHostile(scenario: Scenario, hostility: Hostility): Scenario 
   if (hostility === 'removed') {
     return { ...scenario, initial: { ...initial, voters: [HOSTILE, ...initial.voters].sort() } };
   }
-  // The cluster grows from one voter with a short log. Promoting a silent second voter would halt it.
+  // The cluster grows from one voter with a short log. Promoting a silent node to second voter would halt the cluster.
   if (hostility === 'silent') return { ...scenario, initial: { voters: nodes.slice(0, 1), learners: [] } };
   return hostility === 'learner' ? { ...scenario, initial: { ...initial, learners: [HOSTILE] } } : scenario;
 }
@@ -85,7 +85,7 @@ export class Hostile {
   constructor(hostility: Hostility, world: HostileWorld) {
     this.#hostility = hostility;
     this.#world = world;
-    // A voter's lies are believed, so frequent ones would corrupt too much to leave anything to check.
+    // Nodes believe a voter's lies, so frequent lies would corrupt so much state that nothing would be left to check.
     this.#everyMs = world.random.pick(hostility === 'lying voter' ? [50, 300, 1000] : [2, 5, 20]);
     this.#forges = world.random.chance(hostility === 'lying voter' ? 0.5 : 1);
     this.#forgesConfigurations = world.random.chance(0.3);
@@ -134,7 +134,8 @@ export class Hostile {
   }
 
   /**
-   * Sent while it still has a vote: claims that it is a voter in a configuration at an index that no log will reach.
+   * Builds a message that the member sends while it is still a voter. The message claims that the member is a voter in
+   * a configuration whose index no log will ever reach.
    */
   #provision(): Message {
     const term = EPOCH_MS;
@@ -154,7 +155,7 @@ export class Hostile {
     return { ...this.#anyBody(target), term: this.#pickTerm(target) };
   }
 
-  /** Usually returns a term close to the target's. */
+  /** Picks the term for a forged message, usually close to the target's term. */
   #pickTerm(target: SimNode): number {
     const { random } = this.#world;
     const near = target.head().term + random.pick([-1, 0, 0, 0, 1, 1, 2]);

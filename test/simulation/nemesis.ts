@@ -15,11 +15,17 @@ export interface NemesisWorld {
   readonly network: Pick<Network<unknown>, 'cut' | 'heal'>;
   readonly nodes: readonly SimNode[];
   readonly client: Client;
-  /** Drives random leadership transfers, or null for none. A separate generator leaves the other draws unchanged. */
+  /**
+   * The generator for random leadership transfers, or null for no transfers. It is separate, so that transfers do not
+   * change the other random draws.
+   */
   readonly transfers: Prng | null;
   /** Whether the other nodes notice at once that a node is isolated. The isolated node never notices. */
   readonly breaksLinks: boolean;
-  /** Drives the loss of log tails on disk, or null for none. It is separate for the same reason as `transfers`. */
+  /**
+   * The generator for losses of log tails on disk, or null for no losses. It is separate, so that losses do not change
+   * the other random draws.
+   */
   readonly damages: Prng | null;
   /** Returns the next configuration change towards making every node a member. */
   plan(leader: SimNode): ConfigurationChange | null;
@@ -75,7 +81,7 @@ export class Nemesis {
     for (const node of this.#world.nodes) this.#restart(node);
   }
 
-  /** Cuts the power in the middle of a write, now and then. */
+  /** Called when a node starts a disk write. Occasionally cuts the node's power in the middle of that write. */
   writing(node: SimNode, votes: boolean, ms: number): void {
     const { scheduler, random, scenario } = this.#world;
     if (this.#over || !random.chance(scenario.powerCutChance * (votes ? 10 : 1))) return;
@@ -99,7 +105,7 @@ export class Nemesis {
     else if (scenario.changesMembers) this.#changeMembers();
   }
 
-  /** Leaders are hit more often than others. */
+  /** Picks the target of a fault. Leaders are picked more often than other nodes. */
   #victim(): SimNode {
     const { random, nodes } = this.#world;
     const leader = nodes.find((node) => node.alive && node.head().role === 'leader');
@@ -120,7 +126,10 @@ export class Nemesis {
     if (random.chance(0.6)) scheduler.after(random.next() * 400, () => this.#restart(node));
   }
 
-  /** Damages at most one disk at a time. With two abstaining voters, no leader might be elected to repair them. */
+  /**
+   * Damages at most one disk at a time. A damaged voter abstains, and with two of them the cluster might never elect a
+   * leader to repair their logs.
+   */
   #damage(node: SimNode): void {
     const { damages, nodes, log } = this.#world;
     if (damages === null || damages.chance(0.5) || nodes.some(({ disk }) => disk.lost !== null)) return;

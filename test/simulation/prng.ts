@@ -6,7 +6,7 @@ export interface Prng {
   between(from: number, to: number): number;
   chance(probability: number): boolean;
   pick<T>(items: readonly T[]): T;
-  /** An independent generator. */
+  /** Returns a new, independent generator. */
   fork(): Prng;
 }
 

@@ -67,9 +67,9 @@ const drawNetwork = (random: Prng): NetworkFaults => ({
   longDelayMs: random.pick([50, 150, 400]),
 });
 
-/** These seeds send linearizable reads to every node that believes it is the leader. */
+/** Whether the simulation of this seed sends linearizable reads to every node that believes it is the leader. */
 export const isRead = (seed: number): boolean => seed % 9 === 0;
-/** In these seeds, disks lose the tail of their log. */
+/** Whether disks lose the tail of their log in the simulation of this seed. */
 export const isDamaged = (seed: number): boolean => seed % 9 === 2;
 
 export function focused(scenario: Scenario, seed: number): Scenario {

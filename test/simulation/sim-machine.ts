@@ -2,7 +2,7 @@
 import type { Restoration, StateMachine } from '../../node/consensus/types.ts';
 
 export interface SimMachine extends StateMachine<unknown> {
-  /** The same on two nodes if and only if they applied the same entries. */
+  /** Returns a digest that is equal on two nodes if and only if they applied the same entries. */
   digest(): string;
 }
 

@@ -48,10 +48,10 @@ export interface SimNodeWorld {
   checker(): Checks;
   diskFaults(): DiskFaults;
   send(from: NodeId, to: NodeId, message: Message): void;
-  /** After an entry was applied. */
+  /** Called after the node has applied an entry. */
   applied(node: SimNode, entry: Entry): void;
   refused(node: SimNode, refused: DroppedMessage): void;
-  /** After each step. */
+  /** Called after each step of the node's Raft core. */
   stepped(node: SimNode): void;
   /** Called at the start of a disk write that takes `ms`. */
   writing(node: SimNode, persist: Persist, ms: number): void;
@@ -65,7 +65,7 @@ export class SimNode {
   /** Whether the node is stopped permanently. */
   retired = false;
   applied = 0;
-  /** Incremented at each start, so that events from before a restart are ignored. */
+  /** Incremented each time the node starts, so that events from before a restart are ignored. */
   #incarnation = 0;
   #core: RaftCore | null = null;
   #replica: Replica | null = null;

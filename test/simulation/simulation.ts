@@ -55,7 +55,7 @@ export interface SimulationOptions {
 
 export interface SimulationResult {
   readonly seed: number;
-  /** Null if all checks passed. */
+  /** The first failure, or null if all checks passed. */
   readonly failure: Error | null;
   readonly events: number;
   readonly virtualMs: number;
@@ -71,7 +71,8 @@ const RECOVERY_MS = 12_000;
 /** 40 election timeouts leave time for a few failed elections and for fetching missing configurations. */
 const WRITES_WITHIN_MS = 40 * ELECTION_TICKS * TICK_MS;
 /**
- * Extends the deadline per entry, because a new member catches up slowly with one-entry appends and a small window.
+ * The recovery deadline grows by this much per log entry, because a new member catches up slowly with one-entry
+ * appends and a small window.
  */
 const CATCH_UP_MS_PER_ENTRY = 20;
 /** Draining may take several rounds, because a leader accepts only as much of a batch as its log has space for. */
@@ -246,7 +247,7 @@ class Simulation {
     });
   }
 
-  /** As in `JoinLoop`, a node without a log keeps contacting a member until it has one. */
+  /** As in `JoinLoop`, a node without a log keeps contacting members until it has received a log. */
   #joinEmptyNodes(): void {
     const random = prng(this.#seed);
     const join = (): void => {
@@ -485,8 +486,8 @@ class Simulation {
 }
 
 /**
- * Two seeds in five take snapshots. With a lying voter none does, because that checker needs entries that a snapshot
- * would hide.
+ * Chooses the snapshot policy. Two seeds in five take snapshots. With a lying voter no seed does, because
+ * `AppliedPrefixChecker` needs entries that a snapshot would hide.
  */
 function drawSnapshotPolicy(seed: number, hostility: Hostility | null): SnapshotPolicy {
   const every = hostility === 'lying voter' ? 0 : ([10, 0, 0, 0, 60][seed % 5] ?? 0);

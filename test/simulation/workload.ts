@@ -164,7 +164,7 @@ function drawCommand(random: Prng, atMs: number): Command {
   if (dice < 0.96) return { type: 'model-select', version: random.between(0, 8) };
   if (dice < 0.985) {
     if (atMs % 3 === 0) return { type: 'run-expire', runId, atMs, state: 'timed_out', reason: 'too late' };
-    // A separate generator leaves the other draws unchanged.
+    // The result is drawn from a separate generator, so that the other random draws stay the same.
     if (atMs % 3 === 1)
       return { type: 'run-result', runId, attempt, term: fence.term, result: drawResult(prng(atMs)) };
     return { type: 'run-cancel', runId, atMs };
@@ -177,7 +177,10 @@ function drawCommand(random: Prng, atMs: number): Command {
   return { type: 'task-delete', taskId, keepsVersions: true };
 }
 
-/** Aliases with current and stale revisions, on a version of their own and on the tasks that other commands delete. */
+/**
+ * Draws an alias command with a current or stale revision. Aliases point to a dedicated version, or to tasks that
+ * other commands delete.
+ */
 function drawAlias(random: Prng, atMs: number): Command {
   const task = { ...drawTask(random, 1), id: 'aliased', name: 'function1', secrets: [] };
   const revision = (): string => `r${random.between(1, 2)}`;
@@ -202,7 +205,7 @@ function drawAlias(random: Prng, atMs: number): Command {
   ]);
 }
 
-/** Route sets, also with the names of the project and of a configured URL. */
+/** Draws a route set command. Some names deliberately collide with the project's name and with a configured URL. */
 function drawRoutes(random: Prng, task: Task, atMs: number): Command {
   const name = random.pick(['routes', 'project', 'host']);
   if (random.chance(0.3)) return { type: 'routes-delete', tenant: 'default', name };
@@ -210,7 +213,10 @@ function drawRoutes(random: Prng, task: Task, atMs: number): Command {
   return { type: 'routes-put', routeSet: aRouteSet({ name, routes, updatedAtMs: atMs }) };
 }
 
-/** One project, with a current or stale revision, that adds a version and replaces its alias and schedule. */
+/**
+ * Draws a command for a single project, with a current or stale revision. A deployment adds a version and replaces the
+ * project's alias and schedule.
+ */
 function drawProject(random: Prng, atMs: number): Command {
   const key = { tenant: 'default', name: 'project' };
   if (random.chance(0.2)) return { type: 'project-delete', ...key };
@@ -235,7 +241,7 @@ function drawProject(random: Prng, atMs: number): Command {
   return { type: 'project-put', project, replaces: random.chance(0.5) ? 'r1' : null, ...parts };
 }
 
-/** Updates of $LATEST, publications and URLs, on the function that has the aliases. */
+/** Draws a Lambda command for the function that has the aliases: an update of $LATEST, a publication or a URL. */
 function drawLambda(random: Prng, task: Task, atMs: number): Command {
   const id = `latest${random.between(1, 4)}`;
   const lambda = { state: 'unpublished', role: 'role', description: '', variables: [] } as const;

@@ -17,7 +17,9 @@ const MODELS = ['log', 'elections', 'members'];
 const MISSING = 69;
 /** Traces are cut to this length, because later events add little coverage. */
 const MAX_EVENTS = 600;
-/** Some invalid steps fit only where two nodes campaign at once, which is rare. */
+/**
+ * Some invalid steps can be inserted only where two nodes campaign at once. That is rare, so many seeds are needed.
+ */
 const TAMPERED_SEEDS = 200;
 /** Faulty disks. Each kind causes a violation in only some of the seeds. */
 const DISK_BUGS: readonly DiskBug[] = [
@@ -36,7 +38,10 @@ if (missing !== null) {
   process.exit(MISSING);
 }
 
-/** @param findFault resolves to a description of the failure, or null */
+/**
+ * Runs one check and prints its outcome.
+ * @param findFault resolves to a description of the failure, or to null if the check passes
+ */
 async function check(name: string, findFault: () => Promise<string | null>): Promise<void> {
   const began = performance.now();
   const fault = await findFault();

@@ -58,7 +58,7 @@ export class Recorder implements Trace {
     const first = seed.entries[0];
     if (first?.kind === 'configuration' && first.index === 1) this.founders = setsOf(first.configuration);
     const { commit } = stateOf(core);
-    // Only an installed snapshot can start a core beyond its previous commit index.
+    // A core can start beyond its previous commit index only after it has installed a snapshot.
     const isInstalled = commit > (this.#last.get(options.id)?.commit ?? commit);
     this.note(options.id, core, [{ action: isInstalled ? 'install' : 'restart', commit }]);
     return core;

@@ -52,7 +52,7 @@ export const TAMPERINGS: readonly Tampering[] = [
     name: 'a commit beyond a majority',
     after(position, events) {
       const { action, node, state } = events[position] as TraceEvent;
-      // No node has the entry that was just proposed on disk.
+      // No node has written the newly proposed entry to disk yet.
       if (events[position - 1]?.action !== 'propose' || action !== 'write' || state === null) return null;
       const commit = state.lastIndex;
       return { action: 'commit', node, commit, state: { ...state, commit } };
@@ -70,7 +70,8 @@ export const TAMPERINGS: readonly Tampering[] = [
 ];
 
 /**
- * Returns the trace up to the first place where the invalid step fits, followed by that step. Null if it fits nowhere.
+ * Returns the trace up to the first place where the invalid step fits, followed by that step. Returns null if the step
+ * fits nowhere.
  */
 export function tamper({ founders, events }: Trace, { after }: Tampering): Trace | null {
   for (let position = 1; position < events.length; position++) {

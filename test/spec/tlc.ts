@@ -1,4 +1,4 @@
-/** Runs TLC, the model checker of TLA+, on a module of this directory or one that extends them. */
+/** Runs TLC, the model checker of TLA+, on a module in this directory or on a module that extends one of them. */
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { copyFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -19,7 +19,7 @@ const HOW_TO_INSTALL = `Java and TLC are needed. On Debian:
 or name a tla2tools.jar of TLC 2.18 or later in TLATOOLS_JAR`;
 
 interface Report {
-  /** TLC found nothing wrong. */
+  /** Whether TLC found no violation. */
   readonly ok: boolean;
   readonly output: string;
 }
@@ -30,7 +30,10 @@ export async function missingTools(): Promise<string | null> {
   return java?.ok && existsSync(JAR) ? null : HOW_TO_INSTALL;
 }
 
-/** @param model the base name of the .cfg file that bounds the model */
+/**
+ * Model-checks the Raft specification.
+ * @param model the base name of the .cfg file that bounds the model
+ */
 export function checkModel(model: string): Promise<Report> {
   return inScratch((scratch) =>
     tlc(scratch, join(import.meta.dirname, `${model}.cfg`), join(import.meta.dirname, 'RaftModel.tla')),

@@ -15,7 +15,7 @@ export const textHeader = (name: string, text: string): Buffer =>
 
 const hex = (text: string): Buffer => Buffer.from(text, 'hex');
 
-/** One of each type. Most would change if they were decoded to JavaScript values and encoded again. */
+/** One header of each AMQP type. Most would change if they were decoded to JavaScript values and encoded again. */
 export const AWKWARD_HEADERS: readonly Buffer[] = [
   header('above-2^53', 'l', hex('0020000000000001')),
   header('array', 'A', long(Buffer.from('l'), hex('7fffffffffffffff'))),
@@ -37,7 +37,10 @@ export const AWKWARD_HEADERS: readonly Buffer[] = [
   header('unsigned-short', 'u', hex('ffff')),
 ];
 
-/** A content type, the headers, persistence, a priority, a message id, a timestamp in nanoseconds and an app id. */
+/**
+ * Encodes message properties: a content type, `headers`, persistence, a priority, a message id, a timestamp in
+ * nanoseconds and an app id.
+ */
 export const propertiesWith = (headers: readonly Buffer[]): Buffer =>
   Buffer.concat([
     hex('b8c8'),

@@ -15,7 +15,10 @@ import {
 } from '../../protocols/schema/function.ts';
 import { directoryWith, type FileContents } from '../builders/directories.ts';
 
-/** Each step gets new directories, as on another node. A failed step rejects with its standard error. */
+/**
+ * Returns functions that run the build steps of a project. Each step gets new directories, as it would on another
+ * node. A failed step rejects with its standard error.
+ */
 export function buildOf(
   t: TestContext,
   runtime: Runtime,

@@ -8,7 +8,7 @@ const COMPILER = 'cc';
 const body = (code: string): string =>
   `#include <stdio.h>\n#include <stdlib.h>\nint main(int argc, char **argv) {\n  long size = atol(argv[argc - 1]), sum = 0;\n${code}\n  printf("%ld\\n", sum);\n  return 0;\n}\n`;
 
-/** Each takes its size as its last argument. */
+/** The C sources by name. Each program takes its SIZE as its last argument. */
 export const PROGRAMS = {
   /** Cycles through SIZE KiB. Under LRU it either always hits or always misses. */
   sweep: body(`  long lines = size * 16;
@@ -31,7 +31,7 @@ export const PROGRAMS = {
     state ^= state << 13; state ^= state >> 7; state ^= state << 17;
     sum += data[(state % lines) * 64]++;
   }`),
-  /** Works by itself, but executes an undefined instruction under valgrind. */
+  /** Runs normally on its own, but executes an undefined instruction under valgrind. */
   illegal: body(`  if (getenv("VALGRIND_LIB")) __asm__(".long 0x00000b0f");`),
   /** Uses almost no memory. */
   arithmetic: body(`  for (long i = 0; i < size; i++) sum = sum * 31 + i;`),

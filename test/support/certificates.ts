@@ -13,7 +13,10 @@ export const noCertificates: string | false =
 const NEW_KEY = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'];
 
 export interface CertificateOptions {
-  /** @default IP:127.0.0.1,DNS:localhost */
+  /**
+   * The certificate's subject alternative names.
+   * @default IP:127.0.0.1,DNS:localhost
+   */
   readonly names?: string;
   /**
    * The validity in days from now. A negative value gives an expired certificate.

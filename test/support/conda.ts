@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'fsched', 'conda');
 
-/** A reason to skip, or false. */
+/** The reason to skip tests that need micromamba, or false if it is installed. */
 export const NO_CONDA = spawnSync('micromamba', ['--version']).status !== 0 && 'micromamba is not installed';
 
 /** Returns the prefix of an environment with the packages, which are written as `NAME=VERSION`. */

@@ -1,4 +1,4 @@
-/** The curve fit as a model host: it has no weights, so there is nothing to load and nothing to train. */
+/** A model host that uses only the curve fit. It has no weights, so there is nothing to load or train. */
 
 import type { ModelHost } from '../../predictor/model-host.ts';
 import { CurveFitPredictor } from '../../predictor/research/eval/baselines/curve-fit.ts';

@@ -15,8 +15,8 @@ import { ownPort } from './own-port.ts';
 
 export const BUNDLE = join(import.meta.dirname, '../../dist/fsched.js');
 /**
- * Test programs run on the tests' own Node, whose path `nobody` may be unable to read. A sandbox mounts it. Without
- * one, a daemon started by root must run programs as root.
+ * Test programs use the tests' own Node executable, which the user `nobody` may be unable to read. A sandbox mounts
+ * that executable. Without a sandbox, a daemon started by root must run programs as root.
  */
 export const RUN_AS: readonly string[] =
   process.getuid?.() === 0 && spawnSync('bwrap', ['--version']).status !== 0 ? ['--run-as', 'root'] : [];
@@ -24,7 +24,7 @@ export const RUN_AS: readonly string[] =
 const GEOMETRY: readonly string[] = ['--llc-geometry', '16x1MiB'];
 /** A leader steps down if its disk stalls for an election timeout, so loaded test machines need a longer one. */
 const LONG_ELECTION_TIMEOUT: readonly string[] = ['--election-timeout-ms', '3000'];
-/** Tests that stop a node do not want it to wait for its runs. */
+/** Turns off draining, so that a node that a test stops does not wait for its runs. */
 const NO_DRAIN: readonly string[] = ['--drain-timeout', '0ms'];
 /** Restores the default timeouts, for benchmarks. */
 export const AS_SHIPPED: readonly string[] = [
@@ -62,12 +62,12 @@ export class DaemonProcess {
   #child: ChildProcess | null = null;
   #logs = '';
   #apiToken = '';
-  /** The bundle that the next start runs. */
+  /** The bundle that the next call of `start` runs. */
   bundle = BUNDLE;
   peer = '';
   mesh = '';
   rest = '';
-  /** Such as `http://*.localhost:8400`. */
+  /** The address pattern of function URLs, such as `http://*.localhost:8400`. */
   functionUrls: string | undefined;
 
   /** @param command a prefix that execs the daemon, such as `nsenter …` */
@@ -85,7 +85,9 @@ export class DaemonProcess {
   get meshTarget(): string {
     return formatHostPort({ host: hostOf(this.mesh), port: portOf(this.mesh) });
   }
-  /** The node's own API token file. If programs run as the tests' user, that user needs the token too. */
+  /**
+   * The node's own API token file. If programs run as the same user as the tests, even local requests need the token.
+   */
   get apiTokenFile(): string {
     const given = this.#flags.indexOf('--api-token-file') + 1;
     return (given > 0 && this.#flags[given]) || join(this.dataDir, 'api-token');
@@ -107,7 +109,10 @@ export class DaemonProcess {
     return this.#child?.pid ?? 0;
   }
 
-  /** @param stderr a file descriptor for the daemon's log. By default, the log is collected in `logs`. */
+  /**
+   * Starts the daemon.
+   * @param stderr a file descriptor for the daemon's log. By default, the log is collected in `logs`.
+   */
   async start(more: readonly string[] = [], stderr: 'pipe' | number = 'pipe'): Promise<this> {
     this.mesh ||= `/ip4/127.0.0.1/tcp/${await ownPort()}`;
     // `--listen` is cumulative, so add the default address only if the test gives none.
@@ -127,7 +132,7 @@ export class DaemonProcess {
       ...this.#flags,
       ...more,
     ];
-    // As `fsched start` does.
+    // Limit the malloc arenas, as `fsched start` does.
     const env = { MALLOC_ARENA_MAX: '2', ...process.env };
     const child = spawn(program, args, { env, stdio: ['ignore', 'pipe', stderr] });
     this.#child = child;
@@ -168,7 +173,7 @@ export class DaemonProcess {
     return child.exitCode;
   }
 
-  /** Uses the node's own token, unless the request has an Authorization header. */
+  /** Sends a request with the node's own token, unless the request already has an Authorization header. */
   fetch(path: string, init: RequestInit = {}): Promise<Response> {
     const headers = new Headers(init.headers);
     if (!headers.has('authorization')) headers.set('authorization', `Bearer ${this.#apiToken}`);
@@ -189,14 +194,14 @@ export class DaemonProcess {
     return this.request(path);
   }
 
-  /** A string body is sent as it is, and any other value is encoded as JSON. */
+  /** Sends a POST request. A string body is sent as it is, and any other value is encoded as JSON. */
   post(path: string, body: unknown, headers: Record<string, string> = {}): Promise<Reply> {
     const all = { 'content-type': 'application/json', ...headers };
     const text = typeof body === 'string' ? body : JSON.stringify(body);
     return this.request(path, { method: 'POST', body: text, headers: all });
   }
 
-  /** Returns the task's id. */
+  /** Uploads a program and returns the task's id. */
   async upload(
     fileName: string,
     content: string | Uint8Array,
@@ -214,7 +219,7 @@ export class DaemonProcess {
     return reply.json.task_id;
   }
 
-  /** Authenticates with the node's own key, as a local `fsched inspect` does. */
+  /** Inspects the node over the mesh. It authenticates with the node's own key, as a local `fsched inspect` does. */
   async inspect(): Promise<Inspection> {
     // Loading libp2p is most of a test process's start-up time, and few tests need it.
     const { loadCredential } = await import('../../node/mesh/key-file.ts');
@@ -240,7 +245,10 @@ export class TestCluster implements AsyncDisposable {
     this.#bundle = bundle;
   }
 
-  /** @param bundle the bundle that the nodes run */
+  /**
+   * Creates a cluster without nodes.
+   * @param bundle the bundle that the nodes run
+   */
   static async create(flags: readonly string[] = [], bundle = BUNDLE): Promise<TestCluster> {
     const geometry = flags.includes('--llc-geometry') ? [] : GEOMETRY;
     const root = await mkdtemp(join(tmpdir(), 'fsched-test-'));
@@ -280,8 +288,9 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
+   * Adds a node and starts it.
    * @param root the parent of the data directory, if it should differ from that of the other nodes
-   * @param command see `DaemonProcess`
+   * @param command a prefix that execs the daemon, such as `nsenter …`
    */
   add(
     flags: readonly string[] = [],

@@ -25,7 +25,7 @@ export interface StoredNode {
   readonly tokenFile: string;
 }
 
-/** Writes the identity in format 1, which every version reads. */
+/** Writes a node's data directory. The identity is in format 1, which every version reads. */
 export async function writeDataDirectory(dataDir: string, left: StoredNode): Promise<void> {
   const { founder, peers, configuration, commands, tokenFile } = left;
   await using store = await openLevelLogStore({ directory: join(dataDir, 'log') });

@@ -20,7 +20,7 @@ export function startWatch(user: FunctionUser, path: string) {
     });
   return {
     output,
-    /** Saves as many editors do: it renames a new file over the old one. */
+    /** Saves a file as many editors do, by renaming a new file over the old one. */
     save(file: string, text: string) {
       user.write({ [`${file}~`]: text });
       renameSync(join(user.directory, `${file}~`), join(user.directory, file));

@@ -1,4 +1,4 @@
-/** A secret service for tests without secrets. It holds none and accepts none. */
+/** A secret service for tests that use no secrets. It neither holds nor accepts any. */
 import assert from 'node:assert/strict';
 import type { SecretService } from '../../node/master/access/secret-service.ts';
 import { succeed } from '../../protocols/schema/outcome.ts';

@@ -1,17 +1,19 @@
 /**
- * This timeout only ends tests that hang, because no machine is this slow. Tests wait for conditions without asserting
- * speed, which `test/bench` measures.
+ * A timeout that only a hanging test reaches, because no machine is this slow. Tests wait for conditions without
+ * asserting speed. The benchmarks in `test/bench` measure speed.
  */
 export const HANG_MS = 300_000;
 
 const POLL_MS = 10;
 /**
- * Polling uses the CPU of the system under test, so each pause lasts at least the probe's duration divided by this.
+ * The largest share of time to spend in probes, because polling takes CPU from the system under test. Each pause lasts
+ * at least the probe's duration divided by this share.
  */
 const PROBE_SHARE = 0.2;
 
 /**
- * Polls until `probe` returns a value other than null, undefined or false. A timeout has the last error as its cause.
+ * Polls until `probe` returns a value other than null, undefined or false, and returns that value. On a timeout,
+ * throws an error whose cause is the probe's last error.
  */
 export async function eventually<T>(
   what: string,

@@ -45,7 +45,7 @@ export class FakeClock implements Clock {
     return this.#add(periodMs, periodMs, task);
   }
 
-  /** Runs what falls due within `byMs`, each task at its own time, and in order. */
+  /** Advances the clock by `byMs`, and runs each task that falls due, in order and at its due time. */
   advance(byMs: number): void {
     const end = this.#nowMs + byMs;
     for (;;) {
@@ -65,7 +65,7 @@ export class FakeClock implements Clock {
     }
   }
 
-  /** The event loop is blocked for `byMs`: each timer that became due fires once, late. */
+  /** Simulates an event loop that is blocked for `byMs`. Each timer that became due fires once, late. */
   async block(byMs: number): Promise<void> {
     this.#nowMs += byMs;
     for (const timer of this.#sorted())

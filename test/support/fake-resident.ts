@@ -1,4 +1,4 @@
-/** A deterministic resident process. Return one from `Executor.launchResident`. */
+/** A deterministic fake of a resident process, for a fake `Executor.launchResident` to return. */
 import type { Collected, LaunchSpec, ProcessEnd } from '../../node/worker/exec/executor.ts';
 import type {
   ProcessListener,
@@ -25,10 +25,10 @@ export class FakeResident implements ResidentProcess {
   state: 'running' | 'frozen' | 'ended' = 'running';
   unread = 0;
   isLent = false;
-  /** Echoes by default. */
+  /** Handles a call. By default it echoes the event. */
   onCall = (id: string, event: string): void => this.write(id, 'value', event);
 
-  /** It takes calls after `write('-', 'ready')`. */
+  /** The process accepts calls once the test has called `write('-', 'ready')`. */
   constructor(order: LaunchSpec, listener: ProcessListener, kill: AbortSignal) {
     this.cpus = order.cpus;
     this.#listener = listener;

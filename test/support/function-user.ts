@@ -1,4 +1,4 @@
-/** A user of a test cluster: a scratch directory, and the command line run in it. */
+/** Acts as a user of a test cluster, who runs the CLI in a scratch directory. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -36,7 +36,7 @@ export class FunctionUser implements Disposable {
     });
   }
 
-  /** Standard output of a command that must succeed. */
+  /** Runs a command that must succeed, and returns its standard output. */
   async ok(...args: string[]) {
     const { exitCode, stdout, stderr } = await this.run(...args);
     assert.equal(exitCode, 0, `fsched ${args.join(' ')}\n${stderr}${stdout.slice(0, 4000)}`);
@@ -47,7 +47,7 @@ export class FunctionUser implements Disposable {
     return JSON.parse(await this.ok(...args, '--json'));
   }
 
-  /** Standard error of a command that must end with this exit code. */
+  /** Runs a command that must exit with `code`, and returns its standard error. */
   async fails(code: number, ...args: string[]) {
     const { exitCode, stderr } = await this.run(...args);
     assert.equal(exitCode, code, `fsched ${args.join(' ')}\n${stderr}`);

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { orNull } from '../../node/lib/or-null.ts';
 
-/** False once it has exited, even if no process has reaped it. */
+/** Whether the process is a live gateway. It is false once the process has exited, even before it is reaped. */
 export const isGateway = (pid: number): boolean =>
   orNull(() => readFileSync(`/proc/${pid}/cmdline`, 'latin1'))?.startsWith('fsched gateway') === true;
 

@@ -1,4 +1,4 @@
-/** Hostile consensus frames, of every type that could change a node's state if it were trusted. */
+/** Hostile consensus frames, of every type that could change a node's state if the node trusted the sender. */
 import type { Message } from '../../node/consensus/messages.ts';
 import type { Entry } from '../../node/consensus/types.ts';
 

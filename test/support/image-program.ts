@@ -1,4 +1,7 @@
-/** A static program for test images. It reports what it sees: `serve` to HTTP requests on PORT, otherwise once. */
+/**
+ * A static program for test images that reports its environment. With the argument `serve`, it sends the report in
+ * response to HTTP requests on PORT. Otherwise it prints the report once.
+ */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -40,7 +43,7 @@ int main(int count, char **words) {
 }
 `;
 
-/** Compiles it to `directory`/probe, and returns its content. */
+/** Compiles the program to `directory`/probe, and returns the bytes of the executable. */
 export function compileImageProgram(directory: string): Buffer {
   const path = join(directory, 'probe');
   execFileSync('cc', ['-static', '-s', '-w', '-xc', '-o', path, '-'], { input: SOURCE });

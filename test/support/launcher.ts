@@ -1,6 +1,6 @@
 /**
- * The launcher that tests start programs with. To run tests under another one, set TEST_LAUNCHER before loading them:
- * either `none`, or a shell command in which `$native` is this machine's launcher.
+ * The launcher with which tests start programs. To use another launcher, set TEST_LAUNCHER before loading the tests.
+ * Its value is either `none`, or a shell command in which `$native` is the native launcher.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ const { TEST_LAUNCHER: command } = process.env;
 /** Whether the launcher runs under qemu-user(1), which does not pass every system call on to the kernel. */
 export const IS_EMULATED = command?.startsWith('qemu-') === true;
 
-/** Null if programs are spawned directly from this process. */
+/** The launcher's path, or null if programs are spawned directly from this process. */
 export const LAUNCHER_PATH = command === 'none' ? null : await pathOf(command);
 
 async function pathOf(command: string | undefined): Promise<string> {

@@ -15,7 +15,7 @@ interface ExportRequest {
   readonly resourceLogs: readonly { readonly scopeLogs: readonly { readonly logRecords: WireRecord[] }[] }[];
 }
 
-/** Each record is flattened into one object with its attributes. */
+/** Starts the collector. It stores each log record and its attributes as one flat object. */
 export async function startLogCollector(status = 200) {
   const records: Record<string, unknown>[] = [];
   const server = createServer(async (request, response) => {

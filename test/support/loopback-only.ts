@@ -11,7 +11,7 @@ import { type TestContext, test } from 'node:test';
 const INSIDE = 'FSCHED_TEST_LOOPBACK_ONLY';
 export const UNSHARE = ['--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
 
-/** A reason to skip, or false. */
+/** The reason to skip tests that need a network namespace, or false if one can be created. */
 export const NO_NAMESPACE =
   spawnSync('unshare', [...UNSHARE, 'true']).status !== 0 &&
   'only root, with iproute2, can create a network namespace';
@@ -19,12 +19,15 @@ export const NO_NAMESPACE =
 interface Options {
   /** The test file, which is started again inside the namespace. It must have no other test. */
   readonly file: string;
-  /** Downloads what the test needs, while the network is still there. */
+  /** Downloads what the test needs, before the test loses network access. */
   readonly prepare: () => Promise<unknown>;
   readonly skip?: string | false;
 }
 
-/** Without the right to create a namespace, the test runs in place, unless `skip` says otherwise. */
+/**
+ * Defines a test that runs in a loopback-only network namespace. If no namespace can be created, the test runs in this
+ * process, unless `skip` is set.
+ */
 export function testOnLoopback(
   name: string,
   { file, prepare, skip = false }: Options,

@@ -1,4 +1,4 @@
-/** The real reader and writer of the run archive, on blobs in memory and a log that commits in the next turn. */
+/** The real reader and writer of the run archive, with blobs in memory and a fake log that commits asynchronously. */
 import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';

@@ -19,7 +19,7 @@ export class MemoryDisk {
   entries: Entry[] = [];
   base = ORIGIN;
   image: Snapshot | null = null;
-  /** The record of a lost log tail, for callers that keep it here and not in `values`. */
+  /** The record of a lost log tail, for callers that store the record in this field instead of in `values`. */
   lost: LostLog | null = null;
   readonly chunks = new Map<string, Uint8Array>();
   readonly values = new Map<string, Uint8Array>();
@@ -78,7 +78,7 @@ export class MemoryLogStore implements LogStore {
   readonly disk: MemoryDisk;
   /** If true, writes complete immediately. Otherwise they wait for `sync`. */
   autoSync = true;
-  /** When set, every further write fails with it. */
+  /** If this error is set, every further write fails with it. */
   failure: LogStoreError | null = null;
   #pending: Pending[] = [];
   #closed = false;
@@ -119,7 +119,7 @@ export class MemoryLogStore implements LogStore {
     return this.#enqueue(() => this.disk.clear());
   }
 
-  /** No other build can open a store in memory. */
+  /** Does nothing, because no other fsched version can open an in-memory store. */
   async requireFeatureLevel(): Promise<void> {}
 
   async get(name: string): Promise<Uint8Array | null> {

@@ -8,7 +8,7 @@ import { eventually } from './eventually.ts';
 import { ownPort } from './own-port.ts';
 
 const program = ['nginx', '/usr/sbin/nginx'].find((name) => spawnSync(name, ['-v']).status === 0);
-/** For `skip`. */
+/** The reason to skip tests that need nginx, or false if it is installed. */
 export const WITHOUT_NGINX: string | false =
   program === undefined && 'nginx is not installed (apt-get install nginx)';
 
@@ -16,7 +16,10 @@ export interface Nginx extends AsyncDisposable {
   readonly url: string;
 }
 
-/** @param directives added to the location, such as a shorter timeout */
+/**
+ * Starts nginx as a proxy for `upstream`.
+ * @param directives added to the `location` block, such as a shorter timeout
+ */
 export async function startNginx(upstream: string, directives = ''): Promise<Nginx> {
   const prefix = await mkdtemp(join(tmpdir(), 'fsched-nginx-'));
   // Under root, the workers run as another user.

@@ -7,7 +7,7 @@ import { gzipSync } from 'node:zlib';
 import { packTar, type TarHeader } from 'modern-tar';
 import { OWN_ARCHITECTURE } from '../../node/images/start.ts';
 
-/** A file's content, or any other member. */
+/** The entries of a tar archive by path. Each value is a file's content, or a tar header with an optional body. */
 export type Members = Readonly<
   Record<string, string | Uint8Array | (Partial<TarHeader> & { readonly body?: string | Uint8Array })>
 >;
@@ -58,7 +58,7 @@ export class ImageContent {
     return this.#add('index.v1+json', { schemaVersion: 2, manifests });
   }
 
-  /** An OCI layout in a tar archive. */
+  /** Returns a tar archive with an OCI layout of these manifests. */
   archive(...manifests: readonly Descriptor[]): Promise<Buffer> {
     const blobs = [...this.blobs].map(([digest, bytes]) => [`blobs/${digest.replace(':', '/')}`, bytes]);
     return tarOf({
@@ -77,9 +77,9 @@ export class ImageContent {
 export class MockRegistry extends ImageContent implements Disposable {
   readonly tags = new Map<string, Descriptor>();
   readonly requests: { readonly path: string; readonly authorization: string | undefined }[] = [];
-  /** USER:PASSWORD. With it, the registry wants a token from its token service. */
+  /** USER:PASSWORD. If it is set, the registry requires a token from its token service. */
   login: string | null = null;
-  /** Returns true if it has answered. */
+  /** A hook that sees each request first. It returns true if it has sent the response itself. */
   intercept: (request: IncomingMessage, response: ServerResponse) => boolean = () => false;
   token = 'first-token';
   host = '';
@@ -92,7 +92,7 @@ export class MockRegistry extends ImageContent implements Disposable {
     return registry;
   }
 
-  /** Returns the reference. */
+  /** Tags the image, and returns its full reference. */
   tag(tag: string, descriptor: Descriptor): string {
     this.tags.set(tag, descriptor);
     return `${this.host}/team/app:${tag}`;

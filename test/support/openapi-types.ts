@@ -94,7 +94,8 @@ function field(name: string, type: string, { isOptional = false, told }: FieldOp
 
 function operationField(method: string, operation: Operation): string {
   const { summary, description, parameters = [], requestBody, responses } = operation;
-  // fetch follows redirects, and benchmark progress needs a Prefer header. Listing either would widen released types.
+  // Redirects and benchmark progress are omitted, because either would widen the released response types. fetch
+  // follows redirects, and progress is sent only with a Prefer header.
   const answers = Object.entries(responses).filter(
     ([status, { content }]) =>
       status !== '307' && !content['application/json']?.schema.$ref?.endsWith('/BenchmarkProgress'),

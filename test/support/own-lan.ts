@@ -30,7 +30,7 @@ export class OwnLan implements Disposable {
   }
 }
 
-/** A reason to skip, or false. */
+/** The reason to skip tests that need a private network namespace, or false if one can be created. */
 export const NO_OWN_LAN: string | false =
   spawnSync('unshare', ['--net', 'sh', '-c', UP]).status === 0
     ? false

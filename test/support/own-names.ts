@@ -33,7 +33,7 @@ export class OwnNames implements Disposable {
   }
 }
 
-/** A reason to skip, or false. */
+/** The reason to skip tests that need private host names, or false if they are available. */
 export const NO_OWN_NAMES: string | false = (() => {
   using names = new OwnNames();
   const [program = '', ...rest] = names.command;

@@ -13,7 +13,7 @@ export const PASSWORD = 'registry-password';
 
 export const wheelName = (name: string, version: string): string => `${name}-${version}-py3-none-any.whl`;
 
-/** The wheel has a module and a console script called `name`. The script prints the version. */
+/** Builds a wheel with a module and a console script called `name`. The script prints the version. */
 export function wheel(name: string, version: string, requires: readonly string[] = []): Buffer {
   const info = `${name}-${version}.dist-info`;
   const files = {
@@ -31,7 +31,7 @@ export function wheel(name: string, version: string, requires: readonly string[]
   });
 }
 
-/** The package exports its version. */
+/** Builds the npm tarball of a package that exports its version. */
 export async function tarball(name: string, version: string, fields: object = {}): Promise<Buffer> {
   const files = {
     'package.json': JSON.stringify({ name, version, ...fields }),

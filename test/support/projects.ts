@@ -1,4 +1,6 @@
-/** A project as its author has it: a directory in which the real package managers run, and which is then deployed. */
+/**
+ * Helpers for test projects. The real package managers run in a project's directory, and then the project is deployed.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -33,7 +35,8 @@ export function committedFiles(directory: string): FileContents {
 }
 
 /**
- * Detects and builds the dependencies as a deployment does. Rejects with the refusal or the log of the failed step.
+ * Detects and builds the dependencies as a deployment does. Rejects with the detection error or with the log of the
+ * failed build step.
  */
 export async function deployed(t: TestContext, files: FileContents, entry: string, options: BuilderOptions) {
   const runtime = entry.endsWith('.py') ? 'python' : 'node';

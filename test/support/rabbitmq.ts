@@ -10,7 +10,9 @@ import { type ConfirmChannel, connect } from 'amqplib';
 import { eventually } from './eventually.ts';
 import { ownPort } from './own-port.ts';
 
-/** The scripts on the search path would switch to the system's user and data. */
+/**
+ * These scripts are run directly, because the wrappers on PATH would switch to the system's RabbitMQ user and data.
+ */
 const DEBIAN_SCRIPTS = '/usr/lib/rabbitmq/bin';
 export const WITHOUT_RABBITMQ: string | false =
   !existsSync(DEBIAN_SCRIPTS) && 'rabbitmq-server is not installed';
@@ -24,7 +26,7 @@ interface Tls {
 
 interface Options {
   readonly tls?: Tls;
-  /** A conda environment with RabbitMQ. Default: Debian's. */
+  /** The prefix of a conda environment with RabbitMQ. By default, Debian's RabbitMQ is used. */
   readonly prefix?: string | undefined;
   /** Erlang terms for the application `rabbit`. */
   readonly settings?: readonly string[];
@@ -57,8 +59,8 @@ export class RabbitMq implements AsyncDisposable {
   async #configure({ tls, prefix, settings: more = [] }: Options): Promise<void> {
     if (prefix) this.#scripts = join(prefix, 'lib/rabbitmq/sbin');
     const [amqp, amqps, epmd] = await Promise.all([ownPort(), ownPort(), ownPort()]);
-    // RabbitMQ checks that this port is free on every address, which a port of `ownPort` is not. The range lies
-    // between those ports and the kernel's.
+    // RabbitMQ checks that the distribution port is free on every address, and a port from `ownPort` is not. This
+    // range lies between the ports of `ownPort` and the kernel's ephemeral ports.
     const distribution = 30_000 + (amqp % 2_768);
     const path = (name: string): string => join(this.#directory, name);
     const login = `fsched:${encodeURIComponent(PASSWORD)}`;
@@ -85,7 +87,7 @@ export class RabbitMq implements AsyncDisposable {
       ERL_EPMD_PORT: String(epmd),
       // Also applies to the helper nodes that the server starts.
       ERL_FLAGS: '-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}',
-      // Makes the script replace itself with the server, so that a signal reaches it.
+      // This makes the start script exec the server, so that signals reach the server.
       RUNNING_UNDER_SYSTEMD: 'true',
       RABBITMQ_SERVER_ERL_ARGS: '+S 1 +sbwt none +sbwtdcpu none +sbwtdio none',
       RABBITMQ_NODENAME: 'rabbit@localhost',
@@ -101,7 +103,7 @@ export class RabbitMq implements AsyncDisposable {
     this.#epmd = this.#spawn('epmd');
   }
 
-  /** The process also dies if the test is killed. */
+  /** Spawns a program that is killed when the test process dies. */
   #spawn(program: string): ChildProcess {
     const child = spawn('setpriv', ['--pdeathsig', 'KILL', program], {
       env: this.#environment,
@@ -134,7 +136,7 @@ export class RabbitMq implements AsyncDisposable {
     return kill(this.#server);
   }
 
-  /** On a new connection, which ends with the broker. */
+  /** Opens a channel on a new connection, which closes when the broker stops. */
   async channel(): Promise<ConfirmChannel> {
     const connection = await connect(this.url, { noDelay: true });
     connection.on('error', () => {});

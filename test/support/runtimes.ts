@@ -1,5 +1,5 @@
 import { defaultsOf, RuntimeFinder } from '../../node/runtimes/installed.ts';
 
-/** The default interpreter of each language, without those of version managers. */
+/** Finds the default interpreter of each language, ignoring interpreters installed by version managers. */
 export const findRuntimes = async ({ searchPath }: { searchPath: string }) =>
   defaultsOf(await new RuntimeFinder({ searchPath, environment: {} }).scan());

@@ -26,7 +26,7 @@ export class SeaweedFs implements AsyncDisposable {
     this.#command = command;
   }
 
-  /** Also points the AWS SDK at it, in this process and its children, and keeps the SDK from looking elsewhere. */
+  /** Starts the store. Also configures the AWS SDK, in this process and its children, to use only this store. */
   static async start(): Promise<SeaweedFs> {
     const program = join(await condaPrefix('seaweedfs=4.18'), 'bin/weed');
     const directory = await mkdtemp(join(tmpdir(), 'fsched-weed-'));

@@ -50,7 +50,7 @@ function mount(path: string, options: string): void {
   throw new Error(`no small disk could be mounted: ${stderr}`);
 }
 
-/** A reason to skip, or false. */
+/** The reason to skip tests that need a small disk, or false if one can be mounted. */
 export const NO_SMALL_DISK: string | false = (() => {
   try {
     new SmallDisk(1024 ** 2)[Symbol.dispose]();

@@ -5,7 +5,10 @@ import { promisify } from 'node:util';
 import { BUNDLE, type DaemonProcess, type Reply } from './daemon-process.ts';
 
 interface Identity {
-  /** @default the operator's token */
+  /**
+   * The API token to send.
+   * @default the operator's token
+   */
   readonly token?: string;
   /** Sent as the Fsched-Tenant header. */
   readonly actsFor?: string;

@@ -1,4 +1,7 @@
-/** Prints the backend chosen when the real tfjs-node has a fake binding, whose operations all return argv[2]. */
+/**
+ * Loads the real tfjs-node with a fake binding whose operations all return argv[2], and prints which backend is
+ * chosen.
+ */
 import fs from 'node:fs';
 import { createRequire } from 'node:module';
 import { mock } from 'node:test';

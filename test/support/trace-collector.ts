@@ -6,7 +6,7 @@ import { text } from 'node:stream/consumers';
 export interface CollectedSpan {
   readonly traceId: string;
   readonly spanId: string;
-  /** Empty for the root span of a trace. */
+  /** The id of the parent span. It is empty for the root span of a trace. */
   readonly parentSpanId: string;
   readonly name: string;
   /** The attribute `fsched.node.name`. */

@@ -11,7 +11,7 @@ test('the form benchmarks a handler from an event alone', { skip: WITHOUT_BROWSE
   using user = new FunctionUser(node);
   user.write({ 'echo.py': 'def handler(event):\n    return event\n' });
   const { task_id } = await user.json('deploy', 'echo.py');
-  // Its guessed size must not become the default of the form.
+  // This run gets a guessed input size, which must not become the default value of the form.
   await user.ok('invoke', '--durable', 'echo', '{"rows":5}');
   await using browser = await launchBrowser();
   const { page, complaints } = await visit(browser, `${node.rest}/ui`, node.apiToken);

@@ -18,11 +18,11 @@ function findChromium(): string | null {
 }
 
 const executablePath = findChromium();
-/** For `skip`. */
+/** The reason to skip tests that need a browser, or false if one is installed. */
 export const WITHOUT_BROWSER: string | false =
   executablePath === null && 'no browser here (apt-get install chromium)';
 
-/** Chromium's sandbox is off, because tests run as root or as users who may not create one. */
+/** Launches Chromium without its sandbox, because tests run as root or as users who may not create a sandbox. */
 export const launchBrowser = (): Promise<Browser> =>
   chromium.launch({ executablePath: executablePath ?? '', args: ['--no-sandbox'] });
 

@@ -97,7 +97,7 @@ test('the dashboard shows live state, performs actions, and survives the loss of
 
   await t.test('an unreachable node is reported, and the page resumes when it is back', async () => {
     await node.kill('SIGKILL');
-    // The open view reports it too, as soon as its own request fails.
+    // The open view also reports the unreachable node, as soon as its own request fails.
     const notice = page.getByText('not responding').first();
     await notice.waitFor();
     await node.start(['--rest', new URL(node.rest).host]);

@@ -40,7 +40,7 @@ test('the dashboard shows why a function is slow or failing', { skip: WITHOUT_BR
     const [file] = await Promise.all([page.waitForEvent('download'), click(`Download ${name}`)]);
     return text(await file.createReadStream());
   };
-  /** The current view is accessible and fits its window: narrow and dark, then wide and light. */
+  /** Asserts that the current view is accessible and fits its window, first narrow and dark, then wide and light. */
   const checkLayout = async (): Promise<void> => {
     for (const [width, colorScheme] of [
       [400, 'dark'],

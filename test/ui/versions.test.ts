@@ -53,7 +53,7 @@ test('the function page updates, runs a canary and rolls back', { skip: WITHOUT_
   await page.getByRole('region', { name: 'Versions' }).getByRole('link', { name: '1', exact: true }).click();
   await click('Roll back to 1…');
   await click('Roll back');
-  // The page stays, to show that the alias did not follow.
+  // The browser stays on this page, which shows that the alias did not move to the new version.
   await shows('Settings', 'fsched alias set f@live 3');
   await page.getByRole('link', { name: 'f@3', exact: true }).click();
   await opens('f@3');

@@ -66,7 +66,7 @@ function build(directory: string, packages: readonly string[]): void {
     // The caller's temporary directory does not exist in the chroot.
     TMPDIR: '/tmp',
   };
-  // In a mount namespace, so that an interrupted build leaves nothing mounted in the cache.
+  // Commands run in a mount namespace, so that an interrupted build leaves nothing mounted in the cache.
   const run = (...words: string[]) =>
     execFileSync('unshare', ['--mount', ...words], { env, stdio: ['ignore', 2, 2] });
   const mirror = process.env.DEBIAN_MIRROR;

@@ -14,7 +14,10 @@ export function requireQemu(): void {
     );
 }
 
-/** The guest mounts `share`, executes its `run.sh` and powers off. Returns an error if QEMU failed or timed out. */
+/**
+ * Boots the guest, which mounts `share`, executes its `run.sh` and powers off. Returns an error if QEMU failed or
+ * timed out.
+ */
 export function runMachine(image: string, share: string): Error | undefined {
   const shim = join(share, 'rdt-shim.so');
   execFileSync('cc', ['-shared', '-fPIC', '-O2', '-o', shim, join(import.meta.dirname, 'rdt-shim.c')]);

@@ -39,7 +39,10 @@ static _Noreturn void fail(const char *problem) {
   exit(1);
 }
 
-/* A call reaches only 2 GiB, so it goes through an absolute jump that is mapped just below the program. */
+/*
+ * A call instruction reaches only 2 GiB, so redirected calls go through an absolute jump that is mapped just below the
+ * program.
+ */
 static uint8_t *map_trampoline(uintptr_t program) {
   int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED_NOREPLACE;
   uint8_t *trampoline = mmap((void *)(program - 65536), 4096, RWX, flags, -1, 0);

@@ -1,4 +1,7 @@
-/** The CPU time of a daemon: of its main thread, which runs Raft, and of all its threads and gateway processes. */
+/**
+ * Reads the CPU time of a daemon's main thread, which runs Raft, and the total of all its threads and gateway
+ * processes.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { gatewaysOf } from '../../support/gateways.ts';
 

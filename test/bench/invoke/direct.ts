@@ -1,4 +1,4 @@
-/** The measurements of direct invocations. Each uses a token, a rate limit and the default election timeout. */
+/** Benchmarks of direct invocations. Each benchmark uses a token, a rate limit and the default election timeout. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
@@ -40,7 +40,7 @@ async function measure(system: System) {
   };
 }
 
-/** Medians over interleaved rounds, after a warm-up. Failures are summed. */
+/** Warms up the systems and measures them in interleaved rounds. Reports medians, except that failures are summed. */
 async function compare(systems: Record<string, System>): Promise<void> {
   const samples = [];
   for (const system of Object.values(systems)) await wrk(system, 16, WARM_UP_SECONDS);
@@ -61,10 +61,13 @@ async function compare(systems: Record<string, System>): Promise<void> {
   console.table(Object.fromEntries(rows));
 }
 
-/** @param baseline a built checkout of another version */
+/**
+ * Measures calls to a function that is already loaded.
+ * @param baseline a built checkout of another version
+ */
 export async function warm(baseline?: string): Promise<void> {
   await using stack = new AsyncDisposableStack();
-  // The default limit is 20,000 calls a second per token. A higher one is counted in the same way.
+  // The default limit is 20,000 calls a second per token. A higher limit uses the same accounting.
   const start = async (bundle?: string, ...flags: string[]) => {
     const { first } = stack.use(
       await TestCluster.of(1, [...AS_SHIPPED, '--rate-limit', '1000', ...flags], bundle),
@@ -97,7 +100,8 @@ export async function warm(baseline?: string): Promise<void> {
 }
 
 /**
- * One instance on a follower, called through its own node and through the other follower. Then the master is killed.
+ * Measures calls to one instance on a follower, sent both to that follower and to the other one. Then kills the
+ * master.
  */
 export async function hop(): Promise<void> {
   await using cluster = await TestCluster.of(3, AS_SHIPPED);
@@ -122,7 +126,9 @@ export async function hop(): Promise<void> {
   console.table({ 'master killed, same node': same, 'master killed, one hop': hopped });
 }
 
-/** From zero instances, beside an interpreter that only imports the handler and exits. */
+/**
+ * Measures cold starts of a function without instances. The baseline is an interpreter that only imports the handler.
+ */
 export async function cold(): Promise<void> {
   await using cluster = await TestCluster.of(3, AS_SHIPPED);
   await cluster.untilVoters(3);
@@ -151,7 +157,7 @@ export async function cold(): Promise<void> {
   console.table(rows);
 }
 
-/** All calls enter at the master of three nodes, whose memory is sampled after a garbage collection. */
+/** Sends `total` calls to the master of a three-node cluster, and samples memory usage after garbage collections. */
 export async function soak(total: number): Promise<void> {
   await using cluster = await TestCluster.create(AS_SHIPPED);
   const probeFile = `${cluster.nextDataDir}.heap`;

@@ -1,5 +1,5 @@
 /**
- * Durable handler runs per second: this build, optionally a built baseline checkout, and graphile-worker with an
+ * Measures durable handler runs per second for this build, an optional baseline checkout, and graphile-worker with an
  * in-process task. CPU time covers this process and all its descendants: clients, servers and handlers.
  *
  *     node test/bench/invoke/durable.ts [--baseline CHECKOUT] [--nodes 1] [--seconds 4] [--install] [--no-peers]
@@ -86,7 +86,7 @@ async function measure(work: () => Promise<number>): Promise<Omit<DurableResult,
   };
 }
 
-/** Includes descendants that have exited and were reaped; see proc_pid_stat(5). */
+/** Returns the CPU time of this process and its descendants, including reaped ones; see proc_pid_stat(5). */
 function treeCpuMs(): number {
   const processes = readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))

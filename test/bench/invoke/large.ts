@@ -1,4 +1,4 @@
-/** Sixteen simultaneous calls with 6 MiB events and responses on three nodes, most of them over the mesh. */
+/** Measures sixteen simultaneous calls with 6 MiB events and responses on three nodes. Most calls cross the mesh. */
 import assert from 'node:assert/strict';
 import { MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
 import { AS_SHIPPED, TestCluster } from '../../support/daemon-process.ts';

@@ -1,6 +1,6 @@
 /**
- * Direct and durable invocations beside their peers. Needs wrk, and installs functions-framework and workerd into the
- * user's cache.
+ * Compares fsched's direct and durable invocations with similar systems. Needs wrk, and installs functions-framework
+ * and workerd into the user's cache.
  *
  *     npm run bench:invoke -- [warm] [hop] [cold] [large] [server] [durable] [soak] [--calls 1000000] [--baseline CHECKOUT]
  */

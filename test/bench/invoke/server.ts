@@ -1,4 +1,7 @@
-/** What fsched adds to a call of a web server: the same server, called directly, at its URL and by `invoke`. */
+/**
+ * Measures the latency that fsched adds to a web server. The same server is called directly, at its function URL and
+ * through `invoke`.
+ */
 import { join } from 'node:path';
 import { median } from '../../../protocols/schema/statistics.ts';
 import { AS_SHIPPED, TestCluster } from '../../support/daemon-process.ts';

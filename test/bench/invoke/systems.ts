@@ -72,7 +72,7 @@ const config :Workerd.Config = (
 );
 `;
 
-/** One V8 isolate in one process, without authentication, limits or a process sandbox. */
+/** Starts workerd: one V8 isolate in one process, without authentication, limits or a process sandbox. */
 export function startWorkerd(stack: AsyncDisposableStack): Promise<Endpoint> {
   const folder = join(CACHE, 'workerd');
   const program = join(folder, 'node_modules/.bin/workerd');

@@ -1,4 +1,4 @@
-/** Load from wrk, which costs little of the CPUs that it shares with the servers. */
+/** Generates HTTP load with wrk. It shares the CPUs with the servers under test, but uses little CPU time. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 export interface Endpoint {
   readonly url: string;
   readonly token?: string;
-  /** The Host header, if it is not that of `url`. */
+  /** The Host header, if it differs from the host in `url`. */
   readonly host?: string;
 }
 

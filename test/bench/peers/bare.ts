@@ -12,7 +12,7 @@ function bare(name: string, interpreter: string, script: string, missing: () => 
     missing,
     async start(stack) {
       const program = await writeProgram(await temporaryDirectory(stack, 'bare'));
-      // A small separate process spawns the program, because forking a large process takes longer.
+      // A small separate process spawns the program, because a large process takes longer to fork.
       return async (runs, clients) => {
         const args = [join(import.meta.dirname, script), program, runs, Math.min(clients, AT_ONCE)];
         const { stdout } = await promisify(execFile)(interpreter, args.map(String));

@@ -28,7 +28,8 @@ function findPostgres(program: string): string | null {
 }
 
 /**
- * Listens only on a Unix socket in its directory. PostgreSQL refuses to run as root, so root starts it as `postgres`.
+ * Starts PostgreSQL, listening only on a Unix socket in its own directory. PostgreSQL refuses to run as root, so root
+ * starts it as the user `postgres`.
  */
 export async function startPostgres(stack: AsyncDisposableStack): Promise<string> {
   const directory = await temporaryDirectory(stack, 'postgres');
@@ -40,7 +41,7 @@ export async function startPostgres(stack: AsyncDisposableStack): Promise<string
   const initdb = ['--pgdata', data, '--username', 'postgres', '--auth', 'trust', '--no-sync'];
   runStep([findPostgres('initdb') ?? '', ...initdb], options);
   const listen = ['-k', directory, '-c', 'listen_addresses='];
-  // SIGTERM waits for the clients to disconnect. They treat any other shutdown as an error.
+  // On SIGTERM, PostgreSQL waits for its clients to disconnect. They treat any other shutdown as an error.
   const command = [findPostgres('postgres') ?? '', '-D', data, ...listen];
   const server = await startServer(stack, command, options, 'SIGTERM');
   // pg_ctl reads the server's status from this file too.

@@ -1,6 +1,6 @@
 /**
  * A local Slurm controller and one node, with their own munge daemon. Apart from paths and addresses, the settings are
- * the defaults, except that cgroups are off because the machine's services own them.
+ * the defaults, except that cgroups are off because the machine's own services manage the cgroups.
  */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

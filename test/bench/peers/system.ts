@@ -26,7 +26,7 @@ export interface System {
   start(stack: AsyncDisposableStack): Promise<Measure>;
 }
 
-/** Only writes the run number `$1` to the pipe `$2`, if one is given. */
+/** A script that does nothing except write the run number `$1` to the pipe `$2`, if a pipe is given. */
 export const PROGRAM = '#!/bin/sh\n[ -z "$2" ] || echo "$1" >"$2"\n';
 
 export async function writeProgram(directory: string): Promise<string> {

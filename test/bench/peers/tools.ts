@@ -1,4 +1,4 @@
-/** Finds the peers' programs on PATH, or in the user's cache that `--install` fills. */
+/** Finds the programs of the compared schedulers on PATH, or in the user's cache that `--install` fills. */
 import { type ExecFileSyncOptions, execFileSync } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import { homedir } from 'node:os';
@@ -9,7 +9,10 @@ export const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'
 /** These directories hold servers, and may be on root's PATH only. */
 const SERVERS = ['/usr/local/sbin', '/usr/sbin'];
 
-/** @param more additional directories to search */
+/**
+ * Returns the program's path, or null if it is not found.
+ * @param more additional directories to search
+ */
 export function findProgram(name: string, more: readonly string[] = []): string | null {
   const directories = [...(process.env.PATH ?? '').split(delimiter), ...SERVERS, ...more];
   return directories.map((directory) => join(directory, name)).find(isProgram) ?? null;
@@ -24,7 +27,7 @@ export function isProgram(path: string): boolean {
   }
 }
 
-/** Sends the program's output to standard error, because standard output is reserved for the table. */
+/** Runs a program with its output sent to standard error, because standard output is reserved for the result table. */
 export function runStep([program = '', ...args]: readonly string[], options: ExecFileSyncOptions = {}): void {
   execFileSync(program, args, { stdio: ['ignore', 2, 2], ...options });
 }

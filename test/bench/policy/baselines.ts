@@ -6,7 +6,10 @@ import type { Partition, Policy, PolicyFactory } from './simulate.ts';
 
 type Class = Omit<Partition, 'domain'>;
 type Divide = (jobs: readonly Job[], domain: number) => readonly Class[];
-/** Chooses among the domains with a free core, which are sorted by load. Undefined: the job waits. */
+/**
+ * Chooses a domain for the job from `open`, the domains with a free core sorted by load. Returns undefined if the job
+ * must wait.
+ */
 type Choose = (job: Job, open: readonly Job[][]) => Job[] | undefined;
 
 const isGuaranteed = (job: Job): boolean => job.maxSlowdown !== null;
@@ -50,7 +53,7 @@ export const twoClasses: PolicyFactory = (server) =>
         : open[0],
   );
 
-/** A guaranteed run waits for an empty domain. Other runs are packed, to keep domains empty. */
+/** A guaranteed run waits for an empty domain. Other runs are packed together, so that some domains stay empty. */
 export const domainPerGuarantee: PolicyFactory = (server) =>
   queueing(
     server,
@@ -61,7 +64,10 @@ export const domainPerGuarantee: PolicyFactory = (server) =>
 
 const KPART_PERIOD_MS = 1_000;
 
-/** Repartitions every second from the true curves. Until then a new run joins the run with the closest miss rate. */
+/**
+ * Repartitions the cache every second from the true curves. Until the next repartitioning, a new run shares the
+ * partition of the run with the closest miss rate.
+ */
 export const kpart: PolicyFactory = (server, clock) => {
   const plans = new Map<number, readonly Class[]>();
   clock.every(KPART_PERIOD_MS, () => plans.clear());

@@ -4,7 +4,10 @@
 import { noPartitions } from './baselines.ts';
 import type { CallPolicyFactory } from './simulate-calls.ts';
 
-/** A call goes to the domain with the fewest computing calls. Guaranteed calls are first balanced among themselves. */
+/**
+ * Creates a policy with fixed masks. A call goes to the domain with the fewest calls that are computing. A guaranteed
+ * call prefers the domain with the fewest guaranteed calls.
+ */
 const staticMasks =
   (masksOf: (ways: number) => { readonly guaranteed: number; readonly others: number }): CallPolicyFactory =>
   async (server, clock, { batch }) => {

@@ -6,7 +6,7 @@ import { type Job, MEAN_WORK_MS, type Scenario, sensitiveOf, TARGETS } from './s
 export const DURATION_MS = 60_000;
 const FUNCTIONS = 100;
 /**
- * The share of the cores that calls would use without interference. Batch runs offer the rest of a scenario's load.
+ * The share of the cores that calls would use without interference. Batch runs make up the rest of a scenario's load.
  */
 const CALL_LOAD = 0.3;
 const CORES_PER_GUARANTEE = 10;
@@ -20,7 +20,7 @@ export interface CalledFunction {
   readonly cpuMs: number;
   /** Each call waits this long for I/O after it has computed. */
   readonly waitMs: number;
-  /** Null for best effort. */
+  /** The guaranteed bound on the slowdown, or null for a best-effort function. */
   readonly maxSlowdown: number | null;
 }
 
@@ -31,15 +31,16 @@ export interface Call {
 
 export interface Traffic {
   readonly functions: readonly CalledFunction[];
-  /** In order of arrival. */
+  /** The direct calls, in order of arrival. */
   readonly calls: readonly Call[];
   /** Best-effort runs, in order of arrival. */
   readonly batch: readonly Job[];
 }
 
 /**
- * The CPU time of functions follows Zipf's law, so most are called rarely. Every fifth from the fourth busiest on has
- * a guarantee, until there is one per ten cores. They make about a tenth of the calls.
+ * Generates the traffic of a scenario. The CPU time of functions follows Zipf's law, so most functions are called
+ * rarely. Every fifth function has a guarantee, starting with the fourth busiest, up to one such function per ten
+ * cores. These functions get about a tenth of the calls.
  */
 export function trafficOf(
   { server, load, streaming }: Scenario,

@@ -19,7 +19,7 @@ Simulates direct calls of 100 functions beside batch runs on 32- to 128-core ser
 interface Trial extends CallTrial {
   readonly scenario: string;
   readonly policy: string;
-  /** The work of the same traffic without partitions. */
+  /** The work that is completed for the same traffic without cache partitions. */
   readonly referenceMs: number;
 }
 
@@ -77,7 +77,7 @@ function summarize(trials: readonly Trial[]) {
     kept: keptOf(guaranteed),
     /** The geometric mean over the trials. */
     throughput: Math.exp(mean(trials.map(({ workMs, referenceMs }) => Math.log(workMs / referenceMs)))),
-    /** The share of guaranteed calls whose response would name that class. */
+    /** The share of guaranteed calls whose response would report that they got guaranteed ways. */
     labelled: labelled.length / guaranteed.length,
     keptIfLabelled: keptOf(labelled),
     guaranteedWaitMs: mean(guaranteed.map(({ queuedMs }) => queuedMs)),

@@ -1,6 +1,6 @@
 /**
- * fsched itself: the shipped model, way planner, scheduling loop, dispatcher and partition manager. Commits are
- * immediate. It knows each program from one noisy benchmark over the ways that a node can allocate.
+ * Simulates fsched with its shipped model, way planner, scheduling loop, dispatcher and partition manager. Commits are
+ * immediate. fsched knows each program from one noisy benchmark over the ways that a node can allocate.
  */
 import assert from 'node:assert/strict';
 import { emptyStatus } from '../../../node/consensus/status-view.ts';
@@ -34,9 +34,9 @@ import { partitionsOf, topologyOf } from './worker.ts';
 
 export const NODE = 'server';
 const GOSSIP_MS = 500;
-/** A node leaves these to the rest of the system, so no benchmark measures with them. */
+/** A node reserves this many ways for the rest of the system, so benchmarks cannot use them. */
 const SYSTEM_WAYS = 2;
-/** Each timing is off by up to this share. */
+/** Each simulated timing has a relative error of at most this fraction. */
 export const NOISE = 0.01;
 /** Converts misses per cycle to bytes per second: 64-byte lines at 2 GHz. */
 const LINE_RATE = 64 * 2e9;
@@ -61,7 +61,7 @@ export async function startCluster(
 
   const partitions = partitionsOf(server, isEnforced, clock);
   await partitions.start();
-  // A run without a mask stays in the root group, which has only the system's reserve if ways are enforced.
+  // A run without a mask stays in the root group. If ways are enforced, that group has only the reserved system ways.
   const unallocated = 2 ** server.ways - (isEnforced ? 2 ** (server.ways - SYSTEM_WAYS) : 1);
   const byId = new Map(jobs.map((job) => [job.id, job]));
   const leases = new Map<Job, Lease>();
@@ -177,7 +177,7 @@ function benchmark(
   });
 }
 
-/** The evidence rarely changes here, so each prediction is computed once. */
+/** Returns the shipped model with cached predictions, because the measured curves rarely change in a simulation. */
 async function memoizedModel(): Promise<Predictor> {
   const model = new ModelPredictor(await readWeights(WEIGHTS_FILE));
   const known = new Map<string, Prediction>();

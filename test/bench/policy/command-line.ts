@@ -10,7 +10,7 @@ const OPTIONS = `  --hardware FILE     PBBCache's metrics.csv (default: the ship
   --seed N            seed of the arrivals (default: 1)
   --json              print JSON`;
 
-/** Null after printing the help. */
+/** Parses the command line and returns the options. Returns null if it printed the help instead. */
 export async function readOptions<Policy extends { readonly name: string }>(
   args: string[],
   usage: string,
@@ -52,7 +52,7 @@ function matching<T extends { readonly name: string }>(
   throw new Error(`${flag} ${pattern} matches none of: ${all.map(({ name }) => name).join('; ')}`);
 }
 
-/** Each line has a scenario, a policy and figures. */
+/** Formats a table whose lines each have a scenario, a policy and figures. */
 export const formatTable = (lines: readonly (readonly string[])[]): string =>
   lines
     .map(([scenario = '', policy = '', ...figures]) =>

@@ -1,6 +1,7 @@
 /**
- * The simulation's ground truth, which no policy of fsched uses: programs that share cache occupy it in proportion to
- * their miss rates. All lines then have one mean lifetime, and occupancy = miss rate at that occupancy x lifetime.
+ * The simulation's ground truth, which fsched's policies never see. Programs that share a cache occupy it in
+ * proportion to their miss rates. All cache lines then have the same mean lifetime, and a program's occupancy is that
+ * lifetime times its miss rate at that occupancy.
  */
 import type { Program } from './programs.ts';
 
@@ -8,7 +9,7 @@ import type { Program } from './programs.ts';
 const LIFETIMES = Array.from({ length: 321 }, (_, step) => 2 ** (10 + step / 8));
 const tables = new WeakMap<Program, readonly number[]>();
 
-/** The bytes that a program occupies at each lifetime. */
+/** Returns the bytes that a program occupies at each of the `LIFETIMES`. */
 function tableOf(program: Program): readonly number[] {
   const known = tables.get(program);
   if (known !== undefined) return known;
@@ -44,7 +45,7 @@ export function slowdownsIn(programs: readonly Program[], bytes: number, fullByt
 
 export interface Occupant {
   readonly program: Program;
-  /** The ways that it can fill. */
+  /** The ways that the program can fill. */
   readonly mask: number;
 }
 
@@ -52,8 +53,8 @@ const ROUNDS = 60;
 const TOLERANCE = 0.002;
 
 /**
- * As `slowdownsIn`, for masks that may overlap in part. A program inserts lines evenly into its ways, and each way has
- * its own lifetime, which is adjusted until the way is exactly full.
+ * Returns each program's slowdown like `slowdownsIn`, but for masks that may partly overlap. A program inserts lines
+ * evenly into its ways. Each way has its own line lifetime, which is adjusted until the way is exactly full.
  */
 export function slowdownsAcross(occupants: readonly Occupant[], ways: number, wayBytes: number): number[] {
   const classes = [...Map.groupBy(occupants, ({ mask }) => mask)].map(([mask, members]) => ({

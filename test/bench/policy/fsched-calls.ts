@@ -1,7 +1,8 @@
 /**
  * fsched as a policy for calls. The production autoscaler places blocks and guarantees, and the production partition
  * manager gives each function its class. This file stands in for the router and the host: it reports their loads and
- * measurements, and starts a call on the least busy domain where a block has room. Processes start at once.
+ * measurements, and starts a call on the least busy domain where a block of processes has free capacity. Processes
+ * start at once.
  */
 import assert from 'node:assert/strict';
 import { TICK_MS } from '../../../node/invoke/policy.ts';
@@ -21,16 +22,16 @@ import type { CalledFunction } from './call-scenarios.ts';
 import { NODE, NOISE, startCluster } from './cluster.ts';
 import type { CallPolicyFactory } from './simulate-calls.ts';
 
-/** A node measures at most one call of a function per domain in this time. */
+/** The minimum interval between two sampled calls of one function on one domain. */
 const SAMPLE_MS = 200;
 
-/** One function on one domain. */
+/** The state of one function on one LLC domain. */
 interface Site {
   readonly member: ClassMember;
   request: ClassRequest;
   processes: number;
   calls: number;
-  /** Since the last report. */
+  /** The CPU time since the last report. */
   cpuMs: number;
   isBusy: boolean;
   readonly samples: CallSample[];

@@ -1,4 +1,4 @@
-/** Programs as curves over the bytes of last-level cache that they occupy. */
+/** Models programs as curves over the bytes of last-level cache that they occupy. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expectedMisses } from '../../../predictor/onepass/counts.ts';
@@ -9,20 +9,21 @@ export interface Program {
   readonly name: string;
   /** Cycles per instruction. */
   readonly time: (bytes: number) => number;
-  /** Misses per cycle: how fast it inserts lines. */
+  /** Misses per cycle, which is the rate at which the program inserts cache lines. */
   readonly missRate: (bytes: number) => number;
 }
 
-/** Gains nothing from cache, and misses about as often as the heaviest programs measured on hardware. */
+/** A program that gains nothing from cache. It misses about as often as the heaviest programs measured on hardware. */
 export const STREAMER: Program = { name: 'streamer', time: () => 1, missRate: () => 0.03 };
 
 /** The median cost of an extra miss on the hardware curves. */
 const MISS_CYCLES = 11;
-/** Every program inserts some lines. */
+/** The minimum miss rate, because every program inserts some cache lines. */
 const LEAST_RATE = 1e-6;
 
 /**
- * `cycles` and `misses` are per instruction, with 0, 1, 2, … times `stepBytes`. Both stay flat beyond the last point.
+ * Builds a program from `cycles` and `misses` per instruction, measured with 0, 1, 2, … times `stepBytes` of cache.
+ * Both curves stay flat beyond the last point.
  */
 export function programOf(
   name: string,
@@ -34,7 +35,9 @@ export function programOf(
   return { name, time, missRate: (bytes) => Math.max(LEAST_RATE, missed(bytes) / time(bytes)) };
 }
 
-/** More cache never hurts here, so a rise is taken for noise. */
+/**
+ * Interpolates linearly between the points. A rise is treated as noise, because more cache never hurts in this model.
+ */
 function interpolated(measured: readonly number[], stepBytes: number): (bytes: number) => number {
   const values = measured.map((_, at) => Math.min(...measured.slice(0, at + 1)));
   return (bytes) => {
@@ -44,7 +47,10 @@ function interpolated(measured: readonly number[], stepBytes: number): (bytes: n
   };
 }
 
-/** Reads PBBCache's metrics.csv, whose ways hold 2.5 MiB. Below one way, misses rise linearly to every LLC access. */
+/**
+ * Reads PBBCache's metrics.csv, in which a way holds 2.5 MiB. Below one way, misses rise linearly until every LLC
+ * access misses.
+ */
 export async function hardwarePrograms(path: string): Promise<Program[]> {
   return parseHardware(await readFile(path, 'utf8')).map(({ name, cycles, misses, accesses }) => {
     const [[time = 1], [missed = 0], [accessed = 0]] = [cycles, misses, accesses];
@@ -58,7 +64,9 @@ export async function hardwarePrograms(path: string): Promise<Program[]> {
   });
 }
 
-/** Each shipped function at its median input size, with its working set scaled from a 2 MiB cache to 32 MiB. */
+/**
+ * Returns each shipped function at its median input size, with its working set scaled from a 2 MiB cache to 32 MiB.
+ */
 export async function shippedPrograms(): Promise<Program[]> {
   const counts = await loadCounts(join(import.meta.dirname, '../../../predictor/data/curves.csv'));
   const wayBytes = 2 ** 17;

@@ -6,13 +6,13 @@ const MIB = 2 ** 20;
 
 export interface Server {
   readonly domains: number;
-  /** Per domain. */
+  /** The number of cores per domain. */
   readonly cores: number;
   readonly ways: number;
   readonly wayBytes: number;
 }
 
-/** Two shapes with one large cache per socket, and two with one cache per chiplet. */
+/** Two servers with one large cache per socket, and two with one cache per chiplet. */
 const SERVERS: readonly Server[] = [
   { domains: 2, cores: 16, ways: 11, wayBytes: 2 * MIB },
   { domains: 8, cores: 8, ways: 16, wayBytes: 2 * MIB },
@@ -24,7 +24,10 @@ export const CLOSIDS = 16;
 export interface Scenario {
   readonly name: string;
   readonly server: Server;
-  /** Offered work over what the cores could do without interference. Above 1, throughput measures capacity. */
+  /**
+   * The ratio of the offered work to what the cores could do without interference. Above 1, the throughput measures
+   * the server's capacity.
+   */
   readonly load: number;
   /** The share of runs that stream through memory. */
   readonly streaming: number;
@@ -48,13 +51,13 @@ export interface Job {
   readonly id: string;
   readonly program: Program;
   readonly arrivalMs: number;
-  /** Its duration with a domain to itself. */
+  /** The job's duration when it has a domain to itself. */
   readonly workMs: number;
-  /** Null for a best-effort run. */
+  /** The guaranteed bound on the slowdown, or null for a best-effort run. */
   readonly maxSlowdown: number | null;
 }
 
-/** Only programs that are more than 5 % slower in 2 MiB than in 32 ask for a guarantee. */
+/** Returns the programs that may request a guarantee: those that are over 5 % slower with 2 MiB than with 32 MiB. */
 export function sensitiveOf(programs: readonly Program[]): Program[] {
   const sensitive = programs.filter(({ time }) => time(2 * MIB) > 1.05 * time(32 * MIB));
   if (sensitive.length === 0)
@@ -62,7 +65,7 @@ export function sensitiveOf(programs: readonly Program[]): Program[] {
   return sensitive;
 }
 
-/** Poisson arrivals. */
+/** Returns the jobs of a scenario, which arrive as a Poisson process. */
 export function arrivalsOf(
   { server, load, streaming }: Scenario,
   programs: readonly Program[],

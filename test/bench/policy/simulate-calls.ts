@@ -1,6 +1,6 @@
 /**
- * Plays direct calls and batch runs against one policy in virtual time. Under every policy, calls have CPU priority
- * over runs, and the tasks of one priority take turns on the cores of their domain.
+ * Simulates direct calls and batch runs against one policy in virtual time. Under every policy, calls have CPU
+ * priority over runs, and the tasks of one priority take turns on the cores of their domain.
  */
 import { EventClock } from '../../simulation/at-scale/event-clock.ts';
 import { settled } from '../../support/fake-clock.ts';
@@ -13,7 +13,7 @@ import type { Policy } from './simulate.ts';
 /** Where a call or a run executes. */
 export interface Seat {
   readonly domain: number;
-  /** The ways that it can fill now. */
+  /** The ways that the call or run can currently fill. */
   readonly mask: number;
 }
 
@@ -27,9 +27,11 @@ export interface CallSeat extends Seat {
 export interface CallPolicy extends Pick<Policy, 'submit' | 'finish'> {
   /** The runs that have started. */
   runs(): Iterable<readonly [Job, Seat]>;
-  /** The call has arrived. */
+  /** Called when a call arrives. */
   queue?(call: Call): void;
-  /** Null: the call waits, and is offered again. */
+  /**
+   * Starts the call and returns where it executes. Returns null if the call must wait; it is then offered again later.
+   */
   start(call: Call, computing: readonly number[]): Promise<CallSeat | null>;
 }
 
@@ -37,7 +39,7 @@ export type CallPolicyFactory = (server: Server, clock: EventClock, traffic: Tra
 
 export interface FinishedCall {
   readonly call: Call;
-  /** Its CPU time over that with a domain to itself. */
+  /** The ratio of the call's CPU time to its CPU time with a domain to itself. */
   readonly slowdown: number;
   readonly queuedMs: number;
   readonly isLabelled: boolean;
@@ -45,7 +47,7 @@ export interface FinishedCall {
 
 export interface CallTrial {
   readonly calls: readonly FinishedCall[];
-  /** The work of calls and runs that was done while they arrived, in CPU time without interference. */
+  /** The work that calls and runs completed during the arrival period, in CPU time without interference. */
   readonly workMs: number;
 }
 
@@ -54,7 +56,7 @@ interface Task {
   readonly seat: Seat & Pick<CallSeat, 'onCpu'>;
   leftMs: number;
   cpuMs: number;
-  /** When it last had a core. */
+  /** The time at which the task last had a core. */
   ranAtMs: number;
 }
 
@@ -124,7 +126,7 @@ export async function simulateCalls(
   return { calls, workMs };
 }
 
-/** Removes and returns the last items that have arrived. */
+/** Removes and returns the items that have arrived by `nowMs`. `coming` is sorted with the latest arrival first. */
 function arrived<T extends { readonly arrivalMs: number }>(coming: T[], nowMs: number): T[] {
   return coming.splice(coming.findLastIndex(({ arrivalMs }) => arrivalMs > nowMs) + 1).reverse();
 }

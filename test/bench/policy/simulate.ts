@@ -1,4 +1,7 @@
-/** Plays arrivals against one policy in virtual time. A run's speed changes whenever its neighbours or its ways do. */
+/**
+ * Simulates arriving runs under one policy in virtual time. A run's speed changes whenever its neighbours or its ways
+ * change.
+ */
 import { EventClock } from '../../simulation/at-scale/event-clock.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { slowdownsIn } from './contention.ts';
@@ -14,7 +17,7 @@ export interface Partition {
 export interface Policy {
   submit(job: Job): void | Promise<void>;
   finish(job: Job): void | Promise<void>;
-  /** A job starts when it first appears here. */
+  /** Returns the current partitions. A job starts when it first appears in one of them. */
   partitions(): readonly Partition[];
 }
 
@@ -30,7 +33,7 @@ export interface Finished {
   readonly endMs: number;
 }
 
-/** Policies act at these steps. The end of a run is interpolated within its step. */
+/** Policies act at this interval. The end time of a run is interpolated within its step. */
 const STEP_MS = 20;
 const STALL_MS = 60_000;
 

@@ -3,15 +3,15 @@ import type { Finished } from './simulate.ts';
 
 export interface Trial {
   readonly runs: readonly Finished[];
-  /** The same arrivals without partitions. */
+  /** The results for the same arrivals without cache partitions. */
   readonly reference: readonly Finished[];
 }
 
 export interface Summary {
   readonly guarantees: number;
-  /** Guaranteed runs whose execution exceeded their target. Queueing is not counted. */
+  /** The number of guaranteed runs that exceeded their allowed slowdown. Queue time is not counted. */
   readonly violations: number;
-  /** The reference's makespan over the policy's: the geometric mean over the trials. */
+  /** The ratio of the reference's makespan to the policy's makespan, as the geometric mean over the trials. */
   readonly throughput: number;
   readonly guaranteedWaitSeconds: number;
   readonly bestEffortWaitSeconds: number;

@@ -1,4 +1,7 @@
-/** The production partition manager on an emulated resctrl, or the accounting of a node without one. */
+/**
+ * The simulated worker's partitions: the production partition manager on an emulated resctrl, or only the way
+ * accounting of a node without resctrl.
+ */
 import type { Clock } from '../../../node/lib/ports.ts';
 import { EmulatedResctrl } from '../../../node/llc/emulator/emulator.ts';
 import { PartitionManager } from '../../../node/llc/partitions/manager.ts';

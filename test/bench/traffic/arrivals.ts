@@ -7,7 +7,7 @@ type Request = Omit<Arrival, 'atMs'>;
 export const byTime = (arrivals: readonly Arrival[]): Arrival[] =>
   arrivals.toSorted((left, right) => left.atMs - right.atMs);
 
-/** The moments of a Poisson process. */
+/** Returns the arrival times of a Poisson process. */
 export function poisson(random: Prng, perSecond: number, durationMs: number): number[] {
   const gapMs = (): number => (-Math.log(1 - random.next()) * 1000) / perSecond;
   const moments: number[] = [];
@@ -15,7 +15,7 @@ export function poisson(random: Prng, perSecond: number, durationMs: number): nu
   return moments;
 }
 
-/** Repeats each request after uniformly distributed pauses. The first comes within the shortest pause. */
+/** Repeats each request after uniformly distributed pauses. Its first call comes within the shortest pause. */
 export function periodic(
   random: Prng,
   requests: readonly Request[],

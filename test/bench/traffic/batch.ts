@@ -1,6 +1,7 @@
 /**
- * Direct calls with and without a best-effort batch. Idle and loaded phases alternate and replay the same arrivals, so
- * that a drift of the machine affects both. The CPU that calls leave is the idle time of the idle phases.
+ * Measures direct calls with and without a best-effort batch. Idle and loaded phases alternate and replay the same
+ * arrivals, so that a drift in the machine's speed affects both. The CPU idle time of the idle phases shows how much
+ * CPU the calls leave for the batch.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { prng } from '../../simulation/prng.ts';
@@ -25,7 +26,7 @@ async function phase(node: DaemonProcess, arrivals: readonly Arrival[]): Promise
   return outcomes;
 }
 
-/** Keeps two runs per CPU submitted. Each returns the CPU time that it got within the phase. */
+/** Keeps two runs per CPU submitted during one phase. Each run returns the CPU time that it got within the phase. */
 function runBatch(node: DaemonProcess): Promise<Outcome[]> {
   const startMs = Date.now() + LEAD_MS;
   const window = { start: startMs / 1000, end: (startMs + PHASE_MS) / 1000 };

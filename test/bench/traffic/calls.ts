@@ -4,7 +4,7 @@ import type { DaemonProcess } from '../../support/daemon-process.ts';
 import { quantile } from '../statistics.ts';
 import { type Figure, figure, NONE } from './scenario.ts';
 
-/** Longer than a call may queue, so that only a call that hangs reaches it. */
+/** The client's timeout. It is longer than a call may queue, so only a call that hangs times out. */
 const GIVE_UP_MS = 120_000;
 
 export interface ReportedCache {
@@ -15,17 +15,17 @@ export interface ReportedCache {
 }
 
 export interface Outcome {
-  /** 0 if there was no response. */
+  /** The HTTP status, or 0 if there was no response. */
   readonly status: number;
   readonly latencyMs: number;
   readonly isCold: boolean;
-  /** Null without the header `fsched-cache`. */
+  /** The parsed `fsched-cache` header, or null if the response has none. */
   readonly cache: ReportedCache | null;
   readonly value: { readonly process?: string; readonly cpu_ms?: number; readonly depth?: number };
 }
 
 export interface Arrival {
-  /** From the start of the replay. */
+  /** The time since the start of the replay. */
   readonly atMs: number;
   readonly name: string;
   readonly event: { readonly wait_ms?: number; readonly cpu_ms?: number; readonly steps?: number };
@@ -66,8 +66,9 @@ export async function call(
 }
 
 /**
- * An open loop: calls go to the nodes in turn, and never wait for earlier ones. Latency counts from when a call was
- * due, so a late generator cannot hide a delay. Outcomes are in the order of `arrivals`, which must be sorted by time.
+ * Sends calls in an open loop: they go to the nodes in turn, and never wait for earlier calls. Latency counts from
+ * when a call was due, so a late load generator cannot hide a delay. Returns the outcomes in the order of `arrivals`,
+ * which must be sorted by time.
  */
 export async function replay(
   nodes: readonly DaemonProcess[],
@@ -83,7 +84,7 @@ export async function replay(
   return Promise.all(outcomes);
 }
 
-/** A closed loop: each client sends its next call when it has the previous response. */
+/** Sends calls in a closed loop: each client sends its next call when it has the previous response. */
 export async function repeatFor(
   durationMs: number,
   clients: number,
@@ -111,7 +112,10 @@ export const latencyAt = (outcomes: readonly Outcome[], share: number): number =
 export const countProcesses = (outcomes: readonly Outcome[]): number =>
   new Set(outcomes.filter(isServed).map(({ value }) => value.process)).size;
 
-/** Every scenario starts with these, because its other figures describe only the calls that were served. */
+/**
+ * Counts the calls by outcome. Every scenario reports these counts first, because its other figures describe only the
+ * calls that were served.
+ */
 export function tally(outcomes: readonly Outcome[]): Figure[] {
   const [served, refused] = [outcomes.filter(isServed).length, outcomes.filter(isRefused).length];
   return [

@@ -1,4 +1,7 @@
-/** What one printed line per call costs: the call rate of a function with and without it, in interleaved rounds. */
+/**
+ * Measures the cost of printing one line per call. It compares the call rates of a printing and a silent function in
+ * interleaved rounds.
+ */
 import { wrk } from '../invoke/wrk.ts';
 import { quantile } from '../statistics.ts';
 import { figure, NONE, type Scenario, scaled } from './scenario.ts';

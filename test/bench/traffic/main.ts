@@ -1,11 +1,12 @@
 /**
- * Ordinary traffic on real daemons with default settings, each figure beside its goal. Needs two CPUs and an otherwise
- * idle machine. The scenario `guarantee` needs valgrind, and `logging` needs wrk.
+ * Sends ordinary traffic to real daemons with default settings, and prints each figure beside its goal. Needs two CPUs
+ * and an otherwise idle machine. The scenario `guarantee` needs valgrind, and `logging` needs wrk.
  *
  *     npm run bench:traffic -- [SCENARIO...] [--json] [--checkout DIRECTORY] [--seed 1] [--scale 1]
  *
- * A name also selects the scenarios that it prefixes, as `burst` does. `--checkout` measures another built checkout.
- * `--scale 0.1` is a smoke test, to which the goals do not apply. The exit status is 1 if a scenario could not finish.
+ * A SCENARIO such as `burst` selects all scenarios whose names start with it. `--checkout` measures another built
+ * checkout. `--scale 0.1` is a smoke test, to which the goals do not apply. The exit status is 1 if a scenario could
+ * not finish.
  */
 import { existsSync } from 'node:fs';
 import { cpus } from 'node:os';

@@ -20,7 +20,7 @@ interface MixFunction extends Omit<Arrival, 'atMs'> {
   readonly perSecond: number;
 }
 
-/** Together they get one call a second per function. */
+/** Creates `count` functions whose call rates average one call a second. */
 function makeFunctions(random: Prng, count: number): MixFunction[] {
   const ranks = Array.from({ length: count }, (_, index) => index + 1);
   const harmonic = ranks.reduce((sum, rank) => sum + 1 / rank, 0);
@@ -33,7 +33,10 @@ function makeFunctions(random: Prng, count: number): MixFunction[] {
   }));
 }
 
-/** Each function is also called once during the warm-up, so that none is new in the measurement. */
+/**
+ * Generates the calls. Each function is also called once during the warm-up, so that no function gets its first call
+ * during the measurement.
+ */
 function makeArrivals(
   random: Prng,
   functions: readonly MixFunction[],

@@ -1,6 +1,6 @@
 /**
- * Scenarios that test which ways calls get. They use the resctrl emulator, so no real cache is partitioned. Their
- * evidence is the header `fsched-cache`, which `npm run test:vm` compares with a kernel's resctrl.
+ * Scenarios that test which ways calls get. They use the resctrl emulator, so no real cache is partitioned. They rely
+ * on the header `fsched-cache`. `npm run test:vm` checks that header against a real kernel's resctrl.
  */
 import assert from 'node:assert/strict';
 import { prng } from '../../simulation/prng.ts';
@@ -14,7 +14,7 @@ const EMULATED = ['--llc', 'emulated'];
 const NODE = 'two CPUs, EMULATED resctrl with 16 ways';
 const RESERVE_WAYS = 2;
 
-/** Null if the build reports no cache. A call that lacks a report where others have one counts too. */
+/** Counts the served calls whose cache report matches or is missing. Returns null if no call has a cache report. */
 function countCalls(outcomes: readonly Outcome[], matches: (cache: ReportedCache) => boolean): number | null {
   const caches = outcomes.filter(isServed).map(({ cache }) => cache);
   if (caches.every((cache) => cache === null)) return null;
@@ -47,7 +47,8 @@ export const busy: Scenario = async (settings) => {
   const outcomes = await repeatFor(scaled(12_000, settings), names.length, (client) =>
     call(node, names[client] as string, { cpu_ms: 500 }),
   );
-  // The header has the least that a call had. Nothing here has a curve, so no call should have less than another.
+  // The header reports the fewest ways that a call had. No function here has a curve, so all calls should get the same
+  // number of ways.
   const most = Math.max(RESERVE_WAYS + 1, ...outcomes.map(({ cache }) => cache?.ways ?? 0));
   const lost = countCalls(outcomes, ({ ways, enforcement }) => ways < most || enforcement !== 'emulated');
   return {
@@ -85,7 +86,8 @@ export const guarantee: Scenario = async (settings) => {
     repeatFor(durationMs, 1, neighbour),
   ]);
 
-  // The node may resize the guarantee meanwhile, so the neighbour is compared with the ways that it always held.
+  // The node may resize the guaranteed partition, so check the neighbour only against the ways that every call of the
+  // guaranteed function had.
   const held = own.filter(isServed).reduce((mask, { cache }) => mask & (cache?.mask ?? 0), -1);
   const isBestEffort = (cache: ReportedCache): boolean => cache.class !== 'guaranteed';
   return {

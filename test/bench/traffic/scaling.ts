@@ -28,7 +28,7 @@ export function burst(file: HandlerFile, durable: boolean): Scenario {
   };
 }
 
-/** Short durable runs beside other programs that want every CPU. */
+/** A scenario of short durable runs that compete with other programs for every CPU. */
 export function backlog(waitMs: number, maxProcesses: number): Scenario {
   return async (settings) => {
     await using node = await startNode(settings, 2, ['--llc', 'emulated']);
@@ -56,7 +56,7 @@ export function backlog(waitMs: number, maxProcesses: number): Scenario {
   };
 }
 
-/** Each of `names` calls the next and waits for its response. */
+/** A scenario in which each function in `names` calls the next one and waits for its response. */
 export function chain(...names: [string, ...string[]]): Scenario {
   return async (settings) => {
     await using node = await startNode(settings, 2, ['--allow-network']);

@@ -1,9 +1,9 @@
-/** What a scenario gets and returns. */
+/** The input and result types of a traffic scenario. */
 
 export interface Settings {
-  /** The daemon under test. */
+  /** The path of the daemon bundle under test. */
   readonly bundle: string;
-  /** Multiplies durations and counts. Goals apply only at 1. */
+  /** The factor for durations and counts. Goals apply only if it is 1. */
   readonly scale: number;
   readonly seed: number;
 }
@@ -15,14 +15,14 @@ export interface Goal {
 
 export interface Figure {
   readonly name: string;
-  /** Null if this build or this machine cannot measure it. */
+  /** The measured value, or null if this build or this machine cannot measure it. */
   readonly value: number | null;
   readonly unit: string;
   readonly goal?: Goal;
 }
 
 export interface Measurement {
-  /** The traffic and the nodes, in one sentence. */
+  /** Describes the traffic and the nodes in one sentence. */
   readonly setup: string;
   readonly figures: readonly Figure[];
 }
@@ -33,12 +33,12 @@ export const NONE: Goal = { relation: '=', value: 0 };
 
 export const scaled = (count: number, { scale }: Settings): number => Math.max(1, Math.round(count * scale));
 
-/** An empty sample gives NaN, which is reported as not measured. */
+/** Creates a figure. An empty sample gives the value NaN, which is reported as not measured. */
 export function figure(name: string, value: number | null, unit: string, goal?: Goal): Figure {
   return { name, value: Number.isFinite(value) ? value : null, unit, ...(goal && { goal }) };
 }
 
-/** Null without a goal or without a value. */
+/** Returns whether the figure meets its goal, or null if it has no goal or no value. */
 export function isMet({ value, goal }: Figure): boolean | null {
   if (goal === undefined || value === null) return null;
   const holds = {

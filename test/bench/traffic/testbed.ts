@@ -21,7 +21,7 @@ export async function firstCpus(count: number): Promise<readonly number[]> {
   return allowed.slice(0, count);
 }
 
-/** One node that is confined to `cpus` CPUs, so that a scenario means the same on a larger machine. */
+/** Starts one node that is confined to `cpus` CPUs, so that a scenario behaves the same on a larger machine. */
 export async function startNode(
   { bundle }: Settings,
   cpus: number,
@@ -37,7 +37,7 @@ export async function startNode(
 }
 
 /**
- * Deploys without verification, which would leave a loaded process for the first call.
+ * Deploys a handler. Verification is skipped, because it would leave a loaded process for the first call.
  * @param config fields of `fsched.json`
  * @returns the task's id
  */
@@ -52,7 +52,7 @@ export async function deploy(
   const { sha256 } = (await node.request('/files', { method: 'POST', headers, body })).json;
   const request = { sha256, file_name: file, name, ...config };
   const unverified = await node.post('/functions', { ...request, verify: false });
-  // An older checkout neither verifies nor knows the key.
+  // An older checkout does not verify deployments, and rejects the field `verify`.
   const { status, json } = unverified.status === 400 ? await node.post('/functions', request) : unverified;
   assert.ok(status < 300, `deploying ${name}: ${JSON.stringify(json)}`);
   return json.task_id;

@@ -13,7 +13,7 @@ export async function readIdleMs(cpus: readonly number[]): Promise<number> {
     .reduce((sum, [, , , , idle, ioWait]) => sum + (Number(idle) + Number(ioWait)) * TICK_MS, 0);
 }
 
-/** Proportional set size, in which a shared page counts once over all its users. A process that has ended has none. */
+/** Returns the total proportional set size (PSS), which counts each shared page once. Exited processes count as 0. */
 async function readPssMib(pids: readonly number[]): Promise<number> {
   let kib = 0;
   for (const pid of pids) {
@@ -28,7 +28,10 @@ async function readPssMib(pids: readonly number[]): Promise<number> {
 
 export interface Memory {
   readonly daemonsMib: number;
-  /** All descendants of the daemons, including launchers and sandboxes. NaN if this user may not read them. */
+  /**
+   * The memory of all descendants of the daemons, including launchers and sandboxes. NaN if this user may not read
+   * their memory usage.
+   */
   readonly handlersMib: number;
 }
 

@@ -60,7 +60,7 @@ describe('completion', () => {
   });
   after(() => rmSync(folder, { recursive: true }));
 
-  /** Calls the completion as the shell would for a line that ends with the last of `words`. */
+  /** For each shell, the arguments that make it complete a command line that ends with the last of `words`. */
   const ASK: Readonly<Record<Shell, (words: readonly string[]) => readonly string[]>> = {
     bash: (words) => [
       '--norc',

@@ -21,7 +21,7 @@ const HARMFUL_CHARACTERS =
   '\\u0000-\\u0009\\u000b-\\u001f\\u007f-\\u009f\\u061c\\u200b\\u200e\\u200f\\u2028-\\u202e\\u2060-\\u206f\\ufeff\\u{e0000}-\\u{e007f}';
 const HARMFUL = new RegExp(`[${HARMFUL_CHARACTERS}]`, 'u');
 
-/** Appends the escapes to every string. With `numbers`, numbers become such strings too. */
+/** Appends `ESCAPES` to every string in `value`. If `numbers` is set, numbers become such strings too. */
 function poison(value: unknown, numbers: boolean): unknown {
   if (typeof value === 'string') return `${value}${ESCAPES}`;
   if (typeof value === 'number') return numbers ? `${value}${ESCAPES}` : value;
@@ -92,7 +92,7 @@ class HostileServer implements AsyncDisposable {
     } else if (url.searchParams.get('format') === 'svg') response.end(SVG);
     else {
       const fact = factOf(url.pathname);
-      // The names that a command looks up stay unchanged.
+      // The task name and id are not poisoned, so that commands can still look the task up.
       const named = url.pathname === '/tasks' ? { name: 'sort', task_id: 't' } : {};
       const body = poison(fact, this.numbers) as { tasks?: object[] };
       if (body.tasks) body.tasks = body.tasks.map((each) => ({ ...each, ...named }));

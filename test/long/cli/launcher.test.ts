@@ -10,7 +10,9 @@ import { fileURLToPath } from 'node:url';
 
 const bin = fileURLToPath(new URL('../../../cli/bin/', import.meta.url));
 
-/** When preloaded, this makes the launcher see an old Node version. The launcher's child does not inherit it. */
+/**
+ * Preloading this module makes the launcher see an old Node version. The launcher's child does not inherit the module.
+ */
 const LOOK_OLD = `data:text/javascript,Object.defineProperty(process.versions,'node',{value:'20.1.0'})`;
 
 const PROGRAM = `
@@ -28,7 +30,7 @@ if (process.argv[2] === 'start') console.log(JSON.stringify([process.pid, proces
 if (process.argv[2] === 'exit') process.exit(Number(process.argv[3]));
 if (process.argv[2] === 'die') process.kill(process.pid, 'SIGKILL');`;
 
-/** An installed package: `folder`/node_modules/fsched, with or without the Node that it carries. */
+/** The package installed in `folder`/node_modules/fsched, with or without its bundled Node. */
 class Installed implements AsyncDisposable {
   readonly #folder: string;
   private constructor(folder: string) {
@@ -137,7 +139,7 @@ describe('launcher', () => {
     const child = installed.spawn(['wait']);
     await once(child.stdout, 'data');
     child.kill('SIGKILL');
-    // The program holds the pipe too, so it closes only when both processes have exited.
+    // The program also has the pipe open, so the pipe closes only when both processes have exited.
     assert.equal(await text(child.stdout), '');
   });
 

@@ -12,8 +12,8 @@ import { BUNDLE } from '../../support/daemon-process.ts';
 const UNBUNDLED = 'node_modules/classic-level';
 
 /**
- * The program that `npm test` has built, run with an empty home directory. It is copied away from this clone's
- * node_modules, as users have it, so anything that the bundle lacks is missing here too.
+ * The program that `npm test` has built, run with an empty home directory. The program is copied away from this
+ * clone's node_modules, so a module that the bundle lacks is missing here just as it is for users.
  */
 export class Bundle implements Disposable {
   readonly program: string;
@@ -29,7 +29,7 @@ export class Bundle implements Disposable {
 
   run(args: readonly string[], environment: Readonly<Record<string, string>> = {}): Promise<Ended> {
     return new Promise((resolve) => {
-      // FSCHED_* of the shell must not reach the program.
+      // The shell's FSCHED_* variables must not reach the program.
       const env = { PATH: process.env.PATH, HOME: this.#folder, ...environment };
       execFile(process.execPath, [this.program, ...args], { env }, (error, stdout, stderr) => {
         resolve({ exitCode: error === null ? 0 : Number(error.code), stdout, stderr });
@@ -53,7 +53,10 @@ export interface Seen {
   readonly body: string;
 }
 
-/** Responds by `METHOD /path`, ignoring the query, and otherwise with 404. It records every request. */
+/**
+ * A fake node that looks up responses by `METHOD /path`, ignoring the query. Other requests get 404. It records every
+ * request.
+ */
 export class FakeNode implements AsyncDisposable {
   readonly seen: Seen[] = [];
   readonly #answers: Readonly<Record<string, FakeAnswer>>;

@@ -19,7 +19,7 @@ describe('the CLI over HTTPS', { skip: noCertificates }, () => {
     authority[Symbol.dispose]();
   });
 
-  /** Runs `fsched model` against a server with such a certificate. */
+  /** Runs `fsched model` against a server whose certificate is issued with `options`. */
   async function ask(options: CertificateOptions, args: readonly string[], environment = {}) {
     const { certFile, keyFile } = authority.issue(options);
     const server = createServer(

@@ -1,4 +1,4 @@
-/** Which token the CLI sends to which server, and the commands that manage tokens. */
+/** Tests which token the CLI sends to which server, and tests the commands that manage tokens. */
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -68,7 +68,8 @@ describe('the token that the CLI sends', () => {
     await writeFile(join(data, 'api-token'), 'default-token');
     assert.equal(await shown([], environment), undefined);
 
-    // Locking the log makes this process, which also serves the fake API, the node of that directory.
+    // This process serves the fake API. By locking the log, it also appears to be the node that owns the data
+    // directory.
     await using log = new Level(join(data, 'log'));
     await log.open();
     assert.equal(await shown([], environment), 'Bearer default-token');

@@ -1,4 +1,7 @@
-/** Measurements for the data set. They need valgrind, and the committed numbers need the tools that produced them. */
+/**
+ * Tests the measurements for the data set. They need valgrind. Reproducing the committed numbers also needs the same
+ * tools that produced them.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -30,7 +33,7 @@ const missing = typeof here === 'string' && here;
 async function otherTools(): Promise<string | false> {
   if (typeof here === 'string') return here;
   const then = JSON.parse(await readFile(join(DATA, 'curves.json'), 'utf8')).tools as Tools;
-  // A change to our own tool must not change the counts, so it is no reason to skip.
+  // A change to fsched's one-pass tool must not change the counts, so such a change does not skip the test.
   return (
     !isDeepStrictEqual({ ...then, onepass: here.onepass }, here) &&
     `measured by ${JSON.stringify(then)}, here are ${JSON.stringify(here)}`

@@ -39,7 +39,10 @@ const TIME_LIMIT_MS = 3_600_000;
 const REFUSAL_MS = 3;
 /** One notice in this many is encoded, to estimate the gossip volume. */
 const SIZE_SAMPLE_INTERVAL = 16;
-/** A longer run gets spare ways from its node, so the planner adds none for generosity (`way-planner.ts`). */
+/**
+ * A run that is longer than this gets spare ways from its node, so the planner adds no ways for generosity
+ * (`way-planner.ts`).
+ */
 const LONG_MS = 2_000;
 
 /** The slowdown for each number of ways, relative to the whole cache. */
@@ -222,7 +225,7 @@ export class Cluster {
     });
   }
 
-  /** Starts a new gossiper, as the daemon does at each start. */
+  /** Starts a new gossiper for the machine, as the daemon does at each startup. */
   #gossip(machine: Machine): void {
     const { clock } = this.#deps;
     const gossiper = new Gossiper({
@@ -270,7 +273,7 @@ const taskOf = (id: string): Extract<Command, { type: 'task-create' }>['task'] =
   ...{ secrets: [], createdAtMs: 1 },
 });
 
-/** The cluster state records the duration of a run only if its result names the cache. */
+/** The cluster state records the duration of a run only if its result describes the cache geometry. */
 const LLC = { ways: WAYS, wayBytes: 1 << 20, cpuModel: 'simulated' };
 const NOTHING = { bytes: new Uint8Array(), truncated: false };
 

@@ -21,12 +21,12 @@ const SAMPLE_MS = 1_000;
 export const FAULTS = ['vanishing', 'lying', 'slow', 'flood', 'clocks'] as const;
 export type Fault = (typeof FAULTS)[number];
 
-/** A fault affects every `oneIn`-th node, starting at index `from`, which spares the master. */
+/** A fault affects every `oneIn`-th node, starting at index `from`, so that the master is not affected. */
 const VANISHING = { oneIn: 10, from: 3, shortestMs: 20_000, longestMs: 300_000 } as const;
 const LYING = { oneIn: 20, from: 1 } as const;
 const SLOW = { oneIn: 50, from: 2, times: 100 } as const;
 const MAX_CLOCK_SKEW_MS = 120_000;
-/** In the middle third of the day, one tenant submits `runs` per second and node, which exceeds the capacity. */
+/** In the middle third of the day, one tenant submits `runs` runs per second per node, which exceeds the capacity. */
 const FLOOD = { runs: 12, everyMs: 250, lengthMs: 1_000 } as const;
 export const FLOODER = 'flooder';
 
@@ -62,7 +62,7 @@ export interface DayResult extends DayOptions {
     readonly p99: number;
     readonly most: number;
   };
-  /** Relative to the whole cache. */
+  /** The slowdown of runs, relative to running with the whole cache. */
   readonly slowdown: { readonly median: number; readonly p99: number };
   readonly longestQueue: number;
   /** Jain's index over the tenants' ratios of execution time to execution plus queue time. */
@@ -142,7 +142,7 @@ class Day {
   async play(): Promise<DayResult> {
     const { hours, faults } = this.#options;
     this.#cluster.start();
-    // `start` has published every node's capacity, so it is known before the first arrival.
+    // `start` has published every node's capacity, so the master knows all capacities before the first arrival.
     this.#expectNext(arrivals(this.#trace, beginOf(hours), this.#random.fork()));
     this.#clock.every(SAMPLE_MS, () => {
       this.#longestQueue = Math.max(this.#longestQueue, this.#cluster.queued);

@@ -32,9 +32,9 @@ export interface MachineOptions {
   readonly id: string;
   /** The factor by which programs are slower on this machine. */
   readonly slowness: number;
-  /** How far its clock is ahead. */
+  /** How far the machine's clock is ahead of the true time. */
   readonly aheadMs: number;
-  /** Whether it advertises more capacity than it has. */
+  /** Whether the machine advertises more capacity than it has. */
   readonly lies: boolean;
 }
 
@@ -133,7 +133,7 @@ export class Machine {
     });
   }
 
-  /** The result is cached, because a way state is immutable. */
+  /** Returns the number of free ways. The result is cached per way state, because a way state is immutable. */
   #freeWays(): number {
     if (this.#known.state !== this.#ways)
       this.#known = { state: this.#ways, free: largestAllocation(this.#ways, 0) };

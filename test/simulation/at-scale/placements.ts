@@ -1,4 +1,7 @@
-/** Digests every placement of a short simulated day. The curves are synthetic, so the data set may change freely. */
+/**
+ * Computes a digest of all placements in a short simulated day. The curves are synthetic, so changes to the data set
+ * do not affect the digest.
+ */
 import { createHash } from 'node:crypto';
 import { type DayOptions, simulateDay } from './day.ts';
 import { WAYS } from './machine.ts';

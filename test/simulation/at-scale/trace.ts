@@ -33,7 +33,7 @@ const PEAK_HOUR = 15;
 export interface TracedFunction {
   readonly id: string;
   readonly tenant: string;
-  /** The index of its cache curve. */
+  /** The index of the function's cache curve. */
   readonly curve: number;
   /** The mean duration with the whole cache. */
   readonly seconds: number;

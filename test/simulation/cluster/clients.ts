@@ -11,7 +11,8 @@ const PAUSE_MS = 50;
 /** The probability that a client repeats a write as if the response had been lost. */
 const RESEND_CHANCE = 0.3;
 /**
- * The key prefix of runs that allow speculative execution. The key decides, because a retry must be the same request.
+ * The prefix of the idempotency keys of runs that allow speculative execution. The option is derived from the key,
+ * because a retry must be the same request.
  */
 const RACE = 'race ';
 
@@ -91,7 +92,7 @@ export class Clients {
     return masters.length === 0 ? undefined : this.#random.pick(masters);
   }
 
-  /** Resolves to null on a timeout, such as when the node is paused or crashes. */
+  /** Sends a request to a node. Resolves to null on a timeout, such as when the node is paused or crashes. */
   #ask<T>(node: WholeNode, question: () => Promise<T | null>): Promise<T | null> {
     return new Promise((resolve) => {
       const cancel = this.#clock.after(REQUEST_TIMEOUT_MS, () => resolve(null));

@@ -1,4 +1,7 @@
-/** Direct invocations during a storm: simulated handler processes, callers at every node, and their invariants. */
+/**
+ * Direct invocations during a storm (a simulation with random faults): simulated handler processes, callers at every
+ * node, and checks of their invariants.
+ */
 import { invokeByName } from '../../../node/invoke/invoke-by-name.ts';
 import type { Cancel, Clock } from '../../../node/lib/ports.ts';
 import type { Executor } from '../../../node/worker/exec/executor.ts';
@@ -31,7 +34,7 @@ const HANDLERS: readonly Task[] = [
   ...['guaranteed-a', 'guaranteed-b'].map(guaranteed),
 ];
 
-/** The two guarantees need five of eight ways each, so they do not fit on one domain. */
+/** With this curve, the two guaranteed functions need five of eight ways each, so they do not fit on one domain. */
 const POINTS = [1, 2, 3, 4, 5, 6, 7, 8].map((ways) => ({ ways, seconds: [ways < 5 ? 2 : 1] }));
 
 export const HANDLER_SETUP: readonly Command[] = [
@@ -74,7 +77,7 @@ export class SimulatedHandlers {
 }
 
 export class Callers {
-  /** Calls that returned their own event. */
+  /** The number of calls that returned their own event. */
   answered = 0;
   /** The number of checks during which a function held a guarantee. */
   guarantees = 0;
@@ -112,7 +115,7 @@ export class Callers {
     this.#started.add(requestId);
   }
 
-  /** Every call of a living node has ended, and no record, process or allocation is left. */
+  /** Whether all calls at the live nodes have ended, and no instance record, process or allocation is left. */
   get isQuiet(): boolean {
     const waiting = new Set(this.#open.values());
     return this.#nodes().every(
@@ -142,7 +145,9 @@ export class Callers {
     }
   }
 
-  /** Counts from the records themselves, and not from the sums that the scheduler reads. */
+  /**
+   * Checks the allocated ways by recounting the instance records, independently of the sums that the scheduler reads.
+   */
   #checkWays({ stateStore, capacity }: WholeNode): void {
     const instances = stateStore.instances.all().filter(({ isAllocated }) => isAllocated);
     const lanes = new Map(
@@ -168,14 +173,20 @@ export class Callers {
     if (instances.some(isGuarantee)) this.guarantees += 1;
   }
 
-  /** A block that drains may have calls unless it was idle before, which only its previous generation shows. */
+  /**
+   * Whether the block of processes may be serving calls. A draining block may, unless it was idle before the drain.
+   * Only the record of its previous generation shows that.
+   */
   #mayHaveCalls({ spec, state, generation }: Instance): boolean {
     if (state === 'draining') return this.#serving.has(`${spec.id} ${generation - 1}`);
     if (state !== 'idle') this.#serving.add(`${spec.id} ${generation}`);
     return state !== 'idle';
   }
 
-  /** The log stays within every limit, and each node within its own copy of the log. */
+  /**
+   * Checks that the replicated instance records respect every limit, and that the node's processes stay within what
+   * its own copy of those records allows.
+   */
   #checkLimits({ id, stateStore, invocations }: WholeNode): void {
     const counted = stateStore.instances.all().filter((record) => this.#mayHaveCalls(record));
     if (sumProcesses(counted.filter(({ spec }) => spec.tenant === 'red')) > TENANT_RUNS)

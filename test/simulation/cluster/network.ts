@@ -43,7 +43,7 @@ export class Network {
     this.#random = random;
   }
 
-  /** Replaces the listener of an earlier start of the same node. */
+  /** Registers a node's listener, replacing any listener from before the node restarted. */
   attach(listener: Listener): void {
     this.#listeners.set(listener.id, listener);
   }
@@ -64,7 +64,7 @@ export class Network {
     this.#carry(from, to, (listener) => listener.onFrame(from.id, frame));
   }
 
-  /** Always resolves, at the latest after the timeout. */
+  /** Sends an RPC. The promise always resolves, at the latest after the timeout. */
   call(
     from: Listener,
     to: string,
@@ -90,7 +90,10 @@ export class Network {
     });
   }
 
-  /** A stream never duplicates a frame. When one is lost, the connection eventually breaks. */
+  /**
+   * Forwards a direct call over a stream. A stream never duplicates a frame, and a lost frame eventually breaks the
+   * connection.
+   */
   invoke(from: Listener, to: string, taskId: string, call: Call): Promise<CallResult> {
     return new Promise((resolve) => {
       if (!this.#listeners.has(to)) return resolve(notStarted('simulated'));

@@ -4,7 +4,7 @@ import { TimerScope } from '../../../node/mesh/timer-scope.ts';
 /** The clock of one simulated process. Its timers are held while the process is paused, and cancelled when it ends. */
 export class NodeClock implements Clock {
   readonly #world: TimerScope;
-  /** How far the machine's wall clock is ahead. */
+  /** How far the machine's wall clock is ahead of the true time. */
   readonly #aheadMs: number;
   /** The tasks that became due during a pause, without duplicates. Null while the process is running. */
   #due: Set<() => void> | null = null;

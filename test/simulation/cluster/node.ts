@@ -60,7 +60,7 @@ const MASTER_OPTIONS: MasterOptions = {
 /** Keeps logs short, so that nodes take and transfer snapshots. */
 const LOG = { snapshotEntries: 300, trailingEntries: 60 };
 const SLOWEST_SYNC_MS = 8;
-/** Opened once up front, so that real disk latency cannot affect the simulation. */
+/** The key ring is opened once up front, so that real disk latency cannot affect the simulation. */
 const NO_KEYS = await KeyRing.open('/nowhere/at/all');
 
 export interface World {
@@ -211,7 +211,10 @@ export class WholeNode implements Listener {
     });
   }
 
-  /** @param disk the disk that an earlier start of the node left behind */
+  /**
+   * Starts a node.
+   * @param disk the node's disk, with any data from before a restart
+   */
   static async start(id: string, disk: MemoryDisk, aheadMs: number, world: World): Promise<WholeNode> {
     const node = new WholeNode(id, disk, aheadMs, world);
     await node.#worker.start();

@@ -1,4 +1,7 @@
-/** Bursts of short handler runs during a storm, so that the master pipelines them, and the invariants of lanes. */
+/**
+ * Submits bursts of short handler runs during random faults, so that the master pipelines them in lanes. Also checks
+ * the invariants of lanes.
+ */
 import type { Cancel, Clock } from '../../../node/lib/ports.ts';
 import { isPlaced } from '../../../protocols/schema/run.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
@@ -6,10 +9,13 @@ import { Violation } from '../checker.ts';
 import type { Prng } from '../prng.ts';
 import type { WholeNode } from './node.ts';
 
-/** Without an idle timeout it has no resident process, so `SimulatedPrograms` executes it. */
+/** This task's idle timeout is 0, so it has no resident process and `SimulatedPrograms` executes its runs. */
 export const SHORT_TASK = handlerTask('short', { idleTimeoutMs: 0 });
 const BURST = 30;
-/** Three nodes finish about five runs a second, and the queue has to drain after the storm. */
+/**
+ * The backlog is limited because three nodes finish about five runs a second, and the queue has to drain after the
+ * faults end.
+ */
 const MAX_BACKLOG = 150;
 
 export class ShortRuns {
@@ -33,7 +39,10 @@ export class ShortRuns {
     });
   }
 
-  /** Returns the number of runs that followed another in a lane. @throws Violation */
+  /**
+   * Checks the outcome of every short run. Returns the number of runs that followed another run in a lane.
+   * @throws Violation if an invariant was broken
+   */
   judge({ stateStore }: WholeNode): number {
     if (this.#violation !== null) throw this.#violation;
     const lanes = this.#accepted.flatMap((id) => {

@@ -32,11 +32,11 @@ const MAX_CLOCK_SKEW_MS = 5_000;
 
 export interface StormResult {
   readonly accepted: number;
-  /** Direct invocations that returned their value. */
+  /** The number of direct invocations that returned their value. */
   readonly invoked: number;
-  /** Checks of the invariants during which a function held exclusive ways. */
+  /** The number of invariant checks during which a function held exclusive ways. */
   readonly guarantees: number;
-  /** Runs that followed another in a lane. */
+  /** The number of runs that were pipelined behind another run in a lane. */
   readonly pipelined: number;
   /** Attempts that had to be repeated. */
   readonly repeated: number;
@@ -48,14 +48,20 @@ export interface StormResult {
   readonly digest: string;
 }
 
-/** @throws Violation */
+/**
+ * Runs the fault simulation for one seed, and returns its statistics.
+ * @throws Violation if an invariant is broken
+ */
 export async function storm(seed: number, trace: (line: string) => void = () => {}): Promise<StormResult> {
   const cluster = new Cluster(seed, trace);
   await cluster.found();
   return cluster.play();
 }
 
-/** A storm in which handlers are also invoked directly, and in bursts of short runs. @throws Violation */
+/**
+ * Like `storm`, but handlers also get direct calls and bursts of short runs.
+ * @throws Violation if an invariant is broken
+ */
 export async function stormWithInstances(
   seed: number,
   trace: (line: string) => void = () => {},
@@ -66,8 +72,8 @@ export async function stormWithInstances(
 }
 
 /**
- * A simulation whose only fault is one run that crashes every node that executes it.
- * @throws Violation
+ * Runs a simulation whose only fault is a run that crashes every node that executes it.
+ * @throws Violation if an invariant is broken
  */
 export async function outbreak(seed: number, trace: (line: string) => void = () => {}): Promise<StormResult> {
   const cluster = new Cluster(seed, trace);
@@ -206,7 +212,7 @@ class Cluster {
       overtaken += run?.rival?.beaten === undefined ? 0 : 1;
       // A run that repeatedly loses its node may be abandoned, and its state reports that.
       if (run?.state === 'lost' && run.attempts >= MAX_ATTEMPTS) givenUp.add(runId);
-      // So may a run that random crashes made look like their cause.
+      // A run may also be abandoned if random crashes made it look like their cause.
       if (run?.state === 'failed' && run.deaths !== undefined && this.#faults.crash) givenUp.add(runId);
       const stdout = run?.result?.stdout;
       if (stdout?.kind === 'inline' && !this.#outputs.has(stdout.data))

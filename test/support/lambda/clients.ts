@@ -9,13 +9,13 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 const PACKAGES = ['boto3==1.45.8', 'awscli==1.46.3'];
-/** Builds with the Go of Debian 12. */
+/** This version builds with the Go compiler of Debian 12. */
 const GO_LIBRARY = 'github.com/aws/aws-lambda-go@v1.52.0';
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'fsched', PACKAGES.join('-'));
 
 export type Key = readonly [id: string, secret: string];
 
-/** No profile, proxy or metadata service of the machine takes part. */
+/** The clients must not use the machine's AWS profile, proxy or metadata service. */
 const env = {
   PATH: process.env.PATH,
   PYTHONPATH: CACHE,
@@ -62,7 +62,7 @@ export class Boto3 implements Disposable {
   });
   readonly #lines = createInterface({ input: this.#child.stdout })[Symbol.asyncIterator]();
 
-  /** Returns the response, or that of the ClientError. */
+  /** Calls a boto3 operation and returns its response. If boto3 raises a ClientError, returns the error's response. */
   async call(endpoint: string, key: Key, operation: string, parameters: object, config: object = {}) {
     this.#child.stdin.write(
       `${JSON.stringify({ endpoint, key, operation, arguments: parameters, config })}\n`,

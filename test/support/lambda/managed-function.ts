@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 
 export const ROLE = 'arn:aws:iam::123456789012:role/unused';
 
-/** The machine's own Python. */
+/** The Lambda runtime name for the installed Python version. */
 export const RUNTIME = execFileSync('python3', ['--version'], { encoding: 'utf8' }).replace(
   /^Python (\d+\.\d+).*/s,
   'python$1',

@@ -42,7 +42,10 @@ function commandOf(file: string, { isNode24 }: HandlerCase, python: string): [st
   return [process.execPath, '--require', join(import.meta.dirname, 'native-client.cjs'), client];
 }
 
-/** @param directory holds the files of the case */
+/**
+ * Runs the case under AWS's runtime client, and returns its responses.
+ * @param directory holds the files of the case
+ */
 export async function answersOfAws(each: HandlerCase, directory: string, python: string): Promise<string[]> {
   const { files, name = 'handler', events = ['{}'] } = each;
   const [file = ''] = Object.keys(files);
@@ -86,7 +89,7 @@ export async function answersOfAws(each: HandlerCase, directory: string, python:
     text(child.stderr),
     once(child, 'close'),
   ]);
-  // Lambda itself reports a client that ends without an answer.
+  // If a client exits without a response, Lambda itself reports the error.
   if (answers.length === 0)
     answers.push(signal === null ? 'error Runtime.ExitError' : 'error Sandbox.Timedout');
   return [...answers, ...logAnswers(`${stdout}\n${stderr}`)];

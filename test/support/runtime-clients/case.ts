@@ -1,17 +1,26 @@
-/** Small handlers that run under AWS's runtime clients and under our shims, and the form of their answers. */
+/**
+ * Small test handlers that run under both AWS's runtime clients and fsched's shims, and a comparable form of their
+ * responses.
+ */
 import { join } from 'node:path';
 
 export interface HandlerCase {
-  /** The first file has the handler. */
+  /** The source files by path. The first file contains the handler. */
   readonly files: Readonly<Record<string, string>>;
-  /** @default 'handler' */
+  /**
+   * The name of the handler function.
+   * @default 'handler'
+   */
   readonly name?: string;
-  /** One call for each, in the same process. @default ['{}'] */
+  /**
+   * The handler is called once per event, in the same process.
+   * @default ['{}']
+   */
   readonly events?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
   /** Compares with the client of Node.js 24 and later, which has no callbacks and takes plain return values. */
   readonly isNode24?: boolean;
-  /** Our answers, where they differ on purpose. docs/lambda.md lists each such difference. */
+  /** fsched's responses, if they deliberately differ from AWS's. docs/lambda.md lists each such difference. */
   readonly ours?: readonly string[];
 }
 
@@ -22,7 +31,7 @@ export const RECORDING = join(import.meta.dirname, 'recorded.json');
 
 const { rawJSON } = JSON as JSON & { rawJSON(text: string): unknown };
 
-/** Ignores white space and the choice of escapes, but keeps the digits of numbers. */
+/** Normalizes a JSON value. White space and the choice of escapes are ignored, but the digits of numbers are kept. */
 export function valueAnswer(text: string): string {
   const keepDigits = (_key: string, value: unknown, context?: { source: string }) =>
     typeof value === 'number' ? rawJSON(context?.source ?? '') : value;
@@ -33,7 +42,7 @@ export function valueAnswer(text: string): string {
   }
 }
 
-/** The runtimes word their own errors differently. */
+/** Normalizes an error. The message of a `Runtime.*` error is dropped, because each runtime words it differently. */
 export const errorAnswer = (type: string, message: string): string =>
   type.startsWith('Runtime.') ? `error ${type}` : `error ${type}: ${message}`;
 

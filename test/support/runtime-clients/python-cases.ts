@@ -9,7 +9,7 @@ const returns = (expression: string, prelude = '', rest: Rest = {}): HandlerCase
   ...rest,
 });
 const module = (text: string, rest: Rest = {}): HandlerCase => ({ files: { 'app.py': text }, ...rest });
-/** The handler is handlers/get.py. */
+/** Builds a case whose handler is in a subdirectory, at handlers/get.py. */
 const nested = (expression: string, prelude: string, files = {}, rest: Rest = {}): HandlerCase => ({
   files: { 'handlers/get.py': source(expression, prelude), ...files },
   ...rest,

@@ -20,7 +20,7 @@ export const responseOf = async (sent: ClientRequest): Promise<IncomingMessage> 
 
 export const getUrl = (url: string): Promise<IncomingMessage> => responseOf(openUrl(url).end());
 
-/** What arrived, and whether HTTP's framing says that it is all. */
+/** Returns the text of the body, and whether the body is complete according to HTTP's framing. */
 export async function readAll(response: IncomingMessage): Promise<{ text: string; isComplete: boolean }> {
   let text = '';
   response

@@ -1,4 +1,4 @@
-/** Functions that stream. Each does what the path of its request says. */
+/** Functions that stream their responses. The request path selects the behaviour of each function. */
 
 export const STREAMING_HANDLER = `
 const { pipeline } = require('node:stream/promises');
