@@ -61,7 +61,7 @@ test('a canary gets its share of calls, has its own statistics and logs, and can
   assert.equal((await invoke('web')).json.arn, 'web');
 });
 
-test('runs and arrays go through an alias, and a repeated request keeps its run', async () => {
+test('runs and arrays resolve an alias, and a retry returns the original run after the alias moves', async () => {
   const durable = async (key: string) =>
     (await invoke('web@live', {}, node, { 'idempotency-key': key })).json;
   await api.ok('PUT', LIVE, { version: 1 });
@@ -77,7 +77,7 @@ test('runs and arrays go through an alias, and a repeated request keeps its run'
   assert.deepEqual(result.value, first);
 });
 
-test('a batch of runs draws the canary, and an array says that it does not', async () => {
+test('a batch of runs can be routed to the canary, and an array warns that it ignores the canary', async () => {
   await user.ok('alias', 'set', 'web@live', '1', '--canary', '2=100%');
   const { runs } = await api.ok('POST', '/runs/batch', { runs: [{ function_name: 'web@live' }] });
   const { task_id: canary } = await api.ok('GET', '/functions/web@2');
@@ -103,7 +103,7 @@ test('an alias stays within its tenant, needs the operate scope, and cannot be s
   assert.ok(entries.some(({ subject }: { subject: string }) => subject === 'web@live'));
 });
 
-test('an update names the aliases that it does not reach', async () => {
+test('a function update warns about the aliases that still point to an older version', async () => {
   await user.ok('deploy', 'web.py', '--name', 'pinned');
   await api.ok('PUT', '/functions/pinned/aliases/live', { version: 1 });
   await api.ok('PUT', '/functions/pinned/aliases/dev', { version: 'latest' });
@@ -111,7 +111,7 @@ test('an update names the aliases that it does not reach', async () => {
   assert.deepEqual([/pinned@live 2/.test(warnings), /pinned@dev/.test(warnings)], [true, false]);
 });
 
-test('an alias has a URL of its own, with its own access', async () => {
+test('an alias has its own URL with its own access setting', async () => {
   const { address } = await api.ok('PUT', '/functions/web/aliases/Beta', { version: 1, url: 'public' });
   assert.match(address, /^http:\/\/web--beta\./);
   assert.equal((await requestUrl(address)).json().arn, 'web:Beta');
@@ -125,7 +125,7 @@ test('an alias has a URL of its own, with its own access', async () => {
   }
 });
 
-test('moving an alias, updating and rolling back under load fails no call', async () => {
+test('no call fails while an alias is moved and its function is updated and rolled back', async () => {
   const { address } = await api.ok('PUT', LIVE, { version: 1, url: 'public' });
   const callers = cluster.nodes.flatMap((via: DaemonProcess) =>
     ['web', 'web@live'].map((name) => ({ name, call: () => invoke(name, {}, via) })),

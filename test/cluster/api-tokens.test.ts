@@ -32,7 +32,7 @@ done
 
 describe('a program that calls the API of its node', () => {
   for (const sandbox of SANDBOXES) {
-    test(`is denied with --sandbox ${sandbox}`, async () => {
+    test(`a program that calls the API of its node is denied with --sandbox ${sandbox}`, async () => {
       await using cluster = await TestCluster.of(1, ['--sandbox', sandbox]);
       const { first } = cluster;
       await first.upload('intruder.sh', intruder(first.rest, first.apiTokenFile), { command: 'sh' });
@@ -194,7 +194,7 @@ test('the token of a worker-only member can submit runs, but cannot manage membe
 });
 
 describe('the curl commands of the original API', () => {
-  test("need no token from the node's own user, if programs run as other users", async () => {
+  test("the node's own user needs no token for the original API if programs run as other users", async () => {
     await using cluster = await TestCluster.of(1);
     const { first } = cluster;
     const curl = (...args: string[]) =>

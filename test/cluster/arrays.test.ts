@@ -9,7 +9,7 @@ import { FunctionUser } from '../support/function-user.ts';
 
 const NEVER = ['--requires', 'absent=true'];
 
-test('arrays on one node', async (t) => {
+test('one node validates, runs and cancels arrays', async (t) => {
   await using cluster = await TestCluster.of(1, ['--queue-limit', '20']);
   const node = cluster.first;
   using user = new FunctionUser(node);
@@ -19,7 +19,7 @@ test('arrays on one node', async (t) => {
   const start = (...args: string[]) =>
     spawn(process.execPath, [BUNDLE, 'submit', 'echo', ...args], { env: node.environment });
 
-  await t.test('a bad item is reported by its line, and nothing runs', async () => {
+  await t.test('submit --batch reports a bad item by its line number, and submits nothing', async () => {
     user.write({
       bad: `\n${'{}\n'.repeat(5001)}{"input_size":"1,000"}\n{}\n`,
       latin: Buffer.from('{}\n"Müller"', 'latin1'),
@@ -32,53 +32,62 @@ test('arrays on one node', async (t) => {
     assert.deepEqual([(await node.get('/runs')).json.total, await newest()], [0, undefined]);
   });
 
-  await t.test('a batch larger than the queue runs once per key, and keeps its order', async () => {
-    const sizes = Array.from({ length: 40 }, (_, index) => `${1000 + index}\n`);
-    user.write({ sizes: Buffer.from(`\uFEFF${sizes.join('')}`, 'utf16le') });
-    const submit = ['submit', 'echo', '--idempotency-key', 'once'];
-    const ids = (await user.ok(...submit, '--batch', 'sizes')).split('\n');
-    const { array_id: id, run_ids: again } = await user.json(...submit, '--batch', 'sizes');
-    assert.deepEqual(again, ids);
-    assert.match(await user.fails(5, ...submit, '--array', '1-2'), /different request/);
-    const client = createFschedClient({ url: node.environment.FSCHED_API ?? '', token: node.apiToken });
-    assert.equal((await waitForArray(client, id)).state, 'succeeded');
-    const results = [];
-    for await (const { run_id, stdout } of arrayResults(client, id)) results.push([run_id, stdout]);
-    assert.deepEqual(
-      results,
-      sizes.map((size, index) => [ids[index], size]),
-    );
-    const { json: page } = await node.get(`/arrays/${id}/results?offset=3&limit=2`);
-    assert.deepEqual([page.results.length, page.results[0].stdout, page.next], [2, '1003\n', 5]);
-  });
+  await t.test(
+    'a batch larger than the queue runs once per idempotency key, and its results keep their order',
+    async () => {
+      const sizes = Array.from({ length: 40 }, (_, index) => `${1000 + index}\n`);
+      user.write({ sizes: Buffer.from(`\uFEFF${sizes.join('')}`, 'utf16le') });
+      const submit = ['submit', 'echo', '--idempotency-key', 'once'];
+      const ids = (await user.ok(...submit, '--batch', 'sizes')).split('\n');
+      const { array_id: id, run_ids: again } = await user.json(...submit, '--batch', 'sizes');
+      assert.deepEqual(again, ids);
+      assert.match(await user.fails(5, ...submit, '--array', '1-2'), /different request/);
+      const client = createFschedClient({ url: node.environment.FSCHED_API ?? '', token: node.apiToken });
+      assert.equal((await waitForArray(client, id)).state, 'succeeded');
+      const results = [];
+      for await (const { run_id, stdout } of arrayResults(client, id)) results.push([run_id, stdout]);
+      assert.deepEqual(
+        results,
+        sizes.map((size, index) => [ids[index], size]),
+      );
+      const { json: page } = await node.get(`/arrays/${id}/results?offset=3&limit=2`);
+      assert.deepEqual([page.results.length, page.results[0].stdout, page.next], [2, '1003\n', 5]);
+    },
+  );
 
-  await t.test('a closed pipe loses no items, and other runs are still admitted', async () => {
-    const child = start('--array', '1-100000', ...NEVER);
-    child.stdout.destroy();
-    assert.equal((await once(child, 'exit'))[0], 0);
-    const { array_id: id, counts } = await newest();
-    assert.equal(counts.pending + counts.queued, 100_000);
-    await user.fails(7, 'array', 'wait', id, '--timeout', '50ms');
-    const other = await user.ok('submit', 'echo', ...NEVER);
-    const { exitCode, stdout, stderr } = await user.run('cancel', 'f'.repeat(32), other, id);
-    assert.deepEqual(
-      [exitCode, stdout],
-      [6, `run ${other} is cancelled\narray ${id} cancelled: 100000 cancelled\n`],
-    );
-    assert.match(stderr, /1 of 3 were not cancelled/);
-    assert.equal((await node.get('/runs?state=queued')).json.total, 0);
-  });
+  await t.test(
+    'an array is submitted in full although the output pipe is closed, and other runs are still admitted',
+    async () => {
+      const child = start('--array', '1-100000', ...NEVER);
+      child.stdout.destroy();
+      assert.equal((await once(child, 'exit'))[0], 0);
+      const { array_id: id, counts } = await newest();
+      assert.equal(counts.pending + counts.queued, 100_000);
+      await user.fails(7, 'array', 'wait', id, '--timeout', '50ms');
+      const other = await user.ok('submit', 'echo', ...NEVER);
+      const { exitCode, stdout, stderr } = await user.run('cancel', 'f'.repeat(32), other, id);
+      assert.deepEqual(
+        [exitCode, stdout],
+        [6, `run ${other} is cancelled\narray ${id} cancelled: 100000 cancelled\n`],
+      );
+      assert.match(stderr, /1 of 3 were not cancelled/);
+      assert.equal((await node.get('/runs?state=queued')).json.total, 0);
+    },
+  );
 
-  await t.test('items that miss the deadline time out, with or without a run', async () => {
-    const { json } = await node.post('/arrays', {
-      function_name: 'echo',
-      range: { first: 1, last: 50 },
-      start_by: 0.5,
-      requires: ['absent=true'],
-    });
-    assert.equal((await node.get(`/arrays/${json.array_id}?wait=50`)).json.counts.timed_out, 50);
-    assert.equal((await node.post(`/arrays/${json.array_id}/retry-failed`, {})).status, 409);
-  });
+  await t.test(
+    'array items that miss the deadline time out, whether or not they have a run yet',
+    async () => {
+      const { json } = await node.post('/arrays', {
+        function_name: 'echo',
+        range: { first: 1, last: 50 },
+        start_by: 0.5,
+        requires: ['absent=true'],
+      });
+      assert.equal((await node.get(`/arrays/${json.array_id}?wait=50`)).json.counts.timed_out, 50);
+      assert.equal((await node.post(`/arrays/${json.array_id}/retry-failed`, {})).status, 409);
+    },
+  );
 
   await t.test(
     'an interrupted submission prints the id of its array, which other tenants cannot access',

@@ -106,7 +106,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.match(profile.note, /node compiles while it runs/);
   });
 
-  test('the profile of a command with several processes says what was measured', async () => {
+  test('the profile of a multi-process command has a note on which processes were measured', async () => {
     const task = await node.upload('many.sh', 'for i in 1 2 3; do /bin/true; done');
     const request = { command: 'sh', task_id: task, input_size: 1 };
     assert.equal((await node.post('/controller/task/benchmark', request)).status, 200);
@@ -184,7 +184,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.deepEqual(await profiles(task), []);
   });
 
-  test("a run's input size that is far from any measured size is profiled while the node is idle", async () => {
+  test('an idle node profiles the input size of a run if that size is far from every measured size', async () => {
     const task = await upload('arithmetic');
     const request = { command: './arithmetic', task_id: task, input_size: 1 };
     assert.equal((await node.post('/controller/task/benchmark', request)).status, 200);

@@ -18,7 +18,7 @@ after(async () => {
 user.write({ 'nap.py': 'import time\ndef handler(event):\n    time.sleep(event.get("sleep", 0))\n' });
 await user.json('deploy', 'nap.py', '--max-instances', '1');
 
-test('the header, the statistics and the overview agree on the cache of a call', async () => {
+test('the response header, the statistics and the overview report the same cache ways for a call', async () => {
   const { headers } = await node.fetch('/functions/nap/invoke', { method: 'POST' });
   const { cache, instances } = await user.json('stats', 'nap');
   const { ways, mask } = instances[0].cache;
@@ -31,7 +31,7 @@ test('the header, the statistics and the overview agree on the cache of a call',
   assert.deepEqual([nap.name, nap.calls, nap.cache[0].mask], ['nap', 1, mask]);
 });
 
-test('an operator of its tenant stops a stuck instance, which fails its call and is audited', async () => {
+test("a tenant's operator can stop a stuck instance, which fails its call and creates an audit entry", async () => {
   const stuck = node.post('/functions/nap/invoke', { sleep: 600 });
   const { id } = await eventually('a busy instance', async () =>
     (await user.json('instances')).instances.find(({ calls }: { calls: number }) => calls === 1),
@@ -55,7 +55,7 @@ test('an operator of its tenant stops a stuck instance, which fails its call and
   assert.equal((await node.post('/functions/nap/invoke', {})).status, 200);
 });
 
-test('1,030 calls to one function leave the probes served, and the excess counts as rejected', async () => {
+test('a node serves probes under 1,030 calls to one function, and counts the excess as rejected', async () => {
   const leave = new AbortController();
   setMaxListeners(0, leave.signal);
   const statuses: number[] = [];

@@ -7,7 +7,7 @@ import { eventually } from '../support/eventually.ts';
 
 const IS_A_COPY = /another process with the identity of this node runs at \/ip4\/127\.0\.0\.1\/tcp\/\d+/;
 
-test('when two nodes share an identity, the newer one exits with an explanation, and health names both', async () => {
+test('if two nodes share an identity, the newer one exits with a reason, and health names both', async () => {
   await using cluster = await TestCluster.of(3, ['--builds', 'off']);
   const [first, , voter] = cluster.nodes;
   assert.ok(first && voter);

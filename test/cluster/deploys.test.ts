@@ -34,7 +34,7 @@ const patch = (name: string, body: object) =>
     body: JSON.stringify(body),
   });
 
-test('a version that fails to load replaces only another that does', async () => {
+test('a version that fails to load goes live only if no working version would be replaced', async () => {
   user.write({ 'f.py': BROKEN });
   const first = await user.json('deploy', 'f.py');
   assert.deepEqual([first.version, first.verification], [1, 'failed']);
@@ -61,7 +61,7 @@ test('a version that fails to load replaces only another that does', async () =>
   assert.equal((await node.get('/functions/f@4')).status, 200);
 });
 
-test('an update keeps the rest, and a secret variable reaches only the handler', async () => {
+test('an update leaves the other settings unchanged, and a secret variable reaches only the handler', async () => {
   const password = 'hunter2-of-this-test';
   user.write({ 'g/app.py': source('g'), 'g/fsched.json': '{"url": "token"}', password: `${password}\r\n` });
   await user.ok(
@@ -108,13 +108,13 @@ test('an update keeps the rest, and a secret variable reaches only the handler',
   );
 });
 
-test('a URL in front of a handler for payload format 1.0 gets a warning', async () => {
+test('a function URL for a handler that expects payload format 1.0 causes a warning', async () => {
   user.write({ 'rest.py': 'def handler(event): return event["httpMethod"]' });
   const { warnings } = await user.json('deploy', 'rest.py', '--url', 'public', '--no-verify');
   assert.match(warnings.join(), /--url-payload/);
 });
 
-test('--watch deploys each save, survives a broken one, follows the logs and keeps three versions', async () => {
+test('--watch deploys each save, survives broken code, follows the logs and retains three versions', async () => {
   const logging = (tag: string) => `${source(tag)}print("loading ${tag}", flush=True)\n`;
   user.write({ 'w/app.py': logging('1') });
   const uploads = (await node.get('/files')).json.files.length;

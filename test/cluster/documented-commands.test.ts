@@ -71,7 +71,7 @@ test('the documented commands give the documented output', { skip }, async (t) =
     });
   }
 
-  await t.test("cache matters for the README's example, also in its second version", async (example) => {
+  await t.test("the README's example is sensitive to cache size in both of its versions", async (example) => {
     const { json } = await node.get('/predictor/explain?function=recommend@2&input_size=0');
     if (missingTools() || json.cache.way_bytes > 2 * 1024 ** 2)
       return example.skip('needs valgrind, and a cache way that is much smaller than the index');

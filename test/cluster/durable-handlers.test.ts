@@ -43,7 +43,7 @@ test('runs that share a handler process all execute at the same time', async () 
   await expectEchoes('meet', 20);
 });
 
-test('each run of a backlog gets its own result, from a few processes', async () => {
+test('each run in a backlog gets its own result, although a few processes serve all runs', async () => {
   user.write({ 'echo/app.py': 'def handler(event, context):\n    return event["n"]\n' });
   await user.ok('deploy', 'echo');
   const { size } = await expectEchoes('echo', 100);

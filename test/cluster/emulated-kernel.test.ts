@@ -128,7 +128,7 @@ class Node implements AsyncDisposable {
 }
 
 describe('a node whose kernel', () => {
-  test('runs out of classes of service: best-effort runs share a partition, which outlives the first run', async () => {
+  test('without a free CLOSID, best-effort runs share a partition that outlives the first run', async () => {
     await using node = await Node.start({ closids: 3 });
     const free = await node.freeWays();
     const first = await node.submit();
@@ -153,7 +153,7 @@ describe('a node whose kernel', () => {
     await node.assertClean(free);
   });
 
-  test('keeps all RMIDs in limbo: runs continue unenforced, and are enforced again once RMIDs are free', async () => {
+  test('runs are unenforced while all RMIDs are in limbo, and enforced again once RMIDs are free', async () => {
     await using node = await Node.start({ rmids: 3, limboMs: Number.POSITIVE_INFINITY });
     const free = await node.freeWays();
     for (let used = 0; used < 2; used++)
@@ -166,7 +166,7 @@ describe('a node whose kernel', () => {
     await node.assertClean(free);
   });
 
-  test('loses a group to another program: the run succeeds and reports the loss of its partition', async () => {
+  test('a run whose resctrl group is removed by another program succeeds and reports the loss', async () => {
     await using node = await Node.start();
     const free = await node.freeWays();
     const run = await node.submit();

@@ -13,7 +13,7 @@ const uploaded = (name: string) => (event: Event) =>
 const ofTasks = (events: readonly Event[]) =>
   events.flatMap((event) => (event.type === 'task-uploaded' ? [event.function_name] : []));
 
-test('after the master dies, events resume at any node, each exactly once and with the same id', async () => {
+test('after a failover, a subscriber resumes at any node and gets each event once, with the same id', async () => {
   await using cluster = await TestCluster.of(3);
   const [master, follower] = [await cluster.master(), await cluster.follower()];
   const names = Array.from({ length: 12 }, (_, index) => `f${index}`);

@@ -99,19 +99,22 @@ test('the examples are deployed, benchmarked and run, and survive kill -9 of the
     assert.equal(await builds(), 8);
   });
 
-  await t.test('after the failover', async () => {
-    const before = await user.json('invoke', 'thumbnail', '{"width":40}', ...IMAGE);
-    const master = await cluster.master();
-    user.node = await cluster.follower();
-    await master.kill('SIGKILL');
-    await eventually('a new master', async () => (await user.node.get('/tasks')).status === 200);
-    await user.ok('files', 'get', before.run_id, '--output-dir', 'old');
-    assert.equal(user.read('old/thumbnail.png').readUInt32BE(16), 40);
-    for (const example of CASES) await check(example);
-    assert.equal(user.read('out/thumbnail.png').readUInt32BE(16), 200);
-  });
+  await t.test(
+    'the examples and their earlier output files are still available after a failover',
+    async () => {
+      const before = await user.json('invoke', 'thumbnail', '{"width":40}', ...IMAGE);
+      const master = await cluster.master();
+      user.node = await cluster.follower();
+      await master.kill('SIGKILL');
+      await eventually('a new master', async () => (await user.node.get('/tasks')).status === 200);
+      await user.ok('files', 'get', before.run_id, '--output-dir', 'old');
+      assert.equal(user.read('old/thumbnail.png').readUInt32BE(16), 40);
+      for (const example of CASES) await check(example);
+      assert.equal(user.read('out/thumbnail.png').readUInt32BE(16), 200);
+    },
+  );
 
-  await t.test('changed code reuses the environment', async () => {
+  await t.test('a deployment that changes only code reuses the built environment', async () => {
     user.write({
       'matmul/app.py': 'import numpy\ndef handler(event):\n    return int(numpy.arange(5).sum())\n',
     });

@@ -4,7 +4,7 @@ import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import { TestCluster } from '../support/daemon-process.ts';
 import { runAsTenant } from './tenant-run.ts';
 
-test('a dead member disables no features after the others restart', async () => {
+test('a dead member does not lower the feature level after the other members restart', async () => {
   await using cluster = await TestCluster.create();
   const founder = await cluster.add();
   assert.equal((await founder.get('/cluster')).json.feature_level, SUPPORTED_LEVEL);

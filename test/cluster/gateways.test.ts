@@ -85,7 +85,7 @@ describe('a node with a gateway', { timeout: 600_000 }, () => {
   });
   after(() => world.disposeAsync());
 
-  test('every call is counted once, and has its own log line and the headers of the daemon', async () => {
+  test("a call through a gateway is counted once, is logged, and gets the daemon's usual headers", async () => {
     const { node } = world;
     using client = clientOf(node);
     const replies = await untilBorrowed(node, client, { log: 1 });
@@ -106,7 +106,7 @@ describe('a node with a gateway', { timeout: 600_000 }, () => {
     }
   });
 
-  test('an exception, a crash and a timeout fail only their own calls', async () => {
+  test('with a gateway, an exception, a crash and a timeout each fail only their own call', async () => {
     const { node } = world;
     using client = clientOf(node);
     for (const [event, failure] of [
@@ -121,7 +121,7 @@ describe('a node with a gateway', { timeout: 600_000 }, () => {
     }
   });
 
-  test('pipelined calls and other requests on one connection are all answered in order', async () => {
+  test('a gateway responds in order to pipelined calls and other requests on one connection', async () => {
     const { node } = world;
     const head = `HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${node.apiToken}\r\n`;
     const call = (body: string) =>
@@ -138,7 +138,7 @@ describe('a node with a gateway', { timeout: 600_000 }, () => {
     assert.deepEqual(seen, ['200', '1', '200', '2', '200', '3', '200', '4', '200']);
   });
 
-  test('a revoked token and a deleted function stop working with the next call', async () => {
+  test('a gateway refuses the very next call after its token is revoked or its function is deleted', async () => {
     const { node, user } = world;
     await user.ok('deploy', 'f.py', '--name', 'g');
     const { token, id } = (await node.post('/tokens', { kind: 'api', scope: 'submit' })).json;
@@ -152,7 +152,7 @@ describe('a node with a gateway', { timeout: 600_000 }, () => {
     assert.equal((await operator.call({}, 'g')).status, 404);
   });
 
-  test('a deploy under load fails no call, and later calls reach the new version', async () => {
+  test('with a gateway, no call fails during a deploy, and later calls reach the new version', async () => {
     const { node, user } = world;
     using client = clientOf(node);
     await untilBorrowed(node, client);
@@ -169,7 +169,7 @@ describe('a node with a gateway', { timeout: 600_000 }, () => {
     );
   });
 
-  test('a killed gateway is replaced, and a stop of the node ends the gateway', async () => {
+  test('a killed gateway is replaced, and the gateway exits when its node stops', async () => {
     const { node } = world;
     {
       using doomed = clientOf(node);

@@ -11,7 +11,7 @@ def handler(event):
     return sum(table)
 `;
 
-test('profiles by valgrind', { skip: missingTools() }, async (t) => {
+test('valgrind profiles handlers', { skip: missingTools() }, async (t) => {
   await using cluster = await TestCluster.of(1, ['--llc', 'emulated', '--llc-geometry', '16x192KiB']);
   const node = cluster.first;
   using user = new FunctionUser(node);
@@ -28,30 +28,36 @@ test('profiles by valgrind', { skip: missingTools() }, async (t) => {
     return { cycles: seconds * 1e9, slowdown };
   }
 
-  await t.test('a Python handler is measured without start-up, on the data that it loaded then', async () => {
-    const { cycles, slowdown } = await profileOf('lookup', 'app.py', LOOKUP);
-    assert.ok(cycles > 1e5 && cycles < 2e6 && slowdown > 1.3);
-    assert.equal((await user.json('model', 'explain', 'lookup', '1')).simulated, true);
-  });
+  await t.test(
+    'a Python handler is profiled on the data that it loaded at start-up, but the start-up is not measured',
+    async () => {
+      const { cycles, slowdown } = await profileOf('lookup', 'app.py', LOOKUP);
+      assert.ok(cycles > 1e5 && cycles < 2e6 && slowdown > 1.3);
+      assert.equal((await user.json('model', 'explain', 'lookup', '1')).simulated, true);
+    },
+  );
 
-  await t.test('a Node handler is also measured without its start-up', async () => {
+  await t.test('the profile of a Node handler excludes its start-up', async () => {
     const { cycles } = await profileOf('noop', 'index.mjs', 'export const handler = async () => 1;');
     assert.ok(cycles < 1e6);
   });
 
-  await t.test('SIGILL under valgrind is explained and leaves no profile', async () => {
-    const command = './illegal';
-    const task = await node.upload('illegal', readFileSync(compile(PROGRAMS.illegal, user.directory)), {
-      command,
-    });
-    const { status, json } = await node.post('/controller/task/benchmark', {
-      command,
-      task_id: task,
-      input_size: 1,
-      profiler: 'cachegrind',
-    });
-    assert.deepEqual([status, json.code], [422, 'UNPROCESSABLE']);
-    assert.match(json.message, /SIGILL.*AVX-512/);
-    assert.deepEqual((await node.get(`/tasks/${task}`)).json.profiles, []);
-  });
+  await t.test(
+    'a benchmark that gets SIGILL under valgrind explains the signal and stores no profile',
+    async () => {
+      const command = './illegal';
+      const task = await node.upload('illegal', readFileSync(compile(PROGRAMS.illegal, user.directory)), {
+        command,
+      });
+      const { status, json } = await node.post('/controller/task/benchmark', {
+        command,
+        task_id: task,
+        input_size: 1,
+        profiler: 'cachegrind',
+      });
+      assert.deepEqual([status, json.code], [422, 'UNPROCESSABLE']);
+      assert.match(json.message, /SIGILL.*AVX-512/);
+      assert.deepEqual((await node.get(`/tasks/${task}`)).json.profiles, []);
+    },
+  );
 });

@@ -26,7 +26,7 @@ async function deploy(file: string, source: string, ...flags: string[]) {
 const finished = (id: string) =>
   eventually('the result', async () => (await node.get(`/runs/${id}`)).json.result);
 
-test('the return value is exact, and separate from the logs', async () => {
+test("a handler's return value is passed on exactly, separately from its logs", async () => {
   await deploy('echo.py', ECHO);
   const event = '{"id":9007199254740993}';
   user.write({ 'event.json': Buffer.from(`\ufeff${event}\r\n`, 'utf16le') });
@@ -44,14 +44,14 @@ test('the return value is exact, and separate from the logs', async () => {
   assert.equal((await user.json('deploy', 'echo.py')).created, false);
 });
 
-test('a value of 6 MiB is returned, and one byte more is an error', async () => {
+test('a handler can return a value of 6 MiB, and one byte more is an error', async () => {
   await deploy('large.mjs', 'export const handler = async ({ n }) => "x".repeat(n);');
   const n = 6 * 1024 ** 2 - 2;
   assert.equal((await node.post('/functions/large/invoke', { n })).json.length, n);
   assert.equal((await node.post('/functions/large/invoke', { n: n + 1 })).status, 422);
 });
 
-test('an exception has its type, message and stack, also in a benchmark', async () => {
+test("a handler's exception is reported with its type, message and stack, also in a benchmark", async () => {
   await deploy(
     'broken.py',
     'import sys\ndef handler(event):\n    print("about to fail", file=sys.stderr)\n    return event["width"]\n',
@@ -62,14 +62,14 @@ test('an exception has its type, message and stack, also in a benchmark', async 
   assert.match(await user.fails(1, 'benchmark', 'broken', '5', ...QUICK), /about to fail[\s\S]*line 4/);
 });
 
-test('a guessed size gives no prediction and names the field', async () => {
+test('a run whose input size is guessed from an event field names that field and gets no prediction', async () => {
   await deploy('guessed.py', ECHO);
   await user.ok('benchmark', 'guessed', '100000', '--event', '{"size":100000}', ...QUICK);
   const run = await user.json('invoke', '--durable', 'guessed', '{"size":100000}');
   assert.deepEqual([run.choice, run.receipt, run.result.size_guess.field], [null, null, 'size']);
 });
 
-test('a benchmark of an event alone applies to runs with any event', async () => {
+test('a benchmark with an event but no input size applies to runs with any event', async () => {
   await deploy('unsized.py', ECHO);
   const benchmark = ['benchmark', 'unsized', '--event', '{"size":100000}', ...QUICK];
   await user.fails(2, ...benchmark, '--event', '{"size":5}');
@@ -81,7 +81,7 @@ test('a benchmark of an event alone applies to runs with any event', async () =>
   assert.deepEqual([mode, result.size_guess, result.value], ['BENCHMARKED', undefined, { rows: [1, 2] }]);
 });
 
-test('the original routes, arrays and repeated events work with a handler', async () => {
+test("handlers work with the original API's routes, with arrays and with several --event options", async () => {
   const { task_id } = await deploy('sized.py', ECHO, '--size-from', 'width');
   await user.ok('benchmark', 'sized', '--event', '{"width":10}', '--event', '{"width":20}', ...QUICK);
   const original = () =>
@@ -104,7 +104,7 @@ test('the original routes, arrays and repeated events work with a handler', asyn
   );
 });
 
-test('the time limit of a function sends SIGTERM first', async () => {
+test('a handler that exceeds its time limit gets SIGTERM first', async () => {
   await deploy(
     'slow.sh',
     'trap "echo cleaning up >&2; exit 0" TERM\nsleep 600 & wait\n',
@@ -116,7 +116,7 @@ test('the time limit of a function sends SIGTERM first', async () => {
   assert.match(await user.fails(7, 'invoke', 'slow'), /cleaning up/);
 });
 
-test("a schedule calls a handler with its own time limit, or else the function's", async () => {
+test("a scheduled run has the schedule's time limit, or else the function's time limit", async () => {
   await deploy('cron.py', ECHO, '--time-limit', '90s');
   const every = ['cron', '--cron', '* * * * *', '--parameters', '{"a":1}'];
   await user.ok('schedule', 'add', 'inherited', ...every);
@@ -149,7 +149,7 @@ test('the typed client deploys an archive and invokes it', async () => {
   assert.deepEqual(data, ['typed', '1']);
 });
 
-test('mistakes are reported before anything runs', async () => {
+test('mistakes in deploying or calling a handler are reported before anything runs', async () => {
   user.write({ 'two/a.py': ECHO, 'two/b.py': ECHO });
   assert.match(await user.fails(5, 'deploy', 'two'), /a\.py:handler, b\.py:handler/);
   assert.match(await user.fails(5, 'deploy', 'two/a.py', '--network'), /--allow-network/);

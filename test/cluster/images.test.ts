@@ -76,7 +76,9 @@ test('a private image that exposes a port runs as a server, with the image as it
   assert.deepEqual((await other.ok('GET', '/registries')).registries, []);
 });
 
-test('a tenant cannot use the cached layers of a deleted tenant with its name', { skip }, async () => {
+test('a new tenant cannot use the cached image layers of a deleted tenant with the same name', {
+  skip,
+}, async () => {
   const image = await server('private');
   const reference = registry.tag('private', image);
   const team = new TenantCaller(node, { actsFor: 'team' });
@@ -103,7 +105,7 @@ test('a tenant cannot use the cached layers of a deleted tenant with its name', 
   assert.equal((await deploy(reference, team)).status, 422);
 });
 
-test('a failed deploy leaves the live version, and a moved tag changes only the next one', {
+test('a failed image deploy leaves the live version unchanged, and a moved tag affects only the next deploy', {
   skip,
 }, async () => {
   const corrupt = await server('corrupt');
@@ -129,7 +131,7 @@ test('a failed deploy leaves the live version, and a moved tag changes only the 
   assert.partialDeepStrictEqual(await invoke(), { data: 'one', level: 'image' });
 });
 
-test('a compressed archive runs as a plain program with an input, and is benchmarked without simulation', {
+test('a compressed image archive runs as a plain program with an input, and is benchmarked without simulation', {
   skip,
 }, async () => {
   const content = new ImageContent();

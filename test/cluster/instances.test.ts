@@ -55,7 +55,7 @@ async function underLoad(name: string, nodes: DaemonProcess[], action: () => Pro
     if (result.status === 'rejected') throw result.reason;
 }
 
-test('every node reaches the same process, and no call creates a run', async () => {
+test('direct calls through every node reach the same process, and create no runs', async () => {
   await deploy('one', 'a', '--max-instances', '1', '--time-limit', '4s');
   const echo = 'x'.repeat(2 * 1024 ** 2);
   const replies = await Promise.all(cluster.nodes.map((via) => invoke('one', { echo }, via)));
@@ -88,7 +88,7 @@ test('a failing call is found in the logs by its id, and the next call works', a
   }
 });
 
-test('the minimum is loaded before any call, and a superseded version scales to zero', async () => {
+test('--min-instances loads instances before any call, and a superseded version scales to zero', async () => {
   await deploy('ready', 'a', '--min-instances', '1', '--idle-timeout', '0', '--no-verify');
   await logged('ready', 'loaded');
   assert.equal((await instancesOf('ready'))[0].ways, 0);
@@ -100,7 +100,7 @@ test('the minimum is loaded before any call, and a superseded version scales to 
   );
 });
 
-test('waiting calls get a process each, beyond the CPUs of the cluster', async () => {
+test('calls that wait each get a process, even if they outnumber the CPUs of the cluster', async () => {
   await deploy('waits', 'a');
   const count = Math.min(40, 3 * availableParallelism() + 4);
   const stuck = Promise.all(Array.from({ length: count }, () => invoke('waits', { sleep: 600 })));
@@ -115,7 +115,7 @@ test('waiting calls get a process each, beyond the CPUs of the cluster', async (
   );
 });
 
-test('tenants are separate, queues are bounded, and usage is committed', async () => {
+test('direct calls keep tenants separate, have bounded queues, and commit their usage', async () => {
   const limits = { runs: 1, queued: 1 };
   await node.request('/tenants/red', {
     method: 'PUT',
@@ -155,7 +155,7 @@ test('a new version and a rollback take effect at once on every node, and fail n
   });
 });
 
-test('a graceful stop finishes the calls of its instances', async () => {
+test('a node that stops gracefully finishes the calls of its instances', async () => {
   await deploy('stop', 'a', '--max-instances', '1');
   await invoke('stop');
   const [{ node: name }] = await instancesOf('stop');
@@ -169,7 +169,7 @@ test('a graceful stop finishes the calls of its instances', async () => {
   await cluster.master();
 });
 
-test('a drain fails no call', async () => {
+test('no direct call fails while a node is drained', async () => {
   const [{ node: name }] = await instancesOf('stop');
   await underLoad('stop', cluster.nodes, () => user.ok('drain', name));
   assert.notEqual((await instancesOf('stop')).at(-1).node, name);

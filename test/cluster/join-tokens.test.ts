@@ -119,7 +119,7 @@ test('a removed member cannot rejoin by invitation, with its old data or with an
   assert.equal((await first.get('/cluster')).json.members.length, 1);
 });
 
-test('a revoked token: health names the member that holds it, the founder removes its file, and members need none', async () => {
+test('members work without a revoked token: the founding node deletes it, and health flags a copy', async () => {
   await using cluster = await TestCluster.of(1);
   const { first } = cluster;
   const copy = join(first.dataDir, '..', 'copy-of-the-token');
@@ -157,7 +157,7 @@ test('a revoked token: health names the member that holds it, the founder remove
   assert.ok((await second.inspect()).tables.fingerprint);
 });
 
-test('the founding token expires, and only joining needs it', async () => {
+test('the founding token expires, which affects only nodes that have yet to join', async () => {
   await using cluster = await TestCluster.create();
   const first = await cluster.add(['--founding-token-ttl', '1s']);
   await eventually('the token to expire', async () => {
@@ -171,7 +171,7 @@ test('the founding token expires, and only joining needs it', async () => {
   assert.doesNotMatch(health, /token/);
 });
 
-test('a cluster from a release without tokens in the log keeps its members, and its token still admits nodes', async () => {
+test('a cluster that predates replicated join tokens keeps its members, and its token still works', async () => {
   await using cluster = await TestCluster.create();
   const [a, b] = [join(cluster.nextDataDir, '..', 'node-1'), join(cluster.nextDataDir, '..', 'node-2')];
   const [idA, idB] = [await peerIdIn(a), await peerIdIn(b)];

@@ -82,25 +82,28 @@ testOnLoopback(
         )
         .sort();
 
-    await t.test('a new function has only $LATEST, and its variables are sealed', async () => {
-      const Environment = { Variables: { WORD: 'geheim-größe', EMPTY: '' } };
-      const created = await on('create_function', { ...NEW, Environment, Tags: { team: 'a' } });
-      await on('wait function_active_v2');
-      const { Configuration, Tags } = await on('get_function');
-      assert.deepEqual([Configuration, Tags], [created, { team: 'a' }]);
-      assert.deepEqual(
-        [created.FunctionArn, created.Version, created.Environment, created.MemorySize, created.Runtime],
-        ['arn:aws:lambda:eu-west-1:000000000000:function:orders', '$LATEST', Environment, 128, RUNTIME],
-      );
-      assert.deepEqual(await invoke(), ['$LATEST', 'a', 'geheim-größe']);
-      for (const InvocationType of ['RequestResponse', 'Event'])
-        assert.equal(await errorOf('invoke', { Qualifier: '1', InvocationType }), '404 ResourceNotFound');
-      assert.equal(await errorOf('create_function', NEW), '409 ResourceConflict');
-      for (const path of ['/tasks', '/audit'])
-        assert.doesNotMatch(JSON.stringify((await node.get(path)).json), /geheim/);
-    });
+    await t.test(
+      'a new Lambda function has only $LATEST, and its environment variables are encrypted',
+      async () => {
+        const Environment = { Variables: { WORD: 'geheim-größe', EMPTY: '' } };
+        const created = await on('create_function', { ...NEW, Environment, Tags: { team: 'a' } });
+        await on('wait function_active_v2');
+        const { Configuration, Tags } = await on('get_function');
+        assert.deepEqual([Configuration, Tags], [created, { team: 'a' }]);
+        assert.deepEqual(
+          [created.FunctionArn, created.Version, created.Environment, created.MemorySize, created.Runtime],
+          ['arn:aws:lambda:eu-west-1:000000000000:function:orders', '$LATEST', Environment, 128, RUNTIME],
+        );
+        assert.deepEqual(await invoke(), ['$LATEST', 'a', 'geheim-größe']);
+        for (const InvocationType of ['RequestResponse', 'Event'])
+          assert.equal(await errorOf('invoke', { Qualifier: '1', InvocationType }), '404 ResourceNotFound');
+        assert.equal(await errorOf('create_function', NEW), '409 ResourceConflict');
+        for (const path of ['/tasks', '/audit'])
+          assert.doesNotMatch(JSON.stringify((await node.get(path)).json), /geheim/);
+      },
+    );
 
-    await t.test('updates replace $LATEST, and lose no call that is running or queued', async () => {
+    await t.test('Lambda updates replace $LATEST without losing any running or queued call', async () => {
       const running = node.post(`/functions/${FunctionName}/invoke`, { sleep: 2 });
       const queued = await boto3.call(node.rest, key, 'invoke', {
         FunctionName,
@@ -159,7 +162,7 @@ testOnLoopback(
       },
     );
 
-    await t.test('aliases route calls and protect their versions', async () => {
+    await t.test('Lambda aliases route calls and protect their versions', async () => {
       const live = await on('create_alias', { Name: 'live', FunctionVersion: '1' });
       for (const Name of ['dev', 'beta']) await on('create_alias', { Name, FunctionVersion: '$LATEST' });
       assert.deepEqual(await pages('list_aliases', { FunctionName }, 'Aliases', 'Name'), [
@@ -186,48 +189,54 @@ testOnLoopback(
       assert.equal((await on('update_alias', { Name: 'live', RoutingConfig: {} })).RoutingConfig, undefined);
     });
 
-    await t.test('a URL is public only with its permission, and creates no version', async () => {
-      for (const [target, edition] of [
-        [{}, 'c'],
-        [{ Qualifier: 'live' }, 'b'],
-      ] as const) {
-        const Cors = { AllowOrigins: ['https://shop.example'] };
-        const { FunctionUrl: url } = await on('create_function_url_config', {
-          ...target,
-          AuthType: 'NONE',
-          Cors,
-        });
-        assert.equal((await requestUrl(url)).status, 403);
-        await on('add_permission', { ...target, ...PUBLIC });
-        const open = await requestUrl(url, { origin: 'https://shop.example' });
+    await t.test(
+      'a Lambda function URL is public only with a matching permission, and adding it creates no version',
+      async () => {
+        for (const [target, edition] of [
+          [{}, 'c'],
+          [{ Qualifier: 'live' }, 'b'],
+        ] as const) {
+          const Cors = { AllowOrigins: ['https://shop.example'] };
+          const { FunctionUrl: url } = await on('create_function_url_config', {
+            ...target,
+            AuthType: 'NONE',
+            Cors,
+          });
+          assert.equal((await requestUrl(url)).status, 403);
+          await on('add_permission', { ...target, ...PUBLIC });
+          const open = await requestUrl(url, { origin: 'https://shop.example' });
+          assert.deepEqual(
+            [open.json().edition, open.headers['access-control-allow-origin']],
+            [edition, 'https://shop.example'],
+          );
+          assert.equal(JSON.parse((await on('get_policy', target)).Policy).Statement[0].Sid, 'public');
+          assert.deepEqual(
+            (await on('update_function_url_config', { ...target, AuthType: 'AWS_IAM' })).Cors,
+            Cors,
+          );
+          assert.equal((await requestUrl(url)).status, 401);
+        }
         assert.deepEqual(
-          [open.json().edition, open.headers['access-control-allow-origin']],
-          [edition, 'https://shop.example'],
+          await pages('list_function_url_configs', { FunctionName }, 'FunctionUrlConfigs', 'AuthType'),
+          [['AWS_IAM', 'AWS_IAM']],
         );
-        assert.equal(JSON.parse((await on('get_policy', target)).Policy).Statement[0].Sid, 'public');
+        const { address, access } = (await node.get(`/functions/${FunctionName}`)).json.configured_url;
         assert.deepEqual(
-          (await on('update_function_url_config', { ...target, AuthType: 'AWS_IAM' })).Cors,
-          Cors,
+          [`${address}/`, access],
+          [(await on('get_function_url_config')).FunctionUrl, 'token'],
         );
-        assert.equal((await requestUrl(url)).status, 401);
-      }
-      assert.deepEqual(
-        await pages('list_function_url_configs', { FunctionName }, 'FunctionUrlConfigs', 'AuthType'),
-        [['AWS_IAM', 'AWS_IAM']],
-      );
-      const { address, access } = (await node.get(`/functions/${FunctionName}`)).json.configured_url;
-      assert.deepEqual([`${address}/`, access], [(await on('get_function_url_config')).FunctionUrl, 'token']);
-      const { FunctionUrl: url } = await on('get_function_url_config', { Qualifier: 'live' });
-      await on('delete_function_url_config', { Qualifier: 'live' });
-      await on('remove_permission', { StatementId: 'public' });
-      assert.deepEqual(
-        [(await requestUrl(url)).status, await errorOf('get_policy')],
-        [404, '404 ResourceNotFound'],
-      );
-      assert.deepEqual(await versionsInFsched(), [1, 3, 4]);
-    });
+        const { FunctionUrl: url } = await on('get_function_url_config', { Qualifier: 'live' });
+        await on('delete_function_url_config', { Qualifier: 'live' });
+        await on('remove_permission', { StatementId: 'public' });
+        assert.deepEqual(
+          [(await requestUrl(url)).status, await errorOf('get_policy')],
+          [404, '404 ResourceNotFound'],
+        );
+        assert.deepEqual(await versionsInFsched(), [1, 3, 4]);
+      },
+    );
 
-    await t.test('concurrency and tags belong to the function', async () => {
+    await t.test("Lambda's concurrency setting and tags belong to the function as a whole", async () => {
       await on('put_function_concurrency', { ReservedConcurrentExecutions: 3 });
       await on('update_function_configuration', { Description: 'limited' });
       assert.deepEqual(await on('get_function_concurrency'), { ReservedConcurrentExecutions: 3 });
@@ -240,68 +249,80 @@ testOnLoopback(
       assert.deepEqual(await call('list_tags', { Resource }), { Tags: { 'cost centre': 'ü' } });
     });
 
-    await t.test('management needs the operate scope, stays inside its tenant and is audited', async () => {
-      const caller = await newKey({});
-      assert.equal((await call('get_caller_identity', {}, caller)).Account, '000000000000');
-      for (const operation of ['get_function', 'delete_function']) {
-        assert.equal(await errorOf(operation, {}, caller), '403 AccessDenied');
-        assert.equal(await errorOf(operation, {}, [key[0], 'wrong']), '403 InvalidSignature');
-      }
-      await send('PUT', '/tenants/acme', {});
-      const tenant = await newKey({ scope: 'operate', tenant: 'acme' });
-      assert.equal(await errorOf('delete_function', {}, tenant), '404 ResourceNotFound');
-      const own = { FunctionName: 'Mixed_Case' };
-      await call('create_function', { ...own, ...NEW, Publish: true }, tenant);
-      const { FunctionUrl: url } = await call(
-        'create_function_url_config',
-        { ...own, AuthType: 'NONE' },
-        tenant,
-      );
-      await call('add_permission', { ...own, ...PUBLIC }, tenant);
-      assert.equal((await requestUrl(url)).json().edition, 'a');
-      assert.equal((await call('list_functions', {}, tenant)).Functions.length, 1);
-      assert.deepEqual(await pages('list_functions', {}, 'Functions', 'FunctionName'), [[FunctionName]]);
-      const { entries } = (await node.get('/audit')).json;
-      const entry = entries.find(({ subject }: { subject: string }) =>
-        subject.startsWith('TagResource in default'),
-      );
-      assert.deepEqual([entry.who, entry.node], ['pipeline', node.peer]);
-    });
+    await t.test(
+      "Lambda's management API needs the operate scope, stays inside the caller's tenant and is audited",
+      async () => {
+        const caller = await newKey({});
+        assert.equal((await call('get_caller_identity', {}, caller)).Account, '000000000000');
+        for (const operation of ['get_function', 'delete_function']) {
+          assert.equal(await errorOf(operation, {}, caller), '403 AccessDenied');
+          assert.equal(await errorOf(operation, {}, [key[0], 'wrong']), '403 InvalidSignature');
+        }
+        await send('PUT', '/tenants/acme', {});
+        const tenant = await newKey({ scope: 'operate', tenant: 'acme' });
+        assert.equal(await errorOf('delete_function', {}, tenant), '404 ResourceNotFound');
+        const own = { FunctionName: 'Mixed_Case' };
+        await call('create_function', { ...own, ...NEW, Publish: true }, tenant);
+        const { FunctionUrl: url } = await call(
+          'create_function_url_config',
+          { ...own, AuthType: 'NONE' },
+          tenant,
+        );
+        await call('add_permission', { ...own, ...PUBLIC }, tenant);
+        assert.equal((await requestUrl(url)).json().edition, 'a');
+        assert.equal((await call('list_functions', {}, tenant)).Functions.length, 1);
+        assert.deepEqual(await pages('list_functions', {}, 'Functions', 'FunctionName'), [[FunctionName]]);
+        const { entries } = (await node.get('/audit')).json;
+        const entry = entries.find(({ subject }: { subject: string }) =>
+          subject.startsWith('TagResource in default'),
+        );
+        assert.deepEqual([entry.who, entry.node], ['pipeline', node.peer]);
+      },
+    );
 
-    await t.test("a secret that replaces one of Lambda's variables is not shown", async () => {
-      await on('update_function_configuration', { Environment: { Variables: { WORD: 'old', KEPT: 'k' } } });
-      const { status } = await node.request(`/functions/${FunctionName}`, {
-        method: 'PATCH',
-        headers: { 'content-type': 'application/json' },
-        body: JSON.stringify({ secret_environment: { WORD: 'hidden' } }),
-      });
-      assert.deepEqual([status, (await invoke())[2]], [200, 'hidden']);
-      assert.deepEqual((await on('get_function_configuration')).Environment, { Variables: { KEPT: 'k' } });
-    });
+    await t.test(
+      "Lambda's API does not show a secret that replaces one of its environment variables",
+      async () => {
+        await on('update_function_configuration', { Environment: { Variables: { WORD: 'old', KEPT: 'k' } } });
+        const { status } = await node.request(`/functions/${FunctionName}`, {
+          method: 'PATCH',
+          headers: { 'content-type': 'application/json' },
+          body: JSON.stringify({ secret_environment: { WORD: 'hidden' } }),
+        });
+        assert.deepEqual([status, (await invoke())[2]], [200, 'hidden']);
+        assert.deepEqual((await on('get_function_configuration')).Environment, { Variables: { KEPT: 'k' } });
+      },
+    );
 
-    await t.test('the handler setting may change before the code that defines it', async () => {
-      assert.equal(
-        (await on('update_function_configuration', { Handler: 'src.moved.handler' })).Handler,
-        'src.moved.handler',
-      );
-      assert.equal((await on('invoke')).FunctionError, 'Unhandled');
-      assert.equal(
-        await errorOf('update_function_code', { ZipFile: zipOf('x') }),
-        '400 InvalidParameterValue',
-      );
-      await on('update_function_code', { ZipFile: { $zip: { 'src/moved.py': codeOf('moved') } } });
-      assert.equal((await invoke())[1], 'moved');
-    });
+    await t.test(
+      'the handler setting can be updated before the code that defines the new handler',
+      async () => {
+        assert.equal(
+          (await on('update_function_configuration', { Handler: 'src.moved.handler' })).Handler,
+          'src.moved.handler',
+        );
+        assert.equal((await on('invoke')).FunctionError, 'Unhandled');
+        assert.equal(
+          await errorOf('update_function_code', { ZipFile: zipOf('x') }),
+          '400 InvalidParameterValue',
+        );
+        await on('update_function_code', { ZipFile: { $zip: { 'src/moved.py': codeOf('moved') } } });
+        assert.equal((await invoke())[1], 'moved');
+      },
+    );
 
-    await t.test('deleting the function leaves nothing for a later one with its name', async () => {
-      await on('delete_function');
-      assert.equal(await errorOf('get_function'), '404 ResourceNotFound');
-      assert.deepEqual(await versionsInFsched(), []);
-      assert.equal((await on('create_function', { ...NEW, Publish: true })).Version, '1');
-      assert.equal((await on('get_function')).Tags, undefined);
-      assert.deepEqual(await on('list_aliases'), { Aliases: [] });
-      assert.equal(await errorOf('get_function_url_config'), '404 ResourceNotFound');
-      await cluster.untilStatesAreEqual();
-    });
+    await t.test(
+      'a deleted function leaves nothing behind for a later function with the same name',
+      async () => {
+        await on('delete_function');
+        assert.equal(await errorOf('get_function'), '404 ResourceNotFound');
+        assert.deepEqual(await versionsInFsched(), []);
+        assert.equal((await on('create_function', { ...NEW, Publish: true })).Version, '1');
+        assert.equal((await on('get_function')).Tags, undefined);
+        assert.deepEqual(await on('list_aliases'), { Aliases: [] });
+        assert.equal(await errorOf('get_function_url_config'), '404 ResourceNotFound');
+        await cluster.untilStatesAreEqual();
+      },
+    );
   },
 );

@@ -44,7 +44,7 @@ const needsBuilds = { skip: RUN_AS.length > 0 && 'builds do not run as root' };
 const needsGo = { skip: spawnSync('go', ['version']).status !== 0 && 'needs Go' };
 const logOf = ({ LogResult }: { LogResult: string }): string => Buffer.from(LogResult, 'base64').toString();
 
-test('Lambda clients, runtimes and function URLs', async (t) => {
+test("AWS's Lambda clients and runtimes work with a cluster and its function URLs", async (t) => {
   await installClients();
   await using cluster = await TestCluster.of(3, ['--function-urls', '127.0.0.1:0', '--allow-network']);
   const node = await cluster.follower();
@@ -70,7 +70,7 @@ test('Lambda clients, runtimes and function URLs', async (t) => {
   await user.ok('deploy', 'echo.py', '--time-limit', '5s');
   const echo = await user.json('deploy', 'echo.py', '--url', 'token', '--max-instances', '1');
 
-  await t.test('RequestResponse returns the value, the version and the log tail', async () => {
+  await t.test('a RequestResponse invocation returns the value, the version and the log tail', async () => {
     const reply = await invoke('echo', { log: 'é'.repeat(3000) }, { LogType: 'Tail' });
     assert.deepEqual([reply.StatusCode, reply.FunctionError, reply.ExecutedVersion], [200, undefined, '2']);
     assert.equal(reply.Payload.id, reply.ResponseMetadata.RequestId);
@@ -114,26 +114,32 @@ test('Lambda clients, runtimes and function URLs', async (t) => {
     }
   });
 
-  await t.test('Event creates one durable run, even if it is retried through another node', async () => {
-    const event = { n: 2, input_size: [224, 224] };
-    const reply = await invoke('echo', event, { InvocationType: 'Event' });
-    assert.equal(reply.StatusCode, 202);
-    assert.deepEqual((await finished(reply.ResponseMetadata.RequestId)).result.value.event, event);
-    const runs = new Set();
-    for (const { rest } of cluster.nodes) {
-      const url = `${rest}/2015-03-31/functions/echo/invocations`;
-      const request = {
-        method: 'POST',
-        headers: { 'x-amz-invocation-type': 'Event', 'amz-sdk-invocation-id': 'same' },
-      };
-      const response = await fetch(url, { ...request, headers: await boto3.call(url, key, 'sign', request) });
-      assert.equal(response.status, 202);
-      runs.add(response.headers.get('x-amzn-requestid'));
-    }
-    assert.equal(runs.size, 1);
-  });
+  await t.test(
+    'an Event invocation creates one durable run, even if it is retried through another node',
+    async () => {
+      const event = { n: 2, input_size: [224, 224] };
+      const reply = await invoke('echo', event, { InvocationType: 'Event' });
+      assert.equal(reply.StatusCode, 202);
+      assert.deepEqual((await finished(reply.ResponseMetadata.RequestId)).result.value.event, event);
+      const runs = new Set();
+      for (const { rest } of cluster.nodes) {
+        const url = `${rest}/2015-03-31/functions/echo/invocations`;
+        const request = {
+          method: 'POST',
+          headers: { 'x-amz-invocation-type': 'Event', 'amz-sdk-invocation-id': 'same' },
+        };
+        const response = await fetch(url, {
+          ...request,
+          headers: await boto3.call(url, key, 'sign', request),
+        });
+        assert.equal(response.status, 202);
+        runs.add(response.headers.get('x-amzn-requestid'));
+      }
+      assert.equal(runs.size, 1);
+    },
+  );
 
-  await t.test("mistakes get Lambda's errors", async () => {
+  await t.test('invalid requests get the same errors as on Lambda', async () => {
     for (const [name, more, code] of [
       ['absent', { InvocationType: 'DryRun' }, 'ResourceNotFound'],
       ['absent', { InvocationType: 'Event' }, 'ResourceNotFound'],
@@ -177,14 +183,17 @@ test('Lambda clients, runtimes and function URLs', async (t) => {
     assert.deepEqual([id.slice(2, 18), id.slice(18), secret].map(isStored), [true, false, false]);
   });
 
-  await t.test('a function URL accepts a signature, and hides it from the function', async () => {
-    const url = `${echo.function_url}/a%20b//c?z=1&a-b=%C3%A9&a=2&a=1`;
-    const headers = await boto3.call(url, key, 'sign', { method: 'POST', data: 'text' });
-    const { event } = (await requestUrl(url, headers, 'text')).json();
-    assert.equal(event.requestContext.authorizer.iam.userId, id.slice(2, 18).toLowerCase());
-    assert.ok(!JSON.stringify(event).includes(id));
-    assert.equal((await requestUrl(url, headers, 'other text')).status, 403);
-  });
+  await t.test(
+    'a function URL accepts a signed request, and hides the signature from the function',
+    async () => {
+      const url = `${echo.function_url}/a%20b//c?z=1&a-b=%C3%A9&a=2&a=1`;
+      const headers = await boto3.call(url, key, 'sign', { method: 'POST', data: 'text' });
+      const { event } = (await requestUrl(url, headers, 'text')).json();
+      assert.equal(event.requestContext.authorizer.iam.userId, id.slice(2, 18).toLowerCase());
+      assert.ok(!JSON.stringify(event).includes(id));
+      assert.equal((await requestUrl(url, headers, 'other text')).status, 403);
+    },
+  );
 
   await t.test('FastAPI works through Mangum', needsBuilds, async () => {
     user.write({ 'web/app.py': WEB, 'web/requirements.txt': 'fastapi\nmangum\n' });

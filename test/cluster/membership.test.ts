@@ -69,7 +69,7 @@ test('a member that comes back at another address is found again by its peer id'
   await cluster.untilStatesAreEqual();
 });
 
-test('worker/add invites a node that waits; 500 when nothing answers; 409 when the node has tasks', async () => {
+test('worker/add invites a node, and returns 500 if the node is unreachable and 409 if it has tasks', async () => {
   await using cluster = await TestCluster.of(1);
   const { first } = cluster;
   const host = (node: DaemonProcess): { host: string } => ({ host: node.meshTarget });

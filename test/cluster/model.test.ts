@@ -48,7 +48,7 @@ describe('the predictor in a cluster', () => {
     assert.deepEqual(heard.training, { running: null, last: null });
   });
 
-  test('training without data and selecting an unknown version are refused', async () => {
+  test('the master refuses to train without data, and refuses to select an unknown model version', async () => {
     const train = await follower.request('/predictor/model/train', { method: 'POST' });
     assert.deepEqual([train.status, train.json.code], [409, 'CONFLICT']);
     assert.match(train.json.message, /no weights|nothing to learn from/);
@@ -132,7 +132,7 @@ describe('a model that learns in a cluster', { skip: missingTools() }, () => {
     rmSync(folder, { recursive: true });
   });
 
-  test('training on request distributes a better model to every node, and it can be rolled back', async () => {
+  test('training on request distributes a better model to every node, and the model can be rolled back', async () => {
     const follower = await cluster.follower();
     const first = (await follower.get('/predictor/model')).json;
     assert.match(first.sha256, /^[0-9a-f]{64}$/);

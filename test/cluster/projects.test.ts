@@ -41,7 +41,7 @@ Resources:
       ${second}
 `;
 
-test('a SAM project', async (t) => {
+test('a SAM project can be deployed, updated and deleted', async (t) => {
   await using cluster = await TestCluster.of(3, ['--function-urls', '127.0.0.1:0', '--allow-network']);
   await cluster.untilVoters(3);
   using user = new FunctionUser(await cluster.follower());
@@ -75,21 +75,27 @@ test('a SAM project', async (t) => {
     `shop-first-${name}`,
   ];
 
-  await t.test('it deploys once its open values are given, and its routes answer', async () => {
-    save('a');
-    assert.match(await user.fails(2, ...base), /--param Table=VALUE/);
-    const { url, unsupported } = await user.json(...deploy('items'));
-    assert.equal(String((await requestUrl(`${url}/a/7`)).bytes), 'hello items 7');
-    assert.equal((await requestUrl(`${url}/closed/7`)).status, 401);
-    assert.ok(unsupported.some(({ path }: { path: string }) => path === 'Table'));
-    assert.deepEqual(await state(), release(1, 1, 'a'));
-  });
+  await t.test(
+    'the project deploys once its missing values are given, and its routes serve requests',
+    async () => {
+      save('a');
+      assert.match(await user.fails(2, ...base), /--param Table=VALUE/);
+      const { url, unsupported } = await user.json(...deploy('items'));
+      assert.equal(String((await requestUrl(`${url}/a/7`)).bytes), 'hello items 7');
+      assert.equal((await requestUrl(`${url}/closed/7`)).status, 401);
+      assert.ok(unsupported.some(({ path }: { path: string }) => path === 'Table'));
+      assert.deepEqual(await state(), release(1, 1, 'a'));
+    },
+  );
 
-  await t.test('a redeploy versions only what changed, and replaces routes and schedules', async () => {
-    save('b', 'Timeout: 9');
-    assert.equal(await user.ok(...deploy('items')), 'shop-first@1\nshop-second@2');
-    assert.deepEqual(await state(), release(1, 2, 'b'));
-  });
+  await t.test(
+    'a redeploy creates versions only for changed functions, and replaces routes and schedules',
+    async () => {
+      save('b', 'Timeout: 9');
+      assert.equal(await user.ok(...deploy('items')), 'shop-first@1\nshop-second@2');
+      assert.deepEqual(await state(), release(1, 2, 'b'));
+    },
+  );
 
   await t.test('if one function fails to load, the whole project stays at its old version', async () => {
     user.write({ 'shop/broken.py': 'import missing\ndef handler(event, context): pass' });

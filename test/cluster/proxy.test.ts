@@ -16,7 +16,7 @@ def handler(event):
     return "done"
 `;
 
-test('behind nginx', { skip: WITHOUT_NGINX }, async (t) => {
+test('the CLI and the API work behind nginx', { skip: WITHOUT_NGINX }, async (t) => {
   await using cluster = await TestCluster.of(2, ['--proxy-timeout', '1s', '--output-limit-bytes', '1024']);
   const node = await cluster.follower();
   await using nginx = await startNginx(node.rest);
@@ -25,25 +25,28 @@ test('behind nginx', { skip: WITHOUT_NGINX }, async (t) => {
   user.write({ 'slow.py': SLOW, large: Buffer.alloc(8 * 1024 ** 2) });
   const { task_id } = await user.json('deploy', 'slow.py');
 
-  await t.test('every command that shows output waits for it and flags its truncation once', async () => {
-    const id = await user.ok('submit', 'slow', '{}');
-    const commands = [
-      'submit slow {} --wait 2h',
-      'invoke --durable slow {}',
-      'run slow 1 --unmeasured',
-      `watch ${id}`,
-      `logs ${id}`,
-    ];
-    const ended = await Promise.all(commands.map((command) => user.run(...command.split(' '))));
-    for (const { stdout } of ended.slice(0, -1)) assert.match(stdout, /^"done"$/m);
-    ended.push(await user.run('logs', id, '--no-follow'));
-    for (const { exitCode, stdout, stderr } of ended) {
-      assert.equal(exitCode, 0, stderr);
-      assert.equal((stdout + stderr).match(/x{9,}/g)?.join('').length, 1024);
-      assert.equal(stderr.match(/standard output was truncated/g)?.length, 1, stderr);
-    }
-    assert.equal((await node.fetch(`/runs/${id}/output`)).headers.get('fsched-truncated'), 'true');
-  });
+  await t.test(
+    'every command that shows output waits for the output, and reports its truncation once',
+    async () => {
+      const id = await user.ok('submit', 'slow', '{}');
+      const commands = [
+        'submit slow {} --wait 2h',
+        'invoke --durable slow {}',
+        'run slow 1 --unmeasured',
+        `watch ${id}`,
+        `logs ${id}`,
+      ];
+      const ended = await Promise.all(commands.map((command) => user.run(...command.split(' '))));
+      for (const { stdout } of ended.slice(0, -1)) assert.match(stdout, /^"done"$/m);
+      ended.push(await user.run('logs', id, '--no-follow'));
+      for (const { exitCode, stdout, stderr } of ended) {
+        assert.equal(exitCode, 0, stderr);
+        assert.equal((stdout + stderr).match(/x{9,}/g)?.join('').length, 1024);
+        assert.equal(stderr.match(/standard output was truncated/g)?.length, 1, stderr);
+      }
+      assert.equal((await node.fetch(`/runs/${id}/output`)).headers.get('fsched-truncated'), 'true');
+    },
+  );
 
   await t.test(
     'a slow request is redirected with its run id, and the redirect resumes the same run',
@@ -68,22 +71,25 @@ test('behind nginx', { skip: WITHOUT_NGINX }, async (t) => {
     },
   );
 
-  await t.test('a long wait returns the id, and silent output has unbuffered heartbeats', async () => {
-    const { status, json } = await node.post('/submit?wait=3600', {
-      function_name: 'slow',
-      parameters: { seconds: 600 },
-    });
-    assert.equal(status, 202);
-    const { body } = await node.fetch(`${json.status_url}/output?follow=true&stream=stderr`, {
-      headers: { accept: 'application/x-ndjson' },
-    });
-    const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
-    assert.match((await reader?.read())?.value ?? '', /^\{"type":"heartbeat"\}\n/);
-    await reader?.cancel();
-    await node.request(json.status_url, { method: 'DELETE' });
-  });
+  await t.test(
+    'a long wait ends with the run id, and an idle output stream sends heartbeats that nginx does not buffer',
+    async () => {
+      const { status, json } = await node.post('/submit?wait=3600', {
+        function_name: 'slow',
+        parameters: { seconds: 600 },
+      });
+      assert.equal(status, 202);
+      const { body } = await node.fetch(`${json.status_url}/output?follow=true&stream=stderr`, {
+        headers: { accept: 'application/x-ndjson' },
+      });
+      const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
+      assert.match((await reader?.read())?.value ?? '', /^\{"type":"heartbeat"\}\n/);
+      await reader?.cancel();
+      await node.request(json.status_url, { method: 'DELETE' });
+    },
+  );
 
-  await t.test('a benchmark spans several requests and runs once', async () => {
+  await t.test('a benchmark that spans several HTTP requests runs only once', async () => {
     await user.ok(
       'benchmark',
       'slow',
@@ -102,7 +108,7 @@ test('behind nginx', { skip: WITHOUT_NGINX }, async (t) => {
     );
   });
 
-  await t.test("nginx's error pages name the cause and the remedy", async () => {
+  await t.test('when nginx returns an error page, the CLI names the cause and the remedy', async () => {
     assert.match(await user.fails(5, 'files', 'upload', 'large'), /HTTP 413: .* client_max_body_size/);
     await using silent = await FakeNode.start({ 'POST /submit': 'silence' });
     await using impatient = await startNginx(silent.url, 'proxy_read_timeout 200ms;');

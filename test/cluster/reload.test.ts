@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 
-test('SIGHUP reloads the configuration, and an invalid one changes nothing', async () => {
+test('SIGHUP reloads the configuration, and an invalid configuration changes nothing', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'fsched-reload-'));
   const file = join(folder, 'config.json');
   const write = (entries: unknown): void => writeFileSync(file, JSON.stringify(entries));

@@ -20,7 +20,7 @@ describe('requests to a real node', () => {
   const submit = (body: unknown, query = ''): ReturnType<DaemonProcess['post']> =>
     node.post(`/submit${query}`, body);
 
-  test('submit finds the newest function, passes parameters, and answers 202 or the result', async () => {
+  test('submit finds the newest function, passes parameters, and responds with 202 or the result', async () => {
     await node.upload('echo.mjs', 'throw new Error("the older one")');
     await node.upload('echo.mjs', ECHO, { command: NODE });
     const accepted = await submit({ function_name: 'echo', parameters: { word: 'ä' } });
@@ -54,7 +54,7 @@ describe('requests to a real node', () => {
     assert.match(metrics, /^fsched_programs_started_total\{start="warm"\} [1-9]/m);
   });
 
-  test('Ctrl-C during submit --wait names the run, which continues', async () => {
+  test('Ctrl-C during submit --wait prints the id of the run, and the run continues', async () => {
     await node.upload('sleeper.mjs', SLEEPER, { command: NODE });
     const bundle = join(import.meta.dirname, '../../dist/fsched.js');
     const args = ['submit', 'sleeper', JSON.stringify({ input_size: UNTIL_WOKEN }), '--wait', '5m'];
@@ -120,7 +120,7 @@ describe('requests to a real node', () => {
     );
   });
 
-  test('a full queue responds with 429 and Retry-After, and cancelling empties it', async () => {
+  test('a full queue responds with 429 and Retry-After, and cancelling runs empties the queue', async () => {
     await node.upload('sleeper.mjs', SLEEPER, { command: NODE });
     const replies = [];
     for (let i = 0; i < 12; i += 1)
@@ -133,7 +133,7 @@ describe('requests to a real node', () => {
     await eventually('an idle cluster', async () => (await node.get('/cluster')).json.queued === 0);
   });
 
-  test('a missing command gives a failed run whose error names it', async () => {
+  test('a run whose command does not exist fails with an error that names the command', async () => {
     const task = await node.upload('squares.mjs', SQUARES);
     await node.post('/controller/task/benchmark', { command: NODE, task_id: task, input_size: 1 });
     const reply = await node.post('/controller/task/run', {
@@ -158,7 +158,7 @@ describe('requests to a real node', () => {
     assert.deepEqual((await node.get(`/tasks/${task}`)).json.profiles, []);
   });
 
-  test('large output is truncated at its limit, and is complete up to there', async () => {
+  test('large output is returned in full up to the size limit, and is truncated there', async () => {
     await node.upload('loud.mjs', 'process.stdout.write("x".repeat(3_000_000))', { command: NODE });
     const { result } = (await submit({ function_name: 'loud' }, '?wait=300')).json;
     assert.equal(result.stdout.length, 1024 * 1024);

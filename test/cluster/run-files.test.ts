@@ -39,7 +39,7 @@ test('a run reads an input file, and its output is stored on a quorum when it su
   assert.match(await user.fails(5, 'invoke', 'twice'), /input\.data/);
 });
 
-test('a run takes the outputs of its parents', async () => {
+test('a run receives the output files of the runs that it depends on', async () => {
   user.write({ 'join.sh': 'cat after/0/out/* after/1/out/*' });
   await user.ok(...TWICE);
   await user.ok('task', 'upload', 'join.sh');
@@ -61,7 +61,7 @@ test('a run takes the outputs of its parents', async () => {
   assert.match(await user.fails(6, 'submit', 'join', '--after', first, '--after-outputs'), /deleted/);
 });
 
-test('a link is not collected', async () => {
+test('a run fails if its output file is a symbolic link', async () => {
   user.write({ 'link.sh': `ln -s ${join(user.directory, 'ab')} out` });
   await user.ok('task', 'upload', 'link.sh', '--output', 'out');
   const { result } = (await node.post('/submit?wait=300', { function_name: 'link' })).json;

@@ -18,7 +18,7 @@ echo product > out
 const logOf = (attempt: number): string => `attempt ${attempt}\n`.repeat(2000);
 const COMPACT_AFTER = 100;
 
-test('archived runs', async (t) => {
+test('archived runs stay available until they expire', async (t) => {
   await using cluster = await TestCluster.of(1, [
     '--runs-in-memory',
     '1',
@@ -63,7 +63,7 @@ test('archived runs', async (t) => {
     assert.equal((await node.get('/runs')).json.total, 2 + 2 * COMPACT_AFTER);
   };
 
-  await t.test('are served by nodes that joined later, after the master is gone', async () => {
+  await t.test('archived runs are served by nodes that joined later, after the master is gone', async () => {
     const joined = [await cluster.join(), await cluster.join()];
     await cluster.untilVoters(3);
     await eventually('their blobs on the new voters', () =>
@@ -78,7 +78,7 @@ test('archived runs', async (t) => {
     await assertReadable(user.node);
   });
 
-  await t.test('are restored from a backup', async () => {
+  await t.test('archived runs are restored from a backup', async () => {
     assert.match(await user.ok('backup', 'all.backup'), /202 runs/);
     for (const node of cluster.up) await node.kill('SIGKILL');
     await user.ok('restore', 'all.backup', '--data-dir', cluster.nextDataDir);
@@ -86,13 +86,13 @@ test('archived runs', async (t) => {
     await assertReadable(user.node);
   });
 
-  await t.test('show each attempt on the command line', async () => {
+  await t.test('the CLI shows each attempt of an archived run', async () => {
     assert.match(await user.ok('runs', id), /attempt 1 +failed, exit status 3/);
     assert.equal(await user.ok('logs', id, '--attempt', '1', '--stderr'), 'note 1');
     assert.match(await user.fails(6, 'logs', id, '--attempt', '3'), /it has had 2/);
   });
 
-  await t.test('keep their idempotency key and serve as parents', async () => {
+  await t.test('archived runs keep their idempotency key, and new runs can depend on them', async () => {
     const repeated = await submitFlaky();
     assert.deepEqual([repeated.run_id, repeated.result.stdout], [id, logOf(2)]);
     assert.equal((await api().request('DELETE', `/runs/${id}`)).status, 409);
@@ -105,7 +105,7 @@ test('archived runs', async (t) => {
     assert.match((await user.node.get(`/runs/${id}/files/out`)).json.message, /were deleted/);
   });
 
-  await t.test('say that they have expired, but only to their tenant', async () => {
+  await t.test('an expired run is reported as expired, but only to its own tenant', async () => {
     assert.match(await user.fails(2, 'tenants', 'set', 'default', '--keep-runs', '5.000'), /5\.000/);
     await user.ok('tenants', 'set', 'default', '--keep-runs', '5');
     assert.deepEqual((await api().ok('PUT', '/tenants/default', { weight: 2 })).retention, { runs: 5 });

@@ -138,7 +138,7 @@ describe('secrets in a cluster', () => {
     await cluster.master();
   });
 
-  test('a new member gets the key, and its removal rotates the key and deletes its copy', async () => {
+  test('a new member gets the cluster key, and its removal rotates the key and deletes its copy', async () => {
     const joiner = await cluster.join();
     const old = await keyOf(await cluster.master());
     await eventually('the key of the new member', async () => (await keyOf(joiner)) === old);

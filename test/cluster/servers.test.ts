@@ -58,7 +58,7 @@ test('a server that does not start fails even its first deployment, and shows it
   assert.equal((await node.get('/functions/api')).status, 404);
 });
 
-test('calls and runs post their event to one resident server', async () => {
+test('direct calls and durable runs post their event to the same resident server', async () => {
   const deployed = await user.json('deploy', 'api', '--serve', 'python server.py', '--url', 'token');
   assert.deepEqual([deployed.verification, deployed.scaling.concurrency], ['loaded', 80]);
   const { json: first } = await invoke({ n: 1 });
@@ -71,7 +71,7 @@ test('calls and runs post their event to one resident server', async () => {
   );
 });
 
-test("requests to its URL and its routes pass through, without fsched's token", async () => {
+test("requests to a server's function URL and routes reach the server without fsched's token", async () => {
   user.write({
     'routes.json': '{"routes": [{"method": "PUT", "path": "/a/{rest+}", "function_name": "api"}]}',
   });
@@ -102,12 +102,12 @@ test('an error status fails the call, and a server that exits is replaced', asyn
   assert.notEqual((await invoke({})).json.process ?? assert.fail(), process);
 });
 
-test('a benchmark starts a server of its own', async () => {
+test('a benchmark starts its own server process', async () => {
   const { profile } = await user.json('benchmark', 'api', '--event', '{}', '--executions', '2');
   assert.notEqual(profile.profiler ?? assert.fail(), 'cachegrind');
 });
 
-test("on the node's network, each version has a port of its own", async () => {
+test('with --network, each version of a server gets its own port', async () => {
   await user.ok('update', 'api', '--network', '--event-path', '/events');
   const { json: older } = await invoke({});
   await user.ok('update', 'api', '--env', 'A=1');

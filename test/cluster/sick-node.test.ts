@@ -16,7 +16,7 @@ const untilBothReport = (cluster: TestCluster) =>
     return members.filter(({ llc }: Worker) => llc.length > 0).length === 2;
   });
 
-test('runs whose interpreter is missing on one node all succeed on the other, and health names the node', async () => {
+test('when one node lacks an interpreter, all runs succeed elsewhere and health names that node', async () => {
   const place = await mkdtemp(join(tmpdir(), 'fsched-interpreter-'));
   try {
     await chmod(place, 0o755);
@@ -53,7 +53,7 @@ test('runs whose interpreter is missing on one node all succeed on the other, an
   }
 });
 
-test('a node reports the common interpreters that it lacks, so no such run or benchmark is tried there', async (t) => {
+test('a node reports a missing common interpreter, and gets no run or benchmark that needs it', async (t) => {
   const { PATH = '' } = process.env;
   const program = 'lua';
   // A search path with every program except the interpreter under test, which may be installed.
@@ -104,7 +104,7 @@ test('a node without the native launcher still runs programs, and health gives t
   }
 });
 
-test('a run fails after two nodes died while executing it, and its error names them', async () => {
+test('a run fails after two nodes died while executing it, and its error names both nodes', async () => {
   await using cluster = await TestCluster.of(3);
   const first = await cluster.master();
   await first.upload('wait.sh', 'sleep 600\n', { name: 'wait', command: 'sh' });

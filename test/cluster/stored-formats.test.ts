@@ -42,7 +42,7 @@ async function assertServes(node: DaemonProcess, { responses }: Fixture): Promis
 }
 
 for (const [commit, formats] of Object.entries(FORMATS)) {
-  test(`data directory of ${commit} (${formats})`, async () => {
+  test(`this build serves a data directory of ${commit} (${formats})`, async () => {
     using fixture = unpack(commit);
     await using node = await startAny(BUNDLE, fixture.dataDir, ['--listen', fixture.listen]);
     assert.equal(node.peer, fixture.peer);
@@ -55,7 +55,7 @@ for (const [commit, formats] of Object.entries(FORMATS)) {
   });
 }
 
-test('backup 1 of 108c8d9', async () => {
+test('this build restores and serves a format 1 backup of 108c8d9', async () => {
   using fixture = unpack('108c8d9');
   const restored = `${fixture.dataDir}-restored`;
   execFileSync(process.execPath, [
@@ -69,7 +69,7 @@ test('backup 1 of 108c8d9', async () => {
   await assertServes(node, fixture);
 });
 
-test('a founder whose log was removed does not found a second cluster', async () => {
+test('a founding node whose log was removed does not found a second cluster', async () => {
   await using cluster = await TestCluster.of(1);
   const node = cluster.first;
   const { peer } = node;

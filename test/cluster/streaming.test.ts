@@ -42,7 +42,7 @@ for (const node of cluster.nodes) {
     assert.ok(produced > 0 && produced < 40, `${produced} MiB`);
   });
 
-  test(`${node.name}: a stream that fails is incomplete`, async () => {
+  test(`${node.name}: a response stream that fails reaches the client as incomplete`, async () => {
     assert.equal((await getUrl(`${feed}/early`)).resume().statusCode, 502);
     for (const url of [`${feed}/throw`, `${feed}/exit`, `${site}/cut`])
       assert.deepEqual(await readAll(await getUrl(url)), { text: 'first', isComplete: false }, url);
@@ -115,7 +115,7 @@ for (const node of cluster.nodes) {
   });
 }
 
-test('a call or a run of a streaming handler gets the whole body', async () => {
+test('a direct call or durable run of a streaming handler returns the whole body', async () => {
   const { first } = cluster;
   const direct = await first.fetch('/functions/feed/invoke', {
     method: 'POST',

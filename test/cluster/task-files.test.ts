@@ -72,7 +72,7 @@ test('an archive is validated at upload, and unpacked for its runs on any node',
   assert.deepEqual([refused.status, refused.json.message], [400, 'there is no file main.mjs in the archive']);
 });
 
-test('a task is deleted through any node, force cancels its runs, and it can be uploaded again', async () => {
+test('a task can be deleted through any node and uploaded again, and force cancels its runs', async () => {
   await using cluster = await TestCluster.of(2);
   const follower = await cluster.follower();
   const old = await follower.upload('sleeper.mjs', `${SLEEPER}\n`, { command: NODE });

@@ -146,7 +146,7 @@ test("a tenant cannot use another tenant's ids", async () => {
   await assert.rejects(red.api.cli('task', 'show', 'report', '--tenant', 'blue'), { code: EXIT.REFUSED });
 });
 
-test('the same idempotency key gives each tenant its own run, once', async () => {
+test('tenants that use the same idempotency key each get exactly one run of their own', async () => {
   type Start = (party: TenantFixture, headers: Record<string, string>) => Promise<{ run_id: string }>;
   const submit: Start = ({ api }, key) => api.ok('POST', '/submit', REPORT, key);
   const batch: Start = async ({ api }, key) =>
@@ -216,7 +216,7 @@ test('the CLI reaches another tenant only by a full id or --tenant', async () =>
   await assert.rejects(red.api.cli('task', 'show', 'only-blue'), { ...NOT_FOUND, stderr: /"only-blue":/ });
 });
 
-test('names with special meaning in a URL resolve too', async () => {
+test('function names that have a special meaning in a URL are resolved correctly', async () => {
   for (const name of ['..', 'a/b?c#d %41', 'é'.repeat(127)]) {
     const id = await red.api.upload(name, 'true');
     await web.api.upload(name, 'true');
@@ -234,7 +234,7 @@ test('task list, tenants, top and what-if show only visible tenants', async () =
   }
 });
 
-test('events are filtered by the name in one tenant, and by id in any', async () => {
+test("the event filter resolves a function name in the caller's tenant, and an id in any tenant", async () => {
   async function uploadsSeen(
     { api }: TenantFixture,
     task: string,
@@ -336,7 +336,7 @@ test('each webhook receives only the runs of its tenant', async (context) => {
   assert.equal((await api.ok('GET', '/audit')).entries[0].subject, 'blue/ci');
 });
 
-test("task delete removes the caller's versions and then stops", async () => {
+test("task delete removes the caller's versions, and never another tenant's function of the same name", async () => {
   for (const { api, v1, v2 } of [operator, red]) {
     for (const id of [v2, v1])
       assert.equal((await api.cliJson('task', 'delete', 'report', '--force')).task_id, id);
@@ -349,7 +349,7 @@ test("task delete removes the caller's versions and then stops", async () => {
   );
 });
 
-test('names keep their tenants after a restart', async () => {
+test('schedules and webhooks keep their tenants after a restart', async () => {
   const read = (): Promise<unknown> =>
     Promise.all(['/schedules', '/webhooks'].map((path) => operator.api.ok('GET', path)));
   const stored = await read();

@@ -53,11 +53,11 @@ test('a three-node cluster serves requests before, during and after the loss of 
     },
   );
 
-  await t.test('the state is the same on all three nodes', async () => {
+  await t.test('the replicated state is the same on all three nodes', async () => {
     await cluster.untilStatesAreEqual();
   });
 
-  await t.test('after kill -9 of the master another one is elected and runs the same task', async () => {
+  await t.test('after kill -9 of the master, a new master is elected and runs the same task', async () => {
     await master.kill('SIGKILL');
     const next = await cluster.master();
     assert.notEqual(next, master);

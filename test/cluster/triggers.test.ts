@@ -23,7 +23,9 @@ const ECHO = `def handler(event):
 
 const jsonOf = ({ content }: { content: Buffer }) => JSON.parse(content.toString());
 
-test('RabbitMQ triggers', { skip: WITHOUT_RABBITMQ || noCertificates }, async (t) => {
+test('RabbitMQ triggers run functions for queued messages', {
+  skip: WITHOUT_RABBITMQ || noCertificates,
+}, async (t) => {
   using authority = new Authority();
   // Only the daemons will trust this CA, because Node reads the variable at startup.
   process.env.NODE_EXTRA_CA_CERTS = authority.caFile;
@@ -90,28 +92,34 @@ test('RabbitMQ triggers', { skip: WITHOUT_RABBITMQ || noCertificates }, async (t
     assert.match(await user.ok('trigger', 'show', 'jobs'), /consuming/);
   });
 
-  await t.test('direct reply-to works, and a bad reply address blocks nothing', async () => {
-    const { promise, resolve } = Promise.withResolvers<ConsumeMessage | null>();
-    await channel.consume(DIRECT_REPLY, resolve, { noAck: true });
-    for (const replyTo of ['missing', `${DIRECT_REPLY}.stale.address`]) send('jobs', '1', { replyTo });
-    send('jobs', '2', { replyTo: DIRECT_REPLY });
-    assert.equal(jsonOf((await promise) ?? assert.fail()).value, 2);
-    await until('jobs', { in_progress: 0, succeeded: 8 });
-  });
+  await t.test(
+    "RabbitMQ's direct reply-to works, and a bad reply address does not block the queue",
+    async () => {
+      const { promise, resolve } = Promise.withResolvers<ConsumeMessage | null>();
+      await channel.consume(DIRECT_REPLY, resolve, { noAck: true });
+      for (const replyTo of ['missing', `${DIRECT_REPLY}.stale.address`]) send('jobs', '1', { replyTo });
+      send('jobs', '2', { replyTo: DIRECT_REPLY });
+      assert.equal(jsonOf((await promise) ?? assert.fail()).value, 2);
+      await until('jobs', { in_progress: 0, succeeded: 8 });
+    },
+  );
 
-  await t.test("a trigger follows an alias, and leaves a message's own input_size alone", async () => {
-    user.write({ 'pinned.py': ECHO });
-    await user.ok('deploy', 'pinned.py');
-    await api.ok('PUT', '/functions/pinned/aliases/live', { version: 1 });
-    user.write({ 'pinned.py': 'def handler(event): return "second"' });
-    await user.ok('deploy', 'pinned.py');
-    await add('aliased', { function_name: 'pinned@live' });
-    const event = { input_size: [224, 224] };
-    assert.deepEqual((await call('aliased', JSON.stringify(event))).value, event);
-    await api.ok('PUT', '/functions/pinned/aliases/live', { canary: { version: 2, weight: 1 } });
-    assert.equal((await call('aliased', '{}')).value, 'second');
-    await api.ok('DELETE', '/triggers/aliased');
-  });
+  await t.test(
+    "a trigger follows an alias, and passes a message's own input_size field on unchanged",
+    async () => {
+      user.write({ 'pinned.py': ECHO });
+      await user.ok('deploy', 'pinned.py');
+      await api.ok('PUT', '/functions/pinned/aliases/live', { version: 1 });
+      user.write({ 'pinned.py': 'def handler(event): return "second"' });
+      await user.ok('deploy', 'pinned.py');
+      await add('aliased', { function_name: 'pinned@live' });
+      const event = { input_size: [224, 224] };
+      assert.deepEqual((await call('aliased', JSON.stringify(event))).value, event);
+      await api.ok('PUT', '/functions/pinned/aliases/live', { canary: { version: 2, weight: 1 } });
+      assert.equal((await call('aliased', '{}')).value, 'second');
+      await api.ok('DELETE', '/triggers/aliased');
+    },
+  );
 
   await t.test('invalid messages are dead-lettered', async () => {
     for (const [body, messageId, code] of [
@@ -134,33 +142,42 @@ test('RabbitMQ triggers', { skip: WITHOUT_RABBITMQ || noCertificates }, async (t
     }
   });
 
-  await t.test('a failed message is dead-lettered, and runs again when it is moved back', async () => {
-    await add(
-      'rejecting',
-      { dead_letter_queue: null },
-      { deadLetterExchange: '', deadLetterRoutingKey: 'jobs.dead-letter' },
-    );
-    for (const queue of ['jobs', 'rejecting']) {
-      const first = await call(queue, '"fail"', { messageId: 'f' });
-      assert.deepEqual([first.state, first.exception.type], ['failed', 'ValueError']);
-      const { properties } = await next('jobs.dead-letter');
-      assert.notEqual((await call(queue, '"fail"', properties)).run_id, first.run_id);
-      await next('jobs.dead-letter');
-    }
-  });
+  await t.test(
+    'a failed message is dead-lettered, and runs again when it is moved back to its queue',
+    async () => {
+      await add(
+        'rejecting',
+        { dead_letter_queue: null },
+        { deadLetterExchange: '', deadLetterRoutingKey: 'jobs.dead-letter' },
+      );
+      for (const queue of ['jobs', 'rejecting']) {
+        const first = await call(queue, '"fail"', { messageId: 'f' });
+        assert.deepEqual([first.state, first.exception.type], ['failed', 'ValueError']);
+        const { properties } = await next('jobs.dead-letter');
+        assert.notEqual((await call(queue, '"fail"', properties)).run_id, first.run_id);
+        await next('jobs.dead-letter');
+      }
+    },
+  );
 
-  await t.test('deleted queues lose no dead letter, and the trigger recovers', async () => {
-    await channel.deleteQueue('jobs.dead-letter');
-    send('jobs', '{', { replyTo: '' });
-    await until('jobs', { dead_lettered: 7 });
-    assert.equal(await depth('jobs.dead-letter'), 1);
-    await channel.deleteQueue('rejecting');
-    await until('rejecting', { state: 'disconnected' });
-    await channel.assertQueue('rejecting');
-    assert.equal((await call('rejecting', '3')).value, 3);
-    await user.ok('trigger', 'remove', 'rejecting');
-    await eventually('no consumer', async () => (await channel.checkQueue('rejecting')).consumerCount === 0);
-  });
+  await t.test(
+    'a trigger recreates a deleted dead-letter queue, and recovers when its own deleted queue is recreated',
+    async () => {
+      await channel.deleteQueue('jobs.dead-letter');
+      send('jobs', '{', { replyTo: '' });
+      await until('jobs', { dead_lettered: 7 });
+      assert.equal(await depth('jobs.dead-letter'), 1);
+      await channel.deleteQueue('rejecting');
+      await until('rejecting', { state: 'disconnected' });
+      await channel.assertQueue('rejecting');
+      assert.equal((await call('rejecting', '3')).value, 3);
+      await user.ok('trigger', 'remove', 'rejecting');
+      await eventually(
+        'no consumer',
+        async () => (await channel.checkQueue('rejecting')).consumerCount === 0,
+      );
+    },
+  );
 
   await t.test('messages wait in the broker while their function is missing', async () => {
     const task = await api.upload('hello', 'echo one');
@@ -175,28 +192,31 @@ test('RabbitMQ triggers', { skip: WITHOUT_RABBITMQ || noCertificates }, async (t
     await api.ok('DELETE', '/triggers/held');
   });
 
-  await t.test('a trigger that cannot work is refused without quoting the password', async () => {
-    const { host } = new URL(broker.url);
-    for (const [change, status] of [
-      [{ url: `amqp://fsched:hunter2@${host}` }, 422],
-      [{ url: `${broker.url}/no-such-vhost` }, 422],
-      [{ queue: 'missing' }, 422],
-      [{ url: `${broker.url}?heartbeat=0`, queue: 'missing' }, 422],
-      [{ url: `http://fsched:hunter2@${host}` }, 400],
-      [{ url: `amqp://${host}/hunter2@${host}` }, 400],
-      [{ url: `amqp://fsched:hunter2%@${host}` }, 400],
-      [{ dead_letter_queue: 'held' }, 400],
-      [{ prefetch: 0 }, 400],
-      [{ function_name: 'missing' }, 404],
-      [{ name: 'jobs' }, 409],
-    ] as const) {
-      const reply = await api.request('POST', '/triggers', requestOf('held', change));
-      assert.equal(reply.status, status, JSON.stringify([change, reply.json]));
-      assert.doesNotMatch(reply.json.message, /hunter2|c0rrect/);
-    }
-  });
+  await t.test(
+    'a trigger that cannot work is refused with an error that does not contain the password',
+    async () => {
+      const { host } = new URL(broker.url);
+      for (const [change, status] of [
+        [{ url: `amqp://fsched:hunter2@${host}` }, 422],
+        [{ url: `${broker.url}/no-such-vhost` }, 422],
+        [{ queue: 'missing' }, 422],
+        [{ url: `${broker.url}?heartbeat=0`, queue: 'missing' }, 422],
+        [{ url: `http://fsched:hunter2@${host}` }, 400],
+        [{ url: `amqp://${host}/hunter2@${host}` }, 400],
+        [{ url: `amqp://fsched:hunter2%@${host}` }, 400],
+        [{ dead_letter_queue: 'held' }, 400],
+        [{ prefetch: 0 }, 400],
+        [{ function_name: 'missing' }, 404],
+        [{ name: 'jobs' }, 409],
+      ] as const) {
+        const reply = await api.request('POST', '/triggers', requestOf('held', change));
+        assert.equal(reply.status, status, JSON.stringify([change, reply.json]));
+        assert.doesNotMatch(reply.json.message, /hunter2|c0rrect/);
+      }
+    },
+  );
 
-  await t.test('dial rules and certificate verification apply', async () => {
+  await t.test("a trigger's connection obeys the dial rules and verifies the certificate", async () => {
     const dial = (url: string, allowed: string[]) =>
       connectAmqp(
         new DialRules({ listen: [], allowed }),
@@ -211,7 +231,7 @@ test('RabbitMQ triggers', { skip: WITHOUT_RABBITMQ || noCertificates }, async (t
     await assert.rejects(dial(broker.tlsUrl, ['127.0.0.1']), { code: 'UNABLE_TO_VERIFY_LEAF_SIGNATURE' });
   });
 
-  await t.test('names and message ids belong to a tenant', async () => {
+  await t.test('trigger names and message ids are scoped to a tenant', async () => {
     await api.ok('PUT', '/tenants/acme', {});
     const member = new TenantCaller(
       user.node,
@@ -274,33 +294,36 @@ test('RabbitMQ triggers', { skip: WITHOUT_RABBITMQ || noCertificates }, async (t
     t.diagnostic(`${replies.length - MESSAGES} duplicate replies`);
   });
 
-  await t.test('credentials stay sealed through a key rotation, a backup and a restore', async () => {
-    await api.ok('POST', '/triggers', requestOf('bulk', { prefetch: 32 }));
-    const master = await cluster.master();
-    const removed = await cluster.follower();
-    user.node = master;
-    const keyFile = join(master.dataDir, 'cluster-key');
-    const oldKey = (await readFile(keyFile, 'utf8')).trim();
-    await new TenantCaller(master).ok('DELETE', `/cluster/workers/${removed.peer}`);
-    await eventually(
-      'the old key to be dropped',
-      async () => !(await readFile(keyFile, 'utf8')).includes(oldKey),
-    );
-    assert.match(await user.ok('backup', 'backup'), /secrets .*trigger bulk/);
-    const visible = [
-      user.read('backup'),
-      JSON.stringify((await master.get('/triggers')).json),
-      ...cluster.nodes.map(({ logs }) => logs),
-    ];
-    for (const text of visible) assert.ok(!text.includes('c0rrect'));
-    assert.equal(await master.kill('SIGTERM'), 0);
-    await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')));
+  await t.test(
+    "a trigger's credentials stay encrypted through a key rotation, a backup and a restore",
+    async () => {
+      await api.ok('POST', '/triggers', requestOf('bulk', { prefetch: 32 }));
+      const master = await cluster.master();
+      const removed = await cluster.follower();
+      user.node = master;
+      const keyFile = join(master.dataDir, 'cluster-key');
+      const oldKey = (await readFile(keyFile, 'utf8')).trim();
+      await new TenantCaller(master).ok('DELETE', `/cluster/workers/${removed.peer}`);
+      await eventually(
+        'the old key to be dropped',
+        async () => !(await readFile(keyFile, 'utf8')).includes(oldKey),
+      );
+      assert.match(await user.ok('backup', 'backup'), /secrets .*trigger bulk/);
+      const visible = [
+        user.read('backup'),
+        JSON.stringify((await master.get('/triggers')).json),
+        ...cluster.nodes.map(({ logs }) => logs),
+      ];
+      for (const text of visible) assert.ok(!text.includes('c0rrect'));
+      assert.equal(await master.kill('SIGTERM'), 0);
+      await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')));
 
-    await user.ok('restore', 'backup', '--data-dir', cluster.nextDataDir);
-    await copyFile(keyFile, join(cluster.nextDataDir, 'cluster-key'));
-    await cluster.add();
-    await channel.assertQueue('restored');
-    send('bulk', '"back"', { replyTo: 'restored' });
-    assert.equal(jsonOf(await next('restored')).value, 'back');
-  });
+      await user.ok('restore', 'backup', '--data-dir', cluster.nextDataDir);
+      await copyFile(keyFile, join(cluster.nextDataDir, 'cluster-key'));
+      await cluster.add();
+      await channel.assertQueue('restored');
+      send('bulk', '"back"', { replyTo: 'restored' });
+      assert.equal(jsonOf(await next('restored')).value, 'back');
+    },
+  );
 });

@@ -84,7 +84,7 @@ test('the cluster keeps working while its nodes are upgraded one by one, the mas
   await cluster.untilStatesAreEqual();
 });
 
-test('new nodes join an old cluster, which stays at level 1 while an old member is down', {
+test('upgraded nodes join an old cluster, which stays at feature level 1 while an old member is down', {
   skip,
 }, async () => {
   await using cluster = await TestCluster.of(1, ['--compact-after', '10'], older);
@@ -112,7 +112,9 @@ test('new nodes join an old cluster, which stays at level 1 while an old member 
   await cluster.untilStatesAreEqual();
 });
 
-test('a member that is rolled back with its old data directory is isolated', { skip }, async () => {
+test('a member that is rolled back to the old version with its old data directory is isolated from the cluster', {
+  skip,
+}, async () => {
   await using cluster = await TestCluster.of(2, [], older);
   const [master, member] = [await cluster.master(), await cluster.follower()];
   await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')));

@@ -8,7 +8,7 @@ import { TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { NODE, SQUARES } from './programs.ts';
 
-test('the next master delivers a webhook event that the first could not', async () => {
+test('the next master delivers a webhook event that the previous master could not deliver', async () => {
   const secret = randomBytes(32);
   const events: { readonly isSigned: boolean; readonly type: string; readonly id: string }[] = [];
   let status = 500;

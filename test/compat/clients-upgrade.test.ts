@@ -33,7 +33,7 @@ function run(program: string, user: FunctionUser, line: string, exitCode = 0): P
   );
 }
 
-test('released command lines work with an upgraded cluster', async (t) => {
+test('the CLIs of earlier releases work with an upgraded cluster', async (t) => {
   await using cluster = await TestCluster.of(1);
   using user = new FunctionUser(cluster.first);
   user.write(FILES);
@@ -84,7 +84,7 @@ test('released command lines work with an upgraded cluster', async (t) => {
 });
 
 for (const [name, program] of Object.entries({ older, previous }))
-  test(`an upgraded follower of the ${name} release`, async () => {
+  test(`an upgraded follower works with a master of the ${name} release, and refuses newer routes`, async () => {
     await using cluster = await TestCluster.of(1, [], program);
     const master = cluster.first;
     const follower = await cluster.join();
@@ -118,7 +118,7 @@ for (const [name, program] of Object.entries({ older, previous }))
     await run(program, user, 'backup through-follower');
   });
 
-test('a member of the previous release keeps the cluster on the embedded store', async () => {
+test('the cluster stays on the embedded blob store while a member runs the previous release', async () => {
   await using cluster = await TestCluster.of(1, [], previous);
   const { first } = cluster;
   const old = await cluster.join();

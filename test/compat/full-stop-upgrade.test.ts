@@ -7,7 +7,7 @@ import { BUNDLE, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { startAny } from './any-daemon.ts';
 
-test('three nodes of 83533c5 keep their state, with a lagging member and an unfinished run', async () => {
+test('an upgrade from 83533c5 keeps the state, despite a lagging member and an unfinished run', async () => {
   const oldest = process.env.FSCHED_OLDEST;
   assert.ok(oldest, 'run this test with: npm run test:upgrade');
   await using cluster = await TestCluster.create();

@@ -55,7 +55,7 @@ function expressHandler(directory: string): Handler {
   return load('serverless-http')(app, { binary: ['image/png'] });
 }
 
-test('events and responses agree with the tools for API Gateway', async (t) => {
+test('HTTP events and responses are compatible with tools written for API Gateway', async (t) => {
   using directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-gateway-'));
   await install(directory.path);
   const env = { PATH: process.env.PATH, PYTHONPATH: directory.path, AWS_EC2_METADATA_DISABLED: 'true' };
@@ -99,7 +99,7 @@ test('events and responses agree with the tools for API Gateway', async (t) => {
   };
   for (const [library, handle] of Object.entries(libraries))
     for (const host of ['api1', 'api2', 'url1', 'url2'])
-      await t.test(`${library} at ${host}`, async () => {
+      await t.test(`${library} handles a request to the host ${host}`, async () => {
         handler = handle;
         const sent = { 'Content-Type': 'image/png', 'X-Name': Buffer.from('größe').toString('latin1') };
         const { status, headers, bytes } = await requestUrl(
@@ -123,7 +123,7 @@ test('events and responses agree with the tools for API Gateway', async (t) => {
     ['POST', '/items/{item}', '/items/7', { 'Content-Type': 'image/png' }, BINARY],
   ] as const;
   for (const payload of ['1.0', '2.0'])
-    await t.test(`SAM makes the same events of format ${payload}`, async () => {
+    await t.test(`SAM generates the same events as fsched in payload format ${payload}`, async () => {
       handler = async (event) => ({ statusCode: 200, body: JSON.stringify(event) });
       for (const [method, route, target, headers, body] of requests) {
         const url = urlOf(`api${payload[0]}`) + target;

@@ -43,7 +43,7 @@ const bytesOn = ({ dataDir }: DaemonProcess): number =>
 const put = (node: DaemonProcess, body: Buffer<ArrayBuffer>) =>
   node.request('/files', { method: 'POST', body, headers: { 'content-type': 'application/octet-stream' } });
 
-test('files in an S3 store', { skip: NO_CONDA }, async (t) => {
+test('a cluster keeps its files in an S3 store', { skip: NO_CONDA }, async (t) => {
   await using store = await SeaweedFs.start();
   const objects = await store.connect();
   t.after(() => objects.close());
@@ -112,7 +112,7 @@ test('files in an S3 store', { skip: NO_CONDA }, async (t) => {
   let folder = '';
   let early = '';
 
-  await t.test('doctor tries the bucket', async () => {
+  await t.test('fsched doctor checks access to the bucket', async () => {
     for (const [url, state] of [
       [URL, 'ok'],
       ['s3://UPPER', null],
@@ -136,19 +136,22 @@ test('files in an S3 store', { skip: NO_CONDA }, async (t) => {
     assert.deepEqual(await keysIn(`${URL}/`), []);
   });
 
-  await t.test('one node that disagrees follows the cluster and warns', async () => {
-    await user.ok('deploy', 'echo.py');
-    await user.ok('deploy', 'copy.py');
-    early = await submit();
-    assert.equal((await finished(early)).state, 'succeeded');
-    const master = await cluster.master();
-    select(URL, [master]);
-    await eventually('a warning', async () => (await warnings(master)).includes('--blob-store'));
-    for (let count = 0; count < 6; count++) await upload(10 * MIB);
-    assert.equal((await user.json('blob-store')).store, 'quorum');
-  });
+  await t.test(
+    "a node whose --blob-store differs from the other nodes uses the cluster's store and warns",
+    async () => {
+      await user.ok('deploy', 'echo.py');
+      await user.ok('deploy', 'copy.py');
+      early = await submit();
+      assert.equal((await finished(early)).state, 'succeeded');
+      const master = await cluster.master();
+      select(URL, [master]);
+      await eventually('a warning', async () => (await warnings(master)).includes('--blob-store'));
+      for (let count = 0; count < 6; count++) await upload(10 * MIB);
+      assert.equal((await user.json('blob-store')).store, 'quorum');
+    },
+  );
 
-  await t.test('the migration survives the death of the master, while uploads go on', async () => {
+  await t.test('the migration to S3 survives the death of the master while uploads continue', async () => {
     const master = await cluster.master();
     user.node = await cluster.follower();
     select(URL);
@@ -165,37 +168,43 @@ test('files in an S3 store', { skip: NO_CONDA }, async (t) => {
     for (const sha256 of acknowledged) assert.ok(keys.includes(sha256));
   });
 
-  await t.test('ten times the cache is stored, and the disks stay within it', async () => {
-    for (let count = 0; count < 20; count++) await upload(MIB);
-    // Submit enough runs for the first run to be archived.
-    for (let count = 0; count < 3; count++) await Promise.all(Array.from({ length: 5 }, () => submit()));
-    await eventually('bounded caches', () => cluster.up.every((node) => bytesOn(node) <= CACHE_BYTES));
-    await assertIntact();
-    const copied = await submit('--input', `in=sha256:${acknowledged[0]}`);
-    assert.equal((await finished(copied)).state, 'succeeded');
-    assert.equal(hash('sha256', await outputOf(copied)), acknowledged[0]);
-    assert.equal((await outputOf(early)).length, 1000);
-    const metrics = await (await (await cluster.master()).fetch('/metrics')).text();
-    assert.match(metrics, /^fsched_blob_store_up 1$/m);
-    assert.match(metrics, /^fsched_blob_evictions_total [1-9]/m);
-  });
+  await t.test(
+    "the cluster stores ten times its cache size, and each node's disk usage stays within the cache size",
+    async () => {
+      for (let count = 0; count < 20; count++) await upload(MIB);
+      // Submit enough runs for the first run to be archived.
+      for (let count = 0; count < 3; count++) await Promise.all(Array.from({ length: 5 }, () => submit()));
+      await eventually('bounded caches', () => cluster.up.every((node) => bytesOn(node) <= CACHE_BYTES));
+      await assertIntact();
+      const copied = await submit('--input', `in=sha256:${acknowledged[0]}`);
+      assert.equal((await finished(copied)).state, 'succeeded');
+      assert.equal(hash('sha256', await outputOf(copied)), acknowledged[0]);
+      assert.equal((await outputOf(early)).length, 1000);
+      const metrics = await (await (await cluster.master()).fetch('/metrics')).text();
+      assert.match(metrics, /^fsched_blob_store_up 1$/m);
+      assert.match(metrics, /^fsched_blob_evictions_total [1-9]/m);
+    },
+  );
 
-  await t.test('the store dies during an upload: functions keep serving and no result is lost', async () => {
-    await user.ok('invoke', 'echo', '1');
-    const reply = await interruptUpload(() => store.kill());
-    assert.equal(reply?.status, 503);
-    assert.ok(JSON.stringify(reply?.json).includes(URL));
-    assert.equal(await user.ok('invoke', 'echo', '41'), '41');
-    const master = await cluster.master();
-    assert.ok((await warnings(master)).includes(URL));
-    assert.equal((await master.fetch('/cluster/backup', { method: 'POST' })).status, 503);
-    const id = await submit();
-    await eventually('a result that waits', () => master.logs.includes('run outputs not stored'));
-    await store.resume();
-    const { state, attempts } = await finished(id);
-    assert.deepEqual([state, attempts, (await outputOf(id)).length], ['succeeded', 1, 1000]);
-    await upload(MIB);
-  });
+  await t.test(
+    'when the store dies during an upload, functions keep serving and no result is lost',
+    async () => {
+      await user.ok('invoke', 'echo', '1');
+      const reply = await interruptUpload(() => store.kill());
+      assert.equal(reply?.status, 503);
+      assert.ok(JSON.stringify(reply?.json).includes(URL));
+      assert.equal(await user.ok('invoke', 'echo', '41'), '41');
+      const master = await cluster.master();
+      assert.ok((await warnings(master)).includes(URL));
+      assert.equal((await master.fetch('/cluster/backup', { method: 'POST' })).status, 503);
+      const id = await submit();
+      await eventually('a result that waits', () => master.logs.includes('run outputs not stored'));
+      await store.resume();
+      const { state, attempts } = await finished(id);
+      assert.deepEqual([state, attempts, (await outputOf(id)).length], ['succeeded', 1, 1000]);
+      await upload(MIB);
+    },
+  );
 
   await t.test('uploads fail while the store hangs', async () => {
     store.freeze(true);
@@ -204,58 +213,64 @@ test('files in an S3 store', { skip: NO_CONDA }, async (t) => {
     await eventually('an upload', () => upload(1000).then(() => true));
   });
 
-  await t.test('the master dies during an upload', async () => {
-    const master = await cluster.master();
-    user.node = await cluster.follower();
-    await interruptUpload(() => master.kill('SIGKILL'));
-    await master.start();
-    await cluster.master();
-    await upload(9 * MIB);
-    await assertIntact();
-    await eventually(
-      'the next master to abort the upload',
-      async () => (await Array.fromAsync(objects.unfinishedUploads(''))).length === 0,
-    );
-  });
+  await t.test(
+    'when the master dies during an upload, files stay intact and the next master aborts the upload',
+    async () => {
+      const master = await cluster.master();
+      user.node = await cluster.follower();
+      await interruptUpload(() => master.kill('SIGKILL'));
+      await master.start();
+      await cluster.master();
+      await upload(9 * MIB);
+      await assertIntact();
+      await eventually(
+        'the next master to abort the upload',
+        async () => (await Array.fromAsync(objects.unfinishedUploads(''))).length === 0,
+      );
+    },
+  );
 
-  await t.test('a backup is complete, and the restored cluster takes a folder of its own', async () => {
-    const saved = await user.json('backup', 'saved');
-    assert.deepEqual([saved.blobStore, saved.missingFiles], [URL, 0]);
-    assert.ok(saved.fileBytes > 10 * CACHE_BYTES);
-    const before = await keysIn(folder);
-    await using second = await TestCluster.create();
-    await user.ok('restore', 'saved', '--data-dir', second.nextDataDir);
-    const restored = await second.add(['--blob-store', URL]);
-    const own = await settledOn(URL, restored);
-    assert.notEqual(own.folder, folder);
-    assert.deepEqual([own.retired, (await keysIn(own.folder)).length], [[], saved.files + 1]);
-    await assertIntact(restored);
-    assert.equal((await outputOf(early, restored)).length, 1000);
-    await restored.kill('SIGKILL');
+  await t.test(
+    'a backup contains all files, and the restored cluster uses its own folder in the bucket',
+    async () => {
+      const saved = await user.json('backup', 'saved');
+      assert.deepEqual([saved.blobStore, saved.missingFiles], [URL, 0]);
+      assert.ok(saved.fileBytes > 10 * CACHE_BYTES);
+      const before = await keysIn(folder);
+      await using second = await TestCluster.create();
+      await user.ok('restore', 'saved', '--data-dir', second.nextDataDir);
+      const restored = await second.add(['--blob-store', URL]);
+      const own = await settledOn(URL, restored);
+      assert.notEqual(own.folder, folder);
+      assert.deepEqual([own.retired, (await keysIn(own.folder)).length], [[], saved.files + 1]);
+      await assertIntact(restored);
+      assert.equal((await outputOf(early, restored)).length, 1000);
+      await restored.kill('SIGKILL');
 
-    // Garbage-collect everything in the restored cluster's folder, with a clock that skips the grace periods.
-    const clock = new FakeClock();
-    const unused = () => assert.fail();
-    const ports = { clock, random: systemRandom, logger: silentLogger, counters: new BucketCounters() };
-    const location = {
-      url: URL,
-      endpoint: store.endpoint,
-      region: null,
-      namespace: own.folder.split('/').at(-2),
-    };
-    const bucket = new Bucket(location, { ...ports, connect: connectS3, blobStore: { put: unused } });
-    const backend = new S3Backend(
-      { term: 1e6 },
-      { ...ports, bucket: () => bucket, blobStore: { locate: unused } },
-    );
-    for (let round = 0; round < 2; round++, clock.advance(UNREFERENCED_MS))
-      await backend.collect(new Set(acknowledged.slice(0, 1)));
-    bucket.close();
-    assert.equal((await keysIn(own.folder)).length, 2);
-    assert.deepEqual(new Set(before).difference(new Set(await keysIn(folder))), new Set());
-  });
+      // Garbage-collect everything in the restored cluster's folder, with a clock that skips the grace periods.
+      const clock = new FakeClock();
+      const unused = () => assert.fail();
+      const ports = { clock, random: systemRandom, logger: silentLogger, counters: new BucketCounters() };
+      const location = {
+        url: URL,
+        endpoint: store.endpoint,
+        region: null,
+        namespace: own.folder.split('/').at(-2),
+      };
+      const bucket = new Bucket(location, { ...ports, connect: connectS3, blobStore: { put: unused } });
+      const backend = new S3Backend(
+        { term: 1e6 },
+        { ...ports, bucket: () => bucket, blobStore: { locate: unused } },
+      );
+      for (let round = 0; round < 2; round++, clock.advance(UNREFERENCED_MS))
+        await backend.collect(new Set(acknowledged.slice(0, 1)));
+      bucket.close();
+      assert.equal((await keysIn(own.folder)).length, 2);
+      assert.deepEqual(new Set(before).difference(new Set(await keysIn(folder))), new Set());
+    },
+  );
 
-  await t.test('the cluster migrates back and no longer needs the store', async () => {
+  await t.test('the cluster migrates back to the embedded store and no longer needs S3', async () => {
     select('quorum');
     assert.deepEqual((await settledOn('quorum')).retired, [folder]);
     await store.kill();

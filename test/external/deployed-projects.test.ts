@@ -84,7 +84,9 @@ const CASES: Record<string, { files: Record<string, string>; value: unknown; war
   },
 };
 
-test('projects are built and run', { skip: RUN_AS.length > 0 && 'builds do not run as root' }, async (t) => {
+test('projects with real dependencies are built and run', {
+  skip: RUN_AS.length > 0 && 'builds do not run as root',
+}, async (t) => {
   await using cluster = await TestCluster.of(1);
   const node = await cluster.master();
   for (const [name, { files, value, warning }] of Object.entries(CASES))

@@ -46,7 +46,7 @@ while true; do
 done
 `;
 
-test('images from buildah', { skip }, async (t) => {
+test('a cluster runs images that buildah has built', { skip }, async (t) => {
   await using stack = new AsyncDisposableStack();
   const host = `127.0.0.1:${await ownPort()}`;
   const flags = ['--allow-registry', host, '--function-urls', '127.0.0.1:0'];
@@ -120,7 +120,7 @@ test('images from buildah', { skip }, async (t) => {
     }
   }
 
-  await t.test('the example is a web server on each node', async () => {
+  await t.test('the example image runs as a web server on each node', async () => {
     await push('container', 'team/web:v1', '--format', 'v2s2');
     assert.match(await user.fails(1, 'deploy', '--image', `${host}/team/web:v1`), /registry login/);
     await user.ok('registry', 'login', host, '--username', 'me', '--password-file', 'password');
@@ -162,7 +162,7 @@ test('images from buildah', { skip }, async (t) => {
     },
   );
 
-  await t.test("Lambda's API and projects take images", async () => {
+  await t.test("images can be deployed through Lambda's API and through projects", async () => {
     const ImageUri = `${host}/team/client:v1`;
     await installClients();
     using boto3 = new Boto3();

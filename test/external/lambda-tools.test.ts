@@ -47,7 +47,7 @@ testOnLoopback("Lambda's tools manage functions", options, async (t) => {
   };
   const tasks = async () => (await node.get('/tasks')).json.tasks;
 
-  await t.test('the AWS CLI, with its waiters and paginators', async () => {
+  await t.test('the AWS CLI manages a function, and its waiters and paginators work', async () => {
     const aws = async (command: string) =>
       JSON.parse((await run(join(prefixes.aws, 'bin/aws'), ['lambda', ...command.split(' ')])) || 'null');
     const on = (command: string) => aws(`${command} --function-name shop`);
@@ -82,26 +82,29 @@ testOnLoopback("Lambda's tools manage functions", options, async (t) => {
     assert.deepEqual([await aws('list-functions'), await tasks()], [{ Functions: [] }, []]);
   });
 
-  await t.test('OpenTofu applies, finds nothing to change, updates and destroys', async () => {
-    const tofu = (...words: string[]) => run(join(prefixes.tofu, 'bin/tofu'), [...words, '-no-color']);
-    user.write({
-      'main.tf': readFileSync(join(import.meta.dirname, '../support/lambda/main.tf')),
-      '.tofurc': `provider_installation {\n  filesystem_mirror { path = "${join(prefixes.tofu, 'plugins')}" }\n}\n`,
-    });
-    await tofu('init');
-    let url = '';
-    for (const edition of ['1', '2']) {
-      await pack(edition);
-      user.write({ 'terraform.tfvars': `edition = ${edition}\n` });
-      await tofu('apply', '-auto-approve');
-      // The exit code is 2 if the plan is not empty.
-      assert.match(await tofu('plan', '-detailed-exitcode'), /No changes/);
-      const outputs = JSON.parse(await tofu('output', '-json'));
-      url = outputs.url.value;
-      assert.equal(outputs.version.value, edition);
-      assert.deepEqual((await requestUrl(url)).json(), { edition, word: `word ${edition}` });
-    }
-    await tofu('destroy', '-auto-approve');
-    assert.deepEqual([await tasks(), (await requestUrl(url)).status], [[], 404]);
-  });
+  await t.test(
+    'OpenTofu creates a function, plans no further changes, updates the function and destroys it',
+    async () => {
+      const tofu = (...words: string[]) => run(join(prefixes.tofu, 'bin/tofu'), [...words, '-no-color']);
+      user.write({
+        'main.tf': readFileSync(join(import.meta.dirname, '../support/lambda/main.tf')),
+        '.tofurc': `provider_installation {\n  filesystem_mirror { path = "${join(prefixes.tofu, 'plugins')}" }\n}\n`,
+      });
+      await tofu('init');
+      let url = '';
+      for (const edition of ['1', '2']) {
+        await pack(edition);
+        user.write({ 'terraform.tfvars': `edition = ${edition}\n` });
+        await tofu('apply', '-auto-approve');
+        // The exit code is 2 if the plan is not empty.
+        assert.match(await tofu('plan', '-detailed-exitcode'), /No changes/);
+        const outputs = JSON.parse(await tofu('output', '-json'));
+        url = outputs.url.value;
+        assert.equal(outputs.version.value, edition);
+        assert.deepEqual((await requestUrl(url)).json(), { edition, word: `word ${edition}` });
+      }
+      await tofu('destroy', '-auto-approve');
+      assert.deepEqual([await tasks(), (await requestUrl(url)).status], [[], 404]);
+    },
+  );
 });

@@ -111,7 +111,7 @@ const PNPM_WORKSPACE = { 'pnpm-workspace.yaml': 'packages:\n  - packages/*\n' };
 
 describe('a build installs what npm installs', { concurrency: 2 }, () => {
   for (const isLocked of [true, false]) {
-    test(`development dependencies decide overrides and peers (locked: ${isLocked})`, async (t) => {
+    test(`dev dependencies decide the versions of overrides and peers (locked: ${isLocked})`, async (t) => {
       const manifest = {
         dependencies: { top: '1', plugin: '1' },
         devDependencies: { leaf: '1.0.0', tool: '1' },
@@ -138,11 +138,11 @@ describe('a build installs what npm installs', { concurrency: 2 }, () => {
       );
     });
 
-    test(`a workspace (locked: ${isLocked})`, (t) =>
+    test(`a build installs a workspace as npm does (locked: ${isLocked})`, (t) =>
       compare(t, 'npm', workspace('*', { workspaces: ['packages/*'] }), IN_WORKSPACE, isLocked));
   }
 
-  test('a member whose version does not fit is refused', async (t) => {
+  test('a build refuses a workspace member whose version is outside the required range', async (t) => {
     const { directory } = await setUp(t, workspace('^9', { workspaces: ['packages/*'] }));
     await assert.rejects(
       run(t, committedFiles(directory), 'packages/api/app.js'),
@@ -161,11 +161,11 @@ describe('a build installs what pnpm installs', { concurrency: 2 }, () => {
       tool === 'pnpm12'
         ? { 'pnpm-workspace.yaml': 'packages:\n  - packages/*\nminimumReleaseAge: 0\npmOnFail: ignore\n' }
         : PNPM_WORKSPACE;
-    test(`a workspace with ${tool}`, (t) =>
+    test(`a build installs a workspace as ${tool} does`, (t) =>
       compare(t, tool, { ...tidy, ...workspace('workspace:*', fields) }, IN_WORKSPACE));
   }
 
-  test('a catalog, an override, a patch and a link', (t) =>
+  test('a build applies a catalog, an override, a patch and a link as pnpm does', (t) =>
     compare(
       t,
       'pnpm10',
@@ -181,7 +181,7 @@ describe('a build installs what pnpm installs', { concurrency: 2 }, () => {
       'patched,1.0.0,linked,MODULE_NOT_FOUND',
     ));
 
-  test('a member that pnpm would take from the registry is refused', async (t) => {
+  test('a build refuses a workspace member that pnpm would take from the registry', async (t) => {
     const { directory } = await setUp(t, { ...PNPM_WORKSPACE, ...workspace('*') });
     await assert.rejects(
       run(t, committedFiles(directory), 'packages/api/app.js'),
@@ -189,7 +189,7 @@ describe('a build installs what pnpm installs', { concurrency: 2 }, () => {
     );
   });
 
-  test('members in TypeScript share a configuration package', async (t) => {
+  test('TypeScript workspace members can share a configuration package', async (t) => {
     const uses = { devDependencies: { config: 'workspace:*' } };
     const { directory } = await setUp(t, {
       ...PNPM_WORKSPACE,
@@ -220,7 +220,7 @@ describe('a build installs what pnpm installs', { concurrency: 2 }, () => {
 describe('a build installs what Yarn 1 installs', { concurrency: 2 }, () => {
   const yarn = async (t: TestContext, files: FileContents, expected: string) =>
     compare(t, 'yarn', files, expected);
-  test('resolutions', (t) =>
+  test('a build applies resolutions as Yarn 1 does', (t) =>
     yarn(
       t,
       {
@@ -229,6 +229,6 @@ describe('a build installs what Yarn 1 installs', { concurrency: 2 }, () => {
       },
       '2.0.0',
     ));
-  test('a workspace', (t) =>
+  test('a build installs a workspace as Yarn 1 does', (t) =>
     yarn(t, workspace('*', { workspaces: { packages: ['packages/*'] } }), IN_WORKSPACE));
 });

@@ -33,10 +33,10 @@ def handler(event):
     return event
 `;
 
-test('RabbitMQ 4', { skip: NO_CONDA }, async (t) =>
+test('triggers lose no message with RabbitMQ 4', { skip: NO_CONDA }, async (t) =>
   testBroker(t, await condaPrefix('rabbitmq-server=4.2.5')),
 );
-test("Debian's RabbitMQ", { skip: WITHOUT_RABBITMQ }, (t) => testBroker(t));
+test("triggers lose no message with Debian's RabbitMQ", { skip: WITHOUT_RABBITMQ }, (t) => testBroker(t));
 
 async function testBroker(t: TestContext, prefix?: string): Promise<void> {
   const settings = [`{consumer_timeout, ${CONSUMER_TIMEOUT_MS}}`, '{channel_tick_interval, 200}'];
@@ -104,44 +104,53 @@ async function testBroker(t: TestContext, prefix?: string): Promise<void> {
     assert.deepEqual([await depth(queue), await depth(`${queue}.replies`)], [0, 0]);
   };
 
-  await t.test('messages outlast a deleted function', async () => {
-    const task = await api.upload('gone', 'echo one');
-    const queues = await addEach('gone', { function_name: 'gone' });
-    await api.ok('DELETE', `/tasks/${task}`);
-    for (const queue of queues) await send(queue, '');
-    await assertAllWait(queues, /gone/);
-    await api.upload('gone', 'echo two');
-    for (const queue of queues) await assertAnsweredOnce(queue);
-  });
+  await t.test(
+    'messages wait in their queue while the function is deleted, and run once it exists again',
+    async () => {
+      const task = await api.upload('gone', 'echo one');
+      const queues = await addEach('gone', { function_name: 'gone' });
+      await api.ok('DELETE', `/tasks/${task}`);
+      for (const queue of queues) await send(queue, '');
+      await assertAllWait(queues, /gone/);
+      await api.upload('gone', 'echo two');
+      for (const queue of queues) await assertAnsweredOnce(queue);
+    },
+  );
 
-  await t.test('a run that outlasts the consumer timeout runs once and is answered', async () => {
-    const runCount = async () => (await api.ok('GET', '/runs?limit=1')).total;
-    const before = await runCount();
-    const queues = await addEach('slow');
-    for (const queue of queues) await send(queue, '"slow"');
-    for (const queue of queues) await assertAnsweredOnce(queue);
-    assert.equal((await runCount()) - before, queues.length);
-  });
+  await t.test(
+    'a run that outlasts the consumer timeout runs once, and its message gets a reply',
+    async () => {
+      const runCount = async () => (await api.ok('GET', '/runs?limit=1')).total;
+      const before = await runCount();
+      const queues = await addEach('slow');
+      for (const queue of queues) await send(queue, '"slow"');
+      for (const queue of queues) await assertAnsweredOnce(queue);
+      assert.equal((await runCount()) - before, queues.length);
+    },
+  );
 
-  await t.test('missing permissions are refused by name, and the check takes no message', async () => {
-    await channel.assertQueue('checked', { arguments: { ...TYPES.quorum, 'x-delivery-limit': 0 } });
-    await send('checked', '1', { replyTo: '' });
-    for (const [configure, write, read, cause] of [
-      ['.*', '.*', '^$', /read permission/],
-      ['^checked$', '.*', '.*', /configure permission/],
-      ['.*', '^$', '.*', /write permission/],
-    ] as const) {
-      await permit(configure, write, read);
-      const { status, json } = await post('checked', { url: limitedUrl });
-      assert.equal(status, 422);
-      assert.match(json.message, cause);
-    }
-    await permit('^$', '^$', '^checked$');
-    assert.equal((await post('checked', { url: limitedUrl, dead_letter_queue: null })).status, 201);
-    await until('checked', { succeeded: 1 });
-  });
+  await t.test(
+    'a trigger is refused with the name of the missing permission, and the check consumes no message',
+    async () => {
+      await channel.assertQueue('checked', { arguments: { ...TYPES.quorum, 'x-delivery-limit': 0 } });
+      await send('checked', '1', { replyTo: '' });
+      for (const [configure, write, read, cause] of [
+        ['.*', '.*', '^$', /read permission/],
+        ['^checked$', '.*', '.*', /configure permission/],
+        ['.*', '^$', '.*', /write permission/],
+      ] as const) {
+        await permit(configure, write, read);
+        const { status, json } = await post('checked', { url: limitedUrl });
+        assert.equal(status, 422);
+        assert.match(json.message, cause);
+      }
+      await permit('^$', '^$', '^checked$');
+      assert.equal((await post('checked', { url: limitedUrl, dead_letter_queue: null })).status, 201);
+      await until('checked', { succeeded: 1 });
+    },
+  );
 
-  await t.test('messages outlast the loss of the write permission', async () => {
+  await t.test('no message is lost when the trigger loses its write permission', async () => {
     await permit('.*', '.*', '.*');
     const queues = await addEach('mute', { url: limitedUrl });
     await permit('.*', '^$', '.*');
@@ -151,41 +160,47 @@ async function testBroker(t: TestContext, prefix?: string): Promise<void> {
     for (const queue of queues) await assertAnsweredOnce(queue);
   });
 
-  await t.test('a stream is refused by name, also if it replaces a queue', async () => {
-    const stream = { arguments: { 'x-queue-type': 'stream' } };
-    await channel.assertQueue('log', stream);
-    const refusal = await user.fails(
-      1,
-      'trigger',
-      'add',
-      'log',
-      'echo',
-      '--amqp',
-      broker.url,
-      '--queue',
-      'log',
-    );
-    assert.match(refusal, /is a stream/);
-    await channel.assertQueue('replaced');
-    assert.equal((await post('replaced')).status, 201);
-    await until('replaced', { state: 'consuming' });
-    await channel.deleteQueue('replaced');
-    await channel.assertQueue('replaced', stream);
-    await eventually('the refusal', async () => /is a stream/.test((await statusOf('replaced')).error));
-    await api.ok('DELETE', '/triggers/replaced');
-  });
+  await t.test(
+    'a trigger refuses a RabbitMQ stream and says so, also if the stream replaces its queue',
+    async () => {
+      const stream = { arguments: { 'x-queue-type': 'stream' } };
+      await channel.assertQueue('log', stream);
+      const refusal = await user.fails(
+        1,
+        'trigger',
+        'add',
+        'log',
+        'echo',
+        '--amqp',
+        broker.url,
+        '--queue',
+        'log',
+      );
+      assert.match(refusal, /is a stream/);
+      await channel.assertQueue('replaced');
+      assert.equal((await post('replaced')).status, 201);
+      await until('replaced', { state: 'consuming' });
+      await channel.deleteQueue('replaced');
+      await channel.assertQueue('replaced', stream);
+      await eventually('the refusal', async () => /is a stream/.test((await statusOf('replaced')).error));
+      await api.ok('DELETE', '/triggers/replaced');
+    },
+  );
 
-  await t.test('an auto-delete queue survives the checks, with any form of the URL', async () => {
-    for (const [index, rest] of ['//', '?heartbeat=0', '/%2F?heartbeat=5'].entries()) {
-      const queue = `url-${index}`;
-      await channel.assertQueue(queue, { autoDelete: true });
-      await send(queue, '1', { replyTo: '' });
-      await user.ok('trigger', 'add', queue, 'echo', '--amqp', broker.url + rest, '--queue', queue);
-      await until(queue, { succeeded: 1 });
-    }
-  });
+  await t.test(
+    'an auto-delete queue survives the checks of trigger add, with any form of the broker URL',
+    async () => {
+      for (const [index, rest] of ['//', '?heartbeat=0', '/%2F?heartbeat=5'].entries()) {
+        const queue = `url-${index}`;
+        await channel.assertQueue(queue, { autoDelete: true });
+        await send(queue, '1', { replyTo: '' });
+        await user.ok('trigger', 'add', queue, 'echo', '--amqp', broker.url + rest, '--queue', queue);
+        await until(queue, { succeeded: 1 });
+      }
+    },
+  );
 
-  await t.test('a rejected message runs again each time it is moved back', async () => {
+  await t.test('a rejected message runs again each time it is moved back to its queue', async () => {
     await channel.assertQueue('rejected');
     const exchange = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'rejected' };
     for (const queue of await addEach('reject', { dead_letter_queue: null }, exchange)) {
@@ -202,35 +217,41 @@ async function testBroker(t: TestContext, prefix?: string): Promise<void> {
     }
   });
 
-  await t.test('a dead letter has the bytes of its message', async () => {
-    const body = Buffer.alloc(200_000, 0xff);
-    for (const queue of await addEach('copy')) {
-      // The broker may reorder the headers, so the reference message passes through a queue too.
-      for (const to of [queue, `${queue}.replies`])
-        sendRaw(channel, { queue: to, properties: propertiesWith(AWKWARD_HEADERS), body }, () => {});
-      const [copy, reference] = [await next(`${queue}.dead-letter`), await next(`${queue}.replies`)];
-      assert.ok(copy.content.equals(body));
-      assert.ok(rawPropertiesOf(reference).equals(propertiesWith(AWKWARD_HEADERS)));
-      const added = [
-        header('fsched-failures', 'I', Buffer.of(0, 0, 0, 1)),
-        textHeader('fsched-error', copy.properties.headers?.['fsched-error']),
-      ];
-      const bytes = rawPropertiesOf(copy);
-      const headers = [...AWKWARD_HEADERS, ...added].sort((a, b) => bytes.indexOf(a) - bytes.indexOf(b));
-      assert.ok(bytes.equals(propertiesWith(headers)), queue);
-    }
-  });
+  await t.test(
+    'a dead letter preserves the body and headers of the original message byte for byte',
+    async () => {
+      const body = Buffer.alloc(200_000, 0xff);
+      for (const queue of await addEach('copy')) {
+        // The broker may reorder the headers, so the reference message passes through a queue too.
+        for (const to of [queue, `${queue}.replies`])
+          sendRaw(channel, { queue: to, properties: propertiesWith(AWKWARD_HEADERS), body }, () => {});
+        const [copy, reference] = [await next(`${queue}.dead-letter`), await next(`${queue}.replies`)];
+        assert.ok(copy.content.equals(body));
+        assert.ok(rawPropertiesOf(reference).equals(propertiesWith(AWKWARD_HEADERS)));
+        const added = [
+          header('fsched-failures', 'I', Buffer.of(0, 0, 0, 1)),
+          textHeader('fsched-error', copy.properties.headers?.['fsched-error']),
+        ];
+        const bytes = rawPropertiesOf(copy);
+        const headers = [...AWKWARD_HEADERS, ...added].sort((a, b) => bytes.indexOf(a) - bytes.indexOf(b));
+        assert.ok(bytes.equals(propertiesWith(headers)), queue);
+      }
+    },
+  );
 
-  await t.test('headers that fill a frame block no queue', async () => {
-    for (const queue of await addEach('full')) {
-      const spare = 131_072 - 20 - propertiesWith([textHeader('large', '')]).length;
-      const properties = propertiesWith([textHeader('large', 'x'.repeat(spare))]);
-      sendRaw(channel, { queue, properties, body: Buffer.from('{') }, () => {});
-      assert.ok(rawPropertiesOf(await next(`${queue}.dead-letter`)).equals(properties));
-    }
-  });
+  await t.test(
+    'a message whose headers fill a whole frame is dead-lettered without blocking its queue',
+    async () => {
+      for (const queue of await addEach('full')) {
+        const spare = 131_072 - 20 - propertiesWith([textHeader('large', '')]).length;
+        const properties = propertiesWith([textHeader('large', 'x'.repeat(spare))]);
+        sendRaw(channel, { queue, properties, body: Buffer.from('{') }, () => {});
+        assert.ok(rawPropertiesOf(await next(`${queue}.dead-letter`)).equals(properties));
+      }
+    },
+  );
 
-  await t.test('during a memory alarm, only messages that need a reply wait', async () => {
+  await t.test('during a broker memory alarm, only messages that need a reply are delayed', async () => {
     const task = await api.upload('alarm', 'echo one');
     const queues = await addEach('alarm', { function_name: 'alarm', prefetch: 2 });
     // Without the function, the messages wait until the alarm has started.

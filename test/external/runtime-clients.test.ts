@@ -13,7 +13,7 @@ import { NODE_CASES } from '../support/runtime-clients/node-cases.ts';
 import { PYTHON_CASES } from '../support/runtime-clients/python-cases.ts';
 import { runtimes } from '../unit/runtimes/harness.ts';
 
-test("AWS's runtime clients give the recorded answers", async (t) => {
+test("AWS's runtime clients give the recorded responses", async (t) => {
   const python = runtimes.python?.executable ?? assert.fail('Python is not installed');
   await installClients(python);
   const answers: Record<string, string[]> = {};

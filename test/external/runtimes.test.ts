@@ -50,7 +50,7 @@ describe('runtime versions', { skip: NO_CONDA }, () => {
     assert.deepEqual(await invoke('new'), [3, 13]);
   });
 
-  test('update moves a function to another version, and one that no node has changes nothing', async () => {
+  test("update changes a function's runtime version, unless no node has the new version", async () => {
     user.write({
       'moved/requirements.txt': 'markupsafe',
       'moved/app.py': 'import sys, markupsafe._speedups\ndef handler(event):\n  return sys.version_info[1]',
@@ -85,7 +85,7 @@ describe('runtime versions', { skip: NO_CONDA }, () => {
 describe('Java', { skip: NO_MAVEN }, () => {
   const tool = (program: string, ...words: string[]) => execFileSync(program, words, { cwd: user.directory });
 
-  test('a jar and a zip serve calls, report exceptions and refuse a missing class', async () => {
+  test('Java jars and zips serve calls and report exceptions, and a missing class is refused', async () => {
     user.write({
       'Greeter.java': `package demo;
         public class Greeter {

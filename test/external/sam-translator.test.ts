@@ -108,7 +108,7 @@ function routesOf({ Type, Properties }: Json): string[] {
   );
 }
 
-test('functions, routes, their access and schedules are those of the SAM translator', () => {
+test('fsched derives the same functions, routes, route access and schedules as the SAM translator', () => {
   using scratch = mkdtempDisposableSync(join(tmpdir(), 'fsched-sam-'));
   execFileSync('python3', [
     '-m',

@@ -44,13 +44,13 @@ async function invoke(name: string, event: unknown) {
   return durable.json;
 }
 
-test('FastAPI under uvicorn, with server-sent events and a WebSocket', async (t) => {
+test('FastAPI runs under uvicorn, with server-sent events and a WebSocket', async (t) => {
   cpSync(join(EXAMPLES, 'web'), join(user.directory, 'web'), { recursive: true });
   const urls = await deploy('web', 'uvicorn app:app --port $PORT');
-  await t.test('events', async () => {
+  await t.test('the FastAPI server handles invocation events', async () => {
     assert.deepEqual(await invoke('web', { text: 'to be or not to be' }), { words: 6, top: 'to' });
   });
-  await t.test('requests', async () => {
+  await t.test('the FastAPI server handles HTTP requests at its function URL', async () => {
     for (const url of urls) {
       assert.equal((await requestUrl(`${url}/`, JSON_TYPE, '{}')).status, 422);
       assert.equal((await requestUrl(`${url}/docs/`)).headers.location, `${url}/docs`);
@@ -94,12 +94,12 @@ urlpatterns = [path("", lambda request: JsonResponse({**json.loads(request.body)
 application = get_wsgi_application()
 `;
 
-test('Django under gunicorn', async (t) => {
+test('Django runs under gunicorn', async (t) => {
   user.write({ 'shop/requirements.txt': 'django\ngunicorn', 'shop/site_wsgi.py': DJANGO });
   const urls = await deploy('shop', 'gunicorn site_wsgi');
   const { n, pid } = await invoke('shop', { n: 1 });
   assert.equal(n, 1);
-  await t.test('requests', async () => {
+  await t.test('the Django server handles HTTP requests at its function URL', async () => {
     for (const base of urls) {
       const url = `${base}/items/caf%C3%A9?tag=a&tag=b%2Cc`;
       const { status, headers, json } = await requestUrl(
@@ -111,7 +111,7 @@ test('Django under gunicorn', async (t) => {
       assert.deepEqual(json(), { name: 'café', tags: ['a', 'b,c'], form: { x: '1' }, url });
     }
   });
-  await t.test("its worker survives a freeze that outlasts gunicorn's default timeout", async () => {
+  await t.test("a gunicorn worker survives a freeze that outlasts gunicorn's default timeout", async () => {
     await delay(33_000);
     assert.equal((await invoke('shop', {})).pid, pid);
   });
@@ -131,7 +131,7 @@ app.put('/headers', ({ headers }, response) => response.json(headers));
 app.listen(process.env.PORT);
 `;
 
-test('Express', async (t) => {
+test('an Express server runs as a function', async (t) => {
   user.write({
     'site/package.json': '{"type": "module", "dependencies": {"express": "5"}}',
     'site/src/server.js': EXPRESS,
@@ -139,7 +139,7 @@ test('Express', async (t) => {
   });
   const urls = await deploy('site', 'node src/server.js');
   assert.deepEqual(await invoke('site', { n: 21 }), { n: 42 });
-  await t.test('requests', async () => {
+  await t.test('the Express server handles HTTP requests at its function URL', async () => {
     for (const url of urls) {
       const part = await requestUrl(`${url}/a.txt`, { range: 'bytes=2-4' });
       assert.deepEqual([part.status, String(part.bytes)], [206, '234']);
@@ -184,14 +184,14 @@ const DOUBLERS = {
 async function checkDoubles(t: test.TestContext, name: string, command: string): Promise<void> {
   const urls = await deploy(name, command);
   assert.deepEqual(await invoke(name, { n: 21 }), { n: 42 });
-  await t.test('requests', async () => {
+  await t.test('the server handles HTTP requests at its function URL', async () => {
     for (const url of urls)
       assert.deepEqual((await requestUrl(`${url}/`, JSON_TYPE, '{"n":2}')).json(), { n: 4 });
   });
 }
 
 for (const [index, [title, { command, ...files }]] of Object.entries(DOUBLERS).entries())
-  test(title, async (t) => {
+  test(`${title} runs as a server`, async (t) => {
     const name = `double${index}`;
     user.write(Object.fromEntries(Object.entries(files).map(([path, text]) => [`${name}/${path}`, text])));
     await checkDoubles(t, name, command);
@@ -208,7 +208,9 @@ func main() {
 }
 `;
 
-test('a Go binary', { skip: spawnSync('go', ['version']).status !== 0 && 'needs Go' }, async (t) => {
+test('a Go binary runs as a server', {
+  skip: spawnSync('go', ['version']).status !== 0 && 'needs Go',
+}, async (t) => {
   user.write({ 'binary/main.go': GO });
   execFileSync('go', ['build', '-o', 'server', 'main.go'], { cwd: join(user.directory, 'binary') });
   await checkDoubles(t, 'binary', './server');

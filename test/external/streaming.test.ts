@@ -12,7 +12,7 @@ import { STREAMING_HANDLER } from '../support/streaming/programs.ts';
 
 const needsGo = { skip: spawnSync('go', ['version']).status !== 0 && 'needs Go' };
 
-test("streams with AWS's clients", async (t) => {
+test("response streaming works with AWS's clients", async (t) => {
   await installClients();
   await using cluster = await TestCluster.of(2, ['--function-urls', '127.0.0.1:0']);
   using user = new FunctionUser(cluster.first);
@@ -35,23 +35,26 @@ test("streams with AWS's clients", async (t) => {
       return { body: chunks.map(({ PayloadChunk }) => PayloadChunk.Payload).join(''), completion };
     };
 
-    await t.test(`${node.name}: InvokeWithResponseStream`, async () => {
-      assert.deepEqual(await stream('feed', '/binary'), { body: '\xff\0\x01', completion: {} });
-      assert.deepEqual(await stream('plain', '/'), { body: '{"path":"/"}', completion: {} });
-      const { body, completion } = await stream('feed', '/throw', { LogType: 'Tail' });
-      assert.match(body, /^\{"statusCode":201.*\0{8}first$/);
-      assert.deepEqual(
-        [completion.ErrorCode, JSON.parse(completion.ErrorDetails).errorMessage],
-        ['RangeError', 'midway'],
-      );
-      assert.match(atob(completion.LogResult), /^START RequestId/);
-      assert.equal(
-        (await call('invoke_with_response_stream', 'none', '/')).Error.Code,
-        'ResourceNotFoundException',
-      );
-    });
+    await t.test(
+      `${node.name}: InvokeWithResponseStream streams the body and reports errors at its end`,
+      async () => {
+        assert.deepEqual(await stream('feed', '/binary'), { body: '\xff\0\x01', completion: {} });
+        assert.deepEqual(await stream('plain', '/'), { body: '{"path":"/"}', completion: {} });
+        const { body, completion } = await stream('feed', '/throw', { LogType: 'Tail' });
+        assert.match(body, /^\{"statusCode":201.*\0{8}first$/);
+        assert.deepEqual(
+          [completion.ErrorCode, JSON.parse(completion.ErrorDetails).errorMessage],
+          ['RangeError', 'midway'],
+        );
+        assert.match(atob(completion.LogResult), /^START RequestId/);
+        assert.equal(
+          (await call('invoke_with_response_stream', 'none', '/')).Error.Code,
+          'ResourceNotFoundException',
+        );
+      },
+    );
 
-    await t.test(`${node.name}: Invoke collects a stream, up to its limit`, async () => {
+    await t.test(`${node.name}: Invoke buffers a streamed response, up to the size limit`, async () => {
       assert.deepEqual(Object.keys((await call('invoke', 'feed', '/json')).Payload), ['n']);
       assert.equal((await call('invoke', 'feed', '/throw')).Payload.errorType, 'RangeError');
       assert.equal(

@@ -11,7 +11,7 @@ test('a three-node cluster with a hostile peer', async (t) => {
   const field = await prepare(stack);
   await assertHealthy(field);
   for (const attack of ATTACKS) {
-    await t.test(`stays healthy after ${attack.name}`, async () => {
+    await t.test(`the cluster stays healthy after ${attack.name}`, async () => {
       await attack.run(field);
       await assertHealthy(field);
     });

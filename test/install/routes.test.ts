@@ -78,7 +78,7 @@ describe('install routes', { concurrency: 2 }, () => {
   after(() => rmSync(scratch, { recursive: true, force: true }));
 
   for (const [name, source] of Object.entries({ git: `git+file://${repository}`, tarball })) {
-    test(`${name}, as a dependency`, async () => {
+    test(`fsched installs from ${name} as a dependency`, async () => {
       const project = makeProject(name);
       await run(project, [...INSTALL, source]);
       await runMainJob([join(project, 'node_modules/.bin/fsched')], project);
@@ -95,7 +95,7 @@ describe('install routes', { concurrency: 2 }, () => {
       ]);
     });
 
-    test(`${name}, with --global`, async () => {
+    test(`fsched installs from ${name} with --global`, async () => {
       const project = makeProject(`${name}-global`);
       const prefix = join(project, 'prefix');
       const scripts = name === 'tarball' ? ['--ignore-scripts'] : [];
@@ -106,7 +106,7 @@ describe('install routes', { concurrency: 2 }, () => {
   }
 
   const skip = spawnSync('dpkg-deb', ['--version']).status !== 0 && 'needs dpkg-deb';
-  test('Debian package', { skip }, async () => {
+  test('fsched installs from the Debian package', { skip }, async () => {
     const project = makeProject('debian');
     await run(ROOT, ['node', 'packaging/debian.mjs', project], { DPKG_DEB_COMPRESSOR_LEVEL: '0' });
     const archive = readdirSync(project).find((name) => name.endsWith('.deb')) ?? '';
@@ -119,7 +119,7 @@ describe('install routes', { concurrency: 2 }, () => {
     await runMainJob([program], project);
   });
 
-  test('install.sh', async () => {
+  test('fsched installs with install.sh', async () => {
     const project = makeProject('script');
     const prefix = join(project, 'prefix');
     // With Node 24 on PATH, the script downloads nothing.
@@ -129,7 +129,7 @@ describe('install routes', { concurrency: 2 }, () => {
     await runMainJob([join(prefix, 'bin/fsched')], project);
   });
 
-  test('prepare neither installs nor builds in a clone', async () => {
+  test('the npm prepare script neither installs nor builds in a clone', async () => {
     await run(repository, ['npm', 'run', 'prepare']);
     assert.deepEqual(
       ['dist', 'node_modules'].filter((name) => existsSync(join(repository, name))),

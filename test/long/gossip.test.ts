@@ -99,7 +99,7 @@ test('clusters with different ids do not receive the gossip of each other', asyn
   await heard(a, [c], 100);
 });
 
-test('a member that floods is throttled and then ignored, without affecting the others', async () => {
+test('a member that floods gossip is throttled and then ignored, without affecting the other members', async () => {
   await using fleet = await Fleet.of(2);
   const [a, b] = [fleet.at(0), fleet.at(1)];
   const flooder = await gossiping();

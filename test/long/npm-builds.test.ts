@@ -32,7 +32,7 @@ async function setUp(t: TestContext) {
 const load = (environment: string, name: string): unknown => createRequire(join(environment, 'app.js'))(name);
 
 describe('a Node build', () => {
-  test("installs the locked production packages from any mirror, with the function's Node", async (t) => {
+  test("a Node build installs the locked production packages from any mirror, with the function's Node", async (t) => {
     const [first, second] = [await setUp(t), await setUp(t)];
     const json = {
       dependencies: { top: '^1' },
@@ -50,7 +50,7 @@ describe('a Node build', () => {
     assert.equal(readFileSync(join(modules, 'top/built-with'), 'utf8'), `${process.execPath}\n`);
   });
 
-  test('honours package-lock.json and copies local packages', async (t) => {
+  test('a Node build honours package-lock.json and copies local packages', async (t) => {
     const { registry, build } = await setUp(t);
     await registry.addTarball('leaf', '1.1.0');
     const json = {
@@ -81,7 +81,7 @@ describe('a Node build', () => {
     assert.notEqual(await build(json, { ...files, 'inner/index.js': '' }).resolve(), lock);
   });
 
-  test('links a workspace member instead of its namesake, and lets development dependencies decide', async (t) => {
+  test('a Node build prefers workspace members to the registry, and obeys dev dependency versions', async (t) => {
     const { registry, build } = await setUp(t);
     await registry.addTarball('leaf', '1.1.0');
     const json = { workspaces: ['p/*'], dependencies: { top: '*' }, devDependencies: { leaf: '1.0.0' } };
@@ -96,7 +96,7 @@ describe('a Node build', () => {
     );
   });
 
-  test('keeps the password in a dependency URL out of the lock', async (t) => {
+  test('a Node build keeps the password in a dependency URL out of the lock file', async (t) => {
     const [{ build }, { registry }] = [await setUp(t), await setUp(t)];
     const app = build({
       dependencies: { leaf: `http://user:${PASSWORD}@${registry.host}/leaf/-/leaf-1.0.0.tgz` },
@@ -106,7 +106,7 @@ describe('a Node build', () => {
     assert.equal(load(await app.install(lock), 'leaf'), '1.0.0');
   });
 
-  test('explains failures', async (t) => {
+  test('a Node build explains failures', async (t) => {
     const { build } = await setUp(t);
     await assert.rejects(
       build({ dependencies: { absent: '1' } }).resolve(),

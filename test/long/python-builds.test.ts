@@ -52,7 +52,7 @@ for (const installer of ['pip', 'uv'] as const) {
       return { registry, build };
     }
 
-    test('installs the locked versions into a relocatable, precompiled environment', async (t) => {
+    test('a Python build installs the locked versions into a relocatable, precompiled environment', async (t) => {
       const { registry, build } = await setUp(t);
       const app = build({ 'requirements.txt': Buffer.from('\ufefftop\r\n', 'utf16le') });
       const lock = await app.resolve();
@@ -70,7 +70,7 @@ for (const installer of ['pip', 'uv'] as const) {
       assert.match(run.stderr, /code object from .*leaf\.[\w-]+\.pyc/);
     });
 
-    test('installs local wheels and packages without an index', async (t) => {
+    test('a Python build installs local wheels and packages without an index', async (t) => {
       const { build } = await setUp(t);
       const app = build({
         'requirements.txt': `--no-index\n-r more/base.txt\n-e ./lib\none @ file:my%20wheels/${wheelName('one', '1.0')};os_name=="posix"`,
@@ -86,7 +86,7 @@ for (const installer of ['pip', 'uv'] as const) {
       assert.deepEqual(installed(await app.install(lock)), ['leaf-0.1', 'lib-3.0', 'one-1.0']);
     });
 
-    test('verifies hashes', async (t) => {
+    test('a Python build verifies hashes', async (t) => {
       const { build } = await setUp(t);
       const withHashOf = (version: string) =>
         build({
@@ -96,7 +96,7 @@ for (const installer of ['pip', 'uv'] as const) {
       await assert.rejects(withHashOf('2.0'), /hash mismatch|do not match the hashes/i);
     });
 
-    test("prefers the function's index, and keeps its password out of the lock", async (t) => {
+    test("a Python build prefers the function's index, and keeps its password out of the lock file", async (t) => {
       const { build } = await setUp(t);
       const own = await startRegistry(t);
       own.addWheel('leaf', '0.5');
@@ -107,7 +107,7 @@ for (const installer of ['pip', 'uv'] as const) {
       assert.ok(!lock.includes(PASSWORD));
     });
 
-    test("trusts the operator's CA", { skip: noCertificates }, async (t) => {
+    test("a Python build trusts the operator's CA", { skip: noCertificates }, async (t) => {
       const { build } = await setUp(t);
       using authority = new Authority();
       const { certFile, keyFile } = authority.issue();
@@ -120,7 +120,7 @@ for (const installer of ['pip', 'uv'] as const) {
       assert.match(await app.resolve(), /leaf==0\.7/);
     });
 
-    test('honours uv.lock and path sources', async (t) => {
+    test('a Python build honours uv.lock and path sources', async (t) => {
       const { registry, build } = await setUp(t);
       const withHashOf = (version: string) =>
         build({
@@ -136,7 +136,7 @@ wheels = [{ hash = "sha256:${hash('sha256', wheel('leaf', version))}" }]`,
       if (installer === 'uv') await assert.rejects(withHashOf('2.0'), /hash mismatch/i);
     });
 
-    test('applies or refuses the settings that only uv has', async (t) => {
+    test('a Python build applies uv-specific settings with uv, and refuses them with another installer', async (t) => {
       const { build } = await setUp(t);
       const own = await startRegistry(t);
       own.addWheel('top', '0.5', ['leaf>=2']);
@@ -147,7 +147,7 @@ index = [{ name = "own", url = "${own.index}", explicit = true }]`;
       else await assert.rejects(done, /override-dependencies.*install uv/);
     });
 
-    test('installs a lock from another platform', async (t) => {
+    test('a Python build installs from a lock file that was created on another platform', async (t) => {
       const { build } = await setUp(t);
       const requirements = 'top\nleaf==2.0; os_name == "nt"\nleaf==1.0; os_name != "nt"';
       const resolved = { platform: 'other', variant: '', versions: ['leaf==2.0', 'top==1.0', 'unused==1'] };
@@ -157,7 +157,7 @@ index = [{ name = "own", url = "${own.index}", explicit = true }]`;
       assert.deepEqual(installed(environment), ['leaf-1.0', 'top-1.0']);
     });
 
-    test('selects the variant for its Python version, and explains failures', async (t) => {
+    test('a Python build selects the requirements file for its Python version, and explains failures', async (t) => {
       const { build } = await setUp(t);
       const minor = /3\.\d+/.exec(String(execFileSync(python, ['-V'])))?.[0];
       const variants = { 'requirements.txt': '', 'requirements.txt.3.1': 'top' };

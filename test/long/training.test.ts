@@ -37,26 +37,26 @@ describe('training', () => {
     base = await trained(1);
   });
 
-  test('gives the same weights for the same seed, and different weights for another', async () => {
+  test('training gives the same weights for the same seed, and different weights for another seed', async () => {
     assert.deepEqual(encodeWeights(await trained(1)), encodeWeights(base));
     assert.notDeepEqual(encodeWeights(await trained(2)), encodeWeights(base));
   });
 
-  test('gives a lower loss on unseen functions with more steps', async () => {
+  test('more training steps give a lower loss on unseen functions', async () => {
     const questions = makeExamples(families([6, 16]), 100, 3);
     const shorter = await trained(1, 10);
     const loss = (weights: ModelWeights): number => scoreOf(weights, questions).loss;
     assert.ok(loss(base) < loss(shorter), `${loss(base)} against ${loss(shorter)}`);
   });
 
-  test('draws new synthetic functions for each lesson', async () => {
+  test('training draws new synthetic functions for each lesson', async () => {
     const drawn: number[] = [];
     const options = { lessons: 3, questions: 10, fit: { ...RATES, steps: 7 } };
     await trainPrior(1, { backend, onLesson: (number) => drawn.push(number) }, options);
     assert.deepEqual(drawn, [1, 2, 3]);
   });
 
-  test('can be aborted midway without leaking tensors', async () => {
+  test('training can be aborted midway without leaking tensors', async () => {
     const giveUp = new AbortController();
     const { numTensors } = backend.tf.memory();
     setImmediate(() => giveUp.abort());
@@ -70,7 +70,7 @@ describe('training', () => {
     assert.equal(backend.tf.memory().numTensors, numTensors);
   });
 
-  test('fine-tunes on the tasks of a cluster, and is scored on held-out tasks', async () => {
+  test("training fine-tunes the model on a cluster's tasks, and scores it on held-out tasks", async () => {
     const request = { tasks: tasks([40, 44, 48, 52, 56]), seed: 7 };
     const result = await retrain(base, request, { backend, shipped: SHIPPED }, FURTHER);
     const decoded = decodeWeights(result.weights);
@@ -91,7 +91,7 @@ describe('training', () => {
     assert.deepEqual(again.weights, result.weights);
   });
 
-  test('needs two tasks whose curves are known', async () => {
+  test('training needs two tasks whose curves are known', async () => {
     const [one] = tasks([8]);
     assert.ok(one);
     const blind = {
@@ -111,7 +111,7 @@ describe('training', () => {
   });
 });
 
-test('examples are the same for the same seed, and contain only finite numbers', () => {
+test('training examples are the same for the same seed, and contain only finite numbers', () => {
   const made = makeExamples(SHIPPED, 200, 5);
   assert.deepEqual(made, makeExamples(SHIPPED, 200, 5));
   const { inputs, targets } = toTrainingData(made);

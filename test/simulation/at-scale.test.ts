@@ -18,14 +18,14 @@ test('the same seed gives exactly the same simulated day, and another seed a dif
   assert.ok(one && one.succeeded > 100 && one.succeeded === one.submitted - one.refused);
 });
 
-describe('the queue stays bounded and no accepted run is lost when', () => {
+describe('a simulated day with faults', () => {
   for (const [fault, what] of [
     ['vanishing', 'nodes crash during their runs'],
     ['lying', 'nodes advertise more capacity than they have'],
     ['slow', 'a node is a hundred times slower'],
     ['clocks', 'clocks are minutes apart'],
   ] as const)
-    test(what, async () => {
+    test(`the queue stays bounded and no accepted run is lost when ${what}`, async () => {
       const result = await simulateDay({ ...SMALL, seed: 3, faults: [fault] }, { curves });
       const { submitted, refused, succeeded, timedOut, givenUp, lost, longestQueue } = result;
       assert.deepEqual({ lost, givenUp }, { lost: 0, givenUp: 0 });

@@ -61,7 +61,7 @@ for (const hostility of HOSTILITIES) {
   });
 }
 
-test('a seed replays exactly', () => {
+test('a simulation with the same seed replays exactly', () => {
   const run = (): string[] => {
     const lines: string[] = [];
     simulate({ seed: 7, trace: (line) => lines.push(line) });

@@ -5,7 +5,9 @@ import { HANG_MS } from '../support/eventually.ts';
 import { FunctionUser } from '../support/function-user.ts';
 import { launchBrowser, visit, WITHOUT_BROWSER } from './browser.ts';
 
-test('the form benchmarks a handler from an event alone', { skip: WITHOUT_BROWSER }, async () => {
+test("the dashboard's form benchmarks a handler with an event and no input size", {
+  skip: WITHOUT_BROWSER,
+}, async () => {
   await using cluster = await TestCluster.of(1);
   const node = await cluster.master();
   using user = new FunctionUser(node);

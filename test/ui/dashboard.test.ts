@@ -59,25 +59,28 @@ test('the dashboard shows live state, performs actions, and survives the loss of
     }
   });
 
-  await t.test('a read-only token gets no actions, and a wrong token is refused', async () => {
-    const { status, json } = await node.post('/tokens', { kind: 'api', scope: 'read' });
-    assert.equal(status, 201, JSON.stringify(json));
-    const { page: reader } = await visit(browser, `${node.rest}/ui#/functions`, json.token);
-    await reader.getByRole('heading', { name: 'nap@1' }).waitFor();
-    assert.equal(
-      await reader
-        .getByRole('main')
-        .getByRole('button', { name: /^(?!Search)/ })
-        .count(),
-      0,
-    );
-    await reader.getByRole('button', { name: 'Sign out' }).click();
-    await reader.getByLabel('API token').fill('nonsense');
-    await reader.getByRole('button', { name: 'Sign in' }).click();
-    await reader.getByRole('alert').waitFor();
-  });
+  await t.test(
+    'the dashboard offers no actions to a read-only token, and refuses a wrong token',
+    async () => {
+      const { status, json } = await node.post('/tokens', { kind: 'api', scope: 'read' });
+      assert.equal(status, 201, JSON.stringify(json));
+      const { page: reader } = await visit(browser, `${node.rest}/ui#/functions`, json.token);
+      await reader.getByRole('heading', { name: 'nap@1' }).waitFor();
+      assert.equal(
+        await reader
+          .getByRole('main')
+          .getByRole('button', { name: /^(?!Search)/ })
+          .count(),
+        0,
+      );
+      await reader.getByRole('button', { name: 'Sign out' }).click();
+      await reader.getByLabel('API token').fill('nonsense');
+      await reader.getByRole('button', { name: 'Sign in' }).click();
+      await reader.getByRole('alert').waitFor();
+    },
+  );
 
-  await t.test('a new master is shown, and so are its runs', async () => {
+  await t.test('the dashboard shows a new master and its runs', async () => {
     await view('Runs');
     await master.kill('SIGKILL');
     const next = await cluster.master();

@@ -55,7 +55,7 @@ test('the dashboard shows why a function is slow or failing', { skip: WITHOUT_BR
     }
   };
 
-  await t.test('a bare name is the newest version', async () => {
+  await t.test('the page of a function name without a version shows the newest version', async () => {
     await open('functions');
     for (const version of [1, 2]) {
       await deploy(handler(version));
@@ -89,28 +89,31 @@ test('the dashboard shows why a function is slow or failing', { skip: WITHOUT_BR
     assert.doesNotMatch(await download('resize.log'), /<b>/);
   });
 
-  await t.test('a durable call has a run, which a search for its error finds', async () => {
-    await page.getByRole('checkbox', { name: 'Durable run' }).check();
-    await invoke('{}');
-    await region('Exception').waitFor();
-    assert.equal(await download('stdout.txt'), `<b>log</b>${'x'.repeat(600)}\n`);
-    await checkLayout();
-    await api.ok('POST', '/functions/resize/invoke?durable=true', { width: 1 });
-    await open('runs');
-    await page
-      .getByRole('row', { name: /succeeded/ })
-      .first()
-      .waitFor();
-    await checkLayout();
-    await page.getByLabel('Search runs').fill('keyerror RESIZE@2');
-    await click('Search');
-    await page
-      .getByRole('row', { name: /succeeded/ })
-      .first()
-      .waitFor({ state: 'detached' });
-    await page.getByRole('row', { name: /resize@2.*KeyError/ }).waitFor();
-    assert.equal(await page.locator('tbody tr').count(), 1);
-  });
+  await t.test(
+    'a durable call creates a run, and searching for its error message finds that run',
+    async () => {
+      await page.getByRole('checkbox', { name: 'Durable run' }).check();
+      await invoke('{}');
+      await region('Exception').waitFor();
+      assert.equal(await download('stdout.txt'), `<b>log</b>${'x'.repeat(600)}\n`);
+      await checkLayout();
+      await api.ok('POST', '/functions/resize/invoke?durable=true', { width: 1 });
+      await open('runs');
+      await page
+        .getByRole('row', { name: /succeeded/ })
+        .first()
+        .waitFor();
+      await checkLayout();
+      await page.getByLabel('Search runs').fill('keyerror RESIZE@2');
+      await click('Search');
+      await page
+        .getByRole('row', { name: /succeeded/ })
+        .first()
+        .waitFor({ state: 'detached' });
+      await page.getByRole('row', { name: /resize@2.*KeyError/ }).waitFor();
+      assert.equal(await page.locator('tbody tr').count(), 1);
+    },
+  );
 
   await t.test('an array shows its progress and results', async () => {
     await api.ok('POST', '/arrays', { function_name: 'resize', items: [{ width: 1 }, {}, { width: 3 }] });
@@ -148,7 +151,7 @@ test('the dashboard shows why a function is slow or failing', { skip: WITHOUT_BR
     await checkLayout();
   });
 
-  await t.test('an instance links to its function, which other tenants cannot see', async () => {
+  await t.test('an instance links to its function, and other tenants cannot see the function', async () => {
     await open('functions/resize');
     await invoke('{"sleep": 600}');
     await region('Logs').getByText('<b>log</b>').nth(2).waitFor();
@@ -162,7 +165,7 @@ test('the dashboard shows why a function is slow or failing', { skip: WITHOUT_BR
     assert.equal(members[0].instances[0].task_id, null);
   });
 
-  await t.test('the queue names full CPUs as its reason', async () => {
+  await t.test('the dashboard explains that runs are queued because all CPUs are reserved', async () => {
     const [{ llc }] = (await api.ok('GET', '/cluster')).members;
     await api.upload('nap', 'exec sleep 600');
     // The sleeping instance reserves no CPU, so one run takes each domain, and the last is queued.

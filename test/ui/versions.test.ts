@@ -6,7 +6,9 @@ import { FunctionUser } from '../support/function-user.ts';
 import { TenantCaller } from '../support/tenant-caller.ts';
 import { barriers, launchBrowser, visit, WITHOUT_BROWSER } from './browser.ts';
 
-test('the function page updates, runs a canary and rolls back', { skip: WITHOUT_BROWSER }, async () => {
+test('the function page can update a function, start a canary and roll back', {
+  skip: WITHOUT_BROWSER,
+}, async () => {
   await using cluster = await TestCluster.of(1);
   const node = cluster.first;
   const api = new TenantCaller(node);

@@ -4,7 +4,7 @@ import { parseCanary, parseReference, parseTarget } from '../../../cli/alias-arg
 import { EXIT } from '../../../cli/exit-codes.ts';
 import { aliasesOfVersion } from '../../../node/ui/shared/alias-text.ts';
 
-test('alias arguments are read exactly, and ambiguous ones are usage errors', () => {
+test('alias arguments are parsed exactly, and ambiguous arguments are usage errors', () => {
   assert.deepEqual(parseReference('a@b@Live_2'), { name: 'a@b', alias: 'Live_2' });
   assert.deepEqual(['12', 'latest'].map(parseTarget), [12, 'latest']);
   assert.deepEqual(

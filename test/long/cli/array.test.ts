@@ -13,7 +13,7 @@ test('each run of an array gets its index, and its other parameters stay as writ
   );
 });
 
-test('an empty, huge or malformed range is refused, as are parameters that cannot take an index', () => {
+test('an array is refused if its range is empty, huge or malformed, or if its parameters cannot hold an index', () => {
   for (const range of ['', '5', '2-1', '2-1:5', '1-9:0', '0-100000', '1-2,4'])
     assert.throws(() => arrayOf(range), /--array: .*1-100/, range);
   for (const parameters of ['1', 'null', '[{}]', '{"array_index": 1}'])

@@ -87,7 +87,7 @@ test('Ctrl-C during a backup leaves no file', async () => {
   assert.deepEqual(await readdir(folder), []);
 });
 
-test("standard output gets only the backup's bytes, and a device is never replaced", async () => {
+test("fsched backup writes only the backup's bytes to standard output, and never replaces a device", async () => {
   await using node = await nodeThat('ends', whole);
   const child = spawn(process.execPath, [bundle.program, 'backup', '-', '--api', node.url]);
   const [bytes] = await Promise.all([bytesOf(child.stdout), once(child, 'exit')]);

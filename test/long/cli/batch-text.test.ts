@@ -9,7 +9,7 @@ function read(text: string, name = 'batch', format?: BatchFormat) {
 }
 const parameters = (...args: Parameters<typeof read>) => read(...args).items.map((item) => item.parameters);
 
-test('every way to write two sizes gives the same items', () => {
+test('every supported batch file format gives the same items for the same two sizes', () => {
   for (const text of [
     '{"input_size":1000}\r\n\r\n{"input_size":250000}',
     '[{"input_size":1000},{"input_size":250000}]\n',
@@ -24,7 +24,7 @@ test('every way to write two sizes gives the same items', () => {
     assert.deepEqual(parameters(text), ['{"input_size":1000}', '{"input_size":250000}'], text);
 });
 
-test('JSON values are passed on as written', () => {
+test('JSON values in a batch file are passed on as written', () => {
   for (const lines of [
     ['[1, 2]', '[3]'],
     ['"a.png"', '"b.png"'],
@@ -35,7 +35,7 @@ test('JSON values are passed on as written', () => {
   assert.deepEqual(parameters('[1.0, 2]', '-', 'json'), ['1.0', '2']);
 });
 
-test('a CSV column has one type, and no digits are lost', () => {
+test('all values in a CSV column get the same type, and no digits are lost', () => {
   assert.deepEqual(
     parameters('id;zip;rate;on;name\n9007199254740993;01067;1,5;TRUE;"Müller; A"\n2;10115;;false;7'),
     [
@@ -45,7 +45,7 @@ test('a CSV column has one type, and no digits are lost', () => {
   );
 });
 
-test('each item records its line in the file', () => {
+test('each batch item records its line number in the file', () => {
   for (const text of ['\n{}\n\n{}', '[\n{},\n\n{}]', 'input_size\r\n1\r\n\r\n2'])
     assert.deepEqual(
       read(text).items.map(({ line }) => line),
@@ -54,7 +54,7 @@ test('each item records its line in the file', () => {
     );
 });
 
-test('ambiguous files are refused with the cause', () => {
+test('an ambiguous batch file is refused with an explanation', () => {
   for (const [text, message, name] of [
     ['1\n\n5.000', /line 3: "5.000" is ambiguous/],
     ['input_size,rate\n5.000,0.5', /line 2, column input_size: "5.000" is ambiguous/],
@@ -75,7 +75,7 @@ test('ambiguous files are refused with the cause', () => {
   assert.match(read('{"inputSize":5}').notes.join(), /line 1: "inputSize" sets the input size only if/);
 });
 
-test('title rows are skipped, unless they could be the header of one column', () => {
+test('title rows in a batch file are skipped, unless they could be the header of a single column', () => {
   for (const text of [
     'Report\nname,count\nA,1\nB,2',
     'Report\nname;count\nA;1\nB;2',

@@ -12,7 +12,7 @@ import { bundle, folder, fsched, serving, tasks } from './command-fixture.ts';
 import { cluster, joinToken, result, run, runEnded, task, taskDetail } from './fixtures.ts';
 import type { FakeAnswer } from './run-cli.ts';
 
-test("without GET /functions, a name still resolves in the caller's tenant only", async () => {
+test("if the node lacks GET /functions, the CLI still resolves a name only in the caller's tenant", async () => {
   const all = ['red.web', 'red', 'default'].map((tenant) => ({ ...task, task_id: `id-${tenant}`, tenant }));
   for (const tenant of [null, 'red']) {
     const { seen } = await fsched(['task', 'delete', 'sort'], {
@@ -23,7 +23,7 @@ test("without GET /functions, a name still resolves in the caller's tenant only"
   }
 });
 
-test('NAME@VERSION names one of several tasks', async () => {
+test('NAME@VERSION selects one version among tasks with the same name', async () => {
   const older = { ...task, task_id: 'an-older-one', version: 1 };
   const answers = {
     'GET /tasks': [200, { tasks: [{ ...task, version: 2 }, older] }],
@@ -239,7 +239,7 @@ describe('other commands', () => {
     assert.equal((await fsched(['submit', 'sort', '{'], {})).exitCode, 2);
   });
 
-  test('without arrays, submit --batch makes a run of each line, and waits while the queue is full', async () => {
+  test('if the node lacks arrays, --batch submits one run per line and waits if the queue is full', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'fsched-batch-'));
     try {
       const file = join(folder, 'sizes.ndjson');

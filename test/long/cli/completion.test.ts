@@ -18,12 +18,12 @@ describe('completion candidates', async () => {
     return value === null ? words.map((word) => prefix + word.value) : `${prefix}<${value}>`;
   };
 
-  test('include commands and subcommands', () => {
+  test('completion candidates include commands and subcommands', () => {
     assert.ok(at('').includes('start') && at('').includes('what-if'));
     assert.deepEqual(at('model '), ['explain', 'select', 'train']);
   });
 
-  test('identify a value by its placeholder in the help', () => {
+  test('completion identifies the expected value by its placeholder in the help', () => {
     assert.equal(at('run '), '<task>');
     assert.equal(at('run --json --time-limit 1m squares '), '<size>');
     assert.equal(at('drain -- '), '<node>');
@@ -32,7 +32,7 @@ describe('completion candidates', async () => {
     assert.deepEqual(at('cancel run '), []);
   });
 
-  test('include options and their choices', () => {
+  test('completion candidates include options and their choices', () => {
     assert.ok(at('run -').includes('--max-slowdown'));
     assert.ok(at('benchmark --profiler ').includes('wallclock'));
     assert.ok(at('benchmark --profiler=w').includes('--profiler=wallclock'));

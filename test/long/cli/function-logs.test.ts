@@ -40,12 +40,12 @@ async function logsOfCall(...pages: object[]) {
   return { queries, texts: stdout.match(/\w+$/gm), stderr };
 }
 
-test('an older node is asked for a call with the parameters that it knows', async () => {
+test('a log query for one call uses only parameters that an older node knows', async () => {
   const { queries, texts } = await logsOfCall(page('only'));
   assert.deepEqual([queries, texts], [[{ request_id: 'abc' }], ['only']]);
 });
 
-test('a call that is not all on the newest page is read from the start, with a note for each gap', async () => {
+test("if a call's logs exceed the newest page, they are read from the start, with a note for each gap", async () => {
   const gaps = [{ node: 'n7', reason: 'dropped', at, count: 4321 }];
   const { queries, texts, stderr } = await logsOfCall(
     page('second', { more: true, gaps: [] }),
@@ -57,7 +57,7 @@ test('a call that is not all on the newest page is read from the start, with a n
   assert.match(stderr, /n7 .*4321/);
 });
 
-test("an older node's last 15 minutes are not presented as the requested range", async () => {
+test("stats --since fails instead of showing an older node's last 15 minutes as the requested range", async () => {
   await using node = await FakeNode.start({ 'GET /functions/f/stats': [200, { unreachable: [] }] });
   const { exitCode, stdout } = await bundle.run(['stats', 'f', '--since', '1d', '--api', node.url]);
   assert.deepEqual([exitCode, stdout], [EXIT.REFUSED, '']);

@@ -42,7 +42,7 @@ test('every command has the same help when it is loaded alone', async () => {
   }
 });
 
-test('known modes are explained, and others are shown as they are', () => {
+test('the CLI explains known run modes, and shows unknown modes unchanged', () => {
   for (const mode of ['INOP', 'BENCHMARKED', 'ASSISTED'])
     assert.match(describeMode(mode), new RegExp(`^${mode} \\(.+\\)$`));
   assert.equal(describeMode('FUTURE'), 'FUTURE');

@@ -174,7 +174,7 @@ const lines = (text: string) => text.replaceAll('\n', ' ');
 
 describe('a hostile server', () => {
   for (const command of COMMANDS) {
-    test(`cannot emit control characters through fsched ${command}`, async () => {
+    test(`a hostile server cannot emit control characters through fsched ${command}`, async () => {
       for (const [numbers, refuses, json] of TRIES) {
         Object.assign(hostile, { numbers, refuses });
         const args = [...command.split(' '), '--api', hostile.url, ...(json ? ['--json'] : [])];
@@ -190,13 +190,13 @@ describe('a hostile server', () => {
     });
   }
 
-  test('has its JSON preserved exactly by --json', async () => {
+  test('--json preserves the JSON of a hostile server exactly', async () => {
     Object.assign(hostile, { numbers: false, refuses: false });
     const { stdout } = await bundle.run(['model', '--json', '--api', hostile.url]);
     assert.deepEqual(JSON.parse(stdout), poison(model, false));
   });
 
-  test('cannot keep the CLI reading an endless response', async () => {
+  test('a hostile server cannot keep the CLI reading an endless response', async () => {
     const endless = createServer((_request, response) => {
       const piece = Buffer.alloc(1024 ** 2, 0x20);
       const more = (): void => {
@@ -234,21 +234,21 @@ describe('untrusted output', { skip: hasTerminal ? false : 'there is no working 
   const OURS = new RegExp(`${ESC}\\[(\\d+A\\r${ESC}\\[J|\\d+m)|\\r\\n`, 'g');
 
   for (const command of COMMANDS) {
-    test(`cannot control the terminal through fsched ${command}`, async () => {
+    test(`untrusted output cannot control the terminal through fsched ${command}`, async () => {
       Object.assign(hostile, { numbers: false, refuses: false });
       const shown = await atTerminal([...command.split(' '), '--api', hostile.url]);
       assert.doesNotMatch(lines(shown.replace(OURS, ' ')), HARMFUL, JSON.stringify(shown));
     });
   }
 
-  test('reaches a pipe byte for byte', async () => {
+  test('untrusted output reaches a pipe byte for byte', async () => {
     Object.assign(hostile, { numbers: false, refuses: false });
     assert.equal((await bundle.run(['logs', 'run123', '--api', hostile.url])).stdout, `out${ESCAPES}`);
     const piped = await bundle.run(['run', 'sort', '1', '--api', hostile.url]);
     assert.equal(piped.stdout, `${result.stdout}${ESCAPES}`);
   });
 
-  test('keeps text in any script, tabs and line breaks on a terminal', async () => {
+  test('untrusted output on a terminal keeps its tabs, line breaks and text in any writing system', async () => {
     const text = 'a\tb\nüñ 日本 👩‍👩‍👧 می‌خواهم\n';
     assert.equal(printableLines(text), text);
     assert.equal(printableLines('a\r\nb\rc'), 'a\nb�c');

@@ -27,7 +27,7 @@ async function stats(answer: object): Promise<string> {
   return stdout;
 }
 
-test('stats says whether calls had their guarantee, and emulation does not count', async () => {
+test('stats reports whether calls got their guaranteed ways, and does not count emulation as enforced', async () => {
   const answer = { cache: [{ ...cache, calls: 10 }], max_slowdown: 1.05, instances: [instance] };
   const kept = await stats({ ...answer, guarantee: { enforced: 10, emulated: 0, missed: 0 } });
   assert.match(kept, /^guarantee +enforced for 10 of 10 /m);
@@ -42,7 +42,7 @@ test('stats reads the response of an older node', async () => {
   assert.doesNotMatch(shown, /guarantee/);
 });
 
-test('an instance is stopped by a prefix of its id, unless that is ambiguous or empty', async () => {
+test('an instance can be stopped by a prefix of its id, unless the prefix is ambiguous or empty', async () => {
   const stuck = { ...instance, id: 'aa99887766', version: null };
   await using node = await FakeNode.start({
     'GET /instances': [200, { instances: [instance, stuck], unreachable: [] }],

@@ -49,7 +49,7 @@ const typed = (line: string): string[] => {
 };
 
 describe('fsched join-command', () => {
-  test('prints one shell line that saves the token to a file and lists the members, the master first', async () => {
+  test('join-command prints a shell line that saves the token and lists the members, master first', async () => {
     const shared = '/ip4/172.17.0.1/tcp/8300';
     const { stdout, stderr, asked } = await runJoinCommand([
       [shared, '/ip4/10.0.0.1/tcp/8300', '/ip4/127.0.0.1/tcp/8300'],
@@ -65,20 +65,20 @@ describe('fsched join-command', () => {
     assert.match(stderr, / 1 node until 2025-01-31 .*fsched token revoke/);
   });
 
-  test('quotes the brackets of IPv6 addresses', async () => {
+  test('join-command quotes the brackets of IPv6 addresses', async () => {
     const { stdout } = await runJoinCommand([['/ip6/2001:db8::1/tcp/8300']]);
     assert.deepEqual(typed(stdout).slice(0, 5), [
       ...['start', '--listen', '[::]:8300', '--join', '[2001:db8::1]:8300'],
     ]);
   });
 
-  test('warns if the members listen only on loopback', async () => {
+  test('join-command warns if the members listen only on loopback', async () => {
     const { stdout, stderr } = await runJoinCommand([['/ip4/127.0.0.1/tcp/8300']]);
     assert.match(stdout, /--data-dir \.\/node .*--join 127\.0\.0\.1:8300/);
     assert.match(stderr, /loopback.*--listen 0\.0\.0\.0:8300/);
   });
 
-  test('prints the command and its parts with --json', async () => {
+  test('join-command prints the command and its parts with --json', async () => {
     const flags = ['--json', '--role', 'worker', '--uses', '3', '--ttl', '10m'];
     const { stdout, asked } = await runJoinCommand([['/dns/node-1.example/tcp/8300']], ...flags);
     const { command, join: through, token_id: id, expires_at: until } = JSON.parse(stdout);

@@ -82,7 +82,7 @@ describe('launcher', () => {
     ['hoisted', 'node'],
     ['hoisted', ofMachine],
   ] as const) {
-    test(`started by an old Node, runs the program with the ${carried} package ${name}`, async () => {
+    test(`under an old Node, the launcher uses the Node from the ${carried} package ${name}`, async () => {
       await using installed = await Installed.create(carried, { name });
       const { stdout, code } = await installed.run(['exit', '7', 'a b']);
       assert.deepEqual(JSON.parse(stdout), { version: process.versions.node, args: ['exit', '7', 'a b'] });
@@ -90,14 +90,14 @@ describe('launcher', () => {
     });
   }
 
-  test('runs the program itself when its Node is new enough', async () => {
+  test('the launcher runs the program in its own process when its Node is new enough', async () => {
     await using installed = await Installed.create('none');
     const { stdout, code } = await installed.run(['exit', '3'], false);
     assert.deepEqual(JSON.parse(stdout).args, ['exit', '3']);
     assert.equal(code, 3);
   });
 
-  test('starts a node with two malloc arenas, and execs it in place if Node is new enough', async () => {
+  test('the launcher gives a daemon two malloc arenas, and execs it in place if Node is new enough', async () => {
     await using installed = await Installed.create('nested');
     for (const old of [true, false]) {
       const child = installed.spawn(['start', 'a b'], old);
@@ -111,7 +111,7 @@ describe('launcher', () => {
     ['none', ''],
     ['nested', '18.0.0'],
   ] as const) {
-    test(`explains how to install Node if no recent one is available (carried: ${carried} ${version})`, async () => {
+    test(`the launcher explains how to install a recent Node (bundled: ${carried} ${version})`, async () => {
       await using installed = await Installed.create(carried, { version });
       const { stdout, stderr, code } = await installed.run([]);
       assert.equal(stdout, '');
@@ -121,7 +121,7 @@ describe('launcher', () => {
   }
 
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-    test(`forwards ${signal} exactly once, and exits with the exit code of the program`, async () => {
+    test(`the launcher forwards ${signal} exactly once, and exits with the exit code of the program`, async () => {
       await using installed = await Installed.create('nested');
       const child = installed.spawn(['wait']);
       const [first] = (await once(child.stdout, 'data')) as [Buffer];
@@ -134,7 +134,7 @@ describe('launcher', () => {
     });
   }
 
-  test('does not leave its program running when it is killed', async () => {
+  test('the program exits when its launcher is killed', async () => {
     await using installed = await Installed.create('nested');
     const child = installed.spawn(['wait']);
     await once(child.stdout, 'data');
@@ -143,7 +143,7 @@ describe('launcher', () => {
     assert.equal(await text(child.stdout), '');
   });
 
-  test('exits with the signal that killed its program', async () => {
+  test('the launcher exits with the signal that killed its program', async () => {
     await using installed = await Installed.create('nested');
     const { signal } = await installed.run(['die']);
     assert.equal(signal, 'SIGKILL');

@@ -8,7 +8,7 @@ import { audit, cluster, health, run, task, taskDetail } from './fixtures.ts';
 import type { FakeAnswer } from './run-cli.ts';
 
 describe('status', () => {
-  test('summarizes the cluster', async () => {
+  test('status summarizes the cluster', async () => {
     const { exitCode, stdout } = await fsched(['status'], {
       'GET /cluster': [200, cluster],
       'GET /healthz': [200, health],
@@ -25,7 +25,7 @@ describe('status', () => {
     }
   });
 
-  test('falls back on the node itself when there is no master', async () => {
+  test('status describes the local node when there is no master', async () => {
     const { exitCode, stdout, stderr } = await fsched(['status'], {
       'GET /cluster': NO_MASTER,
       'GET /healthz': [200, { ...health, status: 'no_master', master: null }],
@@ -35,7 +35,7 @@ describe('status', () => {
     assert.match(stderr, /There is no master/);
   });
 
-  test('says when the node was removed, and what to do', async () => {
+  test('status says when the node was removed, and what to do', async () => {
     const message = 'this node was removed; stop it';
     const { stdout } = await fsched(['status'], {
       'GET /cluster': NO_MASTER,
@@ -45,7 +45,7 @@ describe('status', () => {
     assert.doesNotMatch(stdout, /master +none now/);
   });
 
-  test('sends the API token', async () => {
+  test('status sends the API token', async () => {
     const file = join(folder, 'token');
     await writeFile(file, 'secret\n');
     const answers: Readonly<Record<string, FakeAnswer>> = {
@@ -89,7 +89,7 @@ describe('tables', () => {
     });
   }
 
-  test('peers never shows a node that is down as seen now', async () => {
+  test('peers never shows the current time as the last contact with a node that is down', async () => {
     const members = cluster.members.map((member) => ({ ...member, last_heard_seconds: 0.2 }));
     const { stdout } = await fsched(['peers'], { 'GET /cluster': [200, { ...cluster, members }] });
     const [, alpha, beta] = stdout.split('\n');
@@ -102,13 +102,13 @@ describe('tables', () => {
     assert.deepEqual(JSON.parse(stdout), { runs: [run] });
   });
 
-  test('runs shows nodes by name, or by id if the name is unknown', async () => {
+  test('fsched runs shows nodes by name, or by id if the name is unknown', async () => {
     assert.match((await fsched(['runs'], answers)).stdout, /run123 .* alpha /);
     const unknown = await fsched(['runs'], { 'GET /runs': [200, { runs: [run] }] });
     assert.match(unknown.stdout, /run123 .* …aaaaaaaa /);
   });
 
-  test('runs shows a speculative attempt, its reason and its outcome', async () => {
+  test('fsched runs shows a speculative attempt, its reason and its outcome', async () => {
     const race = {
       ...{ run_id: 's1', node: 'beta', after_seconds: 61, expected_seconds: 20, beaten_node: null },
     };
@@ -130,7 +130,7 @@ describe('tables', () => {
     assert.equal(won, `the run took 61.0 s on alpha${why} succeeded first`);
   });
 
-  test('runs shows the reason for the node and the cost of sharing the cache', async () => {
+  test('fsched runs shows why the node was chosen, and the cost of sharing the cache', async () => {
     const band = { alone_seconds: 2, alone_least_seconds: 1.5, alone_most_seconds: 2.5 };
     const receipt = { ...band, sharing_cost_seconds: 1, basis: 'it had 2 ways' };
     const answer = { ...run, node_reason: 'alpha had room for it', receipt };
@@ -140,13 +140,13 @@ describe('tables', () => {
     assert.match(stdout, /^sharing cost .* 1.00 s .* 3.00 s .*: it had 2 ways$/m);
   });
 
-  test('runs shows how many rows were left out', async () => {
+  test('fsched runs shows how many rows it omitted', async () => {
     const page = { runs: [run], total: 310, next: '1.run123' };
     const { stdout } = await fsched(['runs', '--limit', '1'], { 'GET /runs': [200, page] });
     assert.match(stdout, /… and 309 more: --limit 310\n$/);
   });
 
-  test('task list and audit show how many rows were left out', async () => {
+  test('task list and audit show how many rows they omitted', async () => {
     const tasks = { tasks: [task], total: 8, next: '1.a' };
     const list = await fsched(['task', 'list', '--limit', '1'], { 'GET /tasks': [200, tasks] });
     assert.match(list.stdout, /… and 7 more: --limit 8\n$/);
@@ -155,7 +155,7 @@ describe('tables', () => {
     assert.match(told.stdout, /… and 29 more: --limit 30\n$/);
   });
 
-  test('runs fetches more pages until it reaches --limit', async () => {
+  test('fsched runs fetches more pages until it reaches --limit', async () => {
     const page = { runs: Array.from({ length: 1000 }, () => run), total: 5000, next: '1.run123' };
     const { seen, stdout } = await fsched(['runs', '--limit', '1500'], {
       'GET /runs': [200, page],
@@ -167,7 +167,7 @@ describe('tables', () => {
     assert.match(stdout, /… and 3000 more: --limit 5000\n$/);
   });
 
-  test('runs passes its filters to the API', async () => {
+  test('fsched runs passes its filters to the API', async () => {
     const { seen } = await fsched(['runs', '--state', 'failed', '--task', 'sort'], answers);
     const asked = seen.map(({ request }) => request);
     assert.ok(asked.includes(`GET /runs?state=failed&task_id=${task.task_id}&limit=20`), asked.join());

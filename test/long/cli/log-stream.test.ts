@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { makeLogStream } from '../../../cli/log-stream.ts';
 
-test('a log on a full disk drops lines, reports their number, and resumes on a new line', () => {
+test('on a full disk, the log stream drops lines, reports how many it dropped, and resumes on a new line', () => {
   let written = '';
   let room = 12;
   const stream = makeLogStream(undefined, (bytes) => {

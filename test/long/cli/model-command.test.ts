@@ -19,7 +19,7 @@ describe('model', () => {
     for (const line of text.split('\n')) assert.ok(displayWidth(line) <= 80, line);
   };
 
-  test('shows the current model, the scores of each version, the version on each node and rejected versions', async () => {
+  test("fsched model shows the current model, all scores, each node's version and rejected versions", async () => {
     const { exitCode, stdout } = await fsched(['model'], answers);
     assert.equal(exitCode, 0);
     narrow(stdout);
@@ -37,7 +37,7 @@ describe('model', () => {
     assert.deepEqual(JSON.parse(json.stdout), model);
   });
 
-  test('explains a choice with a drawing, as JSON, and as a picture in a file', async () => {
+  test('fsched model explains a choice of ways as a drawing, as JSON, and as a picture in a file', async () => {
     const { exitCode, stdout, seen } = await fsched(
       ['model', 'explain', 'sort', '1000', '--max-slowdown', '1.2'],
       answers,
@@ -81,7 +81,7 @@ describe('model', () => {
     assert.match(nowhere.stderr, /--svg: cannot write/);
   });
 
-  test('explains a task that was never benchmarked, without a drawing', async () => {
+  test('fsched model explains a task that was never benchmarked, without a drawing', async () => {
     const why = 'the task was never benchmarked';
     const inop = { ...explanation, mode: 'INOP', ways: 1, needed: null, why, slowdown: [], quantiles: [] };
     const nothing = {
@@ -102,7 +102,7 @@ describe('model', () => {
     assert.match(stdout, /^evidence +nothing$/m);
   });
 
-  test('selects and trains, and passes refusals on', async () => {
+  test("fsched model selects a version, starts training, and reports the node's refusals", async () => {
     const selected = await fsched(['model', 'select', '1'], answers);
     assert.deepEqual([selected.exitCode, selected.stdout], [0, 'version 1 is the current one\n']);
     assert.deepEqual(JSON.parse(selected.seen[0]?.body ?? ''), { version: 1 });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Bundle, FakeNode } from './run-cli.ts';
 
-test('settings and events are not sent to a master that would drop them', async () => {
+test('the CLI does not send settings or events to an older master that would ignore them', async () => {
   using bundle = new Bundle();
   const task = { task_id: 't1', name: 'f', version: 1, tenant: 'default', command: 'sh' };
   await using node = await FakeNode.start({ 'GET /tasks': [200, { tasks: [task], total: 1, next: null }] });

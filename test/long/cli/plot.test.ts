@@ -9,7 +9,7 @@ import type { Run } from '../../../client/index.ts';
 import { explanation, run, taskDetail } from './fixtures.ts';
 
 describe('a curve', () => {
-  test('has a dot for each point, at its height, and its ways below', () => {
+  test('the plot of a curve has a dot at the height of each point, and the numbers of ways below', () => {
     const points = [
       { ways: 16, seconds: 1 },
       { ways: 1, seconds: 4.5 },
@@ -29,7 +29,7 @@ describe('a curve', () => {
     ]);
   });
 
-  test('is flat when the times are nearly equal, and empty without points', () => {
+  test('the plot of a curve is flat when the times are nearly equal, and empty without points', () => {
     const lines = drawCurve(
       [
         { ways: 1, seconds: 1.01 },
@@ -42,7 +42,7 @@ describe('a curve', () => {
     assert.deepEqual(drawCurve([{ ways: 1, seconds: 0 }], 16), []);
   });
 
-  test('fits 80 columns whatever was measured', () => {
+  test('the plot of a curve fits 80 columns whatever was measured', () => {
     const point = fc.record({
       ways: fc.integer({ min: 1, max: 200 }),
       seconds: fc.double({ min: 1e-9, max: 1e6, noNaN: true }),
@@ -72,18 +72,18 @@ describe('progress', () => {
         seconds === null ? null : { seconds, cycles: null, i_refs: null, l1_misses: null, ll_misses: null },
     }) satisfies Run;
 
-  test('starts with the unprofiled run', () => {
+  test('benchmark progress starts with the unprofiled run', () => {
     assert.deepEqual(describeProgress([]), ['running the program once without profiling …']);
     assert.deepEqual(describeProgress([{ ...run, purpose: 'benchmark' }]), describeProgress([]));
   });
 
-  test('shows what is known and what is being measured', () => {
+  test('benchmark progress shows the measured points and the measurement under way', () => {
     const lines = describeProgress([measured(4, null), measured(1, 3), measured(16, 1)]);
     assert.equal(lines[0], 'profiler cachegrind, 128 KiB per way: 2 executions, now at 4 ways');
     assert.equal(lines.join('').split('●').length - 1, 2);
   });
 
-  test('drops the points of an abandoned profiler', () => {
+  test('benchmark progress drops the points of an abandoned profiler', () => {
     const lines = describeProgress([
       measured(1, 2, 'wallclock'),
       measured(16, 1, 'wallclock'),

@@ -21,7 +21,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
   });
   const profile = (...args: string[]) => bundle.run(['profile', ...args, '--llc-geometry', '16x128KiB']);
 
-  test('plots the cache needs of a program, reports how they grow with its input, and writes a picture', async () => {
+  test('fsched profile plots cache needs, reports their growth with the input, and writes a picture', async () => {
     const program = compile(PROGRAMS.sweep, folder);
     const svg = join(folder, 'sweep.svg');
     const { exitCode, stdout, stderr } = await profile(
@@ -44,7 +44,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
     assert.deepEqual([sizes.length, sizes[0].ways.length, sizes[0].processes], [1, 16, null]);
   });
 
-  test('needs no compiler, because the package ships a tool that fits the installed valgrind', async () => {
+  test('fsched profile needs no compiler, because the shipped tool fits the installed valgrind', async () => {
     const place = join(folder, 'bin');
     const home = join(folder, 'home');
     await mkdir(place);
@@ -56,7 +56,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
     assert.deepEqual([exitCode, stderr.replace(/^fsched: cannot detect .*--llc-geometry\n/, '')], [0, '']);
   });
 
-  test('SIGILL gets an explanation and no report, also when a shell hides it', async () => {
+  test('fsched profile explains SIGILL and writes no report, even when a shell hides the signal', async () => {
     const program = compile(PROGRAMS.illegal, folder);
     for (const [command, status] of [
       [[program, '1'], 132],
@@ -69,7 +69,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
     }
   });
 
-  test('reports failures with a message and an exit code', async () => {
+  test('fsched profile reports failures with a message and an exit code', async () => {
     const script = join(folder, 'bad.sh');
     await writeFile(script, 'echo no such size >&2; exit 3\n');
     for (const [args, code, said] of [
@@ -96,7 +96,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
   const attached = (args: readonly string[], input = '') =>
     spawnSync(process.execPath, argvOf(args), { ...caller(), input, encoding: 'utf8' });
 
-  test('passes arguments, streams, directory, environment and exit status through', async () => {
+  test('fsched profile passes arguments, streams, directory, environment and exit status through', async () => {
     await writeFile(join(folder, 'relative.txt'), 'file\n');
     const script = 'cat relative.txt -; printf "[%s]" "$GREETING" "$@"; echo warning >&2; exit 42';
     const { status, stdout, stderr } = attached(
@@ -107,14 +107,14 @@ describe('fsched profile', { skip: missingTools() }, () => {
     assert.match(stderr, /^warning\n.*\nworking set /s);
   });
 
-  test('reads three words after --, or another number of words without it, as a command', () => {
+  test('fsched profile reads its arguments as a command if they follow --, or if there are not exactly three', () => {
     assert.equal(attached(['--', 'echo', 'a', '5']).stdout, 'a 5\n');
     const { status, stdout, stderr } = attached(['--json', 'echo', 'a']);
     const { argv, sizes } = JSON.parse(stderr);
     assert.deepEqual([status, stdout, argv, sizes[0].inputSize], [0, 'a\n', ['echo', 'a'], null]);
   });
 
-  test('substitutes each size and writes the report to a file', async () => {
+  test('fsched profile substitutes each size and writes the report to a file', async () => {
     const program = compile(PROGRAMS.sweep, folder);
     const { status, stderr } = attached([
       '--json',
@@ -132,7 +132,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
     assert.equal(Math.round(large.workingSetBytes / small.workingSetBytes), 2);
   });
 
-  test('rejects a bad command line before it runs anything', async () => {
+  test('fsched profile rejects a bad command line before it runs anything', async () => {
     await writeFile(join(folder, 'plain'), 'echo ran\n');
     await writeFile(join(folder, 'setuid'), '', { mode: 0o4700 });
     for (const [args, code, message] of [
@@ -156,7 +156,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
     ['SIGINT', 'process group', 130],
     ['SIGTERM', 'process', 143],
   ] as const)
-    test(`still reports after ${signal} to its ${target}`, async () => {
+    test(`fsched profile still reports after ${signal} to its ${target}`, async () => {
       const child = spawn(process.execPath, argvOf(['--', 'cat']), { ...caller(), detached: true });
       const ended = Promise.all([once(child, 'exit'), text(child.stderr)]);
       child.stdin.write('ready\n');

@@ -7,7 +7,7 @@ import { describe, test } from 'node:test';
 import { Redactor } from '../../../cli/support/redactor.ts';
 
 describe('redaction of a support bundle', () => {
-  test('hides the contents of secret files in every encoding', async () => {
+  test('the redactor hides the contents of secret files in every encoding', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'fsched-redactor-'));
     try {
       const key = randomBytes(68);
@@ -29,7 +29,7 @@ describe('redaction of a support bundle', () => {
     }
   });
 
-  test('hides any text that looks like a secret', () => {
+  test('the redactor hides any text that looks like a secret', () => {
     const redactor = new Redactor([]);
     for (const [text, left] of [
       ['with fsa_0123abcd and fsj_4567ef', 'with (hidden) and (hidden)'],
@@ -41,7 +41,7 @@ describe('redaction of a support bundle', () => {
       assert.equal(redactor.redact(text), left);
   });
 
-  test('keeps file names, ids and addresses', () => {
+  test('the redactor keeps file names, ids and addresses', () => {
     const text = '{"tokenFile": "/etc/fsched/token", "id": "12D3KooW", "mesh": "/ip4/10.0.0.1/tcp/8300"}';
     assert.equal(new Redactor(['']).redact(text), text);
   });

@@ -28,7 +28,7 @@ describe('Ctrl-C while waiting for a run', () => {
   const asked = 'POST /controller/task/run';
   const waiting = { ...run, state: 'running', input_size: 1000, finished_at: null };
 
-  test('names the run that continues, and how to cancel it', async () => {
+  test('after Ctrl-C, the CLI names the run that continues, and says how to cancel it', async () => {
     const answers = {
       'GET /tasks': tasks,
       [asked]: 'silence',
@@ -39,7 +39,7 @@ describe('Ctrl-C while waiting for a run', () => {
     assert.match(stderr, /interrupted; run run123 .*"fsched logs run123".*"fsched cancel run123"/);
   });
 
-  test('does not guess between two runs, and does not wait for an unresponsive node', async () => {
+  test('after Ctrl-C, the CLI names no run if two runs match or if the node does not respond', async () => {
     const two = [waiting, { ...waiting, run_id: 'run124' }];
     for (const runs of [[200, { runs: two }], 'silence'] as const) {
       const answers = { 'GET /tasks': tasks, [asked]: 'silence', 'GET /runs': runs } as const;
@@ -56,7 +56,7 @@ describe('run', () => {
     'POST /controller/task/run': [200, answer],
   });
 
-  test("passes the program's output on, with a line about the run on standard error", async () => {
+  test("fsched run passes the program's output on, with a line about the run on standard error", async () => {
     const { exitCode, stdout, stderr, seen } = await fsched(
       ['run', 'sort', '1000'],
       answering({ result, mode: 'BENCHMARKED' }),
@@ -73,7 +73,7 @@ describe('run', () => {
     assert.match(String(sent?.headers['idempotency-key']), /^[0-9a-f-]{36}$/);
   });
 
-  test('explains the number of ways, and sends --max-slowdown', async () => {
+  test('fsched run explains the number of ways, and sends --max-slowdown', async () => {
     const { stderr, seen } = await fsched(
       ['run', 'sort', '1000', '--max-slowdown', '1.2'],
       answering({ result, mode: 'BENCHMARKED' }),
@@ -90,7 +90,7 @@ describe('run', () => {
     }
   });
 
-  test('exits with 1 if the program failed, and with 7 if it timed out', async () => {
+  test('fsched run exits with 1 if the program failed, and with 7 if it timed out', async () => {
     for (const [state, expected] of [
       ['failed', 1],
       ['timed_out', 7],
@@ -103,7 +103,7 @@ describe('run', () => {
     }
   });
 
-  test('follows a slow run, and reports it like a synchronous one', async () => {
+  test('fsched run follows a slow run, and reports it like a synchronous one', async () => {
     let asked = 0;
     const { exitCode, stdout, stderr, seen } = await fsched(['run', 'sort', '1000', '--unmeasured'], {
       'GET /tasks': tasks,
@@ -124,7 +124,7 @@ describe('run', () => {
     assert.equal(JSON.parse(first?.body ?? '').unmeasured, true);
   });
 
-  test('says what to do when the task was never benchmarked', async () => {
+  test('fsched run says what to do when the task was never benchmarked', async () => {
     const { exitCode, stderr } = await fsched(
       ['run', 'sort', '9'],
       answering({ message: 'Task is not yet ready' }),
@@ -133,7 +133,7 @@ describe('run', () => {
     assert.match(stderr, /fsched benchmark sort 9.* --unmeasured/);
   });
 
-  test('finds the task by id, id prefix or name', async () => {
+  test('fsched run finds the task by id, id prefix or name', async () => {
     for (const wanted of [task.task_id, task.task_id.slice(0, 6), 'sort']) {
       const { seen } = await fsched(['run', wanted, '1'], answering({ result, mode: 'ASSISTED' }));
       assert.equal(JSON.parse(seen.at(-1)?.body ?? '').task_id, task.task_id, wanted);

@@ -26,7 +26,7 @@ after(async () => {
 });
 
 describe('--secret', () => {
-  test('sends the bytes of files with run, submit and task upload', async () => {
+  test('--secret sends the bytes of files with run, submit and task upload', async () => {
     const program = join(folder, 'sort.py');
     await writeFile(program, 'x');
     await using node = await FakeNode.start({
@@ -51,7 +51,7 @@ describe('--secret', () => {
     assert.deepEqual(JSON.parse(String(form.get('secrets'))), sent);
   });
 
-  test('disables the retry of an upload while there is no master', async () => {
+  test('with --secret, an upload is not retried while there is no master', async () => {
     const program = join(folder, 'again.py');
     await writeFile(program, 'x');
     let asked = 0;
@@ -66,7 +66,7 @@ describe('--secret', () => {
     assert.equal(asked, 1);
   });
 
-  test('reads standard input and FIFOs', async () => {
+  test('--secret reads standard input and FIFOs', async () => {
     await using node = await FakeNode.start({
       'POST /submit': [202, { run_id: 'r', status_url: '/runs/r', state: 'queued' }],
     });
@@ -81,7 +81,7 @@ describe('--secret', () => {
     assert.deepEqual([atob(secrets.A), atob(secrets.B)], ['typed', 'late']);
   });
 
-  test('reports mistakes by the name of the secret, and never prints its value', async () => {
+  test('an error about --secret names the secret, and never prints its value', async () => {
     const large = join(folder, 'large');
     await writeFile(large, 'x'.repeat(64 * 1024 + 1));
     await using node = await FakeNode.start({ 'GET /tasks': TASKS });

@@ -8,7 +8,7 @@ import { Bundle } from './run-cli.ts';
 const bundle = new Bundle();
 after(() => bundle[Symbol.dispose]());
 
-test('the installed program runs the cache self-test, and reports no emulated partition as measured', async (t) => {
+test('the installed cache self-test runs, and never reports an emulated partition as measured', async (t) => {
   const folder = directoryWith(t, { 'report.json': 'an older report' });
   const file = join(folder, 'report.json');
   const flags = ['--seconds', '1', '--llc', 'emulated', '--llc-geometry', '8x32KiB', '--report', file];

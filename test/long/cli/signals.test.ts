@@ -14,7 +14,7 @@ setInterval(() => {}, 1000);
 console.log('up');`;
 
 describe('onInterrupt', () => {
-  test('treats two signals from one key press as one, and exits on the second press', async () => {
+  test('onInterrupt counts two signals from one key press once, and exits on the second press', async () => {
     const child = spawn(process.execPath, ['--input-type=module', '-e', PROGRAM]);
     const lines = createInterface({ input: child.stdout });
     const said: string[] = [];

@@ -10,7 +10,7 @@ const explain = (error: unknown) =>
   explainStartFailure(error, { ...defaultsOf({}, readHost()), dataDir: '/data' });
 
 describe('explainStartFailure', () => {
-  test('names the address that is in use, however deeply the cause is nested', () => {
+  test('explainStartFailure names the address that is in use, however deeply the cause is nested', () => {
     const inUse = failing('listen EADDRINUSE', { code: 'EADDRINUSE' });
     const rest = explain(failing('x', { code: 'LISTEN_FAILED' }, { cause: inUse }));
     assert.equal(rest.exitCode, EXIT.ADDRESS_IN_USE);
@@ -20,7 +20,7 @@ describe('explainStartFailure', () => {
     assert.equal(explain(new Error('listen EADDRINUSE: in use')).exitCode, EXIT.ADDRESS_IN_USE);
   });
 
-  test('reports that another node holds the data directory', () => {
+  test('explainStartFailure reports that another node holds the data directory', () => {
     const locked = failing(
       'not open',
       { code: 'LEVEL_DATABASE_NOT_OPEN' },
@@ -31,7 +31,7 @@ describe('explainStartFailure', () => {
     assert.match(explained.message, /\/data .*in use/);
   });
 
-  test('names the path or port for which permission was denied', () => {
+  test('explainStartFailure names the path or port for which permission was denied', () => {
     const explained = explain(failing('EACCES', { code: 'EACCES', path: '/data/x' }));
     assert.equal(explained.exitCode, EXIT.NO_PERMISSION);
     assert.match(explained.message, /\/data\/x.*--data-dir/);
@@ -40,7 +40,7 @@ describe('explainStartFailure', () => {
     assert.equal(explain(new Error('IO error: LOCK: Permission denied')).exitCode, EXIT.NO_PERMISSION);
   });
 
-  test('reports a data directory that cannot be created', () => {
+  test('explainStartFailure reports a data directory that cannot be created', () => {
     const explained = explain(failing('ENOENT, mkdir', { code: 'ENOENT', path: '/data' }));
     assert.equal(explained.exitCode, EXIT.START_FAILED);
     assert.match(explained.message, /create .*\/data.*--data-dir/);
@@ -48,7 +48,7 @@ describe('explainStartFailure', () => {
     assert.match(lost.message, /ENOENT, open/);
   });
 
-  test('passes other errors through', () => {
+  test('explainStartFailure passes other errors through', () => {
     const explained = explain(new Error('no cluster'));
     assert.equal(explained.exitCode, EXIT.START_FAILED);
     assert.match(explained.message, /no cluster/);

@@ -7,7 +7,7 @@ import { formatPairs, formatTable, truncate } from '../../../cli/table.ts';
 import { printable } from '../../../protocols/schema/text.ts';
 
 describe('display width', () => {
-  test('counts columns, not characters', () => {
+  test('the display width counts columns, not characters', () => {
     assert.equal(displayWidth('abc'), 3);
     assert.equal(displayWidth('日本'), 4);
     assert.equal(displayWidth('e\u0301'), 1);
@@ -15,7 +15,7 @@ describe('display width', () => {
     assert.equal(displayWidth('ﾊﾝ'), 2);
   });
 
-  test('matches the library for any text, whether or not the library is loaded', () => {
+  test("the display width of any text matches the library's, whether or not the library is loaded", () => {
     const texts = fc.oneof(fc.string(), fc.string({ unit: 'binary' }), fc.string({ unit: 'grapheme' }));
     fc.assert(fc.property(texts, (text) => displayWidth(text) === stringWidth(text)));
     for (let code = 0; code < 0x3000; code++) {
@@ -24,14 +24,14 @@ describe('display width', () => {
     }
   });
 
-  test('cuts names at their end and ids in their middle', () => {
+  test('names are truncated at their end, and ids in their middle', () => {
     assert.equal(truncate('abcdefgh', 5, 'end'), 'abcd…');
     assert.equal(truncate('abcdefgh', 5, 'middle'), 'ab…gh');
     assert.equal(truncate('日本日本', 5, 'end'), '日本…');
     assert.equal(truncate('abc', 3, 'end'), 'abc');
   });
 
-  test('never cuts to more than the width', () => {
+  test('truncated text never exceeds the given width', () => {
     fc.assert(
       fc.property(
         fc.string({ unit: 'grapheme' }),
@@ -42,7 +42,7 @@ describe('display width', () => {
     );
   });
 
-  test('makes control characters visible', () => {
+  test('control characters are made visible', () => {
     assert.equal(printable('a\u001b[31mb\r\u202e'), 'a�[31mb��');
   });
 });
@@ -54,7 +54,7 @@ describe('table', () => {
     { title: 'N', value: () => '7', align: 'right' as const },
   ];
 
-  test('fits 80 columns, and takes from the widest column first', () => {
+  test('a table fits 80 columns by shrinking its widest column first', () => {
     const lines = formatTable(['alpha', 'a-rather-long-name'], columns);
     assert.ok(lines.every((line) => displayWidth(line) <= 80));
     assert.match(lines[1] ?? '', /^alpha {15}alpha.*…/);
@@ -62,12 +62,12 @@ describe('table', () => {
     assert.ok(lines[2]?.endsWith('  7'));
   });
 
-  test('aligns what follows wide characters', () => {
+  test('a table aligns the cells that follow wide characters', () => {
     const [, first, second] = formatTable(['日本', 'ab'], columns.slice(0, 1).concat(columns.slice(2)));
     assert.equal(displayWidth(first ?? ''), displayWidth(second ?? ''));
   });
 
-  test('fits 80 columns whatever the cells are', () => {
+  test('a table fits 80 columns whatever its cells contain', () => {
     const cell = fc.string({ unit: 'grapheme', maxLength: 200 });
     fc.assert(
       fc.property(fc.array(cell, { maxLength: 4 }), (rows) =>
@@ -76,7 +76,7 @@ describe('table', () => {
     );
   });
 
-  test('wraps the values of pairs at words', () => {
+  test('the values of key-value pairs wrap at word boundaries', () => {
     const lines = formatPairs([
       ['health', 'degraded; '.repeat(12).trim()],
       ['id', 'x'.repeat(90)],

@@ -36,7 +36,7 @@ describe('the CLI over HTTPS', { skip: noCertificates }, () => {
     }
   }
 
-  test('trusts the authority in --ca-file or FSCHED_CA_FILE', async () => {
+  test('the CLI trusts the certificate authority in --ca-file or FSCHED_CA_FILE', async () => {
     const flag = await ask({}, ['--ca-file', authority.caFile]);
     assert.deepEqual([flag.exitCode, flag.stderr], [0, '']);
     assert.equal((await ask({}, [], { FSCHED_CA_FILE: authority.caFile })).exitCode, 0);
@@ -47,7 +47,7 @@ describe('the CLI over HTTPS', { skip: noCertificates }, () => {
     ['has expired', { days: -1 }, true, /has expired: renew it/],
     ['is for another name', { names: 'DNS:other.example' }, true, /host name 127\.0\.0\.1/],
   ] as const) {
-    test(`refuses a certificate that ${what}, and gives the reason`, async () => {
+    test(`the CLI refuses a certificate that ${what}, and gives the reason`, async () => {
       const { exitCode, stdout, stderr } = await ask(
         options,
         trusting ? ['--ca-file', authority.caFile] : [],
@@ -58,14 +58,14 @@ describe('the CLI over HTTPS', { skip: noCertificates }, () => {
     });
   }
 
-  test('suggests http:// if the server does not speak TLS', async () => {
+  test('the CLI suggests http:// if the server does not speak TLS', async () => {
     await using plain = await FakeNode.start({ 'GET /healthz': [200, health] });
     const { exitCode, stderr } = await bundle.run(['model', '--api', plain.url.replace('http', 'https')]);
     assert.equal(exitCode, 3);
     assert.match(stderr, /handshake .*http:\/\//);
   });
 
-  test('refuses a file that holds no certificate', async () => {
+  test('the CLI refuses a CA file that holds no certificate', async () => {
     for (const [file, why] of [
       ['/nowhere', /cannot read/],
       ['/dev/null', /no PEM certificate/],

@@ -50,7 +50,7 @@ describe('the token that the CLI sends', () => {
     return seen[0]?.headers.authorization;
   }
 
-  test('comes from the flag, the variable, the file in the environment or the local node, in that order', async () => {
+  test('token precedence is: the flag, FSCHED_API_TOKEN, FSCHED_API_TOKEN_FILE, the local node', async () => {
     const environment: Record<string, string> = { FSCHED_DATA_DIR: await dataDir('of-the-node') };
     assert.equal(await shown([], environment), 'Bearer of-the-node');
     environment.FSCHED_API_TOKEN_FILE = await file('named', 'of-a-file\n');
@@ -61,7 +61,7 @@ describe('the token that the CLI sends', () => {
     assert.equal(await shown(flag, environment), 'Bearer of-the-flag');
   });
 
-  test('the token of the default data directory goes only to the node that runs there', async () => {
+  test('the CLI sends the token of the default data directory only to the node that uses that directory', async () => {
     const environment = { XDG_STATE_HOME: join(folder, 'state') };
     const data = join(folder, 'state', 'fsched');
     await mkdir(data, { recursive: true });
@@ -81,7 +81,7 @@ describe('the token that the CLI sends', () => {
     assert.equal(await findToken(new URL(`http://127.0.0.1:${port}`), { file: null, environment }), null);
   });
 
-  test('is absent if no source has one', async () => {
+  test('the CLI sends no token if no source provides one', async () => {
     assert.equal(await shown([], {}), undefined);
     assert.equal(
       await shown([], { FSCHED_DATA_DIR: join(folder, 'nowhere'), FSCHED_API_TOKEN: '' }),
@@ -91,7 +91,7 @@ describe('the token that the CLI sends', () => {
     assert.equal(await shown([], { FSCHED_DATA_DIR: join(folder, 'odd') }), undefined);
   });
 
-  test('is reported before any request if its configured source is invalid', async () => {
+  test('the CLI reports an invalid token source before it sends any request', async () => {
     for (const environment of [
       { FSCHED_API_TOKEN_FILE: join(folder, 'nowhere') },
       { FSCHED_API_TOKEN: 'two words' },
@@ -104,7 +104,7 @@ describe('the token that the CLI sends', () => {
     }
   });
 
-  test("a node's own token goes to no other machine", async () => {
+  test("the CLI never sends a node's own token to another machine", async () => {
     const data = await dataDir('of-the-node');
     // These host names are not loopback names, so the CLI must assume that they are remote.
     await using node = await FakeNode.start(STATUS);
@@ -115,7 +115,7 @@ describe('the token that the CLI sends', () => {
     for (const { headers } of node.seen) assert.equal(headers.authorization, undefined);
   });
 
-  test('is not sent to another user who listens on the port of the node', {
+  test("the CLI does not send the token to another user who listens on the node's port", {
     skip: process.geteuid?.() !== 0,
   }, async () => {
     const data = await dataDir('of-the-node');
@@ -141,13 +141,15 @@ describe('the token that the CLI sends', () => {
     assert.doesNotMatch(heard, /of-the-node|authorization/i);
   });
 
-  test('is not sent to a port without a listener, which any user could take', async () => {
+  test('the CLI sends no token to a port without a listener, because any user could take that port', async () => {
     const api = new URL('http://127.0.0.1:1');
     const environment = { FSCHED_DATA_DIR: await dataDir('of-the-node') };
     assert.equal(await findToken(api, { file: null, environment }), null);
   });
 
-  test('is absent if its file is unreadable', { skip: process.geteuid?.() === 0 }, async () => {
+  test('the CLI sends no token if the token file is unreadable', {
+    skip: process.geteuid?.() === 0,
+  }, async () => {
     const data = await dataDir('of-the-node');
     await chmod(join(data, 'api-token'), 0);
     assert.equal(await shown([], { FSCHED_DATA_DIR: data }), undefined);
@@ -157,7 +159,7 @@ describe('the token that the CLI sends', () => {
 describe('fsched token', () => {
   const MADE: Answers = { 'POST /tokens': [201, madeToken] };
 
-  test('prints only the token on standard output, and the details on standard error', async () => {
+  test('fsched token prints only the token on standard output, and the details on standard error', async () => {
     const { stdout, stderr, seen } = await fsched(['token', 'create', '--name', 'ci'], MADE);
     assert.equal(stdout, `${madeToken.token}\n`);
     assert.match(stderr, /token 3f1c9a52d0e84b6f .*API .*scope submit, .*until 2025-05-01/);
@@ -167,7 +169,7 @@ describe('fsched token', () => {
     assert.deepEqual(JSON.parse(json), madeToken);
   });
 
-  test('sends the given options', async () => {
+  test('fsched token sends the given options', async () => {
     const asked = async (...args: string[]) => {
       const { seen, stderr } = await fsched(['token', 'create', ...args], MADE);
       assert.equal(seen.length, 1, stderr);
@@ -191,7 +193,7 @@ describe('fsched token', () => {
     });
   });
 
-  test('refuses invalid options before it changes anything', async () => {
+  test('fsched token refuses invalid options before it changes anything', async () => {
     for (const args of [
       ['create', '--uses', '3'],
       ['create', '--role', 'voter'],
@@ -211,7 +213,7 @@ describe('fsched token', () => {
     }
   });
 
-  test('lists tokens, and revokes and rotates them by id prefix', async () => {
+  test('fsched token lists tokens, and revokes and rotates them by id prefix', async () => {
     const answers: Answers = {
       'GET /tokens': [200, { tokens: [apiToken, joinToken] }],
       [`DELETE /tokens/${apiToken.id}`]: [200, { ...apiToken, state: 'revoked' }],

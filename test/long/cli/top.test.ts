@@ -107,7 +107,7 @@ function type(keys: readonly string[], from = FIRST_VIEW): { view: View; wishes:
 }
 
 describe('the screen of fsched top', () => {
-  test('shows the master, the ways of each cache, the tenants, and the runs with their letters', () => {
+  test('fsched top shows the master, the ways of each cache, the tenants, and the runs with their letters', () => {
     const { lines, marked } = draw();
     assert.match(lines[0] ?? '', /alpha is master \(term 3\) {3}1 of 2 nodes up {3}1 running/);
     assert.match(lines[1] ?? '', /beta is down/);
@@ -118,7 +118,7 @@ describe('the screen of fsched top', () => {
     assert.match(lines[marked ?? 0] ?? '', /^A {2}run123 .* running .* alpha +4 min ago$/);
   });
 
-  test('has the calls, their rejections, and the ways of each function', () => {
+  test('fsched top shows the calls, the rejected calls, and the ways of each function', () => {
     const picture = { ...PICTURE, calls: CALLS, tenants: [] };
     const shown = draw({}, AT_24, { picture }).lines.join('\n');
     assert.match(shown, /^1.25 calls\/s .*63 calls, 2 errors/m);
@@ -133,7 +133,7 @@ describe('the screen of fsched top', () => {
     assert.equal(type(['f', 'c']).view.pendingCancel, null);
   });
 
-  test('fits every terminal size, with the key help on the last line', () => {
+  test('fsched top fits every terminal size, with the key help on the last line', () => {
     for (const [width, height] of [
       [80, 24],
       [40, 10],
@@ -154,7 +154,7 @@ describe('the screen of fsched top', () => {
       }
   });
 
-  test('shows only runs that match every word of the filter, in any column', () => {
+  test('fsched top shows only runs that match every word of the filter, in any column', () => {
     assert.deepEqual(draw({ filter: 'MERGE alpha' }).ids, ['over7']);
     assert.deepEqual(draw({ filter: 'queued' }).ids, ['waits']);
     const { lines, ids, marked } = draw({ filter: 'nothing' });
@@ -164,14 +164,14 @@ describe('the screen of fsched top', () => {
 });
 
 describe('keys', () => {
-  test('move the cursor, which stays with its run', () => {
+  test('keys move the cursor, and the cursor stays on its run', () => {
     assert.equal(type(['j', 'down', 'k']).view.selected, 'waits');
     assert.equal(type(['G']).view.selected, 'over29');
     assert.equal(type(['G', 'up', 'g']).view.selected, 'run123');
     assert.equal(type(['k']).view.selected, 'run123');
   });
 
-  test('cancel a run only after confirmation, and never a finished one', () => {
+  test('the cancel key cancels a run only after confirmation, and never a finished run', () => {
     const asked = type(['j', 'c']);
     assert.equal(asked.view.pendingCancel, 'waits');
     assert.match(draw(asked.view).lines.at(-1) ?? '', /cancel run waits\? y or n/);
@@ -180,13 +180,13 @@ describe('keys', () => {
     assert.equal(type(['G', 'c']).view.pendingCancel, null);
   });
 
-  test('are entered as text while a filter is being typed', () => {
+  test('keys are entered as text while a filter is being typed', () => {
     const { view, wishes } = type(['/', 'q', 'c', 'x', 'backspace', 'return']);
     assert.deepEqual([view.filter, view.isTyping, wishes], ['qc', false, []]);
     assert.equal(type(['escape'], view).view.filter, '');
   });
 
-  test('open and close the details of a run and the help', () => {
+  test('keys open and close the details of a run and the help', () => {
     const { view } = type(['j', 'return']);
     assert.deepEqual([view.screen, view.selected], ['run', 'waits']);
     assert.equal(type(['q'], view).view.screen, 'list');
@@ -211,7 +211,7 @@ describe('fsched top', () => {
     'GET /tenants': [503, { code: 'NO_MASTER', message: 'there is none' }],
   };
 
-  test('prints one frame if there is no terminal', async () => {
+  test('fsched top prints one frame if there is no terminal', async () => {
     await using node = await FakeNode.start(answers);
     const { exitCode, stdout } = await bundle.run(['top', '--api', node.url]);
     assert.equal(exitCode, 0);
@@ -226,7 +226,7 @@ describe('fsched top', () => {
     ['Ctrl-C', '\u0003', 130],
     ['a signal', null, 143],
   ] as const)
-    test(`restores the terminal when ended by ${how}`, { skip: !hasTerminal }, async () => {
+    test(`fsched top restores the terminal when ended by ${how}`, { skip: !hasTerminal }, async () => {
       await using node = await FakeNode.start(answers);
       // The terminal's own shell prints its settings afterwards.
       const top = `'${process.execPath}' '${bundle.program}' top --api ${node.url}`;

@@ -31,7 +31,7 @@ describe('usage', () => {
     });
   }
 
-  test('suggests the nearest command for a typo', async () => {
+  test('the CLI suggests the nearest command for a typo', async () => {
     assert.match((await bundle.run(['statsu'])).stderr, /Did you mean .*status\?/);
   });
 
@@ -51,13 +51,13 @@ describe('usage', () => {
 });
 
 describe('exit codes', () => {
-  test('3, with advice, if no node responds', async () => {
+  test('the CLI exits with 3 and gives advice if no node responds', async () => {
     const { exitCode, stderr } = await bundle.run(['status'], { FSCHED_API: 'http://127.0.0.1:1' });
     assert.equal(exitCode, 3);
     assert.match(stderr, /^fsched: cannot reach .* http:\/\/127\.0\.0\.1:1 .*"fsched start".*\n$/);
   });
 
-  test('3 if the server is not an fsched node', async () => {
+  test('the CLI exits with 3 if the server is not an fsched node', async () => {
     const { exitCode, stderr } = await fsched(['runs'], { 'GET /runs': [200, '<html>'] });
     assert.equal(exitCode, 3);
     assert.match(stderr, /not an fsched node/);
@@ -87,7 +87,7 @@ describe('exit codes', () => {
     [503, 'NO_MASTER', 4],
   ];
   for (const [status, code, expected] of refusals) {
-    test(`${expected} for ${status} ${code}, with the node's message`, async () => {
+    test(`the CLI exits with ${expected} for ${status} ${code}, and prints the node's message`, async () => {
       const { exitCode, stderr } = await fsched(['model'], {
         'GET /predictor/model': [status, { message: 'Do this.', code }],
       });
@@ -99,7 +99,7 @@ describe('exit codes', () => {
     });
   }
 
-  test('7 if the response times out', async () => {
+  test('the CLI exits with 7 if the response times out', async () => {
     const { exitCode, stderr } = await fsched(['model', '--timeout', '100ms'], {
       'GET /predictor/model': 'silence',
     });

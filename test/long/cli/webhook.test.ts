@@ -59,7 +59,7 @@ test('a webhook is deleted by name', async () => {
   assert.equal((await fsched(['delete', 'none'], answers)).exitCode, 6);
 });
 
-test('--tenant is refused before an older master can ignore it', async () => {
+test('webhook commands refuse --tenant if an older master would ignore it', async () => {
   const file = join(folder, 'tenant-secret');
   await writeFile(file, 'MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw');
   for (const args of [

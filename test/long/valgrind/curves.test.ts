@@ -80,7 +80,7 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
     assert.ok(slowdown.size <= 8);
   });
 
-  test('random access over more than the cache declines smoothly', async (t) => {
+  test('random access to more data than fits in the cache gives a smoothly declining curve', async (t) => {
     const slowdown = await curve(PROGRAMS.random, 2048);
     t.diagnostic(shown(slowdown));
     const values = [...slowdown.values()];
@@ -91,14 +91,14 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
     assert.ok(slowdown.size <= 10);
   });
 
-  test('a compute-bound program has a flat curve, which takes two executions', async (t) => {
+  test('a compute-bound program has a flat curve, which is measured in two executions', async (t) => {
     const slowdown = await curve(PROGRAMS.arithmetic, 300_000);
     t.diagnostic(shown(slowdown));
     assert.deepEqual([...slowdown.keys()], [1, 16]);
     assert.ok((slowdown.get(1) ?? 9) < 1.02);
   });
 
-  test('ways of any size and a non-inclusive L2 add up to the simulated capacity', async () => {
+  test('the simulated capacity is the sum of the ways, of any size, and a non-inclusive L2', async () => {
     const sweep = (inclusive: boolean) =>
       measure([compile(PROGRAMS.sweep, folder), '700'], 3, {
         wayBytes: 176 * 1024,
@@ -125,7 +125,7 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
     }
   });
 
-  test('a program that leaves no counts is reported', async () => {
+  test('the profiler reports a program that produces no cachegrind counts', async () => {
     const instrument = profiler.instrument({ profiler: 'cachegrind', ways: 2, wayBytes: WAY_BYTES });
     const directory = join(folder, 'killed');
     execFileSync('mkdir', [directory]);

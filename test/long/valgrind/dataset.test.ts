@@ -61,19 +61,19 @@ const measured = (program: Program, within = signal) =>
   measure({ program, inputSize: 5 }, { tool, scratch: folder, signal: within, niceness: 0 });
 
 describe('an execution', { skip: missing }, () => {
-  test('a program that fails is named with its input size', async () => {
+  test('the error for a failing program names the program and its input size', async () => {
     const fails = await script('fails', 'echo no such thing >&2; exit 3');
     await assert.rejects(measured(fails), /^Error: fails at input size 5 ended with 3: no such thing$/);
     const killed = await script('killed', 'kill -9 $$');
     await assert.rejects(measured(killed), /killed at input size 5 ended with SIGKILL/);
   });
 
-  test('a program must print one line and be a single process', async () => {
+  test('a data set program must print one line and be a single process', async () => {
     await assert.rejects(measured(await script('chatty', 'echo 1; echo 2')), /has to print one line/);
     await assert.rejects(measured(await script('many', '/bin/echo 1; true')), /has to be one process/);
   });
 
-  test('stops at once when it is interrupted', async () => {
+  test('a measurement stops at once when it is interrupted', async () => {
     const abort = new AbortController();
     const slow = measured(await script('slow', 'while true; do :; done'), abort.signal);
     setTimeout(() => abort.abort(new Error('enough')), 300);
@@ -84,7 +84,7 @@ describe('an execution', { skip: missing }, () => {
 describe('all executions', () => {
   const options = () => ({ tool, jobs: 2, scratch: folder, signal });
 
-  test('skip those that have already finished', async () => {
+  test('data set generation skips executions that have already finished', async () => {
     const cache = new MeasuredCache({ folder: join(folder, 'cache') }, { tools: NO_TOOLS });
     const program: Program = { name: 'known', file: '/nonexistent', interpreter: [], hash: '1' };
     const nothing = { hits: [], first: 0 };
@@ -110,7 +110,7 @@ describe('all executions', () => {
     assert.equal(await cache.read({ program: { ...program, hash: '2' }, inputSize: 7 }), null);
   });
 
-  test('stop at the first failure', { skip: missing }, async () => {
+  test('data set generation stops at the first failure', { skip: missing }, async () => {
     const cache = new MeasuredCache({ folder: join(folder, 'cache') }, { tools: NO_TOOLS });
     const program = await script('broken', 'exit 1');
     const all = generate([{ program, inputSize: 7 }], options(), { cache, progress: () => {} });
@@ -120,7 +120,7 @@ describe('all executions', () => {
 
 describe('the committed numbers', { skip: await otherTools() }, () => {
   for (const name of ['hash_join', 'sha256_hash', 'quick_sort']) {
-    test(`are reproduced for ${name}`, async () => {
+    test(`the committed measurements of ${name} can be reproduced`, async () => {
       const [csv, sidecar] = await Promise.all(
         ['csv', 'json'].map((extension) => readFile(join(DATA, `curves.${extension}`), 'utf8')),
       );
@@ -147,6 +147,8 @@ describe('the committed numbers', { skip: await otherTools() }, () => {
   }
 });
 
-test('a missing tool is named', { skip: !missing && 'all are there' }, async () => {
+test('the error for a missing tool names the tools that the data set needs', {
+  skip: !missing && 'all are there',
+}, async () => {
   await assert.rejects(findTools(), /the dataset needs valgrind, gcc and/);
 });

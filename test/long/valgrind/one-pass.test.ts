@@ -62,7 +62,7 @@ describe('one pass of valgrind', { skip: missingTools() }, () => {
     return estimate([summary]).seconds;
   }
 
-  test('matches a separate cachegrind run for every number of ways', async () => {
+  test('the one-pass tool matches a separate cachegrind run for every number of ways', async () => {
     const script = join(folder, 'script.py');
     await writeFile(
       script,
@@ -86,7 +86,7 @@ describe('one pass of valgrind', { skip: missingTools() }, () => {
     }
   });
 
-  test('finds that a swept array needs a cache of its own size, for any number of sets', async () => {
+  test('the one-pass tool finds that a swept array needs a cache of its size, with any set count', async () => {
     const { processes } = await execute([compile(PROGRAMS.sweep, folder), '700']);
     const [counts] = processes;
     assert.ok(counts);
@@ -95,7 +95,7 @@ describe('one pass of valgrind', { skip: missingTools() }, () => {
     assert.ok(counts.lines * 64 > 700 * KIB && counts.lines * 64 < 1200 * KIB, `${counts.lines} lines`);
   });
 
-  test('counts the same reuse distances without simulating sets', async () => {
+  test('the one-pass tool counts the same reuse distances without simulating sets', async () => {
     const words = [compile(PROGRAMS.sweep, folder), '300'];
     const [withSets, without] = [await execute(words), await execute(words, [])].map(
       ({ processes }) => processes[0],
@@ -106,7 +106,7 @@ describe('one pass of valgrind', { skip: missingTools() }, () => {
     assert.ok(Math.abs((less ?? 0) / (more ?? 0) - 1) < 0.01, `${less}, not ${more}`);
   });
 
-  test('counts each forked or exec-ed program once, even if it is killed', async () => {
+  test('the one-pass tool counts each forked or exec-ed program once, even if the program is killed', async () => {
     const binary = compile(PROGRAMS.arithmetic, folder);
     const work = (all: readonly ProcessCounts[]): number =>
       all.reduce((sum, { instructions }) => sum + instructions, 0);
@@ -124,7 +124,7 @@ describe('one pass of valgrind', { skip: missingTools() }, () => {
     }
   });
 
-  test('does not let the program write to or close the file of counts', async () => {
+  test('the one-pass tool does not let the program write to or close the file of counts', async () => {
     const script = 'for fd in 3 4 5 6 7 8 9; do echo x >&$fd; eval "exec $fd>&-"; done 2>/dev/null; true';
     const { processes } = await execute(['/bin/bash', '-c', script]);
     assert.ok(processes.length > 0);
