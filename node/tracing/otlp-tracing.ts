@@ -1,6 +1,6 @@
 /**
  * Exports spans to a collector with OTLP over HTTP. Spans are recorded after they end, with ids that were assigned in
- * advance, so a node can refer to a span that another node will export. The library batches them and reads the
+ * advance, so a node can refer to a span that another node will export. The library batches the spans and reads the
  * standard variables for headers and certificates.
  */
 import { ROOT_CONTEXT, SpanKind, SpanStatusCode, type Tracer, trace } from '@opentelemetry/api';
@@ -14,7 +14,10 @@ import type { Clock, Logger, Random } from '../lib/ports.ts';
 import type { Span, Tracing } from './tracing.ts';
 
 export interface OtlpOptions {
-  /** The collector's URL. `/v1/traces` is added if it is missing, except to OTEL_EXPORTER_OTLP_TRACES_ENDPOINT. */
+  /**
+   * The collector's URL. `/v1/traces` is appended if it is missing, unless the URL comes from
+   * OTEL_EXPORTER_OTLP_TRACES_ENDPOINT.
+   */
   readonly endpoint: string;
   /** The resource attributes that describe this node. */
   readonly resource: Readonly<Record<string, string>>;
@@ -92,7 +95,7 @@ export class OtlpTracing implements Tracing, AsyncDisposable {
     return `00-${trace}-${id.slice(16)}-${flags}`;
   }
 
-  /** Deterministic, so nodes with the same sampling ratio make the same decision. */
+  /** Decides from the trace id whether a trace is sampled, so nodes with the same sampling ratio always agree. */
   #flagsOf = (trace: string): string =>
     Number.parseInt(trace.slice(0, 8), 16) < this.#sampledBelow ? '01' : '00';
 
@@ -120,7 +123,10 @@ export class OtlpTracing implements Tracing, AsyncDisposable {
   }
 }
 
-/** The sampling ratio for traces that start here, from the standard variables. Clients sample their own traces. */
+/**
+ * Reads the sampling ratio for traces that start on this node from the standard OTEL variables. A client's trace keeps
+ * the client's sampling decision.
+ */
 function shareOf({
   OTEL_TRACES_SAMPLER: sampler = '',
   OTEL_TRACES_SAMPLER_ARG: share,
@@ -131,8 +137,8 @@ function shareOf({
 }
 
 /**
- * Converts to seconds and nanoseconds. The library would take a plain number from before this process started as
- * relative to its start.
+ * Converts epoch milliseconds to seconds and nanoseconds. The library would misread a plain number as an offset if it
+ * is earlier than the start time of this process.
  */
 const timeOf = (ms: number): [number, number] => [
   Math.floor(ms / 1000),

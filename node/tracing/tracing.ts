@@ -22,13 +22,13 @@ export interface Span {
 export interface Tracing {
   /** Creates the context of a new span under `cause`, or of a new trace if `cause` is null. */
   within(cause: TraceParent | null): TraceParent;
-  /** The context of a run's span, which every node can derive. Null if the run id has the wrong form. */
+  /** Returns the context of a run's span, which every node can derive. Returns null if the run id is malformed. */
   ofRun(spec: Pick<RunSpec, 'id' | 'traceparent'>): TraceParent | null;
   record(span: Span): void;
 }
 
 export interface Step {
-  /** The parent's context. Without one, no span is recorded. */
+  /** The parent's context. Without a parent, no span is recorded. */
   readonly cause: TraceParent | null | undefined;
   readonly name: string;
   readonly side?: Span['side'];

@@ -23,8 +23,8 @@ export class ApiFailure extends Error {
 }
 
 /**
- * The token is kept in session storage, so it survives a reload but not the tab. Other tabs and sites cannot read it,
- * and no foreign script runs here (see the policy in `rest/routes/dashboard.ts`).
+ * The token is kept in session storage, so it survives a reload but is lost when the tab is closed. Other tabs and
+ * sites cannot read it, and no foreign script runs here (see the policy in `rest/routes/dashboard.ts`).
  */
 const KEY = 'fsched-token';
 let token = readToken();
@@ -53,7 +53,10 @@ export const knownToken = (): string | null => token;
 /** Calls on this client throw `ApiFailure` instead of returning an `error`. */
 export const fsched = createFschedClient({ url: new URL('.', document.baseURI).href, fetch: send });
 
-/** Without a master, a read is repeated against the node's local state. The `Age` header bounds its staleness. */
+/**
+ * Without a master, a read is repeated against the node's local state. The `Age` header bounds the staleness of the
+ * response.
+ */
 async function send(request: Request): Promise<Response> {
   try {
     return await sendOnce(request);

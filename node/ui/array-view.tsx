@@ -15,7 +15,9 @@ import { maySubmit, now } from './state.ts';
 import { POLL_MS, useApi } from './use-api.ts';
 import { ErrorText, Facts, formatCount, Loading, Pager, Section, Table } from './widgets.tsx';
 
-/** One line per item, copied as text so that large integers keep their digits. */
+/**
+ * Downloads the results, one line per array item. They are copied as text so that large integers keep their digits.
+ */
 async function loadResults(array_id: string): Promise<Blob> {
   const pages: Blob[] = [];
   for (let offset: number | null = 0; offset !== null; ) {

@@ -1,11 +1,11 @@
-/** The ways that a function can fill on one LLC domain: its mask as a row of cells, and the same in words. */
+/** Shows the ways that a function can fill on one LLC domain, both as a row of cells and in words. */
 import type { CallCache } from '../../protocols/schema/invocation.ts';
 import { describeCache } from './shared/call-text.ts';
 import { hasWay } from './shared/way-owners.ts';
 import { cluster } from './state.ts';
 
 interface CacheUseProps {
-  /** Null on a node of an older version. */
+  /** The function's cache ways. Null if the node runs an older version that does not report them. */
   readonly cache: CallCache | null;
   /** A node name. */
   readonly node: string;

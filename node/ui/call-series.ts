@@ -2,7 +2,10 @@
 import type { FunctionStats } from '../../client/index.ts';
 import type * as Activity from '../../protocols/schema/function-activity.ts';
 
-/** Importing the value would add the schema library to the page. The type keeps the two equal. */
+/**
+ * Importing the constant itself would add the schema library to the page. The type annotation keeps this copy equal to
+ * the original.
+ */
 const INTERVAL_MS: typeof Activity.INTERVAL_MS = 10_000;
 const MIN_SLOTS = 12;
 const RATE_SLOTS = 6;
@@ -13,11 +16,11 @@ export type Counts = Pick<Interval, 'at' | 'calls' | 'errors' | 'rejected'>;
 
 export interface Slot<T> {
   readonly atMs: number;
-  /** Undefined if there were no calls. */
+  /** The statistics of this slot's interval, or undefined if it had no calls. */
   readonly interval: T | undefined;
 }
 
-/** Every interval from the first call until now, and at least two minutes. */
+/** Returns a chart slot for every interval from the first call until now. The slots cover at least two minutes. */
 export function slotsOf<T extends Counts>(intervals: readonly T[], nowMs: number): readonly Slot<T>[] {
   const maxSlots: typeof Activity.KEPT_INTERVALS = 90;
   const byTime = new Map(intervals.map((interval) => [Date.parse(interval.at), interval]));

@@ -13,7 +13,7 @@ import { type Series, TimeChart } from './time-chart.tsx';
 import { type Loaded, POLL_MS, useApi } from './use-api.ts';
 import { ErrorText, Facts, formatCount, Loading, Section, Table } from './widgets.tsx';
 
-/** Cumulative, so that the bars appear stacked. */
+/** Each series includes the ones drawn over it, so that the bars appear stacked. */
 export const CALL_SERIES: readonly Series<Counts>[] = [
   { label: 'rejected', colour: '--ink', read: ({ calls, rejected }) => calls + rejected },
   { label: 'succeeded', colour: '--accent', read: ({ calls }) => calls },
@@ -35,9 +35,9 @@ export const RejectionAdvice = () => (
   </>
 );
 
-/** Covers all versions. It stays null for a plain program. */
+/** Loads the call statistics of all versions of a function. The value stays null for a plain program. */
 export function useStats(task: Task): Loaded<FunctionStats> {
-  // A bare name would fail if the newest version is a plain program.
+  // Use the task id: a lookup by name would fail if the newest version is a plain program.
   const params = { path: { name: task.task_id } };
   const ask = (signal: AbortSignal) =>
     fsched.GET('/functions/{name}/stats', { params, headers: headersFor(task), signal });

@@ -94,7 +94,7 @@ function Name({ of: { tenant, name, task_id: id } }: { readonly of: FunctionCall
 
 function HeldWays({ of: { cache, guarantee } }: { readonly of: FunctionCalls }) {
   const verdict = describeGuarantee(guarantee);
-  // Nodes that give it the same ways share a line.
+  // Nodes that give the function the same cache ways are shown on one line.
   const groups = Map.groupBy(cache, (held) => `${held.class} ${held.ways} ${held.mask} ${held.enforcement}`);
   return (
     <>

@@ -6,7 +6,7 @@ import { quantileCurve } from '../../predictor/choose-ways.ts';
 import { measuredDots } from '../../predictor/measured-dots.ts';
 
 const HEIGHT = 280;
-/** The minimum top of the slowdown axis, so that a flat curve looks flat. */
+/** The slowdown axis reaches at least this value, so that a flat curve looks flat. */
 const MIN_AXIS_TOP = 1.2;
 
 /** Draws into an empty element. Returns a function that removes the chart. */

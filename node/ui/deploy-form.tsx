@@ -20,7 +20,7 @@ const STAGES = {
 /** `randomUUID` is missing on pages that are served over plain HTTP. */
 const newKey = (): string => crypto.getRandomValues(new Uint32Array(4)).join('-');
 
-/** Sends the request, and is called again with the same headers to poll it. */
+/** Sends the deploy request. The form calls it again with the same headers to poll for progress. */
 type Send = (
   headers: Readonly<Record<string, string>>,
   signal: AbortSignal,
@@ -33,7 +33,10 @@ interface DeployActionProps {
   readonly children: ComponentChildren;
 }
 
-/** A form that creates a version. It opens that version unless there is something to read first. */
+/**
+ * A form that creates a function version. It then opens the version's page, unless the deployment has warnings or the
+ * version already existed.
+ */
 export function DeployAction({ title, button, begin, children }: DeployActionProps) {
   const [progress, setProgress] = useState<DeployProgress | null>(null);
   const deploy = async (form: FormData, signal: AbortSignal): Promise<ComponentChildren> => {

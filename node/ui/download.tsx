@@ -22,6 +22,9 @@ export function Download({ name, label = 'Download', load }: DownloadProps) {
   return <RequestButton label={label} title={`Download ${printable(name)}`} ask={save} />;
 }
 
-/** For a call with `parseAs: 'stream'`. Unlike the client's own parser, it also handles an empty body. */
+/**
+ * Reads the response of a call with `parseAs: 'stream'` into a blob. Unlike the client's own parser, this also handles
+ * an empty body.
+ */
 export const blobOf = async (call: Promise<{ readonly response: Response }>): Promise<Blob> =>
   (await call).response.blob();

@@ -10,7 +10,10 @@ import { MEMBER_WORDS } from './shared/event-text.ts';
 import { events } from './state.ts';
 import { formatClock } from './widgets.tsx';
 
-/** The number of events shown. Queue and start events are omitted, because the run's end has its own line. */
+/**
+ * The maximum number of events shown. Events for queued and started runs are omitted, because each run gets a line
+ * when it ends.
+ */
 const SHOWN_EVENTS = 32;
 
 export function EventList() {
@@ -33,7 +36,7 @@ export function EventList() {
   );
 }
 
-/** A number and its unit stay on one line. */
+/** Uses non-breaking spaces, so that a number and its unit stay on one line. */
 const unbroken = (text: string): string => text.replaceAll(' ', '\u00a0');
 
 const nodeOf = (event: { readonly node: string | null; readonly node_name: string | null }): string =>

@@ -138,7 +138,7 @@ export function RunForm({ task, size }: TaskFormProps) {
 
 export function BenchmarkForm({ task, size }: TaskFormProps) {
   const isHandler = task.deployment?.handler != null;
-  // A handler's run may have a guessed size, and an unsized profile has no real size, so it does not count.
+  // Ignore unsized profiles: they have no real input size, so they must not match the guessed size of a handler's run.
   const isMeasured = task.profiles.some(({ input_size, unsized }) => input_size === size && !unsized);
   const measure = async (form: FormData, signal: AbortSignal): Promise<ComponentChildren> => {
     const body: BenchmarkRequest = {

@@ -1,4 +1,4 @@
-/** A version's settings in the form of fsched.json, and the patch that turns them into edited ones. Pure. */
+/** Converts a version's settings to the format of fsched.json, and computes the patch for a user's edits. Pure. */
 import type { Task } from '../../client/index.ts';
 
 type Config = Readonly<Record<string, unknown>>;
@@ -20,13 +20,13 @@ export function configOf({
   max_running,
   environment,
 }: Configured): Config {
-  // The API reports 1 for a function without the setting. An older master does not send `cpus_configured`.
+  // The API reports 1 CPU for a function that does not set `cpus`. An older master does not send `cpus_configured`.
   const cpus = cpus_configured || reported !== 1 ? reported : null;
   const all = { environment, ...settings, ...scaling, memory_bytes, cpus, max_running };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value != null));
 }
 
-/** Null removes a key. */
+/** Returns the keys that changed, with their new values. A removed key gets the value null. */
 function difference(before: Config, after: Config): Record<string, unknown> {
   const removed = Object.keys(before).filter((key) => !Object.hasOwn(after, key));
   const changed = Object.entries(after).filter(
@@ -36,7 +36,7 @@ function difference(before: Config, after: Config): Record<string, unknown> {
 }
 
 /**
- * Only what was edited is sent, so that a simultaneous change to something else is kept.
+ * Returns a patch with only the edited settings, so that a concurrent change to another setting is preserved.
  * @throws Error if the text is not a JSON object
  */
 export function patchOf(before: Config, edited: string): Config {
@@ -50,7 +50,7 @@ export function patchOf(before: Config, edited: string): Config {
   const { environment: variables, ...patch } = difference(before, after);
   if (variables === undefined) return patch;
   const edits = variables ?? {};
-  // Anything but an object is left for the server to refuse.
+  // If the edited environment is not an object, send it unchanged and let the server reject it.
   const environment =
     isObject(edits) && isObject(before.environment) ? difference(before.environment, edits) : edits;
   return isObject(environment) && Object.keys(environment).length === 0 ? patch : { ...patch, environment };

@@ -14,7 +14,7 @@ const SHOWN_ENTRIES = 200;
 
 type Entry = FunctionLog['entries'][number] & { readonly key: number };
 
-/** Errors have their own limit, so that ordinary output does not push them out. */
+/** Drops the oldest log entries. Errors have their own limit, so that ordinary output does not push them out. */
 function trim(entries: readonly Entry[]): readonly Entry[] {
   const errors = new Set(entries.filter(({ stream }) => stream === 'error').slice(-SHOWN_ENTRIES));
   return entries.filter((entry, index) => index >= entries.length - KEPT_ENTRIES || errors.has(entry));

@@ -8,7 +8,7 @@ export const versionedName = ({ name, version }: Task): string => `${name}@${ver
 /** Names are unique only within a tenant. */
 export const functionKey = ({ tenant, name }: Pick<Task, 'tenant' | 'name'>): string => `${tenant}/${name}`;
 
-/** By `functionKey`, newest first. */
+/** The versions of each function, keyed by `functionKey`, newest first. */
 export const versions = computed(() =>
   Map.groupBy(
     tasks.value.toSorted((a, b) => a.name.localeCompare(b.name) || b.version - a.version),
@@ -22,7 +22,7 @@ export const ownTenant = computed(() => caller.value?.tenant ?? 'default');
 
 const tasksById = computed(() => new Map(tasks.value.map((task) => [task.task_id, task])));
 
-/** By id, or by NAME or NAME@VERSION in the caller's tenant. */
+/** Finds a task by id, or by NAME or NAME@VERSION in the caller's tenant. */
 export const findTask = (wanted: string): Task | undefined =>
   tasksById.value.get(wanted) ??
   versions.value.get(functionKey({ tenant: ownTenant.value, name: wanted }))?.[0] ??
@@ -36,7 +36,7 @@ export function taskLabel(id: string | null, fallback: string): string {
 export const runLabel = ({ task_id, function_name, purpose }: Run): string =>
   taskLabel(task_id, function_name ?? (purpose === 'build' ? 'dependencies' : 'deleted function'));
 
-/** A function may belong to any tenant that the caller can see, and its name resolves only there. */
+/** Returns the headers that select the function's tenant, because a function name resolves only within that tenant. */
 export const headersFor = ({ tenant }: Pick<Task, 'tenant'>): Readonly<Record<string, string>> => ({
   'fsched-tenant': tenant,
 });

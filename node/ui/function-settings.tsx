@@ -104,7 +104,7 @@ function RollbackForm({ task }: { readonly task: Task }) {
   );
 }
 
-/** The routes to any version or alias of the function. Most functions have none. */
+/** Lists the HTTP routes to any version or alias of the function. Most functions have no routes. */
 export function Routes({ task }: { readonly task: Task }) {
   const { value } = useApi(
     (signal) => fsched.GET('/routes', { headers: headersFor(task), signal }),

@@ -9,13 +9,16 @@ import { aliasesOfVersion, describeErrors } from './shared/alias-text.ts';
 import { now } from './state.ts';
 import { formatCount, Section, Table } from './widgets.tsx';
 
-/** Older versions are listed too if they are selected, have an alias or had calls. */
+/**
+ * How many of the newest versions are listed. An older version is listed too if it is selected, has an alias or had
+ * calls.
+ */
 const RECENT_VERSIONS = 5;
 
 interface VersionsProps {
   readonly task: Task;
   readonly aliases: readonly Alias[];
-  /** Null for a plain program. */
+  /** The call statistics, or null for a plain program. */
   readonly stats: FunctionStats | null;
 }
 

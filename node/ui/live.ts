@@ -25,7 +25,7 @@ import {
 const POLL_MS = 2_000;
 const TICK_MS = 1_000;
 const PAUSE = { firstMs: 250, longestMs: 4_000 };
-/** A node sends a heartbeat every 15 s, so this much silence means a dead connection. */
+/** A node sends a heartbeat every 15 s, so a connection that is silent for this long is dead. */
 const IDLE_TIMEOUT_MS = 45_000;
 /** The event stream starts this many log entries in the past. */
 const EARLIER_ENTRIES = 400;
@@ -65,7 +65,10 @@ function onFailure(error: unknown): void {
   else if (code !== 'RATE_LIMITED') link.value = { state: 'lost', message: messageOf(error) };
 }
 
-/** Signs in with the token, or without one if it is null. @throws ApiFailure if it is rejected */
+/**
+ * Signs in with the token, or without one if it is null.
+ * @throws ApiFailure if the sign-in is rejected
+ */
 export async function signIn(token: string | null): Promise<void> {
   useToken(token);
   try {
@@ -78,7 +81,10 @@ export async function signIn(token: string | null): Promise<void> {
   refreshAll();
 }
 
-/** Signs out. @param why the reason to show if the user did not request it */
+/**
+ * Signs out.
+ * @param why the reason to show, if the user did not ask to sign out
+ */
 export function signOut(why: string | null = null): void {
   useToken(null);
   batch(() => {
@@ -121,7 +127,7 @@ async function follow(): Promise<never> {
           if (data !== null) onEvent(data);
         }
       } catch (error) {
-        // Other errors are not shown here, because the next refresh meets and reports them.
+        // Other errors are not shown here, because the next refresh gets the same errors and reports them.
         if (error instanceof ApiFailure && error.code === 'UNAUTHORIZED') signOut(error.message);
       }
       if (isSeen()) refreshAll();
@@ -159,10 +165,13 @@ async function* piecesAfter(lastId: string | null): ReturnType<typeof readEventP
   }
 }
 
-/** Newest first. */
+/** The events received so far, newest first. */
 let received: readonly Event[] = [];
 
-/** While this is false, updates are skipped. Everything is reloaded when the page is visible and unpaused again. */
+/**
+ * Whether a signed-in user is watching the page. Updates are skipped while this is false, and everything is reloaded
+ * once the page is visible and unpaused again.
+ */
 const isSeen = (): boolean => !document.hidden && !isPaused.value && Boolean(caller.value);
 
 function onEvent(event: Event): void {

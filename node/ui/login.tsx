@@ -14,7 +14,10 @@ export function Login() {
     if (caller.value === undefined) void tryAgain();
   }, []);
 
-  /** Signs in with this tab's stored token, or without one, which may work on the node's own machine. */
+  /**
+   * Signs in with this tab's stored token. With no stored token it tries anyway, which may work on the node's own
+   * machine.
+   */
   async function tryAgain(): Promise<void> {
     const had = knownToken() !== null;
     try {

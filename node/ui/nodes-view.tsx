@@ -21,7 +21,7 @@ const ENFORCEMENT = {
   unenforced: 'Not enforced: ways are only counted',
 } as const;
 
-/** The last report of a node that is down would look current, so it is not shown. */
+/** Hide the usage of a node that is down, because its last report would look current. */
 const usage = (
   { alive }: Worker,
   used: number | null | undefined,
@@ -155,7 +155,7 @@ function NodeInstances({ node }: { readonly node: Worker }) {
 }
 
 function NodeRuns({ id }: { readonly id: string }) {
-  // A long queue pushes the running runs out of the page's list of recent runs.
+  // Request the running runs separately, because a long queue pushes them out of the page's list of recent runs.
   const query = { state: 'running', search: id } as const;
   const running =
     useApi((signal) => fsched.GET('/runs', { params: { query }, signal }), [], POLL_MS).value?.runs ?? [];

@@ -6,7 +6,7 @@ import { FRAMES_TYPE, OutputReader } from '../rest/output-frames.ts';
 import { ApiFailure, fsched, messageOf } from './api.ts';
 import { blobOf, Download } from './download.tsx';
 
-/** Only the end of the output is shown, because it matters most and more would slow the browser. */
+/** Only the end of the output is shown, because the end matters most and a longer text would slow the browser. */
 const MAX_CHARACTERS = 200_000;
 const RECONNECT_TRIES = 30;
 const RECONNECT_PAUSE_MS = 1000;
@@ -67,7 +67,7 @@ export function Output({ id, stream, isOver, isTruncated }: OutputProps) {
           to see the rest.
         </p>
       )}
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls must be reached by the keyboard */}
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable by keyboard */}
       <pre tabIndex={0}>
         {text === '' && !isOver ? 'No output yet.' : printableLines(text.slice(-MAX_CHARACTERS))}
       </pre>

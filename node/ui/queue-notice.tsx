@@ -8,7 +8,7 @@ import { type CpuUsage, cpuUsage } from './shared/cpu-usage.ts';
 import { cluster, now } from './state.ts';
 import { POLL_MS, useApi } from './use-api.ts';
 
-/** Shows nothing unless a run is queued: one of `among`, or by default any that the caller can see. */
+/** Shows a notice if any run in `among` is queued. By default it considers all runs that the caller can see. */
 export function QueueNotice({ among }: { readonly among?: readonly Pick<Run, 'state' | 'task_id'>[] }) {
   const taskId = among?.find(({ state }) => state === 'queued')?.task_id;
   const hasQueue = among === undefined ? Boolean(cluster.value?.queued) : taskId !== undefined;
@@ -28,7 +28,10 @@ async function sampleQueue(taskId: string | undefined, signal: AbortSignal) {
   return { data: { run }, response: (await call).response };
 }
 
-/** A CPU is briefly free between two runs, which must not make the hint flicker. */
+/**
+ * How long the hint about full CPUs stays visible. A CPU is briefly free between two runs, which would otherwise make
+ * the hint flicker.
+ */
 const LINGER_MS = 4_000;
 
 function useFullCpus(): CpuUsage | null {

@@ -41,7 +41,7 @@ export function RunProducts({ id, result }: { readonly id: string; readonly resu
   );
 }
 
-/** Read as text, because parsing would round large integers. */
+/** Shows a run's return value. It is read as text, because parsing would round large integers. */
 function ReturnValue({ id }: { readonly id: string }) {
   const params = { path: { run_id: id } };
   const { value: text, error } = useApi(

@@ -74,7 +74,7 @@ export function RunView({ id }: { readonly id: string }) {
   );
 }
 
-/** A phase with a smaller share of the total is drawn without a label. */
+/** A phase with less than this share of the total time is drawn without a label. */
 const LABEL_SHARE = 0.09;
 
 function Phases({ run }: { readonly run: RunDetail }) {

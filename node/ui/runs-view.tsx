@@ -14,10 +14,10 @@ import { Timeline } from './timeline.tsx';
 import { POLL_MS, useApi } from './use-api.ts';
 import { ErrorText, formatCount, Loading, Pager } from './widgets.tsx';
 
-/** A search can read the archive, so it is repeated less often. */
+/** A search may have to read the run archive, so it is polled less often than the plain list. */
 const SEARCH_POLL_MS = 15_000;
 const NO_FILTER = { search: '', state: '', function: '' };
-/** Outside the view, so that it survives a visit to a run. */
+/** The filter is stored outside the component, so that it is still set when the user returns from a run's page. */
 const filter = signal(NO_FILTER);
 
 export function showRunsOf(task: Task): void {

@@ -4,7 +4,7 @@ import { hasWay, type WayOwner, wayOwners } from './shared/way-owners.ts';
 
 export interface Segment {
   readonly owner: WayOwner;
-  /** The first way. */
+  /** The index of the segment's first way. */
   readonly from: number;
   readonly ways: number;
   /** The occupancy of the segment, from 0 to 1. Null if it is not measured. */

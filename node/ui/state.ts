@@ -5,16 +5,16 @@ import type { Caller, Cluster, Event, Run, Task, Tenant } from '../../client/ind
 /** The signed-in caller. Null if a token is needed, and undefined until that is known. */
 export const caller = signal<Caller | null | undefined>(undefined);
 
-/** The API's message about why the token was rejected. */
+/** The API's message that explains why the token was rejected. */
 export const refusal = signal<string | null>(null);
 
 export const cluster = signal<Cluster | null>(null);
-/** Newest first. */
+/** The recent runs, newest first. */
 export const runs = signal<readonly Run[]>([]);
 export const totalRuns = signal(0);
 export const tasks = signal<readonly Task[]>([]);
 export const tenants = signal<readonly Tenant[]>([]);
-/** Newest first. */
+/** The recent cluster events, newest first. */
 export const events = signal<readonly Event[]>([]);
 
 /** `old`: there is no master, and the node serves its local state. `lost`: the node does not respond. */
@@ -38,7 +38,7 @@ const SCOPES = ['read', 'submit', 'operate', 'admin'];
 const may = (scope: string) =>
   computed(() => SCOPES.indexOf(caller.value?.scope ?? '') >= SCOPES.indexOf(scope));
 export const maySubmit = may('submit');
-/** May change what belongs to its tenant, such as aliases. */
+/** Whether the caller may change its tenant's resources, such as aliases. */
 export const mayManage = may('operate');
 /** A caller that is restricted to a tenant cannot operate nodes. */
 export const mayOperate = computed(() => mayManage.value && caller.value?.tenant == null);
@@ -59,15 +59,18 @@ const namesByRun = computed(
     ),
 );
 /**
- * The name of a run's function. Events mention a run before the run list does, and another tenant's run appears only
- * in the cache drawings.
+ * Returns the name of a run's function. The fallbacks are needed because events mention a run before the run list
+ * does, and another tenant's run appears only in the cache drawings.
  */
 export const runName = (id: string): string =>
   runsById.value.get(id)?.function_name ??
   namesByRun.value.get(id) ??
   (caller.value?.tenant == null ? id : 'another tenant');
 
-/** Nodes report the cache ways of an instance among their runs, under the instance id. */
+/**
+ * The instances by id. A node reports an instance's cache ways in its list of runs, with the instance id as the run
+ * id.
+ */
 export const instancesById = computed(
   () =>
     new Map(cluster.value?.members.flatMap(({ instances = [] }) => instances).map((each) => [each.id, each])),

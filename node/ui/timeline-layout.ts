@@ -19,7 +19,7 @@ export interface Bar<R> {
 }
 
 export interface Lane<R> {
-  /** `NODE/DOMAIN`. */
+  /** The lane's key, in the form `NODE/DOMAIN`. */
   readonly key: string;
   /** The height in ways, which is at least the domain's number of ways. */
   readonly height: number;
@@ -33,7 +33,10 @@ interface Window {
 
 export const laneKey = (node: string, domain: number): string => `${node}/${domain}`;
 
-/** @param domains the number of ways of each lane, by key and in display order */
+/**
+ * Arranges the runs as bars, in one lane per LLC domain.
+ * @param domains the number of ways of each lane, by key and in display order
+ */
 export function layOut<R extends DrawnRun>(
   runs: readonly R[],
   domains: ReadonlyMap<string, number>,
@@ -69,7 +72,7 @@ export function allocatedShare<R extends DrawnRun>(
   return Math.min(1, allocated / (ways * (toMs - fromMs)));
 }
 
-/** Empty for a run that is not assigned to a node and domain. */
+/** Returns the run's place on the timeline. The result is empty if the run is not assigned to a node and domain. */
 function placeOf<R extends DrawnRun>(
   run: R,
   nowMs: number,
@@ -97,7 +100,7 @@ function lowestFree<R extends DrawnRun>(
 
 const STEPS_MS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600].map((seconds) => seconds * 1000);
 
-/** Round times for the axis labels, up to the given number. */
+/** Returns at most `most` round times for the axis labels. */
 export function ticksOf({ fromMs, toMs }: Window, most: number): readonly number[] {
   const step = STEPS_MS.find((each) => (toMs - fromMs) / each <= most) ?? (toMs - fromMs) / most;
   const first = Math.ceil(fromMs / step) * step;

@@ -6,13 +6,14 @@ import { isPaused } from './state.ts';
 export const POLL_MS = 2_000;
 
 export interface Loaded<T> {
-  /** Null until the first response. The previous value stays while the next one loads. */
+  /** The loaded data, or null until the first response. The previous value stays while the next one loads. */
   readonly value: T | null;
   readonly error: string | null;
 }
 
 /**
- * @param ask null loads nothing
+ * Loads data from the API for a component.
+ * @param ask sends the request; if it is null, nothing is loaded
  * @param dependencies must include everything that `ask` uses
  * @param pollMs the pause between a response and the next request, while the page is visible and not paused
  */

@@ -61,7 +61,7 @@ function Reasons({ reasons }: { readonly reasons: readonly string[] }) {
   );
 }
 
-/** This page's URL on another node, assuming that it serves REST on the same port. */
+/** This page's URL on another node, assuming that the node serves REST on the same port. */
 function elsewhere(host: string): string {
   const url = new URL(location.href);
   url.hostname = host.includes(':') ? `[${host}]` : host;

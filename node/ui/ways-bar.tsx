@@ -77,7 +77,10 @@ export function WaysBar({ domain, many }: { readonly domain: Domain; readonly ma
   );
 }
 
-/** Ways for direct calls have no page of their own, so they link to their function. */
+/**
+ * Returns the name and link of the run or instance that holds some ways. An instance has no page of its own, so it
+ * links to its function.
+ */
 function holderOf(id: string): { readonly name: string; readonly href: string } {
   const taskId = instancesById.value.get(id)?.task_id;
   const run = runsById.value.get(id);

@@ -4,7 +4,7 @@ import { printableLines } from '../../protocols/schema/text.ts';
 
 export type Fact = readonly [name: string, value: ComponentChildren];
 
-/** Facts without a value are omitted. `tiles` shows them as headline figures. */
+/** Shows labelled facts and omits those without a value. With `tiles`, the facts are shown as headline figures. */
 export function Facts({
   facts,
   look = 'facts',

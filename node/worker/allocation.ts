@@ -39,7 +39,10 @@ export class Allocation {
     return this.#user;
   }
 
-  /** Moves a process into the partition. Null if the ways are only accounted for, so that the start need not pause. */
+  /**
+   * A function that moves a process into the partition. Null if the ways are not enforced, in which case the process
+   * can start without pausing.
+   */
   get enter(): ((pid: number) => Promise<void>) | null {
     const lease = this.#lease;
     if (lease === null || lease.hold === 'counted') return null;
@@ -48,7 +51,7 @@ export class Allocation {
     };
   }
 
-  /** Null on success. */
+  /** Acquires the attempt's cache ways. Returns null on success, or else the reason for the refusal. */
   async acquireWays(): Promise<AllocationRefusal | null> {
     const acquired = await this.#deps.partitions.acquire(this.#request);
     if (!acquired.ok) {
@@ -60,7 +63,7 @@ export class Allocation {
     return null;
   }
 
-  /** Null on success. */
+  /** Acquires the user that the attempt runs as. Returns null on success, or else the reason for the refusal. */
   async acquireUser(): Promise<AllocationRefusal | null> {
     const allocated = await this.#deps.executor.allocateUser(this.#request.runId, this.#request.attempt);
     if (!allocated.ok) return { code: 'FULL', message: allocated.error };
@@ -68,7 +71,10 @@ export class Allocation {
     return null;
   }
 
-  /** Reads the partition's counters, which remain readable after its last process exits. Null if none has a value. */
+  /**
+   * Reads the partition's counters, which remain readable after its last process exits. Returns null if no counter has
+   * a value.
+   */
   async cacheUse(): Promise<CacheUse | null> {
     if (this.#lease === null) return null;
     const use = await this.#deps.partitions.observe(this.#lease);
@@ -86,7 +92,7 @@ export class Allocation {
 
   /**
    * Releases the ways and the user. Never rejects.
-   * @param isClean whether the user certainly has no process or directory left
+   * @param isClean true if the user is known to have no process or directory left
    */
   async release(isClean: boolean): Promise<void> {
     try {

@@ -13,7 +13,7 @@ import type { Owner } from './workspace/work-directory.ts';
 const LIMITS: ArchiveLimits = { maxBytes: 512 * 1024 ** 2, maxMembers: 10_000, maxDepth: 32 };
 /** How much of the entry file is searched for a `#!` line and for handlers. */
 const HEAD_BYTES = 256 * 1024;
-/** The entry may be a link to any file, so the head of every file is kept, but only enough for a `#!` line. */
+/** How much of every other file is retained: enough for a `#!` line. The entry file may be a link to any of them. */
 const LINKED_HEAD_BYTES = 512;
 
 export const isArchive = (fileName: string): boolean => formatOf(fileName) !== null;
@@ -21,13 +21,13 @@ export const isArchive = (fileName: string): boolean => formatOf(fileName) !== n
 export interface UnpackOptions {
   /** The path of the archive. */
   readonly path: string;
-  /** Its extension determines the archive format. */
+  /** The archive's file name, whose extension determines the format. */
   readonly fileName: string;
   readonly entry: string;
   /** The destination, or null to validate only. Only the daemon may access it until unpacking is complete. */
   readonly directory: string | null;
   readonly owner: Owner;
-  /** Called repeatedly. It throws to abort the unpacking. */
+  /** Called repeatedly during unpacking. It can throw to abort the unpacking. */
   readonly check: () => void;
 }
 
@@ -89,12 +89,13 @@ async function unpackEntries(options: UnpackOptions): Promise<Unpacked> {
   const head = started.ok ? heads.get(started.value) : undefined;
   if (head === undefined) throw new ArchiveError(`there is no file ${options.entry} in the archive`);
   if (directory !== null) await chmod(join(directory, options.entry), 0o700);
-  // Children come first, so that no path passes through a directory that the program's user owns.
+  // Change the owner of children first, so that no path passes through a directory that the program's user already
+  // owns.
   if (owner !== null) for (const path of created.reverse()) await lchown(path, owner.uid, owner.gid);
   return { bytes, head };
 }
 
-/** Returns the path that it created. */
+/** Creates one archive entry under `directory` and returns its path. */
 async function create(directory: string, entry: ArchiveEntry): Promise<string> {
   const path = join(directory, entry.path);
   if (entry.kind === 'file') {

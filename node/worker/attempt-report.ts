@@ -26,20 +26,22 @@ export type AttemptEnding =
 const NOT_STARTED_STATUS = 127;
 
 export interface AttemptContext {
-  /** How its cache ways were enforced. */
+  /** How the attempt's cache ways were enforced. */
   readonly standing: EnforcementStatus;
-  /** Its memory bandwidth limit, or null for none. */
+  /** The attempt's memory bandwidth limit, or null for none. */
   readonly bandwidthPercent: number | null;
-  /** See `Lease`. */
+  /**
+   * The number of ways that the attempt had for nearly all of its life, if it had spare ways. See `Lease.usualWays`.
+   */
   readonly usualWays: number | null;
-  /** See `CoRunnerTracker`. */
+  /** The mean number of other programs that shared the cache (see `CoRunnerTracker`). */
   readonly neighbours: number;
-  /** Why it was told to stop, or null if it was not. */
+  /** Why the attempt was told to stop, or null if it was not. */
   readonly cause: StopCause | null;
-  /** The readings of its cache counters, or null if there are none. */
+  /** The readings of the attempt's cache counters, or null if there are none. */
   readonly cacheUse: CacheUse | null;
   readonly atMs: number;
-  /** The last-level cache that it ran on. */
+  /** The last-level cache that the attempt ran on. */
   readonly llc: Llc;
 }
 
@@ -62,8 +64,8 @@ const isNodeFault = (ending: AttemptEnding): boolean =>
     : ending.end.isUnexecuted === true;
 
 /**
- * Replaces an invalid report with a failure. A report can be invalid because the program writes its own profiler
- * counts, for example. Every master would reject it, and the run would never finish.
+ * Replaces an invalid report with a failure, because every master would reject the report and the run would never
+ * finish. A report can be invalid if, for example, the program forged its profiler counts.
  */
 export function ensureValid(report: AttemptReport): AttemptReport {
   const isReportValid: boolean = isValid(AttemptReport, report);
@@ -84,7 +86,7 @@ function judge(
   }
   const { exitStatus, signal, killed, outOfMemoryAtBytes, overDisk, isNoExec } = ending.end;
   const { exception, problem } = ending.end.collected ?? {};
-  // A stop that arrives after the exit still aborts the collection.
+  // A stop request that arrives after the program has exited still aborts the collection of its outputs.
   const isIncomplete = problem !== undefined && (killed || cause !== null);
   if (outOfMemoryAtBytes !== null && (exitStatus !== 0 || isIncomplete) && cause === null)
     return { state: 'failed', error: describeOutOfMemory(outOfMemoryAtBytes, dispatch) };

@@ -33,7 +33,10 @@ export class AttemptTrace {
     return traced(this.#deps, { cause: this.#at, name }, work, errorOf);
   }
 
-  /** @param report null if the attempt ended without a report */
+  /**
+   * Records the span of the whole attempt.
+   * @param report null if the attempt ended without a report
+   */
   end(report: AttemptReport | null): void {
     const { tracing, clock } = this.#deps;
     if (tracing === undefined || this.#at === undefined || this.program === undefined) return;

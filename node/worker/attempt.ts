@@ -45,12 +45,16 @@ export interface AttemptDependencies extends AttemptTraceDependencies {
 }
 
 /**
- * A program that ends sooner gets no start notice. Each notice costs a Raft commit, and the report has the start time.
+ * The start notice is delayed by this long, and skipped if the program ends first. Each notice costs a Raft commit,
+ * and the final report includes the start time anyway.
  */
 export const START_NOTICE_DELAY_MS = 50;
 /** The longest delay that Node's timers support, about 24 days. A longer time limit is not enforced. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
-/** For deployed functions. It has no effect where the driver cannot send SIGTERM. */
+/**
+ * The default time between SIGTERM and SIGKILL for deployed functions. It has no effect if the driver cannot send
+ * SIGTERM.
+ */
 const DEFAULT_GRACE_MS = 2_000;
 
 export class Attempt {
@@ -58,9 +62,9 @@ export class Attempt {
   readonly domain: LlcDomain;
   /** The response to the dispatch. The worker sets it. */
   accepted: Promise<Outcome<void, DispatchRefusal>> | null = null;
-  /** Acquired and released by the worker. */
+  /** The attempt's cache ways and user, which the worker acquires and releases. */
   readonly allocation: Allocation;
-  /** Its place in its lane, if it has one. Set and ended by the worker. */
+  /** The attempt's place in its lane, or null without a lane. The worker sets and ends the turn. */
   turn: Turn | null = null;
   readonly trace: AttemptTrace;
   phase: 'running' | 'reporting' = 'running';
@@ -93,7 +97,10 @@ export class Attempt {
     return this.#abandon.signal;
   }
 
-  /** The first cause is the one that is reported. A running program with a grace period gets SIGTERM first. */
+  /**
+   * Stops the attempt. If this is called more than once, the first cause is reported. A running program with a grace
+   * period gets SIGTERM first.
+   */
   stop(cause: StopCause): void {
     if (this.#cause !== null) return;
     this.#cause = cause;
@@ -113,12 +120,15 @@ export class Attempt {
     this.#kill.abort();
   }
 
-  /** Whether its processes and its directory are known to be gone. */
+  /** Whether the attempt's processes and directory are known to be gone. */
   get isGone(): boolean {
     return this.#end?.isGone === true;
   }
 
-  /** Reserves a resident process, or else a user for a new process. Acquire the ways first. Null on success. */
+  /**
+   * Reserves a resident process, or else a user for a new process. Acquire the ways first. Returns null on success, or
+   * else the reason for the refusal.
+   */
   reserveProcess(): Promise<DispatchRefusal | null> {
     const { executor, pool, clock } = this.#deps;
     if (executor.launchResident === undefined || !mayBorrow(this.dispatch))

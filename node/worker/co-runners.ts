@@ -17,8 +17,8 @@ export class CoRunnerTracker {
   }
 
   /**
-   * Registers a program. Call the result once when the program ends: it returns the time-weighted mean number of other
-   * programs, rounded to two decimals.
+   * Registers a program and returns a function to call once when the program ends. That function returns the
+   * time-weighted mean number of other programs, rounded to two decimals.
    */
   enter(domain: number): () => number {
     const from = this.#count(domain, 1);

@@ -9,7 +9,7 @@ import { hasControlCharacters } from '../../protocols/schema/text.ts';
 
 export interface CommandFailure {
   readonly code: 'BAD_COMMAND' | 'NOT_FOUND' | 'NOT_EXECUTABLE';
-  /** Says what is wrong and what to do. */
+  /** Describes the problem and its remedy. */
   readonly message: string;
 }
 

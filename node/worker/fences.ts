@@ -12,7 +12,10 @@ export type FenceVerdict = 'newer' | 'same' | 'stale';
 export class Fences {
   readonly #limit: number;
   readonly #seen = new Map<string, Fence & { readonly accepted: boolean }>();
-  /** Reused between evictions, because a new iterator would first skip every deleted entry. */
+  /**
+   * An iterator at the oldest entry. It is reused between evictions, because a new iterator would first skip every
+   * deleted entry.
+   */
   #oldest: Iterator<string, undefined> | null = null;
 
   /** Beyond `limit` runs, the least recently seen are forgotten. */

@@ -7,7 +7,7 @@ const PERIOD_MS = 15_000;
 
 export interface InterpretersOptions {
   readonly names: readonly string[];
-  /** In the format of PATH. */
+  /** The directories to search, in the format of PATH. */
   readonly searchPath: string;
 }
 

@@ -1,13 +1,19 @@
 /** Serializes the attempts of each lane, because the master reserved CPU, memory and ways for only one of them. */
 import type { Cancel, Clock } from '../lib/ports.ts';
 
-/** If one turn takes this long, the attempts behind it go back to the master, so that it does not hold them up. */
+/** If one attempt holds the lane for this long, the attempts behind it go back to the master instead of waiting. */
 export const MAX_TURN_MS = 500;
-/** The limit for the whole wait. It is longer, because on contended CPUs the master has no faster place either. */
+/**
+ * The limit on an attempt's total wait in a lane. It exceeds MAX_TURN_MS, because the master has no faster node to
+ * offer when CPUs are contended.
+ */
 export const MAX_LANE_WAIT_MS = 3000;
 
 export interface Turn {
-  /** True when all earlier turns have ended. False if that takes too long, or when it is withdrawn. */
+  /**
+   * Resolves with true when all earlier turns have ended, or with false if the wait times out or this turn is
+   * withdrawn.
+   */
   readonly granted: Promise<boolean>;
   /** Stops waiting. It has no effect on a turn that was granted. */
   withdraw(): void;
@@ -16,7 +22,7 @@ export interface Turn {
 }
 
 interface Lane {
-  /** In arrival order. The first entry has the turn. */
+  /** The turns of the lane in arrival order. The first entry is the current turn. */
   readonly turns: Set<(isGranted: boolean) => void>;
   progressAtMs: number;
 }
@@ -29,7 +35,7 @@ export class Lanes {
     this.#clock = clock;
   }
 
-  /** The caller must `end` the turn, whether or not it was granted. */
+  /** Joins the queue of a lane. The caller must `end` the turn, whether or not it was granted. */
   enter(id: string): Turn {
     const enteredAtMs = this.#clock.monotonicMs();
     const lane: Lane = this.#lanes.get(id) ?? { turns: new Set(), progressAtMs: enteredAtMs };

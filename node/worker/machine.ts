@@ -9,10 +9,13 @@ import { findOwnCgroup } from './isolation/cgroup-tree.ts';
 
 export type MachineReading = Pick<CapacityNotice, 'cpus' | 'memoryBytes' | 'freeMemoryBytes' | 'load1'>;
 
-/** The cgroup at startup. The daemon only ever moves to a child of it. */
+/** The daemon's cgroup at startup. The daemon only ever moves to a child of this cgroup. */
 let startGroup: string | null | undefined;
 
-/** The lowest memory limit of the daemon's cgroup and its ancestors. Node reads only the leaf, which has none. */
+/**
+ * The lowest memory limit of the daemon's cgroup and its ancestors. Node itself reads only the leaf cgroup, which has
+ * no limit.
+ */
 function inheritedLimitBytes(): number {
   if (startGroup === undefined) startGroup = findOwnCgroup();
   let lowest = Number.POSITIVE_INFINITY;

@@ -24,7 +24,10 @@ export class Outbox {
     this.#deps = dependencies;
   }
 
-  /** Resolves with null if `abandon` aborts or the outbox stops first. Never rejects. */
+  /**
+   * Delivers a report, retrying until a master accepts it or calls it stale. Resolves with null if `abandon` aborts or
+   * the outbox stops first. Never rejects.
+   */
   async send(report: AttemptReport, abandon: AbortSignal): Promise<'accepted' | 'stale' | null> {
     const { clock, random, logger } = this.#deps;
     const quit = AbortSignal.any([abandon, this.#stop.signal]);
@@ -56,8 +59,8 @@ export class Outbox {
 }
 
 /**
- * Resolves with null as soon as `signal` aborts. It removes its listener, because Node never collects a signal from
- * `AbortSignal.any` that still has one.
+ * Resolves with the result of `work`, or with null as soon as `signal` aborts. The abort listener is removed
+ * afterwards, because Node never collects a signal from `AbortSignal.any` that still has a listener.
  */
 export async function unlessAborted<T>(signal: AbortSignal, work: Promise<T>): Promise<T | null> {
   const aborted = Promise.withResolvers<null>();

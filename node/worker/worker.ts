@@ -46,8 +46,8 @@ export interface WorkerDependencies {
   /** Why the disk is too full to start runs, or null if it has enough space. */
   readonly shortage: () => string | null;
   /**
-   * Returns the path of the task's file, fetching it if needed. Null if no member supplied it. Settles soon after an
-   * abort.
+   * Returns the path of the task's file, fetching it if needed. Resolves with null if no member supplied the file, and
+   * settles soon after `signal` aborts.
    */
   readonly taskFile: (dispatch: Dispatch, signal: AbortSignal) => Promise<string | null>;
   /** Called when the free ways or the runs have changed. */
@@ -125,8 +125,8 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Kills all attempts, and resolves with their ids once they are gone. `held` keeps listing them, because a master
-   * that found them missing before they are handed back would count them as failed attempts.
+   * Kills all attempts, and resolves with their ids once they are gone. `held` keeps listing these attempts. Otherwise
+   * the master could find them missing before they are handed back, and count them as failed.
    */
   async giveBack(): Promise<readonly Fence[]> {
     this.#handedBack = this.held().map((held) => ({ ...held, phase: 'reporting' }));
@@ -146,9 +146,9 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Success means that the attempt is accepted and a report will follow. Repeating a dispatch has no effect, and a
-   * newer dispatch of the same run kills the older. The ways are released when the program ends, not when the report
-   * is delivered.
+   * Handles a dispatch from the master. Success means that the attempt is accepted and a report will follow. Repeating
+   * a dispatch has no effect, and a newer dispatch of the same run kills the older. The ways are released when the
+   * program ends, not when the report is delivered.
    */
   dispatch(dispatch: Dispatch): Promise<Outcome<void, DispatchRefusal>> {
     const { runId, attempt: number, term } = dispatch;
@@ -232,7 +232,7 @@ export class Worker implements AsyncDisposable {
       ? [null, null]
       : await Promise.all([
           attempt.reserveProcess(),
-          // A bundle may take minutes to fetch, so the workspace gets it after the dispatch is acknowledged.
+          // A bundle may take minutes to fetch, so the workspace fetches it only after the dispatch is acknowledged.
           usesBundle(dispatch)
             ? null
             : attempt.trace.step(

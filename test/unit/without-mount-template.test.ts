@@ -1,11 +1,11 @@
 /**
- * Runs the same sandbox tests where the launcher may not enter its prebuilt mount template, and so has to build each
- * sandbox from scratch.
+ * Repeats the sandbox tests with a launcher that is not permitted to enter its prebuilt mount template. The launcher
+ * then has to build each sandbox from scratch.
  */
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 
-/** A service may lack this capability (CAP_SYS_CHROOT in capabilities(7)). */
+/** Drops CAP_SYS_CHROOT (capabilities(7)), which a daemon that runs as a service may also lack. */
 const UNDER = ['setpriv', '--bounding-set', '-sys_chroot'];
 
 const isRoot = process.geteuid?.() === 0;

@@ -1,4 +1,4 @@
-/** Describes aliases and compares versions, for the CLI and the dashboard. */
+/** Describes aliases and formats figures for comparing versions, for the CLI and the dashboard. */
 
 interface Split {
   readonly version: number;
@@ -15,7 +15,10 @@ export function describeSplit({ version, follows_latest, canary }: Split): strin
   return `version ${version} (${formatWeight(1 - canary.weight)}), version ${canary.version} (${formatWeight(canary.weight)})`;
 }
 
-/** The aliases that point to a version, each with its share if it has a canary. */
+/**
+ * Describes the aliases that point to a version. An alias with a canary is shown with this version's share of the
+ * calls.
+ */
 export const aliasesOfVersion = (
   aliases: readonly (Split & { readonly name: string })[],
   wanted: number,
@@ -26,6 +29,6 @@ export const aliasesOfVersion = (
     return canary === null ? name : `${name} ${formatWeight(1 - canary.weight)}`;
   });
 
-/** Includes the error rate, so that versions with different weights can be compared. */
+/** Formats the error count with the error rate, so that versions with different weights can be compared. */
 export const describeErrors = ({ calls, errors }: Record<'calls' | 'errors', number>): string =>
   errors === 0 ? '0' : `${errors} (${Number(((100 * errors) / calls).toPrecision(3))}%)`;

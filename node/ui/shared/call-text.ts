@@ -9,10 +9,10 @@ export type FunctionCalls = CallOverview['functions'][number];
 export const formatRate = (value: number): string =>
   value.toLocaleString('en', { maximumSignificantDigits: value < 1 ? 2 : 3 });
 
-/** As in resctrl's `schemata`. */
+/** Formats a cache mask in hexadecimal, as in resctrl's `schemata` file. */
 export const formatMask = (mask: number | null): string => (mask === null ? '-' : mask.toString(16));
 
-/** Such as `guaranteed, 6 ways, mask 3f, enforced`. */
+/** Describes a cache allocation, for example as `guaranteed, 6 ways, mask 3f, enforced`. */
 export const describeCache = ({
   mask = null,
   ...cache
@@ -24,7 +24,7 @@ export const describeCache = ({
     cache.enforcement,
   ].join(', ');
 
-/** Null if no call was rejected. */
+/** Describes the rejected calls, or returns null if no call was rejected. */
 export function describeRejections(
   { calls, rejected, last_rejected_at: last }: CallOverview['total'],
   nowMs: number,
@@ -34,7 +34,7 @@ export function describeRejections(
   return `${rejected} of ${plural(calls + rejected, 'call')} rejected, most recently ${age === 'now' ? 'just now' : age}`;
 }
 
-/** Whether the calls with a slowdown limit had exclusive ways. Null without such calls. */
+/** Describes whether the calls with a slowdown limit had exclusive ways. Returns null if there were no such calls. */
 export function describeGuarantee({ enforced, emulated, missed }: FunctionCalls['guarantee']): string | null {
   const all = enforced + emulated + missed;
   if (all === 0) return null;

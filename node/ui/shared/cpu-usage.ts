@@ -1,4 +1,4 @@
-/** How many CPUs are reserved, which is the most common reason for a queue. Pure. */
+/** Computes how many CPUs are reserved. A lack of free CPUs is the most common reason why runs are queued. Pure. */
 import type { Worker } from '../../../client/index.ts';
 
 export interface CpuUsage {
@@ -11,7 +11,10 @@ export interface CpuUsage {
 export const schedulableCpus = ({ llc }: Worker): number =>
   llc.reduce((sum, { cpus }) => sum + cpus.length, 0);
 
-/** Counts the nodes that accept runs. Null if there are none, or if the master is too old to report reservations. */
+/**
+ * Sums the CPUs of the nodes that accept runs. Returns null if no node accepts runs, or if the master is too old to
+ * report reservations.
+ */
 export function cpuUsage(members: readonly Worker[]): CpuUsage | null {
   const nodes = members.flatMap((node) =>
     node.alive && !node.drained && node.takes_runs && node.reserved

@@ -1,4 +1,4 @@
-/** Says what a node's part of a function's logs or statistics is missing. */
+/** Describes what is missing from the logs or statistics that one node has for a function. */
 
 interface Gap {
   readonly node: string;

@@ -9,8 +9,9 @@ export interface Phase {
 }
 
 /**
- * Empty for a run that was never placed. If a boundary is unknown, as for runs from older releases, the time counts
- * towards the next phase. With `nowMs`, an unfinished run also gets its current phase.
+ * Returns the phases of a run, or an empty list if the run was never placed. If the end of a phase is unknown, as for
+ * runs from older releases, its time counts towards the next phase. With `nowMs`, an unfinished run also gets its
+ * current phase.
  */
 export function phasesOf(
   {
@@ -26,7 +27,7 @@ export function phasesOf(
   nowMs?: number,
 ): readonly Phase[] {
   if (assigned_at === null) return [];
-  // If the speculative attempt won, the run has that attempt's times. Derive when the first one was placed.
+  // If the speculative attempt won, the run has that attempt's times. Derive when the first attempt was placed.
   const firstAssignedAt = race?.beaten_node
     ? new Date(Date.parse(assigned_at) - 1000 * race.after_seconds).toISOString()
     : null;

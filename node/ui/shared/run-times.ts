@@ -2,9 +2,9 @@
 import type { Run } from '../../../client/index.ts';
 
 export interface RunTimes {
-  /** Until its last attempt started: the queue, preparation on the node, and any earlier attempts. */
+  /** The time until the run's last attempt started: queueing, preparation on the node, and any earlier attempts. */
   readonly waitedSeconds: number;
-  /** Null if it has not started. */
+  /** How long the run has executed, or null if it has not started. */
   readonly ranSeconds: number | null;
   readonly totalSeconds: number;
 }

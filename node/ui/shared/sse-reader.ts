@@ -1,13 +1,16 @@
-/** Reads what `event-streams.ts` writes: for the command line and the dashboard. Pure. */
+/** Parses the server-sent events that `event-streams.ts` writes, for the CLI and the dashboard. Pure. */
 
 import { createParser } from 'eventsource-parser';
 import type { Event } from '../../../client/index.ts';
 
-/** Larger than any event that a node sends. A server that is not a node could send without end. */
+/** The size limit of one event, larger than any that a node sends. Another kind of server could send endless data. */
 const MAX_PIECE = 1024 ** 2;
 
 export interface EventPiece {
-  /** Null if the block has no id. A block without data can have one too, which advances the resume position. */
+  /**
+   * The event id, or null if the block has none. A block without data can also have an id, which advances the resume
+   * position.
+   */
   readonly id: string | null;
   readonly data: Event | null;
 }
@@ -17,16 +20,19 @@ export class NoEventsError extends Error {
   override readonly name = 'NoEventsError';
 }
 
-/** @throws NoEventsError */
+/**
+ * Yields the events of a stream.
+ * @throws NoEventsError if the stream is not a valid event stream
+ */
 export async function* readEventPieces(stream: AsyncIterable<Uint8Array>): AsyncGenerator<EventPiece> {
   const decoder = new TextDecoder();
   const blocks: { id: string | null; data: string | null }[] = [];
-  // Counted here because the parser discards invalid lines of any length without an error.
+  // Count the bytes here, because the parser silently discards invalid lines of any length.
   let unparsedBytes = 0;
   const parser = createParser({
     onId: (id) => blocks.push({ id, data: null }),
     onEvent({ id = null, data }) {
-      // `onId` has just reported the same block.
+      // `onId` has just added an entry for this same block, so replace that entry.
       if (id !== null) blocks.pop();
       blocks.push({ id, data });
     },
@@ -36,7 +42,7 @@ export async function* readEventPieces(stream: AsyncIterable<Uint8Array>): Async
     unparsedBytes = blocks.length === 0 ? unparsedBytes + bytes.length : 0;
     if (unparsedBytes > MAX_PIECE) throw new NoEventsError(`an event is longer than ${MAX_PIECE} bytes`);
     for (const { id, data } of blocks.splice(0)) {
-      // The id is sent back in a header.
+      // Validate the id, because it is sent back in a request header.
       if (id !== null && !/^\d{1,15}$/.test(id)) throw new NoEventsError('an event id is not a number');
       yield { id, data: parse(data) };
     }

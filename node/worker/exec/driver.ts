@@ -5,15 +5,15 @@ import type { DiskUsage } from '../quota/disk-usage.ts';
 import type { LaunchedProcess, LaunchFailure, LaunchSpec } from './executor.ts';
 
 export type Capability =
-  /** Copies `ProcessSpec.file`, and then gives the run directory to the run's user. */
+  /** The driver copies `ProcessSpec.file`, and then transfers the run directory to the run's user. */
   | 'copy-file'
-  /** Opens a profiler's counts file as descriptor 4. */
+  /** The driver opens a profiler's counts file as descriptor 4. */
   | 'counts-file'
-  /** Executes the program without helper programs, which would inherit its environment. */
+  /** The driver executes the program without helper programs, which would inherit its environment. */
   | 'direct-exec'
-  /** Sends SIGTERM on request. */
+  /** The driver sends SIGTERM on request. */
   | 'terminate'
-  /** Starts processes for the warm pool. */
+  /** The driver starts processes for the warm pool. */
   | 'warm';
 
 /** An absolute path and its arguments. */
@@ -39,7 +39,7 @@ export interface ProcessSpec {
   readonly file: { readonly source: string; readonly name: string } | null;
   /** Bytes that the node put into the run directory. */
   readonly bytes: number;
-  /** Added to the disk limits of the node. */
+  /** Extra disk usage that this process is allowed on top of the node's disk limits. */
   readonly allowance: DiskUsage;
   /** Whether the driver may remove the run directory before `onExit`. */
   readonly mayRemove: boolean;
@@ -51,6 +51,9 @@ export interface ProcessSpec {
 
 export interface Driver {
   readonly capabilities: ReadonlySet<Capability>;
-  /** A failure leaves nothing running. Throws when the machine is out of descriptors, processes or memory. */
+  /**
+   * Starts the process. A failure leaves nothing running. Throws when the machine is out of descriptors, processes or
+   * memory.
+   */
   start(spec: ProcessSpec, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>>;
 }

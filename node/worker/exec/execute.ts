@@ -17,7 +17,7 @@ import {
 
 type Launch = Outcome<LaunchedProcess, LaunchFailure>;
 
-/** Never rejects. A failure leaves nothing behind. */
+/** Launches the program of a run. Never rejects, and a failed launch leaves no process or file behind. */
 export async function execute(
   request: RunRequest,
   driver: Driver,

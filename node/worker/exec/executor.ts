@@ -42,11 +42,11 @@ export interface LaunchSpec
     | 'lowPriority'
     | 'tenant'
   > {
-  /** The task's file on this node; it is copied. Null if the run uses the bundle cache. */
+  /** The path of the task's file on this node, which is copied for the run. Null if the run uses the bundle cache. */
   readonly filePath: string | null;
   /** The user that was allocated for this attempt. */
   readonly user: UidLease;
-  /** The CPUs to pin it to, in ascending order. */
+  /** The CPUs to pin the process to, in ascending order. */
   readonly cpus: readonly number[];
   /** How many bytes of each output stream are captured. */
   readonly outputLimitBytes: number;
@@ -71,7 +71,7 @@ export interface ResidentHooks {
   attach(group: Pick<RunCgroup, 'members' | 'setFrozen'> | null): void;
   /** Suspends the process even though it has work, or resumes it. */
   readonly setPaused: (isPaused: boolean) => void;
-  /** Whether it has been frozen for so long that its memory and disk use need no regular checks. */
+  /** Whether the process has been frozen for so long that its memory and disk use need no regular checks. */
   readonly isIdle: () => boolean;
 }
 
@@ -94,22 +94,22 @@ export interface LaunchFailure {
 
 export const KILLED: LaunchFailure = { code: 'KILLED', message: 'it was killed before it started' };
 
-/** A failure of this node: the master tries another. */
+/** Builds a launch failure that is this node's fault, so the master tries another node. */
 export const notStarted = (message: string): Outcome<never, LaunchFailure> =>
   fail({ code: 'NOT_STARTED', message });
 
-/** A failure of the run itself, which no other node would avoid. */
+/** Builds a launch failure that is the run's own fault and would recur on every node. */
 export const invalidRun = (message: string): Outcome<never, LaunchFailure> =>
   fail({ code: 'BAD_COMMAND', message });
 
 /** What was collected from the workspace after the program exited. */
 export interface Collected extends Pick<AttemptResult, 'value' | 'exception' | 'files'> {
-  /** Why something could not be collected. It fails a run that would otherwise succeed. */
+  /** Why a result or output could not be collected. This fails a run that would otherwise succeed. */
   readonly problem?: string;
 }
 
 export interface ProcessEnd {
-  /** 0..255; 128 + signal number when a signal ended it. */
+  /** The exit status, from 0 to 255. It is 128 + the signal number if a signal ended the process. */
   readonly exitStatus: number;
   readonly signal: string | null;
   readonly executionTimeNs: number;
@@ -117,64 +117,77 @@ export interface ProcessEnd {
   readonly usage: ProgramUsage | null;
   readonly stdout: CapturedOutput;
   readonly stderr: CapturedOutput;
-  /** Whether it was still running when the kill was requested. */
+  /** Whether the process was still running when the kill was requested. */
   readonly killed: boolean;
-  /** Whether it was sent SIGTERM while it still ran. @default false */
+  /** Whether the process was sent SIGTERM while it still ran. @default false */
   readonly terminated?: boolean;
   readonly collected?: Collected;
-  /** The memory limit that it was killed for exceeding, or null. */
+  /** The memory limit in bytes if the process was killed for exceeding it, and otherwise null. */
   readonly outOfMemoryAtBytes: number | null;
-  /** Why it was killed for its disk use, or null if it was not. */
+  /** Why the process was killed for its disk use, or null if it was not. */
   readonly overDisk: string | null;
-  /** Whether the exec of its file, or of the interpreter in its `#!` line, failed. @default false */
+  /** Whether the exec of the program's file, or of the interpreter in its `#!` line, failed. @default false */
   readonly isUnexecuted?: boolean;
   /** Whether the exec failed because the run directory is mounted noexec. @default false */
   readonly isNoExec?: boolean;
-  /** Whether its processes and directory are known to be gone. If not, they are swept when its user is released. */
+  /**
+   * Whether the run's processes and directory are known to be gone. If not, they are cleaned up when the run's user is
+   * released.
+   */
   readonly isGone: boolean;
 }
 
 export interface LaunchedProcess {
   readonly pid: number;
-  /** CPUs that it is pinned to; empty when it could not be pinned. */
+  /** The CPUs that the process is pinned to. Empty if pinning was not possible. */
   readonly cpus: readonly number[];
   /** Whether the process came from the warm pool. @default false */
   readonly isWarm?: boolean;
-  /** When its workspace was ready. */
+  /** When the workspace was ready. */
   readonly preparedAtMs: number;
   readonly startedAtMs: number;
   readonly isolation: Isolation;
-  /** Absent if the executor has no CPU priorities. */
+  /** Controls the CPU priority of the process. Absent if the executor does not manage priorities. */
   readonly priority?: ProcessPriority;
   /** Returns the output captured so far, from byte `offset` on. */
   output(stream: 'stdout' | 'stderr', offset: number): Uint8Array;
-  /** Sends SIGTERM. False if the program has already exited. Absent if the driver cannot send it. */
+  /** Sends SIGTERM. Returns false if the program has already exited. Absent if the driver cannot send it. */
   terminate?(): boolean;
-  /** Resolves when its processes are gone, before its outputs are collected. @default `ended` */
+  /** Resolves when the program's processes are gone, before its outputs are collected. @default `ended` */
   readonly exited?: Promise<unknown>;
-  /** Resolves after its processes and directory are cleaned up, with null if the outcome is unknown. Never rejects. */
+  /**
+   * Resolves after the program's processes and directory are cleaned up, with null if the outcome is unknown. Never
+   * rejects.
+   */
   readonly ended: Promise<ProcessEnd | null>;
 }
 
 export interface Executor {
   /** Detects what the machine supports, and cleans up after the previous daemon process. */
   start(): Promise<void>;
-  /** Called when no process is left. */
+  /** Stops the executor. Call this only when no process is left. */
   stop(): Promise<void>;
   /** Allocates the user that an attempt runs as. A failure says why none is available. */
   allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, string>>;
   /**
-   * Aborting `kill` kills the program and its descendants. Before the start, it makes the launch fail with `KILLED`.
+   * Starts a program. Aborting `kill` kills the program and its descendants. If the program has not started yet, the
+   * launch fails with `KILLED`.
    */
   launch(order: LaunchSpec, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>>;
-  /** As `launch`, for a long-lived handler process. Without it, every run has its own process and instances fail. */
+  /**
+   * Like `launch`, but for a long-lived handler process. If an executor lacks this method, every run gets its own
+   * process and instances cannot start.
+   */
   launchResident?(
     order: LaunchSpec,
     listener: ProcessListener,
     kill: AbortSignal,
   ): Promise<Outcome<ResidentProcess, LaunchFailure>>;
-  /** Without it, memory pressure evicts no resident process. */
+  /**
+   * Reads the node's memory. If an executor lacks this method, resident processes are never evicted for memory
+   * pressure.
+   */
   readMemory?(): NodeMemory;
-  /** How late this daemon has recently handled events, such as a handler's response. */
+  /** Returns the daemon's recent event loop delay: how late it handles events such as a handler's response. */
   readLoopDelayMs?(): number;
 }

@@ -26,7 +26,7 @@ const NO_SPACE: readonly number[] = [constants.errno.ENOSPC, constants.errno.EDQ
 
 export interface NativeProcess extends LaunchedProcess {
   readonly program: NativeProgram;
-  /** The warm pool clears this when it gives the process a run. */
+  /** Present for a pre-warmed process. The warm pool clears `isIdle` when it gives the process a run. */
   readonly standby?: { isIdle: boolean };
 }
 
@@ -41,7 +41,7 @@ export function nativeDriver(
   };
 }
 
-/** A failure leaves nothing running. Throws if the cgroup cannot be created. */
+/** Starts a program through the launcher. A failure leaves nothing running. Throws if the cgroup cannot be created. */
 async function startNatively(
   launcher: LauncherClient,
   spares: SpareDirectories,
@@ -113,8 +113,8 @@ async function startNatively(
 }
 
 /**
- * Resolves with the pid once the program is in its partition and has started. A failed exec also counts as a start,
- * because it is reported like any other exit.
+ * Resolves with the pid once the program is in its partition and has started. A failed exec also counts as started,
+ * because the failure is reported like any other exit.
  */
 async function waitForStart(
   program: NativeProgram,
@@ -176,7 +176,7 @@ function explain(refusal: StartFailure): LaunchFailure {
   return { code, message: `the program could not be started: ${describeStartFailure(refusal)}` };
 }
 
-/** Describes a failed start as a clause in which "it" is the program. */
+/** Describes why a program failed to start. The returned clause refers to the program as "it". */
 export function describeStartFailure({ step, errno, path }: StartFailure): string {
   if (step === 'killed') return 'it was killed';
   const reason = errno === 0 ? 'a process of the node was killed' : getSystemErrorMessage(-errno);
@@ -224,7 +224,7 @@ async function supervise(
   };
 }
 
-/** The exit of a program whose file, or the interpreter in whose `#!` line, could not be executed. */
+/** Builds the exit result for a failed exec of the program's file or of the interpreter in its `#!` line. */
 function failedExec({ errno }: StartFailure): ProgramExit {
   const usage = { userNs: 0, systemNs: 0, minorFaults: 0, peakMemoryBytes: 0 };
   const exitStatus = errno === constants.errno.ENOENT ? NOT_FOUND : NOT_EXECUTABLE;

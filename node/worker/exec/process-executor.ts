@@ -49,7 +49,7 @@ export interface ProcessExecutorOptions {
   readonly directory: string;
   /**
    * Replaces `directory` if programs run as another user without a sandbox, because that user must be able to reach
-   * it.
+   * the run directories.
    * @default `directory`
    */
   readonly openDirectory?: string;
@@ -71,7 +71,9 @@ export interface ProcessExecutorDependencies {
   /** Why the disk is too full for large writes, or null if it has space. @default always null */
   readonly shortage?: () => string | null;
   /**
-   * Called for each run, because the blob store opens after the executor. @default runs that need these services fail
+   * Returns the services for deployed functions. It is called for each run, because the blob store opens after the
+   * executor.
+   * @default runs that need these services fail
    */
   readonly functions?: () => FunctionServices;
   readonly clock: Clock;
@@ -98,7 +100,7 @@ export class ProcessExecutor implements Executor {
   readonly #leftovers: CleanupRetry;
   /** Caches search path lookups by name. */
   readonly #lookups: TtlCache<Promise<Outcome<string, CommandFailure>>>;
-  /** Null without the native launcher, which the warm pool needs. */
+  /** The pool of pre-warmed processes. Null without the native launcher, which the pool needs. */
   readonly #warm: WarmPool | null = null;
   #warmed = 0;
   readonly #starts = { cold: 0, warm: 0 };
@@ -134,7 +136,7 @@ export class ProcessExecutor implements Executor {
     return this.#starts;
   }
 
-  /** Null before `start`. */
+  /** Which limits this node enforces, or null before `start`. */
   get limitStatus(): LimitStatus | null {
     return this.#ready?.isolator.limitStatus ?? null;
   }
@@ -144,7 +146,10 @@ export class ProcessExecutor implements Executor {
     return this.#ready?.isolator.root ?? null;
   }
 
-  /** See `Isolator`. Before `start` the answer is unknown, so this assumes the unsafe case. */
+  /**
+   * Whether programs can connect to loopback services as the daemon's user. Before `start` this is unknown, so the
+   * unsafe case is assumed.
+   */
   get connectsAsDaemon(): boolean {
     return this.#ready?.isolator.connectsAsDaemon ?? true;
   }
@@ -162,7 +167,10 @@ export class ProcessExecutor implements Executor {
     return this.#ready?.isolator.runsImages ?? false;
   }
 
-  /** `root`, if runs are other users without a sandbox, who cannot reach the data directory. Otherwise null. */
+  /**
+   * The parent of the run directories if runs are unsandboxed and use other users, who cannot reach the data
+   * directory. Otherwise null.
+   */
   get openRoot(): string | null {
     return this.#ready?.isolator.isRootOpen === true ? this.root : null;
   }
@@ -227,7 +235,7 @@ export class ProcessExecutor implements Executor {
     if (this.#ready !== null) await clearSecrets(this.#ready.isolator.root);
     await this.#ready?.isolator[Symbol.asyncDispose]();
     const { directory, openDirectory = directory } = this.#options;
-    // It is empty by now, and its parent is shared with other nodes.
+    // Remove the open directory, which is empty by now, because its parent is shared with other nodes.
     if (openDirectory !== directory) await rmdir(openDirectory).catch(() => undefined);
   }
 
@@ -279,7 +287,7 @@ export class ProcessExecutor implements Executor {
     return launchResident(order, listener, kill, { ...this.#ready, starts: this.#starts });
   }
 
-  /** Starts a pre-warmed process for runs like this one. Null if that is not possible. */
+  /** Starts a pre-warmed process for runs like this one. Returns null if that is not possible. */
   async #warmUp(order: LaunchSpec, end: AbortSignal): Promise<NativeProcess | null> {
     this.#warmed += 1;
     const runId = `warm${this.#warmed}`;
@@ -303,7 +311,10 @@ export class ProcessExecutor implements Executor {
     return execute({ order, kill, isWarm }, this.#ready.driver, this.#ready);
   }
 
-  /** Must precede the removal of directories, because a user's surviving processes could stop the removal helpers. */
+  /**
+   * Cleans up the per-run users of crashed daemons. This must precede the removal of directories, because a user's
+   * surviving processes could stop the removal helpers.
+   */
   async #recoverUsers(): Promise<void> {
     const { isolation = PLAIN, searchPath } = this.#options;
     if (isolation.runAs === null || typeof isolation.runAs === 'string') return;
@@ -311,13 +322,14 @@ export class ProcessExecutor implements Executor {
     await recoverClaims(claims, { sweep: userSweep(this.#deps), logger: this.#deps.logger });
   }
 
-  /** Returns the number of leftover runs. */
+  /** Cleans up the runs that the previous daemon process left in `directory`, and returns their number. */
   async #sweepLeftovers(directory: string): Promise<number> {
     const { logger } = this.#deps;
     const root = await realpath(directory).catch(() => null);
     if (root === null) return 0;
     const left = await findLeftovers(root);
-    // Limit the concurrency: there may be thousands, and each needs a scan of all processes and a helper process.
+    // Limit the concurrency: there may be thousands of leftover runs, and each needs a scan of all processes and a
+    // helper process.
     await pMap(
       left,
       async (marks) => {
@@ -335,7 +347,10 @@ export class ProcessExecutor implements Executor {
   }
 }
 
-/** A pre-warmed process already has its sandbox, files and arguments, so it only serves runs that change none. */
+/**
+ * Whether a run may use a pre-warmed process. Such a process already has its sandbox, files and arguments, so it can
+ * only serve runs that change none of these.
+ */
 function mayBeWarm(order: LaunchSpec): boolean {
   const { warm = 0, instrument, secrets, args, network, inputs = [], outputs = [], graceMs = 0 } = order;
   if (warm === 0 || instrument != null || usesBundle(order)) return false;

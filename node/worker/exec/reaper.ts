@@ -45,9 +45,13 @@ const BYTES_AT_A_TIME = 1024 * 1024;
 const PROCESSES_AT_A_TIME = 64;
 /** How long to keep trying for processes that cannot be killed (stuck in the kernel, or owned by another user). */
 const KILL_TIMEOUT_MS = 5000;
-/** A shell needs a few milliseconds to send the signal, unless the run stops it. */
+/**
+ * The timeout of the shell that sends the kill signal. It needs only milliseconds, unless the run sends it SIGSTOP.
+ */
 const SHELL_KILL_TIMEOUT_MS = 500;
-/** Node takes longer to start, but only root can stop that helper. */
+/**
+ * The timeout of the protected kill helper. It is a Node process and starts more slowly, but only root can stop it.
+ */
 const PROTECTED_KILL_TIMEOUT_MS = 3000;
 /** A uid that is never assigned (-1 in 16 bits). `--run-uids` cannot include it. */
 const UNUSED_UID = 65_535;
@@ -81,14 +85,15 @@ export async function killAttempt(marks: AttemptMarks, dependencies: ReaperDepen
       return living.length === 0;
     }
     killMembers(living, root, known);
-    // If the user-wide kill failed, such a process may evade the next scan too.
+    // If the user-wide kill failed, a process that keeps forking may evade the next scan too.
     if (killAll !== null && !(await killAll())) clean = false;
     await pause(clock, ROUND_MS);
   }
 }
 
 /**
- * Call this only after the scan: once the root is dead, its descendants can no longer be found through their parent.
+ * Kills the processes that a scan found. Scan first: once the root process is dead, its descendants can no longer be
+ * found through their parent.
  */
 function killMembers(
   living: readonly ProcessEntry[],
@@ -111,7 +116,7 @@ function findRoot(marks: AttemptMarks): number | null {
   return leader === null || leader.startTicks === marks.root.startTicks ? marks.root.pid : null;
 }
 
-/** Checks the start time just before the signal, because the pid may have been reused. */
+/** Kills a process after checking its start time, because the pid may have been reused. */
 function killProcess(entry: ProcessEntry): void {
   if (readProcess(entry.pid)?.startTicks === entry.startTicks) signal(entry.pid);
 }
@@ -193,7 +198,10 @@ interface Search {
   readonly known: ReadonlyMap<number, ProcessEntry>;
 }
 
-/** `hasGone` means that a process exited before its owner was read, and may have left a child that the scan missed. */
+/**
+ * Finds the attempt's processes. `hasGone` in the result means that a process exited before its owner was read, and
+ * may have left a child that the scan missed.
+ */
 async function findMembers(
   processes: readonly ProcessEntry[],
   { marks, root, known }: Search,

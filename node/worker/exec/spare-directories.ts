@@ -1,21 +1,25 @@
 /**
- * The paths through which the launcher passes empty run directories from one run to the next (`spare-directory.c`).
- * Their names end like those of run directories, so the next start removes what a crash leaves.
+ * Manages spare directories: empty run directories that the launcher passes from one run to the next
+ * (`spare-directory.c`). Their names end like those of run directories, so the cleanup at daemon startup removes any
+ * that a crash left behind.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 
-/** Only a series of runs gains anything, so a node with sparse runs keeps no directories. */
+/**
+ * Spare directories are used only after this many runs in quick succession, because infrequent runs gain nothing from
+ * them.
+ */
 export const MIN_SERIES = 16;
-/** A series ends, and its directories are removed, when no run has started for this long. */
+/** A series of runs ends, and its spare directories are removed, when no run has started for this long. */
 export const SERIES_GAP_MS = 1000;
 const MAX_FREE = 64;
 
 export interface Spare {
-  /** It does not exist before its first run. */
+  /** The path of the spare directory. The directory does not exist before the first run that uses it. */
   readonly path: string;
-  /** Call it once the launcher is done with the run. */
+  /** Returns the spare directory to the pool. Call this when the launcher has finished with the run. */
   release(): void;
 }
 
@@ -33,7 +37,10 @@ export class SpareDirectories {
     this.#clock = clock;
   }
 
-  /** @param layout equal for runs that have the same directories */
+  /**
+   * Allocates a spare directory, or returns null if the series of runs is still too short.
+   * @param layout a key that is equal for runs with the same directory layout
+   */
   lend(layout: string): Spare | null {
     this.#cancelEnd?.();
     this.#cancelEnd = this.#clock.after(SERIES_GAP_MS, () => void this.clear());
@@ -48,7 +55,7 @@ export class SpareDirectories {
     return { path, release };
   }
 
-  /** Ends the series. Never rejects. */
+  /** Ends the series of runs and removes the unused spare directories. Never rejects. */
   async clear(): Promise<void> {
     this.#cancelEnd?.();
     this.#series = 0;
@@ -57,7 +64,8 @@ export class SpareDirectories {
   }
 
   /**
-   * A spare belongs to the daemon's user and has only empty directories, so it needs none of the care of `removeTree`.
+   * A spare directory belongs to the daemon's user and contains only empty directories, so the precautions of
+   * `removeTree` are unnecessary.
    */
   #remove(path: string): void {
     const removal = rm(path, { recursive: true, force: true })

@@ -9,9 +9,9 @@ import { type AttemptMarks, killAttempt } from './reaper.ts';
 
 export interface SupervisedProgram extends ProcessSpec {
   readonly pid: number;
-  /** Its cgroup, if it has one. */
+  /** The program's cgroup, if it has one. */
   readonly group: RunCgroup | null;
-  /** Whether it is pre-warmed and has no run yet. */
+  /** Whether the process is pre-warmed and has no run yet. */
   readonly isIdle?: () => boolean;
 }
 
@@ -86,12 +86,12 @@ export class ProcessSupervisor {
     });
   }
 
-  /** Why it was killed for its disk use, or null if it was not. */
+  /** Why the program was killed for its disk use, or null if it was not. */
   get overDisk(): string | null {
     return this.#overDisk;
   }
 
-  /** The memory limit that it was killed for exceeding, or null. */
+  /** The memory limit in bytes if the program was killed for exceeding it, and otherwise null. */
   get outOfMemoryAtBytes(): number | null {
     return this.#isOverMemory || this.#program.group?.wasOutOfMemory() ? this.#memoryLimitBytes : null;
   }

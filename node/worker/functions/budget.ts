@@ -1,10 +1,16 @@
-/** What the records of a function on one LLC domain allow there, and which of them the node can give back. Pure. */
+/**
+ * Derives a function's budget on one LLC domain from its instance records, and finds the records that the node can
+ * return to the master. Pure.
+ */
 import { type Instance, isGuarantee, processesOf } from '../../../protocols/schema/instance.ts';
 import type { Budget, Excess } from './types.ts';
 
 export interface BudgetRules {
   readonly concurrency: number;
-  /** Whether a quota or concurrency limit applies. These count active blocks, so no other block takes calls. */
+  /**
+   * Whether a quota or concurrency limit applies. Such limits count only active blocks of processes, so only active
+   * blocks may take calls.
+   */
   readonly isLimited: boolean;
   /** Whether each active process has CPU reserved. */
   readonly isReserved: boolean;
@@ -13,11 +19,15 @@ export interface BudgetRules {
 export const sumProcesses = (records: readonly Instance[]): number =>
   records.reduce((sum, record) => sum + processesOf(record), 0);
 
-/** Whether all processes of the block may have calls. */
+/** Whether all processes in this block (an instance record) may take calls. */
 export const takesCalls = ({ state }: Instance, { isLimited, isReserved }: BudgetRules): boolean =>
   state === 'active' || (state !== 'draining' && !isLimited && !isReserved);
 
-/** @param hasCalls whether calls are in progress. They keep their guarantee while the function leaves the domain. */
+/**
+ * Computes the budget that the instance records allow.
+ * @param hasCalls whether calls are in progress. Such calls keep their cache guarantee while the function leaves the
+ *   domain.
+ */
 export function budgetOf(records: readonly Instance[], rules: BudgetRules, hasCalls = false): Budget {
   const blocks = records.filter((each) => !isGuarantee(each) && each.state !== 'draining');
   const processes = sumProcesses(blocks);
@@ -36,8 +46,8 @@ export function budgetOf(records: readonly Instance[], rules: BudgetRules, hasCa
 }
 
 /**
- * Of the records that the master wants back, those that nothing uses any more. The others cover what the site still
- * has beyond its budget, so the master never counts less than the node runs.
+ * Returns the records in `wantedBack` that are no longer in use. The remaining records cover what the site still runs
+ * beyond its budget, so the master never counts fewer processes than the node runs.
  */
 export function returnable(wantedBack: readonly Instance[], budget: Budget, excess: Excess): Instance[] {
   let { processes, busy } = excess;

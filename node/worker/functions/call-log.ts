@@ -24,7 +24,7 @@ export class CallLog {
     this.#onLog = onLog;
   }
 
-  /** False once the log exceeds MAX_LOG_BYTES. */
+  /** Appends output to the log. Returns false once the log exceeds MAX_LOG_BYTES. */
   write(stream: OutputStream, bytes: Buffer): boolean {
     const room = RETAINED_BYTES - this.#bytes;
     this.#bytes += bytes.length;

@@ -1,4 +1,4 @@
-/** Executes the calls of one site inside its cache class, and measures the CPU time of a few as evidence. */
+/** Executes the calls of one site in the site's cache class, and samples the CPU time of a few calls. */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { type CallSample, MAX_CALL_SAMPLES } from '../../../protocols/schema/instance.ts';
 import type { CallResult } from '../../../protocols/schema/invocation.ts';
@@ -12,7 +12,7 @@ import { ServerCall } from './server-call.ts';
 import type { SiteProcesses } from './site-processes.ts';
 import type { Budget, SiteListener } from './types.ts';
 
-/** A measurement delays its call by a few reads of /proc. */
+/** The minimum time between sampled calls. Sampling delays a call by a few reads of /proc. */
 const SAMPLE_INTERVAL_MS = 200;
 
 export interface CallRunnerDependencies extends Pick<SiteListener, 'onLog' | 'sizeOf'> {
@@ -37,7 +37,7 @@ export class CallRunner {
     return this.#executing;
   }
 
-  /** Reserves the process before it returns. */
+  /** Executes one call. The process is reserved synchronously, before this method returns its promise. */
   async run(
     { call, sinceMs }: QueuedCall,
     process: HandlerProcess,
@@ -73,7 +73,7 @@ export class CallRunner {
     return result.type === 'not-started' ? result : { ...result, cache };
   }
 
-  /** Counts calls as executing. Call the result once. */
+  /** Counts `calls` more calls as executing, until the returned function is called. Call that function only once. */
   occupy(calls: number, domain: number): Cancel {
     this.#executing += calls;
     this.#leaveDomain ??= this.#deps.coRunners.enter(domain);
@@ -90,7 +90,8 @@ export class CallRunner {
   }
 
   /**
-   * Only a warm call that has its process to itself says anything, and only if there is a curve to compare it with.
+   * Whether to measure this call. A measurement is useful only for a warm call that has its process to itself, and
+   * only if the function has a predicted curve or a guarantee.
    */
   #isSampled(
     { session }: HandlerProcess,

@@ -34,13 +34,13 @@ export const LONGEST_TIMER_MS = 2 ** 31 - 1;
 export interface CallContext {
   readonly timeLimitMs: number;
   readonly queuedAtMs: number;
-  /** What the process wrote while it loaded, if this is its first call. */
+  /** The output that the process wrote while loading the handler, if this is the first call of the process. */
   readonly initOutput: Uint8Array;
   readonly onLog: (chunk: LogChunk) => void;
   readonly clock: Clock;
 }
 
-/** What a call needs of its process, which a gateway provides for one that it has borrowed. */
+/** The parts of a handler process that a call needs. A gateway implements them for a process that it has borrowed. */
 export interface CallProcess
   extends Pick<
     HandlerProcess,
@@ -51,7 +51,10 @@ export interface CallProcess
   release(use: 'call'): void;
 }
 
-/** Why an ended process never loaded its handler. Null if it did, or if the function is not the cause. */
+/**
+ * Returns why a process ended without loading its handler. Returns null if the handler did load, or if the function is
+ * not the cause.
+ */
 export function initFaultOf({ startupMs, launchFailure, fault, end }: HandlerProcess): Fault | null {
   if (launchFailure?.code === 'BAD_COMMAND') return invalidFunction(launchFailure.message);
   if (startupMs !== null || end === null || fault === INSTANCE_STOPPED) return null;
@@ -59,7 +62,10 @@ export function initFaultOf({ startupMs, launchFailure, fault, end }: HandlerPro
   return end.killed && cause.failure === 'crash' ? null : { failure: 'init', error: cause.error };
 }
 
-/** Ask before the call reserves the process. Until its first use, `usedAtMs` is when the process became ready. */
+/**
+ * Whether the call is a cold start. Check this before the call reserves the process. Until a process is first used,
+ * `usedAtMs` is the time when it became ready.
+ */
 export const isColdStart = ({ session, uses, usedAtMs }: CallProcess, { queuedAtMs }: CallContext): boolean =>
   session.served === 0 && uses.call === 0 && usedAtMs >= queuedAtMs;
 
@@ -143,7 +149,10 @@ export class DirectCall implements Exchange {
     else this.#finish(notStarted("the handler's process ended before it read the call; see its logs"));
   }
 
-  /** One call cannot be interrupted, so the process is killed as soon as its other calls have ended. */
+  /**
+   * Gives up on this call. A single call cannot be interrupted, so the process is killed as soon as its other calls
+   * have ended.
+   */
   #abandon(fault: Fault): void {
     this.#process.session.abandon(this);
     this.#process.retire();
@@ -151,7 +160,7 @@ export class DirectCall implements Exchange {
   }
 
   #fail(fault: Fault): void {
-    // Leaving is how a client ends an event stream, so what becomes of the handler then is no error.
+    // A client ends an event stream by disconnecting, so a handler failure after the disconnect is not an error.
     if (this.#stream?.isCancelled)
       this.#finish({ type: 'value', value: STREAMED_VALUE, ...this.#measurements() });
     else this.#finish({ type: 'error', ...fault, ...this.#measurements() });

@@ -1,7 +1,7 @@
 /**
- * One function version on one LLC domain: it queues calls from all routers, and gives them to its processes. The file
- * is long because every event (a call, a result, a new budget or order, a process that starts or ends) moves the same
- * queue.
+ * A site is one function version on one LLC domain. It queues calls from all routers and passes them to its processes.
+ * The file is long because every event affects the same queue: a call, a result, a new budget or dispatch, or a
+ * process that starts or ends.
  */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { CallSample } from '../../../protocols/schema/instance.ts';
@@ -32,11 +32,16 @@ import {
   type SiteListener,
 } from './types.ts';
 
-/** A call that waits longer goes back to its router, which may know a free process by now. */
+/**
+ * The longest wait in the queue. After that the call goes back to its router, which may know of a free process by
+ * then.
+ */
 const MAX_WAIT_MS = 1000;
 /** The period of scaling decisions while calls queue. */
 const SCALE_MS = 10;
-/** Even with an idle timeout of 0, a process outlasts the gaps between calls that follow each other. */
+/**
+ * The minimum idle timeout, so that a process survives the gaps between consecutive calls even if the function sets 0.
+ */
 const MIN_IDLE_MS = 1000;
 /** A process counts as in use for this long after a call. */
 const IN_USE_MS = 10_000;
@@ -53,12 +58,12 @@ export interface SiteDependencies {
 }
 
 interface Waiting extends QueuedCall {
-  /** Whether a process has ended without reading it. */
+  /** Set if the call was queued again because its process ended without reading it. */
   readonly isRepeated?: true;
   readonly resolve: (result: CallResult) => void;
 }
 
-/** What exists once the site has an order. */
+/** The state that exists once the site has received its dispatch. */
 interface Running {
   order: Dispatch;
   readonly cpus: readonly number[];
@@ -102,7 +107,7 @@ export class FunctionSite implements Site {
   get capacity(): number {
     const { busy, concurrency } = this.#budget;
     const useful = Math.min(busy, this.#running?.scaler.useful ?? 1);
-    // A lent process can be recalled, so there is always capacity for one.
+    // A process that is lent to a gateway can be recalled, so at least one process always counts towards the capacity.
     return Math.min(useful, Math.max(1, useful - (this.#running?.loans.count ?? 0))) * concurrency;
   }
 
@@ -198,7 +203,7 @@ export class FunctionSite implements Site {
     return process !== undefined;
   }
 
-  /** By the latest measurements, whatever its budget. */
+  /** Returns how many processes the site could keep busy, by the latest measurements and regardless of its budget. */
   usefulProcesses(): number {
     this.#running?.scaler.review(this.#running.order);
     return this.#running?.scaler.useful ?? 1;
@@ -208,13 +213,14 @@ export class FunctionSite implements Site {
     return this.#running?.runner.takeSamples() ?? [];
   }
 
-  /** Call this about once a second. */
+  /** Expires idle processes and reviews the scaling. Call this about once a second. */
   review(): void {
     if (this.#running === null || this.#closed !== null) return;
     const { order, processes, scaler } = this.#running;
     const idleMs = Math.max(MIN_IDLE_MS, scalingOf(order).idleTimeoutMs);
     processes.expire(this.#deps.clock.monotonicMs() - idleMs, this.#budget.loaded);
-    // A process of the minimum that a durable run has used must not expire in the pool.
+    // If a durable run took one of the site's minimum processes, adopt that process again so that it does not expire
+    // in the pool.
     if (processes.all.length < this.#budget.loaded) processes.adopt(order);
     scaler.review(order);
     this.#pump();
@@ -324,7 +330,7 @@ export class FunctionSite implements Site {
       if (areAllLent || this.#deps.clock.monotonicMs() - waitingSinceMs >= SCALE_MS)
         running.loans.recallOne();
     }
-    // Under a steady backlog, the timer sets the pace. A site that executes nothing does not wait for it.
+    // Under a steady backlog, scaling runs on a timer. If no call is executing, scale at once.
     if (this.#cancelScale === null || this.#executing === 0) this.#scale();
   }
 
@@ -379,7 +385,7 @@ export class FunctionSite implements Site {
   ): Promise<void> {
     scaler.noteWait(this.#deps.clock.monotonicMs() - Math.max(waiting.sinceMs, this.#readyAtMs));
     const result = await runner.run(waiting, process, order, this.#budget);
-    // A process that died before it read the call is no reason to fail that call.
+    // If the process died before it read the call, retry the call once instead of failing it.
     if (result.type === 'not-started' && process.state === 'ended' && !waiting.isRepeated)
       this.#queue.putBack({ ...waiting, isRepeated: true });
     else waiting.resolve(result);

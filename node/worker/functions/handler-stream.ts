@@ -32,7 +32,9 @@ export class HandlerStream implements StreamProducer {
     return this.#state === 'cancelled';
   }
 
-  /** False: the frame is out of order or beyond the window. */
+  /**
+   * Handles a frame from the runtime. Returns false if the frame is out of order or exceeds the flow control window.
+   */
   receive(kind: StreamFrameKind, body: Buffer): boolean {
     if (this.#state === 'cancelled') return true;
     if (this.#state !== (kind === 'head' ? 'new' : 'open')) return false;
@@ -62,7 +64,7 @@ export class HandlerStream implements StreamProducer {
     this.#cancelGrace = clock.after(CANCEL_GRACE_MS, onOverdue);
   }
 
-  /** The call has its result. */
+  /** Closes the stream once the call has its result. */
   close(): void {
     this.#state = 'closed';
     this.#cancelGrace?.();

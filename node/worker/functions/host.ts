@@ -1,6 +1,6 @@
 /**
- * Hosts the functions that this node's copy of the table assigns to it, and no others. Nothing has to be told to stop,
- * so no lost message, restart or change of master leaves an orphan.
+ * Hosts exactly the functions that the replicated state assigns to this node. Stopping a function needs no message, so
+ * a lost message, a restart or a change of master never leaves an orphaned process.
  */
 
 import { fenceOf, type Instance } from '../../../protocols/schema/instance.ts';
@@ -17,9 +17,12 @@ import type { Borrower, HostedProcess, HostedProcesses, Loan, LogChunk } from '.
 type LogWriter = (chunk: LogChunk) => void;
 
 export interface HostDependencies extends Omit<PlacedSiteDependencies, 'onLog' | 'sizeOf'> {
-  /** The records of this node. None while its copy of the state is too old to trust. */
+  /**
+   * Returns the instance records of this node, or an empty list while the node's copy of the state is too old to
+   * trust.
+   */
   readonly records: () => readonly Instance[];
-  /** Undefined once the function is deleted. */
+  /** Returns a function's task, budget rules and revision, or undefined once the function is deleted. */
   readonly describe: (
     taskId: string,
   ) =>
@@ -32,11 +35,11 @@ export interface HostDependencies extends Omit<PlacedSiteDependencies, 'onLog' |
 interface HostedFunction {
   readonly task: Task;
   readonly log: LogWriter;
-  /** By LLC domain. */
+  /** The function's sites, by LLC domain. */
   readonly sites: Map<number, PlacedSite>;
 }
 
-/** A deleted function takes no call, whatever its records still say. */
+/** The rules for a deleted function. It takes no calls, even if it still has instance records. */
 const DELETED: BudgetRules = { concurrency: 1, isLimited: true, isReserved: false };
 
 export class FunctionHost implements HostedProcesses {
@@ -52,7 +55,10 @@ export class FunctionHost implements HostedProcesses {
     return this.#sites().some(({ site }) => site.calls > 0);
   }
 
-  /** Call after every change of the table, and periodically. */
+  /**
+   * Updates the sites to match the instance records. Call this after every change of the replicated state, and
+   * periodically.
+   */
   follow(): void {
     if (this.#state === 'stopped') return;
     const byTask = Map.groupBy(this.#deps.records(), ({ spec }) => spec.taskId);
@@ -77,7 +83,10 @@ export class FunctionHost implements HostedProcesses {
     return (hosted && leastBusy(hosted)?.site.lend(borrower)) ?? null;
   }
 
-  /** @param sinceMs when the master began to ask */
+  /**
+   * Preloads the processes of a function and returns the progress.
+   * @param sinceMs when the master first requested this preload
+   */
   preload({ taskId, replaces = '' }: PreloadRequest, sinceMs: number): PreloadStatus {
     const replaced = this.#functions.get(replaces)?.sites;
     const sites = [...(this.#functions.get(taskId)?.sites ?? [])].filter(([, { hasBlocks }]) => hasBlocks);
@@ -100,7 +109,7 @@ export class FunctionHost implements HostedProcesses {
     return this.#sites().some(({ site }) => site.stopProcess(id));
   }
 
-  /** From now on, new calls go back to their routers. */
+  /** Stops accepting calls. New calls go back to their routers. */
   leave(): void {
     if (this.#state === 'running') this.#state = 'leaving';
     for (const { site } of this.#sites()) site.recallLoans();
@@ -137,7 +146,8 @@ export class FunctionHost implements HostedProcesses {
     for (const [domain, placed] of hosted.sites) {
       const own = byDomain.get(domain) ?? [];
       placed.follow(own, known?.rules ?? DELETED, known?.revision ?? []);
-      // The master waits for the calls of a deleted function by keeping its records, unless the deletion was forced.
+      // The master keeps the records of a deleted function until its calls finish. If the records are gone, the
+      // deletion was forced.
       if (!placed.isFinished && (known !== undefined || own.length > 0)) continue;
       hosted.sites.delete(domain);
       void placed.site.close();

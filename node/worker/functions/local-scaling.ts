@@ -3,7 +3,7 @@
  */
 import type { Estimate } from '../handlers/use-meter.ts';
 
-/** Processes that load at a time, per CPU. More would only delay each other. */
+/** How many processes may load at the same time, per CPU. More would only delay each other. */
 export const LOADING_PER_CPU = 2;
 const MIN_START_SHARE = 0.05;
 
@@ -13,15 +13,21 @@ export interface Situation {
   readonly waitedMs: number;
   readonly ready: number;
   readonly loading: number;
-  /** The processes that may have calls. */
+  /** How many processes may take calls. */
   readonly budget: number;
   readonly concurrency: number;
-  /** Of the domain. Null if each process has CPU reserved, so that only the budget limits them. */
+  /**
+   * The number of CPUs in the LLC domain. Null if each process has reserved CPU, in which case only the budget limits
+   * the processes.
+   */
   readonly cpus: number | null;
   readonly estimate: Omit<Estimate, 'memoryBytes'>;
 }
 
-/** The processes that keep the CPUs busy. A function that has not been measured is taken to compute. */
+/**
+ * Returns how many processes it takes to keep the CPUs busy. A function that has not been measured is assumed to be
+ * CPU-bound.
+ */
 export const usefulProcesses = (cpus: number, cpuShare: number | null): number =>
   Math.max(1, cpus, Math.round(cpus / (cpuShare ?? 1)));
 
@@ -32,11 +38,13 @@ export function processesToStart(now: Situation): number {
   // The first process shows whether the handler loads, and how much memory it takes.
   if (ready === 0) return loading === 0 ? 1 : 0;
   if (cpus === null) return wanted;
-  // A start pays if it is quicker than draining the queue, or once calls have waited as long as it takes.
+  // A new process is worthwhile only if its startup time is less than the time to drain the queue, or than the time
+  // that calls have already waited.
   const drainMs = (queued * estimate.callMs) / (ready * concurrency);
   if (Math.max(drainMs, now.waitedMs) < estimate.startMs) return 0;
   const atOnce = LOADING_PER_CPU * cpus;
-  // Starts that mostly wait may overlap more. At most doubling lets the memory estimate keep up.
+  // More processes may load at once if loading uses little CPU. Their number at most doubles, so that the memory
+  // estimate can keep up.
   const overlapping = Math.min(ready, Math.floor(atOnce / Math.max(MIN_START_SHARE, estimate.startShare)));
   const useful = usefulProcesses(cpus, estimate.cpuShare);
   return Math.max(0, Math.min(wanted, useful - ready - loading, Math.max(atOnce, overlapping) - loading));

@@ -1,5 +1,6 @@
 /**
- * Keeps one site in step with its records: it fetches the order, sets the budget, and confirms what it has returned.
+ * Keeps one site in sync with its instance records. It fetches the dispatch from the master, sets the budget, and
+ * tells the master which records the site has released.
  */
 import { fenceOf, type Instance, isGuarantee } from '../../../protocols/schema/instance.ts';
 import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
@@ -10,7 +11,10 @@ import { type BudgetRules, budgetOf, returnable } from './budget.ts';
 import { NO_INSTANCE } from './function-site.ts';
 import { NO_BUDGET, type Site, type SiteListener, type Sites } from './types.ts';
 
-/** The order carries the prediction for recent input sizes, so a site with calls fetches it again this often. */
+/**
+ * A site with calls fetches its dispatch again this often, because the dispatch carries the prediction for recent
+ * input sizes.
+ */
 const ORDER_LIFETIME_MS = 10_000;
 
 /** Resolves with null if there is no master, or if it cannot be reached. */
@@ -28,15 +32,20 @@ export class PlacedSite {
   readonly site: Site;
   mode: Mode = 'INOP';
   readonly #deps: PlacedSiteDependencies;
-  /** Records whose return the master has been told, or is being told. */
+  /** The records whose release has been reported to the master, or is being reported. */
   readonly #confirmed = new Set<string>();
   #records: readonly Instance[] = [];
   #rules: BudgetRules = { concurrency: 1, isLimited: true, isReserved: false };
   #budget = NO_BUDGET;
-  /** `stalled`: the master has never provided an order, so calls should go elsewhere. */
+  /**
+   * The state of the site's dispatch. `stalled` means that the master has failed to provide one so far, so calls
+   * should go elsewhere.
+   */
   #order: 'missing' | 'stalled' | 'present' = 'missing';
   #isFetching = false;
-  /** What the order depends on, and what it was when the present order was requested. */
+  /**
+   * The current values that the dispatch depends on. `#fetched` holds the values from when the dispatch was requested.
+   */
   #revision: readonly unknown[] = [];
   #fetched: { readonly revision: readonly unknown[]; readonly atMs: number } | null = null;
   #calledAtMs = Number.NEGATIVE_INFINITY;
@@ -68,7 +77,7 @@ export class PlacedSite {
   }
 
   /**
-   * Also retries what has failed.
+   * Applies the current records and rules to the site, and retries failed requests to the master.
    * @param revision values that change whenever the function's secrets, settings or profiles do
    */
   follow(records: readonly Instance[], rules: BudgetRules, revision: readonly unknown[]): void {

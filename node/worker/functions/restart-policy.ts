@@ -1,12 +1,15 @@
-/** When a site may start its next process. */
+/** Decides when a site may start its next process after a crash or a load failure. */
 import { backOff } from '../../lib/back-off.ts';
 import type { Fault } from '../handlers/faults.ts';
 
-/** This many consecutive processes are replaced at once, so that a bad event does not delay the next call. */
+/**
+ * This many consecutive crashed processes are replaced without backoff, so that one bad event does not delay the next
+ * call.
+ */
 const FREE_RESTARTS = 2;
-/** Calls wait for this backoff. */
+/** The backoff after a crash. Calls wait until it has passed. */
 const AFTER_CRASH = { firstMs: 50, longestMs: 1000 };
-/** Calls fail at once during this backoff. */
+/** The backoff after the handler failed to load. Calls fail immediately until it has passed. */
 const AFTER_INIT_FAILURE = { firstMs: 100, longestMs: 10_000 };
 
 export class RestartPolicy {

@@ -11,7 +11,10 @@ import type { ServerPort } from '../handlers/process-port.ts';
 import { type CallContext, isColdStart, LONGEST_TIMER_MS } from './direct-call.ts';
 import { CANCEL_GRACE_MS } from './handler-stream.ts';
 
-/** A connection breaks just before the end of its process is known, which is the better explanation. */
+/**
+ * How long to wait for the process to exit after a connection breaks. The exit is noticed slightly later, and explains
+ * the failure better.
+ */
 const EXIT_WAIT_MS = 250;
 const IDEMPOTENT = new Set(['GET', 'HEAD', 'OPTIONS']);
 
@@ -72,7 +75,7 @@ export class ServerCall implements StreamProducer {
     this.#body?.resume();
   }
 
-  /** Leaving is how a client ends an event stream, so it is no error. */
+  /** A client ends an event stream by disconnecting, so this is not an error. */
   onCancel(): void {
     this.#finish(null);
   }
@@ -149,7 +152,8 @@ export class ServerCall implements StreamProducer {
   }
 
   #onTimeLimit(): void {
-    // A server that leaves a whole request unanswered may be stuck. A long stream or a slow upload says nothing of it.
+    // A server that does not respond to a complete request may be stuck, so retire it. A long stream or a slow upload
+    // is no sign of a stuck server.
     if (this.#state === 'waiting' && this.#request?.writableEnded) this.#process.retire();
     this.#finish(timedOut(this.#context.timeLimitMs));
   }
@@ -171,7 +175,7 @@ export class ServerCall implements StreamProducer {
   }
 }
 
-/** The request's own headers, and those of this hop. */
+/** Returns the headers to send: those of the request, plus the hop-by-hop headers of this connection. */
 function wireHeaders({ method, headers, input }: RequestHead, traceparent: string | undefined): string[] {
   const wire: string[] = traceparent === undefined ? [] : ['traceparent', traceparent];
   let hasLength = false;

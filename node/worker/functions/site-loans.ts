@@ -2,7 +2,7 @@
  * Lends the processes of one site to gateways, which then call them without the daemon.
  *
  * A loan occupies all slots of its process, so budgets and quotas hold as if the daemon made the calls. Calls that
- * queue at the site come first: they have a loan recalled, and fewer processes are lent for a while.
+ * queue at the site take precedence: the site recalls a loan for them, and lends fewer processes for a while.
  */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { isServer } from '../../../protocols/schema/function.ts';
@@ -16,9 +16,12 @@ import type { Borrower, Budget, Loan, LogChunk } from './types.ts';
 
 /** A request waits this long for an idle process, which is long enough for the scaler to start one. */
 export const LOAN_WAIT_MS = 100;
-/** For this long after a recall, no more processes are lent than remained. */
+/** For this long after a recall, the number of loans may not exceed the number that remained after the recall. */
 export const CEILING_MS = 250;
-/** A recalled process that is not back by then has a long call, so another one is recalled too. */
+/**
+ * The minimum time between recalls. A process that is not returned within this time is busy with a long call, so
+ * another is recalled.
+ */
 const RECALL_GAP_MS = 10;
 
 export interface SiteLoansDependencies {
@@ -26,7 +29,7 @@ export interface SiteLoansDependencies {
   readonly processes: Pick<SiteProcesses, 'choose' | 'beginCall'>;
   readonly runner: Pick<CallRunner, 'executing' | 'occupy'>;
   readonly onLog: (chunk: LogChunk) => void;
-  /** A process has come back. */
+  /** Called when a borrower has returned a process. */
   readonly onReturn: () => void;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
@@ -38,7 +41,8 @@ interface Request {
 }
 
 /**
- * The daemon measures the calls of a function with a curve or a guarantee, and a web server takes no calls by pipe.
+ * Whether a site may lend its processes. It may not if the function has a predicted curve or a guarantee, because the
+ * daemon must measure those calls. Nor may it lend a web server, which takes no calls through pipes.
  */
 export const mayLend = (order: Dispatch, budget: Budget): boolean =>
   budget.busy > 0 && budget.guarantee === null && order.slowdowns === undefined && !isServer(order);
@@ -57,7 +61,7 @@ export class SiteLoans {
     this.#deps = dependencies;
   }
 
-  /** Loans that have not been recalled. */
+  /** The number of loans that have not been recalled. */
   get count(): number {
     return this.#open.size;
   }
@@ -67,7 +71,7 @@ export class SiteLoans {
     return this.#requests[0]?.sinceMs;
   }
 
-  /** The caller must call `grant`. */
+  /** Queues a request for a loan. The caller must then call `grant`, which settles the request. */
   request(borrower: Borrower): Promise<Loan | null> {
     const sinceMs = this.#deps.clock.monotonicMs();
     return new Promise((resolve) => this.#requests.push({ borrower, sinceMs, resolve }));
@@ -123,7 +127,8 @@ export class SiteLoans {
       report: ({ logs, ...activity }) => {
         process.addActivity(activity);
         for (const chunk of logs) onLog(chunk);
-        // The borrower tells its callers the cache of the terms.
+        // The borrower reports the cache allocation in the loan terms to its callers, so recall the loan if the
+        // allocation has changed.
         if (!isSameCache(member.cache, terms.cache)) this.#recall(process);
       },
       kill: (fault) => process.kill(fault),

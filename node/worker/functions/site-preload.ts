@@ -16,8 +16,9 @@ interface Parts {
 }
 
 /**
- * One step towards `count` loaded processes. A `problem` is one of this node and not of the function.
- * @param sinceMs when the master began to ask
+ * Takes one step towards `count` loaded processes, and returns the progress. A `problem` is the fault of this node,
+ * not of the function.
+ * @param sinceMs when the master first requested this preload
  */
 export function preloadStep(
   { order, processes, scaler, cpus }: Parts,
@@ -31,7 +32,8 @@ export function preloadStep(
     return 'problem' in recent
       ? recent
       : { state: 'failed', error: recent.fault.error, output: recent.output };
-  // Whatever ended a process that had loaded, or keeps a further one from loading, would do so again.
+  // Also stop if a loaded process has ended or an additional process failed to load, because a retry would end the
+  // same way.
   if (ready >= count || (recent !== null && (ready === 0 || recent !== 'loaded'))) return { state: 'loaded' };
   // The first process shows whether the handler loads, and how much memory it takes.
   scaler.preload(
@@ -43,7 +45,7 @@ export function preloadStep(
   return ready === 0 ? LOADING : { state: 'partial' };
 }
 
-/** The status of a node, from those of its sites. */
+/** Combines the preload statuses of a node's sites into one status. */
 export const combine = (statuses: readonly PreloadStatus[]): PreloadStatus =>
   statuses.find(({ state }) => state === 'failed') ??
   (statuses.every(({ state }) => state === 'loading')

@@ -21,12 +21,16 @@ import { RestartPolicy } from './restart-policy.ts';
 import type { LogChunk } from './types.ts';
 
 /**
- * Loading the handler may take the function's time limit, within these bounds. Fetching its code may take the longest.
+ * The time limit for loading the handler is the function's own limit, clamped to this range. Fetching the code may
+ * take up to `longestMs`.
  */
 const INIT_LIMIT = { shortestMs: 30_000, longestMs: 600_000 };
 const NO_OUTPUT = new Uint8Array();
 
-/** Why a process never served: a fault of the function with its output, or a problem of this node. */
+/**
+ * Why a process never served a call: either a fault of the function, with the process's output, or a problem of this
+ * node.
+ */
 export type StartFailure =
   | { readonly fault: Fault; readonly output: Uint8Array }
   | { readonly problem: string };
@@ -36,27 +40,29 @@ export interface SiteProcessesDependencies {
   readonly member: ClassMember;
   readonly cpus: readonly number[];
   readonly onLog: (chunk: LogChunk) => void;
-  /** A process has become ready, was taken or has ended. */
+  /** Called when a process has become ready, was taken by a durable run, or has ended. */
   readonly onChange: (event: 'ready' | 'lost' | 'crashed' | StartFailure) => void;
   readonly clock: Clock;
 }
 
 interface Held {
-  /** The ids by which it entered the cache class. */
+  /** The process ids that have been moved into the cache class. */
   readonly pids: Set<number>;
-  /** True while it moves into the cache class. */
+  /** True while the process is being moved into the cache class. */
   isMoving: boolean;
-  /** The end of what it wrote before its first call. */
+  /** The last part of the output that the process wrote before its first call. */
   initOutput: Uint8Array | null;
   background: CallLog | null;
   cancelInitLimit: Cancel | null;
-  /** Loading counts as a call for the cache class, which would otherwise give its ways away. */
+  /**
+   * The cache class treats loading as a call in progress. Otherwise it would release its ways while the process loads.
+   */
   loadSpan: Promise<CallSpan> | null;
 }
 
 export class SiteProcesses implements Owner {
   readonly restarts = new RestartPolicy();
-  /** How the latest start ended. */
+  /** The result of the latest attempt to start a process. */
   lastStart: { readonly atMs: number; readonly result: StartFailure | 'loaded' } | null = null;
   readonly #deps: SiteProcessesDependencies;
   readonly #held = new Map<HandlerProcess, Held>();
@@ -65,12 +71,15 @@ export class SiteProcesses implements Owner {
     this.#deps = dependencies;
   }
 
-  /** Includes those that are stopping. */
+  /** All processes of the site, including those that are stopping. */
   get all(): HandlerProcess[] {
     return [...this.#held.keys()];
   }
 
-  /** A process that failed to load counts as loading until it has ended, which decides the backoff. */
+  /**
+   * Counts the ready and the loading processes. A process that failed to load counts as loading until it has ended,
+   * because the backoff is decided only then.
+   */
   count(): { readonly ready: number; readonly loading: number } {
     let [ready, loading] = [0, 0];
     for (const [process, { isMoving }] of this.#held)
@@ -79,7 +88,7 @@ export class SiteProcesses implements Owner {
     return { ready, loading };
   }
 
-  /** The least busy process, and among equals the most recently used, so that surplus processes expire. */
+  /** Returns the least busy process. Ties go to the most recently used process, so that surplus processes expire. */
   choose(concurrency: number): HandlerProcess | null {
     let best: HandlerProcess | null = null;
     for (const [process, { isMoving }] of this.#held) {
@@ -91,7 +100,10 @@ export class SiteProcesses implements Owner {
     return best;
   }
 
-  /** Call this when the process gets a call. Returns its output so far if the call is its first. */
+  /**
+   * Call this when a process gets a call. For the first call, it returns the output that the process has written so
+   * far.
+   */
   beginCall(process: HandlerProcess): Uint8Array {
     const held = this.#held.get(process);
     const output = held?.initOutput ?? NO_OUTPUT;
@@ -99,7 +111,7 @@ export class SiteProcesses implements Owner {
     return output;
   }
 
-  /** Takes over an idle process that a durable run has left. False if there is none. */
+  /** Takes over an idle process that a durable run has left. Returns false if there is none. */
   adopt(order: Dispatch): boolean {
     const process = this.#deps.pool.find(
       order,
@@ -138,7 +150,7 @@ export class SiteProcesses implements Owner {
     for (const process of open.slice(count)) this.#stop(process);
   }
 
-  /** Stops processes that have been unused since before `sinceMs`, but retains `count`. */
+  /** Stops processes that have been unused since before `sinceMs`, but retains at least `count` processes. */
   expire(sinceMs: number, count: number): void {
     const serving = this.all
       .filter(({ state }) => state === 'serving')
@@ -223,7 +235,7 @@ export class SiteProcesses implements Owner {
     if (held !== undefined) held.loadSpan = null;
   }
 
-  /** Null removes the limit. */
+  /** Sets the time limit for loading a process. A `limitMs` of null removes the limit. */
   #limitInit(process: HandlerProcess, limitMs: number | null): void {
     const held = this.#held.get(process);
     if (held === undefined) return;

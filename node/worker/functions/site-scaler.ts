@@ -9,9 +9,9 @@ import type { Budget } from './types.ts';
 
 /** The time between measurements while calls queue: until the first estimate, and after it. */
 const SAMPLE_MS = { first: 10, later: 100 };
-/** Waiting in the queue is forgotten over this time. */
+/** The time over which the recorded queue wait of calls decays. */
 const WAIT_MEMORY_MS = 10_000;
-/** After memory was short, the site takes no more calls than it has processes for, for this long. */
+/** For this long after a memory shortage, the site accepts only as many calls as its existing processes can serve. */
 const SHORT_OF_MEMORY_MS = 1000;
 
 const UNMEASURED: Estimate = { cpuShare: null, callMs: 0, startMs: 0, startShare: 1, memoryBytes: null };
@@ -24,7 +24,7 @@ export interface SiteScalerDependencies {
 }
 
 export class SiteScaler {
-  /** The processes that it can usefully run, whatever its budget. */
+  /** How many processes the site can keep busy, regardless of its budget. */
   useful: number;
   readonly #deps: SiteScalerDependencies;
   #waited = { totalMs: 0, atMs: 0 };
@@ -45,7 +45,10 @@ export class SiteScaler {
     this.#waited = { totalMs: this.#waitedAt(atMs) + waitedMs, atMs };
   }
 
-  /** A process has become ready, so earlier waiting is no reason for another. */
+  /**
+   * Resets the recorded queue wait when a process becomes ready, so that earlier waiting does not start another
+   * process.
+   */
   forgetWaits(): void {
     this.#waited.totalMs = 0;
   }
@@ -60,7 +63,10 @@ export class SiteScaler {
       this.useful = order.cpuLimit === undefined ? usefulProcesses(cpus, cpuShare) : Number.POSITIVE_INFINITY;
   }
 
-  /** @param oldestMs how long the first queued call has waited */
+  /**
+   * Starts more processes if the queued calls justify them.
+   * @param oldestMs how long the first queued call has waited
+   */
   grow(order: Dispatch, budget: Budget, queued: number, oldestMs: number): void {
     const { pool, processes, cpus, clock } = this.#deps;
     const nowMs = clock.monotonicMs();
@@ -91,7 +97,7 @@ export class SiteScaler {
     this.review(order);
   }
 
-  /** Loads processes until the site has `count`. False if it has to be repeated later. */
+  /** Starts processes until the site has `count` of them. Returns false if the caller must try again later. */
   preload(order: Dispatch, count: number): boolean {
     const { processes } = this.#deps;
     const { ready, loading } = processes.count();

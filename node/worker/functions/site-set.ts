@@ -1,4 +1,4 @@
-/** The sites that are open on this node, and what their functions use. */
+/** Tracks the open sites of this node and the resource usage of their functions. */
 
 import { MAX_INSTANCES } from '../../../protocols/schema/function.ts';
 import { type FunctionUse, MAX_REPORTED } from '../../../protocols/schema/instance.ts';
@@ -7,7 +7,7 @@ import { FunctionSite, type SiteDependencies } from './function-site.ts';
 import type { Site, SiteListener, Sites } from './types.ts';
 
 const REVIEW_MS = 1000;
-/** The bound of a number of CPUs in a report. */
+/** The largest number of CPUs that a usage report may contain. */
 const MAX_CPUS = 0xffff;
 
 export class SiteSet implements Sites {
@@ -26,7 +26,7 @@ export class SiteSet implements Sites {
     this.#isRunning = true;
   }
 
-  /** Before the start and after the stop, the site is closed at once. */
+  /** Opens a site. If the set has not started yet or has stopped, the site is closed immediately. */
   open(listener: SiteListener): Site {
     const site: FunctionSite = new FunctionSite(listener, {
       ...this.#deps,

@@ -1,4 +1,4 @@
-/** The port through which direct invocations reach the handler processes of a node. */
+/** The interfaces through which direct calls reach the handler processes of a node. */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
 import type { FunctionUse } from '../../../protocols/schema/instance.ts';
@@ -13,39 +13,39 @@ import type { PipeReference } from '../handlers/process-port.ts';
 
 export type { Borrower, LoanEnd } from '../handlers/handler-process.ts';
 
-/** `requestId` is null for what was written during initialization or between calls. */
+/** `requestId` is null for output that was written during initialization or between calls. */
 export type LogChunk = Pick<LogEntry, 'requestId' | 'stream' | 'text'>;
 
 /** What a gateway needs in order to call a process itself. */
 export interface LoanTerms {
   readonly pipes: readonly PipeReference[];
-  /** Simultaneous calls. */
+  /** How many calls the process may serve at the same time. */
   readonly slots: number;
   readonly timeLimitMs: number;
   readonly cache: CallCache;
 }
 
-/** What a lent process has done since the previous report. */
+/** The activity and logs of a lent process since the borrower's previous report. */
 export interface LoanUse extends Activity {
   readonly logs: readonly LogChunk[];
 }
 
-/** A process whose pipes the daemon leaves alone until `close`. */
+/** A process that is lent to a gateway. The daemon does not use the process's pipes until `close` is called. */
 export interface Loan {
   readonly terms: LoanTerms;
   report(use: LoanUse): void;
   kill(fault: Fault): void;
-  /** Call it once, when the borrower has closed the pipes. An unusable process is stopped. */
+  /** Ends the loan. Call this once, after the borrower has closed the pipes. An `unusable` process is stopped. */
   close(state: 'usable' | 'unusable'): void;
 }
 
-/** What the master allows one function version on one LLC domain. */
+/** The resources that the master allows one function version to use on one LLC domain. */
 export interface Budget {
-  /** Processes that may exist. */
+  /** How many processes may exist. */
   readonly processes: number;
-  /** How many of them may have calls at a time. */
+  /** How many processes may have calls at the same time. */
   readonly busy: number;
-  /** How many of them are loaded in advance, and stay loaded without calls. */
+  /** How many processes are loaded in advance, and stay loaded without calls. */
   readonly loaded: number;
   /** Simultaneous calls per process. */
   readonly concurrency: number;
@@ -54,7 +54,7 @@ export interface Budget {
 
 export const NO_BUDGET: Budget = { processes: 0, busy: 0, loaded: 0, concurrency: 1, guarantee: null };
 
-/** What a site still has beyond its budget. */
+/** The resources that a site still holds beyond its budget. */
 export interface Excess {
   readonly processes: number;
   readonly busy: number;
@@ -64,7 +64,7 @@ export interface Excess {
 
 export interface ProcessView {
   readonly id: string;
-  /** `active`: it is loading or has a call. `draining`: it stops after its calls. */
+  /** `active`: the process is loading or has a call. `draining`: it stops after its calls. */
   readonly state: 'active' | 'idle' | 'draining';
   readonly cache: CallCache;
   readonly calls: number;
@@ -74,51 +74,58 @@ export interface ProcessView {
 /** One handler process of this node. Users see it as an instance. */
 export interface HostedProcess extends ProcessView {
   readonly taskId: string;
-  /** Known even after the function is deleted. */
+  /** The function's name and tenant, which remain available after the function is deleted. */
   readonly task: Pick<Task, 'name' | 'tenant'>;
   readonly domain: number;
   readonly mode: Mode;
 }
 
 export interface HostedProcesses {
-  /** Includes the processes of deleted functions that still have calls. */
+  /** Lists the handler processes, including those of deleted functions that still have calls. */
   processes(): readonly HostedProcess[];
-  /** Kills the process, and fails its calls. False if this node has no such process. */
+  /** Kills the process, and fails its calls. Returns false if this node has no such process. */
   stopProcess(id: string): boolean;
 }
 
 /** One function version on one LLC domain: its queue, its processes and its cache class. */
 export interface Site {
-  /** Queued and in progress. */
+  /** The number of calls that are queued or in progress. */
   readonly calls: number;
-  /** The simultaneous calls that it can usefully take. */
+  /** How many simultaneous calls the site can usefully take. */
   readonly capacity: number;
   readonly excess: Excess;
-  /** Calls wait until it has an order. A process that does not match a new order finishes its calls and stops. */
+  /**
+   * Sets the dispatch from which processes are started. Calls wait until the site has a dispatch. A process that does
+   * not match a new dispatch finishes its calls and stops.
+   */
   setOrder(order: Dispatch): void;
-  /** Never fails a call in progress. */
+  /** Applies a new budget. This never fails a call in progress. */
   setBudget(budget: Budget): void;
-  /** Never rejects, and always settles: the queue, initialization and the call each have a time limit. */
+  /**
+   * Executes a call. Never rejects, and always settles: the queue, initialization and the call each have a time limit.
+   */
   call(call: Call): Promise<CallResult>;
-  /** Null if no process can be spared soon. */
+  /** Lends a process to a gateway. Resolves with null if no process can be spared soon. */
   lend(borrower: Borrower): Promise<Loan | null>;
   recallLoans(): void;
-  /** The processes that have had a call in the last few seconds. */
+  /** How many processes have had a call in the last few seconds. */
   readonly processesInUse: number;
-  /** Works towards `count` loaded processes, within its budget. Repeat it until it reports a result. */
+  /**
+   * Starts loading up to `count` processes, within the site's budget. Call this repeatedly until the status is final.
+   */
   preload(count: number, sinceMs: number): PreloadStatus;
   processes(): readonly ProcessView[];
-  /** Kills the process, and fails its calls. False if it is not one of this site. */
+  /** Kills the process, and fails its calls. Returns false if this site has no such process. */
   stopProcess(id: string): boolean;
-  /** Stops all processes and returns the ways. Calls in progress fail. */
+  /** Stops all processes and releases the cache ways. Calls in progress fail. */
   close(): Promise<void>;
 }
 
 export interface SiteListener {
   onLog(chunk: LogChunk): void;
-  /** No process can start, for a reason of this node. */
+  /** Called when a problem of this node keeps processes from starting. */
   onUnfit(reason: string): void;
-  /** Its `excess` may have fallen. */
+  /** Called when the site's `excess` may have decreased. */
   onShrunk(): void;
   /** The input size of an event; null if it is unknown. */
   sizeOf(event: Uint8Array): number | null;
@@ -126,6 +133,9 @@ export interface SiteListener {
 
 export interface Sites {
   open(listener: SiteListener): Site;
-  /** What the functions that worked since the previous call have used, in direct calls and durable runs. */
+  /**
+   * Returns the resource usage of each function since this method was last called, covering direct calls and durable
+   * runs.
+   */
   takeUses(): FunctionUse[];
 }

@@ -1,8 +1,8 @@
 /**
  * Executes a durable run as one call on a resident process. To the attempt, it looks like a dedicated process.
  *
- * A call can only be stopped by killing the process. Other runs in that process then end without a result, as do all
- * runs in a shared process that crashes. The master requeues them, and their later attempts get a process to
+ * A call can only be stopped by killing the process. Other runs in that process then end without a result. So do all
+ * runs in a shared process that crashes. The master requeues those runs, and their later attempts get a process to
  * themselves.
  */
 import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.ts';
@@ -63,12 +63,14 @@ export class BorrowedRun {
 
   /** Reserves a process, and starts one if none is free. The caller must call `release`. */
   constructor(dispatch: Dispatch, placement: Placement, pool: ProcessPool, clock: Clock) {
-    // A process can be in only one partition.
+    // A process can be in only one partition, so a cache-sensitive run with enforced ways needs its own process. A
+    // retried run always gets its own process.
     const isExclusive = dispatch.attempt > 1 || (dispatch.sensitive && placement.enter !== null);
     const limit = isExclusive ? 1 : scalingOf(dispatch).concurrency;
     const found = pool.find(dispatch, ({ cpus, uses, owner, startupMs, resident }) => {
       if (cpus !== placement.cpus || (owner !== null && startupMs === null)) return false;
-      // If a lowered process cannot be raised again, best-effort runs must not share processes with other work.
+      // If the CPU priority of a process cannot be raised after it was lowered, best-effort runs must not share
+      // processes with other work.
       const priority = resident?.priority;
       if (dispatch.lowPriority ? priority?.mayLower === false : priority?.isStuckLow) return false;
       return uses.run < limit && uses.call + uses['exclusive-run'] === 0;
@@ -155,7 +157,10 @@ export class BorrowedRun {
     });
   }
 
-  /** False if the call has ended, and the process may be serving another. */
+  /**
+   * Signals the process to stop this run. Returns false if the call has already ended, because the process may be
+   * serving another call by now.
+   */
   #interrupt(how: 'killed' | 'terminated'): boolean {
     if (this.#hasEnded || this.#use === null) return false;
     this.#stops[how] = true;
@@ -192,7 +197,7 @@ export class BorrowedRun {
 
   async #judge(ending: Ending, process: ResidentProcess): Promise<Verdict | null> {
     if (this.#stops.killed || this.#stops.terminated) {
-      // Other stopped runs keep the rest of their grace period.
+      // Only release the process, so that other stopped runs in it keep the rest of their grace period.
       this.release();
       if (this.#process.state === 'killed') await this.#process.gone;
       const exit =

@@ -1,4 +1,7 @@
-/** The errors of calls that get no response from their handler. The type names follow AWS Lambda where it has one. */
+/**
+ * The errors of calls that get no response from their handler. The type names follow AWS Lambda where it has an
+ * equivalent.
+ */
 import { constants } from 'node:os';
 import type { HandlerException } from '../../../protocols/schema/function.ts';
 import type { CallFailure } from '../../../protocols/schema/invocation.ts';

@@ -11,7 +11,8 @@ import { LOADING, type ProcessEvent, type ProcessState, transition } from './pro
 import { Session } from './session.ts';
 
 /**
- * How long a process must be unused before it is frozen. The delay spares closely spaced calls a freeze and a thaw.
+ * How long a process must be unused before it is frozen. The delay avoids a freeze and a thaw between closely spaced
+ * calls.
  */
 const FREEZE_AFTER_MS = { runs: 50, calls: 1000 };
 
@@ -26,9 +27,9 @@ export interface Placement {
 export interface Owner {
   onReady(process: HandlerProcess): void;
   onOutput(process: HandlerProcess, stream: OutputStream, bytes: Buffer): void;
-  /** A durable run has taken the process, which now has no owner. */
+  /** Called when a durable run has taken the process, which then has no owner. */
   onTaken(process: HandlerProcess): void;
-  /** Called before the calls in progress fail. */
+  /** Called when the process has ended, before its calls in progress fail. */
   onEnd(process: HandlerProcess): void;
 }
 
@@ -41,11 +42,11 @@ export interface LoanEnd {
 export interface Borrower {
   /** Asks the borrower to start no further call and to return the process. */
   onRecall(): void;
-  /** The process has ended. The borrower must still return it. */
+  /** Called when the process has ended. The borrower must still return the process. */
   onEnd(end: LoanEnd): void;
 }
 
-/** A kind of work in progress. A process with any is neither frozen nor evicted. */
+/** A kind of work in progress. A process with work in progress is neither frozen nor evicted. */
 export type Use = 'call' | 'run' | 'exclusive-run';
 
 /**
@@ -90,7 +91,7 @@ export class HandlerProcess {
   #resident: ResidentProcess | null = null;
   #cancelFreeze: Cancel | null = null;
 
-  /** `order.runId` names the process. */
+  /** `order.runId` serves as the id of the process. */
   constructor(order: Dispatch, placement: Placement, dependencies: ProcessDependencies) {
     const { clock, onReady } = dependencies;
     const createdAtMs = clock.monotonicMs();
@@ -180,7 +181,7 @@ export class HandlerProcess {
     return this.#isInterrupted;
   }
 
-  /** Null until the process is launched. */
+  /** The underlying resident process, or null until it is launched. */
   get resident(): ResidentProcess | null {
     return this.#resident;
   }
@@ -190,12 +191,18 @@ export class HandlerProcess {
     return { busyMs: this.#time.busyMs, callMs: this.#time.callMs, calls: this.session.served };
   }
 
-  /** Precondition: the process has no owner and is executing no durable run. */
+  /**
+   * Assigns the process to a function for direct calls. Precondition: the process has no owner and is executing no
+   * durable run.
+   */
   assign(owner: Owner): void {
     this.#owner = owner;
   }
 
-  /** The session counts its own calls. A request to a web server bypasses the session, and must call this. */
+  /**
+   * Updates the number of executing calls. The session does this for its own calls, but a request to a web server
+   * bypasses the session and must call this method.
+   */
   countExecuting(change: 1 | -1): void {
     this.#account();
     this.#executing += change;

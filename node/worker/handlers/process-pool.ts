@@ -11,14 +11,17 @@ import { HandlerProcess, type Placement } from './handler-process.ts';
 import { UseMeter } from './use-meter.ts';
 
 const SWEEP_MS = 1000;
-/** Shares of the node's memory: what must remain available, and what unused processes may occupy. */
+/**
+ * Fractions of the node's memory: the minimum that must stay available, and the maximum that unused processes may
+ * occupy.
+ */
 const MIN_AVAILABLE_SHARE = 0.1;
 const MAX_UNUSED_SHARE = 0.5;
 /** The limit on unused processes, each of which takes five of the daemon's descriptors. */
 const MAX_UNUSED = 512;
-/** Assumed until a process of the function has loaded. */
+/** The memory that a process is assumed to need until the function's first process has loaded. */
 const UNKNOWN_BYTES = 64 * 1024 ** 2;
-/** The sandbox and the kernel's memory for a process, which its own counters omit. */
+/** The memory that the sandbox and the kernel use for each process. The counters of the process do not include it. */
 const OVERHEAD_BYTES = 2 * 1024 ** 2;
 
 export const NO_MEMORY = 'the node has too little free memory for another handler process';
@@ -51,7 +54,7 @@ const secretsOf = ({ secrets }: Dispatch): string =>
     .sort()
     .join();
 
-/** With the task and its secrets, this is everything that is fixed when a process starts. */
+/** Serializes the settings that are fixed when a process starts, apart from the task and its secrets. */
 const settingsOf = (order: Dispatch): string =>
   JSON.stringify([
     [order.sha256, order.function?.name, order.function?.version, order.deployment?.handler],
@@ -59,7 +62,7 @@ const settingsOf = (order: Dispatch): string =>
     [order.network, order.memoryBytes, order.cpuLimit, scalingOf(order).concurrency],
   ]);
 
-/** Whether a process that was started for one order may serve the other. */
+/** Whether a process that was started for one dispatch may serve the other dispatch. */
 export const isInterchangeable = (one: Dispatch, other: Dispatch): boolean =>
   secretsOf(one) === secretsOf(other) && settingsOf(one) === settingsOf(other);
 
@@ -76,14 +79,17 @@ export class ProcessPool {
     return this.#families.values();
   }
 
-  /** Undefined while the function has no process there. */
+  /**
+   * Returns the usage meter of a function on an LLC domain, or undefined while the function has no process on that
+   * domain.
+   */
   meterOf(where: Where): UseMeter | undefined {
     return this.#families.get(keyOf(where))?.meter;
   }
 
   /**
-   * Finds a process to reuse. It prefers one that no function uses for direct calls, and then the most recently used,
-   * so that surplus processes expire. It also retires processes with outdated secrets.
+   * Finds a process to reuse, and retires processes with outdated secrets. A process that no function uses for direct
+   * calls is preferred. Ties go to the most recently used process, so that surplus processes expire.
    */
   find(order: Dispatch, accepts: (process: HandlerProcess) => boolean): HandlerProcess | null {
     const [secrets, settings] = [secretsOf(order), settingsOf(order)];
@@ -101,8 +107,8 @@ export class ProcessPool {
   }
 
   /**
-   * Whether memory allows one more process of the function. Only its first process may use the node's reserve. If
-   * memory is short, this evicts unused processes of other functions, so that a later try may succeed.
+   * Whether memory allows one more process of the function. Only a function's first process may use the node's
+   * reserve. If memory is short, this evicts unused processes of other functions, so that a later try may succeed.
    */
   makeRoom(order: Where): boolean {
     const memory = this.#deps.executor.readMemory?.();
@@ -111,7 +117,8 @@ export class ProcessPool {
     const isFirst = !own?.processes.keys().some(({ takesWork }) => takesWork);
     let missingBytes = sizeOf(own) - memory.availableBytes;
     if (!isFirst) missingBytes += memory.totalBytes * MIN_AVAILABLE_SHARE;
-    // A new process has yet to grow to the size of the others, which the kernel's figure does not show.
+    // Allow for new processes growing to the size of the function's other processes, which the kernel's figure does
+    // not show yet.
     for (const family of this.#families.values())
       for (const process of family.processes.keys())
         if (process.takesWork && process.session.served === 0)
@@ -127,7 +134,7 @@ export class ProcessPool {
     return false;
   }
 
-  /** Without enough memory, the process gets no user id and ends at once. */
+  /** Starts a process. If memory is short, the process gets no user id and ends immediately. */
   start(order: Dispatch, placement: Placement): HandlerProcess {
     const { executor, clock, random } = this.#deps;
     const { taskId, domain } = order;
@@ -164,7 +171,7 @@ export class ProcessPool {
     for (;;) {
       const allocated = await this.#deps.executor.allocateUser(runId, attempt);
       if (allocated.ok) return allocated;
-      // A process that is still starting may be waiting here too.
+      // Skip processes that are still starting, because they may be waiting for a user id in this method too.
       const holders = this.#all().filter((each) => each.startupMs !== null || each.end !== null);
       const victim =
         holders.find(({ state }) => state === 'killed' || state === 'ended') ?? evictionOrder(holders)[0];

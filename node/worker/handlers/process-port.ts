@@ -6,7 +6,8 @@ import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 import type { Collected, LaunchedProcess } from '../exec/executor.ts';
 
 /**
- * The bytes are valid only during the callback. Callbacks may come before the launch resolves, and none after `ended`.
+ * Receives the responses and output of a process. The bytes are valid only during the callback. Callbacks may come
+ * before the launch resolves, but never after `ended`.
  */
 export interface ProcessListener {
   onResponse(bytes: Buffer): void;
@@ -26,9 +27,14 @@ export interface ProcessSample {
 
 /** Connects to a web server. The process must be ready and in use, so that it is not frozen. */
 export interface ServerPort {
-  /** A new connection to its port, with half-close. A failure is an `error` event, or an end without data. */
+  /**
+   * Opens a new connection to the server's port, with half-close allowed. A failure appears as an `error` event, or as
+   * an end without data.
+   */
   connect(): Socket;
-  /** Keeps connections alive for as long as that is safe. It is destroyed when the process has ended. */
+  /**
+   * The HTTP agent, which reuses connections for as long as that is safe. It is destroyed when the process has ended.
+   */
   readonly agent: Agent;
 }
 
@@ -43,25 +49,28 @@ export interface ResidentProcess
     LaunchedProcess,
     'pid' | 'cpus' | 'isolation' | 'priority' | 'preparedAtMs' | 'terminate' | 'exited' | 'ended'
   > {
-  /** Null unless it is a web server. */
+  /** The connection point of a web server, or null for any other process. */
   readonly server: ServerPort | null;
   send(frame: Buffer): void;
   /** Passes all output that the process has written so far to the listener. */
   drainOutput(): void;
-  /** After `ended`: at least this many of the last bytes sent were never read. */
+  /** Once the process has ended, returns a lower bound on how many of the last bytes sent to it were never read. */
   unreadBytes(): number;
-  /** Its process id and those of its descendants. */
+  /** Returns the ids of the process and its descendants. */
   members(): Promise<readonly number[]>;
-  /** Stops using its pipes, so that another process can open them. Null if they are closed or have unwritten data. */
+  /**
+   * Stops using the pipes, so that another process can open them. Returns null if the pipes are closed or have
+   * unwritten data.
+   */
   lendPipes(): readonly PipeReference[] | null;
   takePipesBack(): void;
   freeze(): void;
   thaw(): void;
-  /** Measured when it was last frozen. */
+  /** Returns the memory of the process, as measured when it was last frozen. */
   memoryBytes(): number;
   /** The usage since the process started, or null if it is not measured. */
   usage(): ProgramUsage | null;
-  /** Null once it has ended. */
+  /** Reads the totals of the process, or returns null once it has ended. */
   sample(): ProcessSample | null;
   /** Adds a durable run to the node's counts of cold and warm starts. */
   countRun(isWarm: boolean): void;

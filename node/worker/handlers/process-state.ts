@@ -5,12 +5,12 @@ import type { Fault } from './faults.ts';
 export interface ProcessState {
   /** `loading` and `serving` take new work. A `retired` process finishes its calls, and is then killed. */
   readonly phase: 'loading' | 'serving' | 'retired' | 'killed' | 'ended';
-  /** The time from its creation until the handler was loaded. Null until then. */
+  /** The time from the creation of the process until the handler was loaded. Null until then. */
   readonly startupMs: number | null;
-  /** Why the worker killed it. */
+  /** Why the worker killed the process. */
   readonly fault: Fault | null;
   readonly launchFailure: LaunchFailure | null;
-  /** Null unless it has ended in a known way. */
+  /** How the process ended. Null if it has not ended, or if the outcome is unknown. */
   readonly end: ProcessEnd | null;
 }
 
@@ -30,7 +30,10 @@ export const LOADING: ProcessState = {
   end: null,
 };
 
-/** Events come from timers, the process and its users in any order, so one that a phase does not list is ignored. */
+/**
+ * The next phase for each phase and event. Events from timers, the process and its users arrive in any order, so an
+ * event that is not listed for a phase is ignored.
+ */
 const NEXT: Readonly<Record<Phase, Partial<Record<ProcessEvent['type'], Phase>>>> = {
   loading: { ready: 'serving', retire: 'retired', kill: 'killed', end: 'ended' },
   serving: { retire: 'retired', kill: 'killed', end: 'ended' },

@@ -22,21 +22,24 @@ import type { ProcessListener, ResidentProcess } from './process-port.ts';
 export interface Exchange extends Call {
   /** Called just before the call is written. Returns its deadline, in milliseconds since the epoch. */
   onSend(): number;
-  /** @param isOwn false if the output is from initialization, or may be that of another call */
+  /**
+   * Receives output of the process.
+   * @param isOwn false if the output is from initialization, or may belong to another call
+   */
   onOutput(stream: OutputStream, bytes: Buffer, isOwn: boolean): void;
-  /** False if the call may not send this frame now. */
+  /** Receives a stream frame. Returns false if the call may not send this frame now. */
   onStream?(kind: StreamFrameKind, body: Buffer): boolean;
   onResponse(response: HandlerResponse): void;
-  /** The process has ended. `queued` and `unread` both mean that the handler has not seen the event. */
+  /** Called when the process has ended. `queued` and `unread` both mean that the handler has not seen the event. */
   onLost(progress: 'queued' | 'unread' | 'read'): void;
 }
 
 interface SessionEvents {
   onReady(): void;
   onRetire(): void;
-  /** A call has been written to the process (1), or its response has arrived (-1). */
+  /** Called when a call has been written to the process (1), or its response has arrived (-1). */
   onExecuting?(change: 1 | -1): void;
-  /** The process must be killed. */
+  /** Called on a fault for which the process must be killed. */
   onFault(fault: Fault): void;
   /** Output that belongs to no particular call. */
   onOutput(stream: OutputStream, bytes: Buffer): void;
@@ -53,14 +56,17 @@ export const protocolError = (message: string): HandlerException => ({
 });
 
 export class Session implements ProcessListener {
-  /** Calls that got a response. */
+  /** The number of calls that got a response. */
   served = 0;
   /** Whether V8 has said that its heap is full. It then aborts, before the process reaches its memory limit. */
   hasFullHeap = false;
   readonly #events: SessionEvents;
   readonly #reader = new FrameReader();
   readonly #calls = new Map<string, Exchange>();
-  /** For each call that the process may be executing, even if abandoned: where it ends in the stream of calls. */
+  /**
+   * For each call that the process may be executing, including abandoned calls: the offset at which the call ends in
+   * the data sent to the process.
+   */
   readonly #offsets = new Map<string, number>();
   #process: Connection | null = null;
   #state: 'loading' | 'ready' | 'broken';
@@ -168,7 +174,7 @@ export class Session implements ProcessListener {
       const response = decodeBody(kind, body);
       if (!response.ok) return response;
       this.#events.onExecuting?.(-1);
-      // What the call wrote before its response may still be in the other pipes.
+      // Output that the call wrote before its response may still be in the stdout and stderr pipes.
       this.#process?.drainOutput();
       this.#offsets.delete(id);
       this.served++;

@@ -1,4 +1,6 @@
-/** Estimates what the processes of one function version use on one LLC domain, from the kernel's totals. */
+/**
+ * Estimates the CPU and memory usage of one function version's processes on one LLC domain, from the kernel's totals.
+ */
 import type { Activity, HandlerProcess } from './handler-process.ts';
 import type { ProcessSample } from './process-port.ts';
 
@@ -7,15 +9,18 @@ const MEMORY_MS = 2000;
 /** The kernel updates its totals only every few milliseconds, so less busy time gives no usable estimate. */
 const MIN_BUSY_MS = 30;
 /**
- * The time until the daemon reads a response looks like waiting. A handler is taken to compute unless it waits longer
- * per call than this, plus a multiple of the daemon's mean event loop delay.
+ * The time until the daemon reads a response looks as if the handler were waiting. A handler therefore counts as
+ * CPU-bound unless its wait per call exceeds this value plus a multiple of the daemon's mean event loop delay.
  */
 const MIN_WAIT_MS = 2;
 const LOOP_DELAYS = 4;
-/** Per report, durable runs may start as many processes as the CPUs load in the time of this many calls. */
+/**
+ * Limits how many processes durable runs may start per usage report: as many as the CPUs can load in the duration of
+ * this many calls.
+ */
 const GROWTH_CALLS = 4;
 const MIN_SHARE = 0.001;
-/** Processes read per round, because reading blocks the event loop. */
+/** How many processes are read per round. The number is limited because reading blocks the event loop. */
 const SAMPLED = 4;
 /** The peak memory estimate decays by this factor per reading. */
 const MEMORY_DECAY = 0.995;
@@ -30,7 +35,7 @@ export interface Estimate {
   /** How long a process takes to load, without fetching its code, and the CPU share of that time. */
   readonly startMs: number;
   readonly startShare: number;
-  /** The memory of its largest recent process. Null until it is measured. */
+  /** The memory of the function's largest recent process. Null until it is measured. */
   readonly memoryBytes: number | null;
 }
 
@@ -43,7 +48,7 @@ interface Reading {
 
 export class UseMeter {
   readonly #readings = new Map<Metered, Reading>();
-  /** `weightedDelay` is the event loop delay times the busy time for which it was read. */
+  /** `weightedDelay` sums the event loop delay of each reading, multiplied by that reading's busy time. */
   readonly #sums = { busyMs: 0, callMs: 0, calls: 0, cpuMs: 0, runnableMs: 0, weightedDelay: 0 };
   #start = { startMs: 0, startShare: 1 };
   #startCpuMs = 0;
@@ -64,8 +69,9 @@ export class UseMeter {
   }
 
   /**
-   * The least CPU that a durable run must reserve, so that the runs placed until the next report start only processes
-   * that pay for their start. Otherwise a backlog of runs that each wait for 5 ms would get a process for every run.
+   * Returns the minimum CPU that a durable run must reserve. The minimum limits how many runs the master places before
+   * the next report, so that only worthwhile processes are started. Otherwise a backlog of runs that each wait for 5
+   * ms would get a process for every run.
    */
   minRunCpus(cpus: number, concurrency: number): number {
     const growth = (cpus * GROWTH_CALLS * this.estimate.callMs) / Math.max(1, this.#startCpuMs);
@@ -81,7 +87,7 @@ export class UseMeter {
   add(process: Metered, nowMs: number): void {
     const sample = this.#read(process);
     this.#readings.set(process, { activity: process.activity, sample, reportedMs: 0 });
-    // This starts the measurement of the delay before the first call.
+    // This first read starts the measurement of the event loop delay, ahead of the first call.
     this.#readLoopDelayMs();
     const startMs = nowMs - (process.launchedAtMs ?? nowMs);
     const runnableMs = sample === null ? startMs : sample.cpuMs + sample.queuedMs;
@@ -107,7 +113,7 @@ export class UseMeter {
     }
   }
 
-  /** The CPU time of direct calls since the previous call of this method. Null if no process has worked. */
+  /** The CPU time of direct calls since the previous call of this method. Returns null if no process has worked. */
   takeCpuMs(): number | null {
     let [allMs, directMs] = [0, 0];
     for (const [process, reading] of this.#readings) {
@@ -127,7 +133,8 @@ export class UseMeter {
     if (sample === null) return;
     const cpuMs = Math.max(0, sample.cpuMs - (before?.cpuMs ?? 0));
     const runnableMs = cpuMs + Math.max(0, sample.queuedMs - (before?.queuedMs ?? 0));
-    // Time on the run queue is counted only once the thread gets a CPU.
+    // Skip a process that is still waiting for a CPU, because the kernel counts run queue time only once the thread
+    // runs.
     if (runnableMs === 0 && sample.isRunnable) return;
     const busyMs = activity.busyMs - reading.activity.busyMs;
     const callMs = activity.callMs - reading.activity.callMs;

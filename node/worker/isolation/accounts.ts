@@ -14,7 +14,7 @@ export async function readAccounts(): Promise<AccountFiles> {
   return files;
 }
 
-/** A user that has only a number gets the same name in every run. */
+/** A user without a name, only a uid, gets the same login name in every run. */
 export const loginName = ({ name }: RunUser): string => (/^\d+$/.test(name) ? 'fsched-run' : name);
 
 /** Returns the files that differ from the node's. Java and ssh read the home directory from passwd, not from HOME. */

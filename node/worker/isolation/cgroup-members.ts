@@ -10,7 +10,7 @@ export function readCgroupMembers(group: string): { own: number[]; foreign: numb
   const members = { own: [] as number[], foreign: [] as number[] };
   for (const word of readFileSync(join(group, 'cgroup.procs'), 'latin1').match(/\d+/g) ?? []) {
     const pid = Number(word);
-    // A process of another PID namespace is listed as 0. One that has exited since does not count.
+    // A process of another PID namespace is listed as 0. Skip any other process that has exited since it was listed.
     if (pid !== 0 && readProcess(pid) === null) continue;
     let ancestor = pid;
     while (ancestor !== root && ancestor !== 0) ancestor = readProcess(ancestor)?.parent ?? 0;

@@ -26,7 +26,9 @@ export interface CgroupOptions {
 const REQUIRED = ['memory', 'pids'];
 /** `cpu` limits CPU time, and `io` counts the bytes written. */
 const OPTIONAL = ['cpu', 'io'];
-/** A helper that forks while it is being moved leaves a child behind. */
+/**
+ * How often to try moving the daemon's processes, because a helper that forks during a move leaves its child behind.
+ */
 const MOVE_ROUNDS = 20;
 
 export const NO_CGROUP_V2 =
@@ -135,7 +137,7 @@ export class CgroupTree {
         }
         mkdirSync(this.#leaf, { recursive: true });
         move(members.own, this.#leaf);
-        // An exiting process cannot be moved, but still counts.
+        // An exiting process cannot be moved, but still counts as a member of the cgroup.
         await pause(this.#clock, round * 5);
       }
     }

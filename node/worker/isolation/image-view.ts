@@ -12,7 +12,10 @@ export const SHOWN_PROGRAMS = '/.fsched/bin';
 /** Must equal IMAGE_OUTSIDE in mounts.c. */
 const OLD_ROOT = '/.fsched/outside';
 
-/** @param workRoot the directory of the run directories, which the sandbox shows at the same path */
+/**
+ * Returns the mount points that a sandbox needs inside an image.
+ * @param workRoot the parent of the run directories, which the sandbox shows at the same path
+ */
 export const imageMountPoints = (workRoot: string): MountPoints => ({
   directories: [
     ...['/proc', '/dev', '/tmp', '/var/tmp', SHOWN_SECRETS, workRoot],
@@ -21,7 +24,10 @@ export const imageMountPoints = (workRoot: string): MountPoints => ({
   files: ['/etc/passwd', '/etc/group', '/etc/hosts', '/etc/resolv.conf'],
 });
 
-/** The options that mount an image in place of the node's system directories. None of them is taken from the image. */
+/**
+ * Returns the sandbox options that mount an image in place of the node's system directories. No option is derived from
+ * the image's contents.
+ */
 export function showImage(root: string, workDirectory: string, network: boolean): string[] {
   return [
     ...['--ro-bind', root, '/', '--proc', '/proc', '--dev', '/dev'],

@@ -4,7 +4,7 @@
  */
 import { basename, dirname, join } from 'node:path';
 
-/** The sandbox always exposes these. */
+/** The system directories, which the sandbox always exposes. */
 const SYSTEM = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32', '/nix/store', '/gnu/store'];
 /** The subdirectories to expose if an installation prefix also holds other files. */
 const PARTS = ['bin', 'sbin', 'lib', 'lib64', 'libexec'];
@@ -24,8 +24,8 @@ export interface PrivatePaths {
 }
 
 /**
- * Returns the directories to expose for programs in `directory`, which is absolute and has no symbolic links. Empty
- * for a system directory, or if exposing it would reveal private files.
+ * Returns the directories to expose for programs in `directory`, which is absolute and has no symbolic links. The
+ * result is empty for a system directory, or if exposing the directory would reveal private files.
  */
 export function installationOf(directory: string, places: PrivatePaths): string[] {
   if (isSystemPath(directory)) return [];

@@ -48,8 +48,9 @@ export interface IsolationParts {
 /** The processes that bubblewrap itself adds inside its user namespace. */
 const SANDBOX_TASKS = 2;
 /**
- * If programs share a user, the threads of later programs count against each earlier program's limit, which cannot be
- * raised afterwards. This allows for 256 more handlers with the 16 threads of a busy Node process.
+ * Extra room in the process limit when programs share a user. The threads of later programs count against each earlier
+ * program's limit, which cannot be raised afterwards. This value allows for 256 more handlers, each with the 16
+ * threads of a busy Node process.
  */
 const NEIGHBOUR_TASKS = 4096;
 
@@ -82,12 +83,12 @@ export class Isolator implements AsyncDisposable {
     this.notes = warning === undefined || options.limits === UNLIMITED ? own.notes : [warning, ...own.notes];
   }
 
-  /** Allocates a user for the run in this directory. Null if all users are in use. Throws on disk errors. */
+  /** Allocates a user for the run in this directory. Returns null if all users are in use. Throws on disk errors. */
   allocateUser(directory: string): Promise<UidLease | null> {
     return this.#parts.users.allocate(directory);
   }
 
-  /** Cleans up what crashed daemons left under per-run users. Never rejects. */
+  /** Cleans up the processes and files that crashed daemons left under per-run users. Never rejects. */
   recoverUsers(): Promise<void> {
     return this.#parts.users.recover();
   }
@@ -123,7 +124,10 @@ export class Isolator implements AsyncDisposable {
     return this.#parts.sandbox !== null;
   }
 
-  /** With bubblewrap, the helpers that drop privileges start inside the sandbox, where an image lacks them. */
+  /**
+   * Whether container images can run. They need the launcher's sandbox: with bubblewrap, the helpers that drop
+   * privileges start inside the sandbox, and an image does not contain them.
+   */
   get runsImages(): boolean {
     return this.launcher !== null && this.#parts.sandbox?.program === null;
   }
@@ -185,9 +189,9 @@ export class Isolator implements AsyncDisposable {
     const view = await this.#view(lease, directory, program[0], access);
     const by = (tool: string | null, args: readonly string[]) =>
       tool === null || args.length === 0 ? [] : [tool, ...args];
-    // Limits are set inside the sandbox, because its user namespace counts only its own processes, and before the user
-    // changes, because only root can raise them. The parent-death signal is set last, because a change of user clears
-    // it.
+    // The order matters. Limits are set inside the sandbox, because its user namespace counts only its own processes.
+    // They are set before the user changes, because only root can raise them. The parent-death signal is set last,
+    // because a change of user clears it.
     const words: string[] = [
       ...by(chain.taskset, cpus.length === 0 ? [] : ['-c', formatCpuList(cpus)]),
       ...(view === null || sandbox?.program == null
@@ -203,12 +207,16 @@ export class Isolator implements AsyncDisposable {
     return words as [string, ...string[]];
   }
 
-  /** Opens the seccomp filter, to be passed as FILTER_DESCRIPTOR and then closed. Null if there is no filter. */
+  /**
+   * Opens the seccomp filter, to be passed as FILTER_DESCRIPTOR and then closed. Returns null if there is no filter.
+   */
   openFilter(): number | null {
     return this.#parts.sandbox?.openFilter() ?? null;
   }
 
-  /** Null if cgroups are unavailable. Throws if the cgroup cannot be created. */
+  /**
+   * Creates the cgroup of a run, or returns null if cgroups are unavailable. Throws if the cgroup cannot be created.
+   */
   createGroup(
     name: string,
     requested: { readonly memoryBytes?: number; readonly cpuLimit?: number } = {},
@@ -254,7 +262,7 @@ export class Isolator implements AsyncDisposable {
     return !this.sandboxed || this.#options.sandboxNetwork || this.#options.allowNetwork === true;
   }
 
-  /** Describes the isolation of one run or, without a user, of runs in general. */
+  /** Describes the isolation of one run or, if `lease` is null, of runs in general. */
   describe(lease: UidLease | null, access: RunAccess = {}): Omit<Isolation, 'pinned'> {
     const { identity, sandbox, cgroups, chain, launcher } = this.#parts;
     const { limits } = this.#options;
@@ -277,7 +285,7 @@ export class Isolator implements AsyncDisposable {
     return Number.isFinite(limitBytes) ? limitBytes : null;
   }
 
-  /** Called when no program is left. */
+  /** Releases the isolator's resources. Call this only when no program is left. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#parts.users.stop();
     this.#parts.sandbox?.close();
@@ -311,8 +319,8 @@ export class Isolator implements AsyncDisposable {
   }
 
   /**
-   * The per-process and per-user resource limits (getrlimit(2)), named as in prlimit(1). Cgroups enforce the others.
-   * Core dumps are disabled, because they would contain the program's memory and fill the disk.
+   * The per-process and per-user resource limits (getrlimit(2)), named as in prlimit(1). Cgroups enforce the remaining
+   * limits. Core dumps are disabled, because they would contain the program's memory and fill the disk.
    */
   async #limits(lease: UidLease, access: RunAccess): Promise<ReadonlyMap<string, number>> {
     const { openFiles, processes, fileBytes } = this.#options.limits;

@@ -10,9 +10,11 @@ import { orNull } from '../../lib/or-null.ts';
 export interface ProcessMemory {
   readonly pid: number;
   readonly parent: number;
-  /** A live thread. The main thread shows no memory once it has exited. */
+  /**
+   * A live thread of the process, from which its memory is read. The main thread shows no memory once it has exited.
+   */
   readonly thread: string;
-  /** Counts pages that it shares with other processes in full. */
+  /** The memory of the process. Pages that it shares with other processes are counted in full. */
   readonly bytes: number;
 }
 
@@ -24,7 +26,7 @@ const field = (text: string, name: string): number =>
 const bytesOf = (text: string, ...names: string[]): number =>
   1024 * names.reduce((sum, name) => sum + field(text, name), 0);
 
-/** Reads these processes and their descendants. The cost does not depend on their size. */
+/** Reads the memory of these processes and their descendants. The cost does not depend on how much memory they use. */
 export async function readTreeMemory(roots: readonly number[]): Promise<ProcessMemory[]> {
   const pids = new Set(roots);
   const found = new Map<number, ProcessMemory>();
@@ -46,8 +48,8 @@ export async function readTreeMemory(roots: readonly number[]): Promise<ProcessM
 }
 
 /**
- * Returns bytes by pid, dividing shared pages among their users. The kernel walks page tables, so this reads
- * asynchronously.
+ * Returns bytes by pid, dividing shared pages among the processes that share them. The kernel walks page tables, so
+ * this reads asynchronously.
  */
 export async function readProportionalMemory(
   processes: readonly ProcessMemory[],
@@ -63,7 +65,7 @@ export async function readProportionalMemory(
       const resident = rollup.includes('\nPss_Anon:') ? ['Pss_Anon', 'Pss_Shmem'] : ['Pss'];
       shares.set(pid, Math.min(bytes, bytesOf(rollup, ...resident, 'SwapPss')));
     } catch {
-      // Unless it has exited, a process that cannot be inspected counts in full.
+      // If a live process cannot be inspected, count all its memory, including shared pages.
       if (read(`/proc/${thread}/status`).includes('\nVmRSS:')) shares.set(pid, bytes);
     }
   }

@@ -8,15 +8,15 @@ import { findMembers } from '../quota/run-usage.ts';
 import { readProportionalMemory, readTreeMemory } from './memory-usage.ts';
 
 export interface WatchedProgram {
-  /** Unique among running programs. */
+  /** A name that is unique among running programs. */
   readonly name: string;
   readonly pid: number;
-  /** Its user, if no other run shares it. */
+  /** The program's uid, or null if other runs share that user. */
   readonly uid: number | null;
-  /** Whether its parent adopts its orphans, and has no other children. */
+  /** Whether the program's parent process adopts the program's orphans and has no other children. */
   readonly hasSubreaper: boolean;
   readonly limitBytes: number;
-  /** Whether it is frozen, so that its memory cannot grow. */
+  /** Whether the program is frozen, so that its memory cannot grow. */
   readonly isIdle?: (() => boolean) | undefined;
   readonly onExceeded: () => void;
 }
@@ -69,7 +69,8 @@ export class MemoryWatch {
       if (!isExceeded && usedBytes > program.limitBytes) {
         shares = await readProportionalMemory(processes);
         usedBytes = sum([...shares.values()]);
-        // Shares shift while processes fork and exit, so count only the memory seen in two consecutive samples.
+        // Each process's share of the shared pages shifts while processes fork and exit, so count only the memory seen
+        // in two consecutive samples.
         isExceeded =
           sum([...shares].map(([pid, bytes]) => Math.min(bytes, previous.get(pid) ?? 0))) >
           program.limitBytes;

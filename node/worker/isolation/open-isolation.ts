@@ -39,7 +39,7 @@ export interface IsolationPaths {
   readonly openDirectory: string;
   /** Paths that a sandbox must never expose. */
   readonly hidden: readonly string[];
-  /** Part of the names of this node's cgroups. */
+  /** A tag that is included in the names of this node's cgroups. */
   readonly tag: string;
   /** Where all daemons of the machine record their claims on per-run users. It is created if needed. */
   readonly claimsDirectory: string;
@@ -52,7 +52,10 @@ export interface IsolationDependencies {
   readonly native?: LauncherClient | null;
 }
 
-/** @throws IsolationError if the requested isolation is unavailable */
+/**
+ * Probes the machine and returns an isolator for the options.
+ * @throws IsolationError if the requested isolation is unavailable
+ */
 export async function openIsolation(
   options: IsolationOptions,
   place: IsolationPaths,
@@ -83,7 +86,7 @@ export async function openIsolation(
     const trial: Trial = { options, place, parts, dependencies, notes: [...notes] };
     return { trial, isolator: (await openSandboxed(trial)) ?? (await openPlain(trial)) };
   };
-  // A node whose limits are all "none" still needs groups, for the limits that runs request.
+  // A node whose limits are all "none" still needs cgroups, for the limits that runs request.
   const tree =
     options.limits === UNLIMITED
       ? fail('no limits were requested')
@@ -102,7 +105,7 @@ export async function openIsolation(
   }
 }
 
-/** Creating a group does not prove that a sandboxed program can join it. */
+/** Tests that a sandboxed program can join a cgroup. Being able to create the cgroup does not prove that. */
 async function tryInGroup(isolator: Isolator, trial: Trial): Promise<Outcome<void, string | null>> {
   let group: RunCgroup | null = null;
   try {
@@ -124,7 +127,7 @@ interface Trial {
   readonly notes: string[];
 }
 
-/** Null if the sandbox is turned off or does not work. */
+/** Returns an isolator with a sandbox, or null if the sandbox is turned off or does not work. */
 async function openSandboxed(trial: Trial): Promise<Isolator | null> {
   const { options, place, notes } = trial;
   if (options.sandbox === 'off') return null;
@@ -287,7 +290,10 @@ async function probeIsolation(
   }
 }
 
-/** Tests with the last uid of a range, because that is the first to be missing in a container with few ids. */
+/**
+ * Returns the user for test programs. For a range this is the last uid, which is the most likely to be missing in a
+ * container with few ids.
+ */
 function probeUser(identity: Identity): UidLease {
   const release = async () => undefined;
   if (identity.kind !== 'own') return { user: identity.user, own: false, release };
@@ -295,7 +301,10 @@ function probeUser(identity: Identity): UidLease {
   return { user: { name: String(last), uid: last, gid: last }, own: true, release };
 }
 
-/** Accepts an existing directory only if the daemon owns it, because another user could have created it first. */
+/**
+ * Creates the parent of the run directories. An existing directory is accepted only if the daemon owns it, because
+ * another user could have created it first.
+ */
 async function makeRoot(directory: string, mode: number): Promise<string> {
   await mkdir(dirname(directory), { recursive: true, mode: 0o711 });
   try {

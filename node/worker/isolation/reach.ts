@@ -17,8 +17,8 @@ export interface Ids {
 export const ANYBODY: Ids = { uid: -1, gid: -1 };
 
 /**
- * Resolves an absolute path. Null if it does not exist, or if the user cannot search a parent directory of the path or
- * of its target. Paths in /proc are always refused, because its links bypass directory permissions.
+ * Resolves an absolute path. Returns null if the path does not exist, or if the user cannot search a parent directory
+ * of the path or of its target. Paths in /proc are always refused, because its links bypass directory permissions.
  */
 export function reach(path: string, user: Ids): string | null {
   return orNull(() => {

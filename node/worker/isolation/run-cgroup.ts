@@ -19,13 +19,13 @@ export class RunCgroup {
     this.#clock = clock;
   }
 
-  /** Throws if the kernel rejects a limit. */
+  /** Writes the limits to the cgroup. Throws if the kernel rejects a limit. */
   limit(limits: RunLimits, controllers: readonly string[]): void {
     const { memoryBytes, processes, cpus } = limits;
     if (memoryBytes !== null && controllers.includes('memory')) {
       this.#write('memory.max', String(memoryBytes));
-      // Kill the whole run when it is out of memory. It could rarely continue anyway, and the report can give the
-      // cause.
+      // Kill the whole run when it is out of memory. A run can rarely continue after losing a process, and this way
+      // the report can give the cause.
       this.#write('memory.oom.group', '1');
       // There is no such file without swap.
       orNull(() => this.#write('memory.swap.max', '0'));
@@ -41,7 +41,7 @@ export class RunCgroup {
     return join(this.#directory, 'cgroup.procs');
   }
 
-  /** Throws if the process cannot be moved, for example because it has exited. */
+  /** Moves a process into the cgroup. Throws if the process cannot be moved, for example because it has exited. */
   enter(pid: number): void {
     this.#write('cgroup.procs', String(pid));
   }
@@ -54,14 +54,16 @@ export class RunCgroup {
     );
   }
 
-  /** False if the kernel has no freezer (before Linux 5.2), or the group is gone. */
+  /**
+   * Freezes or thaws the cgroup. Returns false if the kernel has no freezer (before Linux 5.2), or the group is gone.
+   */
   setFrozen(isFrozen: boolean): boolean {
     return orNull(() => this.#write('cgroup.freeze', isFrozen ? '1' : '0')) !== null;
   }
 
   /**
-   * Gives it a lower CPU priority than its siblings, or the same. Needs the cpu controller. `cpu.idle` needs Linux
-   * 5.15.
+   * Gives the cgroup a lower CPU priority than its siblings, or restores the normal priority. This needs the cpu
+   * controller, and `cpu.idle` needs Linux 5.15.
    */
   setLow(isLow: boolean): void {
     const hasIdle = existsSync(join(this.#directory, 'cpu.idle'));
@@ -70,7 +72,7 @@ export class RunCgroup {
     );
   }
 
-  /** Whether the kernel killed one of its processes for reaching the memory limit. */
+  /** Whether the kernel killed a process of this cgroup for reaching the memory limit. */
   wasOutOfMemory(): boolean {
     const events = orNull(() => this.#read('memory.events')) ?? '';
     // `oom_kill` alone would also count kills caused by the whole machine running out of memory.
@@ -84,7 +86,9 @@ export class RunCgroup {
     return Math.max(0, ...[...text.matchAll(/ wbytes=(\d+)/g)].map(([, bytes]) => Number(bytes)));
   }
 
-  /** Kills all its processes, including those being forked (needs Linux 5.14). Returns false if some remain. */
+  /**
+   * Kills all processes of the cgroup, including those being forked (needs Linux 5.14). Returns false if some remain.
+   */
   async kill(): Promise<boolean> {
     if (!this.#isPopulated()) return true;
     orNull(() => this.#write('cgroup.kill', '1'));
@@ -96,7 +100,7 @@ export class RunCgroup {
     return true;
   }
 
-  /** Returns false if the cgroup could not be removed. */
+  /** Removes the cgroup. Returns false if that fails. */
   async remove(): Promise<boolean> {
     const deadline = this.#clock.monotonicMs() + TIMEOUT_MS;
     while (this.#clock.monotonicMs() < deadline) {

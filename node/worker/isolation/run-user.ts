@@ -1,4 +1,4 @@
-/** Chooses the users that programs run as. It is never root unless the operator asks for that explicitly. */
+/** Chooses the users that programs run as. Programs never run as root unless the operator asks for that explicitly. */
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
@@ -23,7 +23,10 @@ export function chooseRunAs({
   return runAs ?? runUids ?? (process.geteuid?.() === 0 ? DEFAULT_RUN_UIDS : null);
 }
 
-/** @throws IsolationError USER if the user does not exist, the uids are taken, or the daemon cannot switch users */
+/**
+ * Resolves the configured user or uid range.
+ * @throws IsolationError USER if the user does not exist, the uids are taken, or the daemon cannot switch users
+ */
 export async function resolveIdentity(runAs: IsolationOptions['runAs']): Promise<Identity> {
   const own = ownUser();
   if (runAs === null) return { kind: 'daemon', user: own };
@@ -82,7 +85,7 @@ async function checkRange(range: UidRange): Promise<UidRange> {
   );
 }
 
-/** Uses `getent`, which also lists the entries of directory services. */
+/** Reads the user or group database with `getent`, which also lists the entries of directory services. */
 async function readTable(name: 'passwd' | 'group'): Promise<string> {
   const listed = run('getent', [name], { maxBuffer: 64 * 1024 ** 2, timeout: 10_000 }).then(
     ({ stdout }) => stdout,
@@ -90,13 +93,13 @@ async function readTable(name: 'passwd' | 'group'): Promise<string> {
   return listed.catch(() => readFile(`/etc/${name}`, 'utf8').catch(() => ''));
 }
 
-/** A user without a passwd entry, as is common in containers, is named by its uid. */
+/** Returns the daemon's own user. A user without a passwd entry, as is common in containers, is named by its uid. */
 function ownUser(): RunUser {
   const [uid, gid] = [process.geteuid?.() ?? -1, process.getegid?.() ?? -1];
   return { name: orNull(() => userInfo().username) ?? String(uid), uid, gid };
 }
 
-/** Uses `id`, which also finds the users of directory services. */
+/** Looks up a user with `id`, which also finds the users of directory services. */
 async function lookUp(name: string): Promise<RunUser | null> {
   if (!/^[A-Za-z0-9_][\w.@-]*\$?$/.test(name)) return null;
   try {

@@ -12,7 +12,7 @@ import { UidPool, type UidRange } from './uid-range.ts';
 import { type UserSweep, userSweep } from './user-sweep.ts';
 
 export interface RunUsers {
-  /** Allocates a user for the run in `directory`. Null if all are in use. Throws on disk errors. */
+  /** Allocates a user for the run in `directory`. Returns null if all users are in use. Throws on disk errors. */
   allocate(directory: string): Promise<UidLease | null>;
   /** Cleans up after crashed daemons, including this node's previous process. Never rejects. */
   recover(): Promise<void>;
@@ -22,7 +22,7 @@ export interface RunUsers {
   stop(): void;
 }
 
-/** One user for all runs. */
+/** Returns an allocator that gives every run the same user. */
 export function oneUser(user: RunUser): RunUsers {
   const lease = { user, own: false, release: async () => undefined };
   return {
@@ -58,7 +58,7 @@ export async function recoverClaims(
   { sweep, logger }: Pick<Required<PerRunUsersDependencies>, 'sweep' | 'logger'>,
 ): Promise<readonly Orphan[] | null> {
   try {
-    // Whether those runs had a sandbox is unknown, so also clean the shared directories.
+    // Whether the runs of the crashed daemons had a sandbox is unknown, so also clean the shared directories.
     return await claims.recover((orphans) => sweep(orphans, true));
   } catch (err) {
     logger.warn({ err }, 'user ids left by a crashed daemon could not be cleaned up');
@@ -106,7 +106,8 @@ export class PerRunUsers implements RunUsers {
   async allocate(directory: string): Promise<UidLease | null> {
     const found = await this.#allocate(directory);
     if (found !== null) return found;
-    // Another daemon may have crashed while holding many uids, and a cleanup that failed earlier may succeed now.
+    // Try to free some uids: another daemon may have crashed while holding many uids, and a cleanup that failed
+    // earlier may succeed now.
     await this.recover();
     void this.#retryStuck();
     for (;;) {

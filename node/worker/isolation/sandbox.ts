@@ -75,7 +75,10 @@ const RUNTIME_SETTINGS = [
 const MAX_SHARED_VIEWS = 32;
 
 export interface SandboxView extends View {
-  /** Directories to create for the run's user first. That user could not remove them if the sandbox created them. */
+  /**
+   * Directories that must be created in advance and given to the run's user. If the sandbox created them, that user
+   * could not remove them.
+   */
   readonly mountParents: readonly string[];
 }
 
@@ -102,7 +105,7 @@ export class Sandbox {
     this.#options = options;
   }
 
-  /** Opens the filter, to be passed as FILTER_DESCRIPTOR. Null if there is no filter. */
+  /** Opens the filter, to be passed as FILTER_DESCRIPTOR. Returns null if there is no filter. */
   openFilter(): number | null {
     return this.#filter?.open() ?? null;
   }
@@ -116,7 +119,9 @@ export class Sandbox {
     this.#filter?.close();
   }
 
-  /** The file system and namespaces of a program that may write in `directory`. Reads the file system. */
+  /**
+   * Returns the mounts and namespaces for a program that may write in `directory`. This reads the node's file system.
+   */
   view(directory: string, program: string, access: RunAccess): SandboxView {
     const { image, bundles = {}, readOnly = [], network = this.#options.network } = access;
     if (image !== undefined) {
@@ -169,8 +174,9 @@ export class Sandbox {
   }
 
   /**
-   * Where the tmpfs that holds the run directory is mounted. Below /tmp, each directory on the way to that mount point
-   * is created and removed on disk for every run, so it is as high up as it can be without hiding anything.
+   * Returns where to mount the tmpfs that holds the run directory. Below /tmp, every directory on the path to that
+   * mount point is created and removed on disk for each run. The mount point is therefore as high in the tree as it
+   * can be without hiding an exposed path.
    */
   #coverOf(places: readonly string[], shown: readonly string[]): string {
     const top = parentsOf(this.#root).find((path) => places.includes(dirname(path)));
@@ -198,7 +204,10 @@ export class Sandbox {
     return { options, mountParents: [...new Set(mountParents)] };
   }
 
-  /** @throws if a path would expose the data of the node */
+  /**
+   * Returns the paths that the sandbox does not expose yet.
+   * @throws if a path would expose the data of the node
+   */
   #notYetShown(paths: readonly string[]): string[] {
     const shown = [...SETTINGS, ...this.#shown];
     const wanted = [...new Set(paths.flatMap((path) => [resolveLinks(path), path]))].filter(
@@ -291,7 +300,10 @@ function namespaces(options: SandboxOptions): string[] {
   ];
 }
 
-/** @param replaced the settings of which each program gets its own version */
+/**
+ * Returns the options that mount the system directories and settings.
+ * @param replaced the files in /etc of which each program gets its own version
+ */
 function system(network: boolean, replaced: readonly string[]): string[] {
   return [
     ...['--ro-bind', '/usr', '/usr'],
@@ -314,7 +326,7 @@ function findRuntimeSettings(): string[] {
     .sort();
 }
 
-/** Changes when an interpreter is installed, so that the node needs no restart. */
+/** Returns a value that changes when an interpreter is installed, so that the node notices without a restart. */
 function readSettingsVersion(): string {
   return ['/etc', '/etc/alternatives'].map((path) => orNull(() => lstatSync(path).mtimeMs)).join();
 }
@@ -331,8 +343,8 @@ function showReadOnly(path: string): string[] {
 }
 
 /**
- * Creates a mount point for a file. The host's own file cannot serve as one: once useradd(8) or the like renames a new
- * version over it, the kernel removes the mounts on it and refuses new ones.
+ * Creates a mount point for a file. The host's own file cannot be the mount point. When a tool such as useradd(8)
+ * replaces that file by a rename, the kernel removes the mounts on the old file and refuses new mounts.
  */
 function makeMountPoint(path: string): string[] {
   return [...makeParents(path), '--ro-bind', '/dev/null', path];
@@ -342,7 +354,10 @@ function makeParents(path: string): string[] {
   return parentsOf(path).flatMap((parent) => (parent === '/' ? [] : ['--dir', parent]));
 }
 
-/** Covers every directory of the search path, so that a script finds the same interpreters as the node. */
+/**
+ * Finds the installations for every directory of the search path, so that a script finds the same interpreters as the
+ * node.
+ */
 function findInstallations(entries: readonly string[], places: PrivatePaths): string[] {
   const found = new Set<string>();
   for (const entry of entries) {
@@ -366,7 +381,7 @@ function resolveLinks(path: string): string {
   return orNull(() => realpathSync(path)) ?? path;
 }
 
-/** Also false if the daemon cannot access the path, because it could not expose it then. */
+/** Whether the path exists and the daemon can access it. The daemon could not expose an inaccessible path. */
 function exists(path: string): boolean {
   return orNull(() => accessSync(path)) !== null;
 }

@@ -68,8 +68,8 @@ export class SharedDirectories {
 
   /**
    * Returns the users that still own files. Waiting callers share one scan, and scans run one at a time, because they
-   * are costly and disturb measurements on this machine. Root only reads here: if it removed files, another user could
-   * redirect it by swapping a path.
+   * are costly and disturb measurements on this machine. Root only reads in this step. If root removed the files,
+   * another user could redirect the removal by swapping a path.
    */
   async #withFiles(users: readonly Ids[]): Promise<readonly Ids[]> {
     for (const { uid } of users) this.#pendingUids.add(uid);
@@ -109,21 +109,24 @@ async function remove(user: Ids, places: readonly string[]): Promise<void> {
 
 /**
  * Makes each of the user's directories accessible before descending into it. Other users also get access, so that they
- * can remove what they left inside. Everything else in there is already gone.
+ * can remove what they left inside. Everything else in these directories has already been removed.
  */
 async function open(user: Ids, places: readonly string[]): Promise<void> {
   const closed = ['-type', 'd', '!', '-perm', '-755'];
   await findAs(user, places, [...closed, '-execdir', 'chmod', 'u+rwx,go+rx', '{}', ';']);
 }
 
-/** Ignores the exit status of `find`, which fails on any directory that the user cannot read. */
+/**
+ * Runs `find` as the user. The exit status is ignored, because `find` fails on any directory that the user cannot
+ * read.
+ */
 async function findAs(user: Ids, places: readonly string[], actions: readonly string[]): Promise<void> {
   if (places.length === 0) return;
   const own = ['-xdev', '-mindepth', '1', '-uid', String(user.uid)];
   await actAs(user, ['find', ...places, ...own, ...actions], { cwd: '/', timeoutMs: LIMIT_MS });
 }
 
-/** Returns false if some IPC objects remain. */
+/** Removes the user's System V IPC objects. Returns false if some remain. */
 async function removeIpc(user: Ids): Promise<boolean> {
   const ipc = await findIpc(user.uid);
   return ipc.length === 0 || (await actAs(user, ['ipcrm', ...ipc], { cwd: '/', timeoutMs: LIMIT_MS })) === 0;

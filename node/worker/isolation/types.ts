@@ -13,10 +13,10 @@ export interface RunUser {
 /** The user of an attempt, held from before its directory is created until it is cleaned up. */
 export interface UidLease {
   readonly user: RunUser;
-  /** Whether the user is exclusive, so that everything it owns belongs to this attempt. */
+  /** Whether only this attempt has the user, so that everything the user owns belongs to the attempt. */
   readonly own: boolean;
   /**
-   * Releases the user, first removing its processes and files if it is exclusive. Never rejects.
+   * Releases the user, first removing its processes and files if no other run shares it. Never rejects.
    * @param isGone whether the run's processes and directory are known to be gone; false by default
    */
   release(isGone?: boolean): Promise<void>;
@@ -28,11 +28,11 @@ export interface RunLimits {
   readonly memoryBytes: number | null;
   /** CPU time as a number of CPUs, such as 1.5. Only a cgroup can enforce it. */
   readonly cpus: number | null;
-  /** Processes and threads. */
+  /** The number of processes and threads. */
   readonly processes: number | null;
-  /** Per process. */
+  /** The number of open files per process. */
   readonly openFiles: number | null;
-  /** The size of each file that it writes. `disk-watch.ts` limits the total. */
+  /** The size of each file that the run writes. `disk-watch.ts` limits the total. */
   readonly fileBytes: number | null;
 }
 
@@ -53,9 +53,9 @@ export type BundleKind = keyof typeof MOUNT_POINTS;
 
 /** How the isolation of one run differs from the defaults of the node. */
 export interface RunAccess {
-  /** The directory of its secrets. */
+  /** The directory of the run's secrets. */
   secrets?: string;
-  /** Its working directory, inside the run directory or its image. @default the run directory */
+  /** The run's working directory, inside the run directory or its image. @default the run directory */
   cwd?: string;
   /** Maps paths in the sandbox, such as /tmp, to directories inside the run directory. */
   scratch?: Readonly<Record<string, string>>;
@@ -67,16 +67,18 @@ export interface RunAccess {
   bundles?: Partial<Record<BundleKind, string>>;
   /** An unpacked image that replaces the node's system, and the directory with the run's inputs and outputs. */
   image?: { readonly root: string; readonly workDirectory: string };
-  /** Directories of its code that are also mounted read-only inside the run directory, by mount point. */
+  /** Directories of the run's code that are also mounted read-only inside the run directory, keyed by mount point. */
   codeMounts?: Readonly<Record<string, string>>;
-  /** Paths of the node that it can read. Never chosen by a tenant. */
+  /** Paths on the node that the run can read. A tenant never chooses them. */
   readOnly?: readonly string[];
   network?: boolean;
   /** Raises the node's limit on the size of one file. */
   fileBytes?: number;
   /** Raises the node's limit on open files. */
   openFiles?: number;
-  /** Whether it is a resident process, which may get hundreds of neighbours later. */
+  /**
+   * Whether this is a resident process. Hundreds of other processes may start under the same user during its lifetime.
+   */
   isResident?: boolean;
 }
 

@@ -3,8 +3,9 @@
  * symbolic link, which is created atomically. Its name is the uid and its target is `OWNER:DIRECTORY`: the socket that
  * shows whether its daemon is alive, and the directory of its run.
  *
- * A daemon removes its claim when the run is cleaned up. If it has died, another daemon cleans up and removes the
- * claim, under a lock. Older daemons wrote `PID:START_TICKS:BOOT_ID` as the owner, and leave newer claims alone.
+ * A daemon removes its claim when the run is cleaned up. If the owning daemon has died, another daemon cleans up and
+ * removes the claim, under a lock. Older daemons wrote `PID:START_TICKS:BOOT_ID` as the owner, and leave newer claims
+ * alone.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
@@ -15,7 +16,10 @@ import { DirectoryFlock } from '../../os/flock.ts';
 import { announcePresence, isPresent } from '../../os/presence.ts';
 import { readBootId, readProcess } from '../../os/procfs.ts';
 
-/** Only root can access it. It survives a reboot, like the run directories that the claims refer to. */
+/**
+ * The directory of the claims, which only root can access. It survives a reboot, like the run directories that the
+ * claims refer to.
+ */
 export const CLAIMS_DIRECTORY = '/var/lib/fsched/run-uids';
 
 const SOCKET_PREFIX = 'daemon-';
@@ -27,7 +31,7 @@ const NEW_SOCKET_MS = 60_000;
 export interface Orphan {
   readonly uid: number;
   readonly directory: string;
-  /** Whether its processes and directory are known to be gone. @default false */
+  /** Whether the run's processes and directory are known to be gone. @default false */
   readonly isGone?: boolean;
 }
 
@@ -47,11 +51,15 @@ export class UidClaims {
     this.#searchPath = options.searchPath;
   }
 
-  /** Returns false if another daemon's run holds the uid or has leftovers under it. Throws on disk errors. */
+  /**
+   * Claims a uid for a run. Returns false if another daemon's run holds the uid or has leftovers under it. Throws on
+   * disk errors.
+   */
   async claim({ uid, directory }: Orphan): Promise<boolean> {
     this.#held++;
     try {
-      // The directory may have been emptied. Without the socket, other daemons would kill this run.
+      // Recreate the liveness socket if the claims directory was emptied. Without the socket, other daemons would kill
+      // this run.
       if (this.#leave !== null && !existsSync(this.#pathOf(this.#owner))) this.#dropPresence();
       this.#presence ??= this.#announce();
       await this.#presence;
@@ -79,7 +87,8 @@ export class UidClaims {
   }
 
   /**
-   * Sweeps the claims of dead daemons and removes those that `sweep` returns as clean. Resolves with the others.
+   * Sweeps the claims of dead daemons and removes the claims that `sweep` returns as clean. Resolves with the claims
+   * that remain.
    * @throws FlockError if locking is unavailable here, or another daemon holds the lock for too long
    */
   async recover(
@@ -89,7 +98,8 @@ export class UidClaims {
     if ((await this.#orphans()).length === 0) return [];
     await using lock = new DirectoryFlock({ directory: this.#directory, searchPath: this.#searchPath });
     await lock.acquire();
-    // List them again under the lock: another daemon may have swept them, and a uid may have been claimed again.
+    // List the orphans again under the lock: another daemon may have swept them, and a uid may have been claimed
+    // again.
     const orphans = await this.#orphans();
     const swept = new Set(await sweep(orphans));
     for (const { uid } of swept) await unlink(this.#pathOf(uid));
@@ -126,7 +136,8 @@ export class UidClaims {
     const dead = new Set<string>();
     for (const owner of new Set(claims.map((claim) => claim.owner)))
       if (!(await this.#isAlive(owner))) dead.add(owner);
-    // The owner may have withdrawn its claim and left in between, and the id may be another daemon's by now.
+    // Read each claim again. Its owner may have withdrawn it and exited since the listing, and another daemon may hold
+    // the uid now.
     return claims
       .filter(({ uid, owner, target }) => dead.has(owner) && read(uid) === target)
       .map(({ uid, directory }) => ({ uid, directory }));

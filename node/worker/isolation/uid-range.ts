@@ -16,7 +16,7 @@ export const DEFAULT_RUN_UIDS: UidRange = { first: 60_800, last: 61_183 };
 
 export const formatUidRange = ({ first, last }: UidRange): string => `${first}-${last}`;
 
-/** The text of the user, group and subordinate id databases. A missing one is empty. */
+/** The text of the user, group and subordinate id databases. A missing database is an empty string. */
 export interface IdTables {
   /** Lines of passwd(5). */
   readonly users: string;

@@ -1,6 +1,6 @@
 /**
- * Cleans up what runs leave under per-run users: processes, run directories, secrets, System V IPC objects, and files
- * in world-writable directories.
+ * Cleans up everything that runs leave under per-run users: processes, run directories, secrets, System V IPC objects,
+ * and files in world-writable directories.
  */
 
 import pMap from 'p-map';

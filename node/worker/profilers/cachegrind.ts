@@ -34,7 +34,10 @@ import { findValgrind } from './valgrind.ts';
 /** The directory for Valgrind's files, inside the run directory. */
 const FOLDER = '.fsched-cachegrind';
 const TRIAL_LIMIT_MS = 10_000;
-/** Bounds the work of collecting. Each process writes two files, and no real function starts that many. */
+/**
+ * The limit on result files to collect. Each process writes two files, and no real function starts enough processes to
+ * reach the limit.
+ */
 const MAX_FILES = 20_000;
 
 export class CachegrindProfiler implements Profiler {
@@ -55,7 +58,8 @@ export class CachegrindProfiler implements Profiler {
     if (valgrind === null)
       return fail('valgrind is not installed: install the package valgrind and start the node again');
     const works = await new Promise<boolean>((resolve) => {
-      // Its help text proves that the tool is installed. A trial simulation would slow down every start of the node.
+      // The help text is enough to prove that Cachegrind is installed. A trial simulation would slow down every node
+      // startup.
       const args = ['--command-line-only=yes', '--tool=cachegrind', '--help'];
       execFile(valgrind, args, { timeout: TRIAL_LIMIT_MS }, (error) => resolve(error === null));
     });
@@ -123,7 +127,8 @@ class CachegrindInstrument implements Instrument {
   }
 
   /**
-   * The program can tamper with these files, so this follows no links, never blocks, and reads only each file's ends.
+   * Reads Valgrind's result files. The program can tamper with them, so this follows no links, never blocks, and reads
+   * only each file's ends.
    */
   async collect(directory: string): Promise<void> {
     try {

@@ -67,7 +67,7 @@ export class OnePassInstrument implements Instrument {
       copyFile(program, copy, constants.COPYFILE_FICLONE),
       ...links.map(({ path, link }) => symlink(path, link)),
     ]);
-    // The program's user must own these, so that the cleanup finds them even if they are moved.
+    // The program's user must own these files, so that the cleanup finds them even if they are moved.
     if (owner !== null)
       for (const each of [copy, ...links.map(({ link }) => link), folder])
         await lchown(each, owner.uid, owner.gid);
@@ -117,12 +117,14 @@ export class OnePassInstrument implements Instrument {
     return isValid(Measurement, measurement) ? succeed(measurement) : fail('its counts are invalid');
   }
 
-  /** For a cluster whose feature level has no cache hierarchies. */
+  /** Estimates cycles without a cache hierarchy, for a cluster whose feature level does not support hierarchies. */
   #flatEstimate(all: readonly ProcessCounts[], ways: number): CycleEstimate {
     return estimate(all.map((counts) => this.#summaryOf([counts], ways)));
   }
 
-  /** Sums the programs that one process executed, and names the result after the one with the most instructions. */
+  /**
+   * Sums the programs that one process executed, and names the result after the program with the most instructions.
+   */
   #summaryOf(programs: readonly ProcessCounts[], ways: number) {
     const sum = (count: (counts: ProcessCounts) => number): number =>
       programs.reduce((total, each) => total + count(each), 0);

@@ -35,7 +35,7 @@ export class ProfilerSet {
     return PROFILERS.filter((name) => this.#usable.some((profiler) => profiler.name === name));
   }
 
-  /** A failure says why the profiler is unavailable. */
+  /** Returns an instrument for the measurement. A failure says why the profiler is unavailable. */
   instrument(measure: Measure): Outcome<Instrument, string> {
     const profiler = this.#usable.find(({ name }) => name === measure.profiler);
     if (profiler !== undefined) return succeed(profiler.instrument(measure));

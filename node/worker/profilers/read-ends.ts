@@ -3,7 +3,10 @@ import { constants, type FileHandle, open } from 'node:fs/promises';
 
 const END_BYTES = 1024;
 
-/** Null unless the path is a regular file with a single link, so symbolic links, hard links and FIFOs are rejected. */
+/**
+ * Returns the beginning and the end of a file. Returns null unless the path is a regular file with a single link, so
+ * symbolic links, hard links and FIFOs are rejected.
+ */
 export async function readEnds(
   path: string,
 ): Promise<{ readonly head: string; readonly tail: string } | null> {

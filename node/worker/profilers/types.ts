@@ -24,15 +24,18 @@ export interface Instrument {
     owner: Owner,
     hasCountsFile?: boolean,
   ): Promise<readonly [string, ...string[]]>;
-  /** Called when no process is left, before the working directory is removed. Never rejects. */
+  /**
+   * Reads the instrument's files. Called when no process is left, before the working directory is removed. Never
+   * rejects.
+   */
   collect(directory: string): Promise<void>;
-  /** A failure says why nothing was measured. */
+  /** Returns the measurement. A failure says why nothing was measured. */
   reading(executionTimeNs: number): Outcome<Measurement, string>;
 }
 
 export interface Profiler {
   readonly name: ProfilerName;
-  /** A failure says why the profiler is unavailable here, and how to fix that. */
+  /** Checks that the profiler works. A failure says why the profiler is unavailable here, and how to fix that. */
   available(): Promise<Outcome<void, string>>;
   instrument(measure: Measure): Instrument;
 }

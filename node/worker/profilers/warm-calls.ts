@@ -1,6 +1,6 @@
 /**
  * Measures a handler without its runtime's start-up. When FSCHED_PROFILE_FILE is set, the Python and Node runtimes
- * repeat the call, mark each one for the valgrind tool, and write the seconds of each to that file.
+ * repeat the call, mark each call for the Valgrind tool, and write each call's duration in seconds to that file.
  */
 import { basename, join } from 'node:path';
 import { typicalCall } from '../../../predictor/onepass/calls.ts';
@@ -8,7 +8,7 @@ import { succeed } from '../../../protocols/schema/outcome.ts';
 import { readEnds } from './read-ends.ts';
 import type { Instrument } from './types.ts';
 
-/** POSIX leaves the location open, but `#!` lines rely on it. */
+/** POSIX does not specify the location of env(1), but `#!` lines rely on this path. */
 export const ENV = '/usr/bin/env';
 const DURATIONS_FILE = '.fsched-calls';
 
@@ -23,7 +23,9 @@ export const withoutBackgroundJit = (command: readonly string[]): readonly strin
     ? command.toSpliced(1, 0, '--single-threaded')
     : command;
 
-/** Times the whole process if its runtime reports no calls. */
+/**
+ * Returns an instrument that times the handler's calls. It times the whole process if the runtime reports no calls.
+ */
 export function callStopwatch(): Instrument {
   let durations: number[] = [];
   return {
@@ -34,7 +36,7 @@ export function callStopwatch(): Instrument {
     },
     reading(executionTimeNs) {
       const whole = { seconds: executionTimeNs / 1e9, counts: null, processes: null };
-      // The function can write to the file.
+      // Validate the durations, because the function can write to the file.
       const isPlausible = durations.every((seconds) => seconds > 0 && seconds <= whole.seconds);
       const seconds = isPlausible ? typicalCall(durations, (each) => each) : undefined;
       return succeed(seconds === undefined ? whole : { ...whole, seconds, calls: durations.length });

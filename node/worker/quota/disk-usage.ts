@@ -20,11 +20,11 @@ export interface DiskUsage {
 }
 
 export interface Count extends DiskUsage {
-  /** False if the count was cut short, so that the real usage may be higher. */
+  /** False if the scan was cut short, so that the real usage may be higher. */
   readonly isComplete: boolean;
 }
 
-/** Limits on one count, because a program can make counting arbitrarily slow. */
+/** Limits on one disk usage scan, because a program can make a scan arbitrarily slow. */
 export interface Bounds {
   /** The maximum number of entries, or null for no limit. */
   readonly files: number | null;
@@ -41,7 +41,10 @@ const BLOCK_BYTES = 512;
 const TRIAL_MS = 60_000;
 /** The timeout of `findOwners`, in case its process is stopped. */
 const OWNERS_LIMIT_MS = 120_000;
-/** `spawn` blocks until the child has executed, which is slow on a busy machine: one per turn of the event loop. */
+/**
+ * Allows one spawn per turn of the event loop, because `spawn` blocks until the child's exec, which is slow on a busy
+ * machine.
+ */
 const spawning = new Mutex();
 
 /** Whether `find` supports the options that are needed. The BusyBox version does not. */
@@ -54,8 +57,8 @@ export async function canMeasure(): Promise<boolean> {
 /** Measures the directory `name` in `root`. Null if `find` could not be run. */
 export async function measureTree(root: string, name: string, bounds: Bounds): Promise<Count | null> {
   const sum = new Sum();
-  // Root can read everything. Any other daemon shares the program's user, so it restores permissions that were
-  // removed.
+  // Root can read everything. An unprivileged daemon has the same user as the program, so it can restore any
+  // permissions that the program removed.
   const reopen =
     process.geteuid?.() === 0
       ? []
@@ -180,7 +183,10 @@ class Sum {
   files = 0;
   readonly #seen = new Set<string>();
 
-  /** @param inode given if the file may appear again under another name, so that its blocks count once */
+  /**
+   * Adds one directory entry to the total.
+   * @param inode given if the file may appear again under another name, so that its blocks count once
+   */
   add(blocks: number, inode: string | undefined): void {
     if (!Number.isSafeInteger(blocks)) return;
     this.files += 1;
@@ -226,7 +232,8 @@ async function find(
   if (!started.ok) return 'failed';
   const child = started.value;
   const closed = once(child, 'close');
-  // By default it outranks the programs that it measures, which may have hundreds of processes. This needs root.
+  // By default `find` gets a higher CPU priority than the programs that it measures, which may have hundreds of
+  // processes. Raising the priority needs root.
   orNull(() => setPriority(child.pid, priority));
   let rest = '';
   let isEnough = false;

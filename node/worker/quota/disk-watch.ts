@@ -1,15 +1,15 @@
 /**
- * Enforces the disk limits of runs, and keeps them from filling the disk.
+ * Enforces the disk limits of runs, and keeps runs from filling the disk.
  *
- * No quota mechanism works on every file system without native code, so this polls. It reads the free space several
- * times a second, which is cheap, and counts each run's usage when enough space has been consumed or enough time has
- * passed. A run can exceed its limit by what it writes during one poll and one count. The kernel limits the size of a
- * single file (RLIMIT_FSIZE). Runs are counted separately, and a run whose count keeps timing out is killed, because
- * it would otherwise be unchecked.
+ * No quota mechanism works on every file system without native code, so this module polls. It reads the free space
+ * several times a second, which is cheap. It scans each run's disk usage when enough space has been consumed or enough
+ * time has passed. A run can exceed its limit by what it writes during one poll and one scan. The kernel limits the
+ * size of a single file (RLIMIT_FSIZE). Runs are scanned separately. A run whose scan keeps timing out is killed,
+ * because it would otherwise be unchecked.
  *
  * When free space falls below the node's reserve, runs that are still growing are killed, largest first, based on
- * their latest counts. If the disk keeps filling although no run is seen to grow, runs are killed one at a time
- * anyway: a program may write in a way that is not counted, and the Raft log must not run out of space.
+ * their latest scans. If the disk keeps filling although no run is seen to grow, runs are killed one at a time anyway.
+ * A program may write in a way that scans miss, and the Raft log must not run out of space.
  */
 import { basename, dirname } from 'node:path';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
@@ -21,18 +21,18 @@ import { type MeasuredRun, type RunUsage, RunUsageMeter } from './run-usage.ts';
 import { SharedUsageMeter } from './shared-usage.ts';
 
 export interface DiskLimits {
-  /** Null means unlimited. */
+  /** The limit in bytes. Null means unlimited. */
   readonly bytes: number | null;
-  /** Files and directories. Null means unlimited. */
+  /** The limit on files and directories. Null means unlimited. */
   readonly files: number | null;
 }
 
 export interface WatchedRun extends Omit<MeasuredRun, 'name'> {
-  /** Its run directory. */
+  /** The run directory. */
   readonly directory: string;
-  /** The bytes that the node itself put there. */
+  /** The bytes that the node itself put into the run directory. */
   readonly startBytes: number;
-  /** Whether it is a pre-warmed process that has no run yet. */
+  /** Whether this is a pre-warmed process that has no run yet. */
   readonly isIdle?: (() => boolean) | undefined;
   /** Kills the run. It is called once, with the reason. */
   readonly end: (why: string) => void;
@@ -55,28 +55,35 @@ interface Reading {
 }
 
 const POLL_MS = 250;
-/** Runs are counted at least this often, because space freed by others can hide what a run consumed. */
+/**
+ * The disk usage of runs is scanned at least this often, because space that others free can hide what a run consumed.
+ */
 const COUNT_MS = 10_000;
-/** The count interval for idle processes. They are stopped, but could have left a child that writes. */
+/** The scan interval for idle processes. They are stopped, but could have left a child that writes. */
 const IDLE_COUNT_MS = 300_000;
-/** A count starts two processes per run. With more runs than this, they take turns unless the disk is filling up. */
+/**
+ * A disk usage scan starts two processes per run. If there are more runs than this, they are scanned in turns, unless
+ * the disk is filling up.
+ */
 const RUNS_PER_ROUND = 16;
-/** A smaller drop in free space does not justify a count. */
+/** A smaller drop in free space does not justify a disk usage scan. */
 const MIN_STEP = { bytes: 16 * 1024 ** 2, files: 4_096 };
 /** A run counts as growing once it uses this much more than before the disk became low. */
 const GROWTH_BYTES = 1024 ** 2;
 /**
- * It also counts as growing after writing this much, to deleted files or, without a sandbox, outside its directory.
+ * A run also counts as growing after writing this much, to deleted files or, without a sandbox, outside its directory.
  */
 const WRITTEN_BYTES = 16 * 1024 ** 2;
-/** It also counts as growing after creating this many files, because even empty files take space. */
+/** A run also counts as growing after creating this many files, because even empty files take space. */
 const GROWTH_FILES = 256;
 /** A low disk is still filling if it loses this much within `FALLING_MS`. The Raft log alone writes less. */
 const FALLING_BYTES = 16 * 1024 ** 2;
 const FALLING_MS = 10_000;
 /** Below this the disk counts as full, because the Raft log cannot continue. */
 const FULL_BYTES = 1024 ** 2;
-/** A run is killed after this many consecutive incomplete counts. A single one may be due to a busy machine. */
+/**
+ * A run is killed after this many consecutive incomplete scans. A single incomplete scan may be due to a busy machine.
+ */
 const MAX_INCOMPLETE_COUNTS = 2;
 /** How long to wait for a killed run to free its space before killing the next. */
 const ENDING_MS = 2_000;
@@ -85,17 +92,17 @@ interface Entry {
   readonly run: WatchedRun;
   readonly name: string;
   usage: RunUsage;
-  /** Its last usage before the disk became low. */
+  /** The run's last usage before the disk became low. */
   baseline: RunUsage;
-  /** The monotonic start time of the count in progress, or null. */
+  /** The monotonic start time of the disk usage scan in progress, or null. */
   countedSinceMs: number | null;
-  /** The monotonic time of its last count, or of when it was first watched. */
+  /** The monotonic time of the run's last scan or, before the first scan, the time when watching began. */
   countedAtMs: number;
-  /** How many of its latest counts in a row were incomplete. */
+  /** How many consecutive scans of the run were incomplete. */
   incompleteCounts: number;
-  /** Whether the last count could not be started. */
+  /** Whether the last disk usage scan could not be started. */
   isUnknown: boolean;
-  /** The monotonic time when it was killed, or null. */
+  /** The monotonic time when the run was killed, or null. */
   endedAtMs: number | null;
 }
 
@@ -106,7 +113,7 @@ export class DiskWatch {
   readonly #entries = new Set<Entry>();
   #stop: Cancel | null = null;
   #polling: Promise<void> | null = null;
-  /** The free space at the last count of all runs, with the time of the last count of any run. */
+  /** The free space at the last scan that covered all runs, and the time of the last scan of any run. */
   #counted: Reading | null = null;
   /** While the disk is low: the reading against which further filling is measured, and the latest reading. */
   #low: { since: Reading; now: Reading } | null = null;
@@ -136,7 +143,7 @@ export class DiskWatch {
     return `the disk usage of ${unknown} runs can't be counted, since find can't be started: check whether processes, descriptors or memory have run out`;
   }
 
-  /** Watches a run. Call the result once the run is cleaned up. */
+  /** Watches a run. Call the returned function once the run is cleaned up. */
   watch(run: WatchedRun): Cancel {
     const usage = { bytes: run.startBytes, files: 1, writtenBytes: 0, isComplete: true };
     const entry: Entry = {
@@ -163,7 +170,10 @@ export class DiskWatch {
     };
   }
 
-  /** Polls now, for example after a write found the disk full. It does not wait for the counts that it starts. */
+  /**
+   * Polls now, for example after a write found the disk full. It does not wait for the disk usage scans that it
+   * starts.
+   */
   poll(): Promise<void> {
     this.#polling ??= this.#poll()
       .catch((error: unknown) => {
@@ -199,7 +209,7 @@ export class DiskWatch {
     const isUrgent = this.#low !== null || (before !== null && this.#hasFilled(before, now));
     if (isUrgent || before === null || now.atMs - before.atMs >= COUNT_MS)
       void this.#count(root, now, isUrgent);
-    // Act on the latest known usage, because the disk could fill up during a slow count.
+    // Act on the latest known usage, because the disk could fill up during a slow scan.
     this.#freeSpace();
   }
 
@@ -210,7 +220,9 @@ export class DiskWatch {
     );
   }
 
-  /** Counts the runs, except those that are still being counted and idle ones that are not due. */
+  /**
+   * Scans the disk usage of the runs. It skips runs with a scan in progress, and idle processes whose scan is not due.
+   */
   async #count(root: string, now: Reading, isUrgent: boolean): Promise<void> {
     const before = this.#counted;
     const due = [...this.#entries]
@@ -222,7 +234,8 @@ export class DiskWatch {
     const chosen = isPartial
       ? due.toSorted((a, b) => a.countedAtMs - b.countedAtMs).slice(0, RUNS_PER_ROUND)
       : due;
-    // After a partial count, keep the old baseline, so that writes by the other runs still add up to an urgent count.
+    // If only some runs are scanned, keep the old free space as the baseline, so that writes by the other runs can
+    // still trigger an urgent scan.
     this.#counted = isPartial
       ? {
           atMs: now.atMs,
@@ -242,7 +255,7 @@ export class DiskWatch {
     } catch (error) {
       this.#deps.logger.warn({ err: error }, 'disk usage of runs could not be counted');
     } finally {
-      // Reset the runs that this count did not reach. The others may already be in a later count.
+      // Reset the runs that this scan did not reach. The other runs may already be part of a later scan.
       for (const entry of entries.values())
         if (entry.countedSinceMs === now.atMs) entry.countedSinceMs = null;
     }
@@ -262,7 +275,7 @@ export class DiskWatch {
   }
 
   #hasFilled(before: Reading, now: Reading): boolean {
-    // The closer a run is to its limit, the smaller the drop in free space that triggers a count.
+    // The closer a run is to its limit, the smaller the drop in free space that triggers a scan.
     const usages = [...this.#entries].map(({ usage, run: { allowance } }) => ({
       bytes: usage.bytes - (allowance?.bytes ?? 0),
       files: usage.files - (allowance?.files ?? 0),
@@ -302,7 +315,7 @@ export class DiskWatch {
     return null;
   }
 
-  /** Kills one run at a time while the disk is low, because one may free enough space. */
+  /** Kills one run at a time while the disk is low, because a single kill may free enough space. */
   #freeSpace(): void {
     if (this.#low === null) return;
     const now = this.#deps.clock.monotonicMs();
@@ -323,16 +336,19 @@ export class DiskWatch {
     } else if (this.#isStillFilling(this.#low)) this.#killLikeliest(running, now);
   }
 
-  /** Whether the disk of the runs is full or still filling, after all runs have had time to be counted. */
+  /** Whether the disk of the runs is full or still filling, after all runs have had time to be scanned. */
   #isStillFilling({ since, now }: { readonly since: Reading; readonly now: Reading }): boolean {
     const { status } = this.#deps.reserve;
-    // It may be another disk that is nearly full.
+    // The disk that is nearly full may not be the one that holds the run directories.
     if (status === null || now.freeBytes > status.freeBytes + FALLING_BYTES) return false;
     if (now.atMs - since.atMs < ENDING_MS) return false;
     return now.freeBytes < FULL_BYTES || since.freeBytes - now.freeBytes >= FALLING_BYTES;
   }
 
-  /** Prefers a run whose count is slow, as the likeliest cause, and then the newest, which loses the least work. */
+  /**
+   * Kills the run that is most likely filling the disk. That is a run with a slow scan, or else the newest run, which
+   * loses the least work.
+   */
   #killLikeliest(running: readonly Entry[], now: number): void {
     const slow = running.filter(
       ({ countedSinceMs, incompleteCounts }) =>

@@ -14,26 +14,26 @@ export interface RunUsage extends Count {
 }
 
 export interface MeasuredRun {
-  /** The name of its run directory. */
+  /** The name of the run directory. */
   readonly name: string;
   readonly pid: number;
-  /** Its user, or null if it shares one with other runs. */
+  /** The run's uid, or null if the run shares its user with other runs. */
   readonly uid: number | null;
-  /** Whether it can also write to the machine's world-writable directories. */
+  /** Whether the run can also write to the machine's world-writable directories. */
   readonly reachesShared: boolean;
-  /** The bytes that its cgroup has written to disk, or 0 if they are not counted. */
+  /** The bytes that the run's cgroup has written to disk, or 0 if they are not counted. */
   readonly readWrittenBytes: () => number;
-  /** Added to the limits of the node, for its inputs and outputs. */
+  /** Extra disk usage for the run's inputs and outputs, on top of the node's limits. */
   readonly allowance?: DiskUsage;
 }
 
 /** How many /proc files are read synchronously before yielding to the event loop. */
 const AT_A_TIME = 64;
-/** How many runs are counted concurrently, each by its own processes, so that a slow one does not block the others. */
+/** How many runs are scanned concurrently. Each scan has its own processes, so a slow scan blocks no other. */
 const CONCURRENCY = 4;
 /**
- * The timeout of a count. The permitted number of files takes far less time, even on a slow disk. Without a file limit
- * there may be many more, so the timeout is longer.
+ * The timeout of a disk usage scan. Scanning the permitted number of files takes far less time, even on a slow disk.
+ * Without a file limit there may be many more files, so the timeout is longer.
  */
 const LIMIT_MS = { limited: 10_000, unlimited: 60_000 };
 
@@ -52,8 +52,8 @@ export class RunUsageMeter {
   }
 
   /**
-   * Counts the runs whose directories are in `root`, and reports each run's usage as soon as it is known. The usage is
-   * null if the count could not be started.
+   * Scans the runs whose directories are in `root`, and reports each run's usage as soon as it is known. The usage is
+   * null if the scan could not be started.
    */
   async measure(
     root: string,
@@ -88,7 +88,7 @@ export class RunUsageMeter {
     return {
       bytes: tree.bytes + (unlinked?.bytes ?? 0) + shared.bytes,
       files: tree.files + (unlinked?.files ?? 0) + shared.files,
-      // An incomplete count of a shared directory is ignored, because other users may have caused it.
+      // Ignore whether the scan of shared directories was complete, because other users' files can slow it down.
       isComplete: tree.isComplete && unlinked?.isComplete !== false,
       // The cgroup also counts processes that were never waited for, but only once the data reaches the disk.
       writtenBytes: Math.max(written, run.readWrittenBytes()),

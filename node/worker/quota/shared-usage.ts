@@ -1,6 +1,6 @@
 /**
  * Measures the files that unsandboxed runs store in world-writable directories. The cost depends on what other users
- * store there, so each directory is counted separately in the background, periodically and when its free space drops.
+ * store there, so each directory is scanned separately in the background, periodically and when its free space drops.
  */
 
 import type { Clock } from '../../lib/ports.ts';
@@ -11,12 +11,12 @@ export interface SharedUsageMeterOptions {
   readonly places: readonly string[];
   /** The file limit of a run, or null for none. */
   readonly files: number | null;
-  /** A directory is counted again when its free space has dropped by this much. */
+  /** A directory is scanned again when its free space has dropped by this much. */
   readonly step: { readonly bytes: number; readonly files: number };
 }
 
 export interface SharedUsageMeterDependencies {
-  /** Called after each count. */
+  /** Called after each scan. */
   readonly onCounted: () => void;
   readonly readSpace: ReadSpace;
   readonly clock: Clock;
@@ -27,19 +27,19 @@ export interface SharedUsageMeterDependencies {
 interface Place {
   readonly path: string;
   counts: ReadonlyMap<string, Count>;
-  /** Whether it takes too long to count. */
+  /** Whether the directory takes too long to scan. */
   isLarge: boolean;
-  /** Monotonic times: when the next periodic count is due, and the earliest time for any count. */
+  /** Monotonic times: when the next periodic scan is due, and the earliest time for any scan. */
   dueMs: number;
   earliestMs: number;
-  /** The free space at the last count. */
+  /** The free space at the last scan. */
   space: DiskSpace | null;
 }
 
 const EVERY_MS = 10_000;
-/** The timeout of a count, because other users can store any number of files there. */
+/** The timeout of a scan, because other users can store any number of files in a shared directory. */
 const LIMIT_MS = 10_000;
-/** The pause after a count, as a multiple of its duration. */
+/** The pause after a scan, as a multiple of the scan's duration. */
 const PAUSE_FACTOR = 4;
 
 export class SharedUsageMeter {
@@ -60,7 +60,7 @@ export class SharedUsageMeter {
     }));
   }
 
-  /** A run's usage in all shared directories, as of their last counts. */
+  /** A run's usage in all shared directories, as of their last scans. */
   of(name: string): DiskUsage {
     const sum = { bytes: 0, files: 0 };
     for (const { counts } of this.#places) {
@@ -77,7 +77,7 @@ export class SharedUsageMeter {
     return `disk usage of runs in ${large.map(({ path }) => path).join(', ')} is only partly counted, because there are too many files: remove some, or enable the sandbox`;
   }
 
-  /** Starts the counts that are due, without waiting for them. */
+  /** Starts the disk usage scans that are due, without waiting for them. */
   async poll(owners: readonly RunOwner[]): Promise<void> {
     await Promise.all(this.#places.map((place) => this.#poll(place, owners)));
   }
@@ -110,7 +110,7 @@ export class SharedUsageMeter {
     const bounds: Bounds = { files: this.#options.files, ms: LIMIT_MS };
     const counts = await measure(place.path, owners, bounds);
     const endedMs = clock.monotonicMs();
-    // An incomplete count is still used. If the count failed, the previous one stays.
+    // The result of an incomplete scan is still used. If the scan failed, the previous result stays.
     if (counts !== null) {
       place.counts = counts;
       place.isLarge = [...counts.values()].some(({ isComplete }) => !isComplete) && !this.#isExceeded(counts);
@@ -120,7 +120,7 @@ export class SharedUsageMeter {
     onCounted();
   }
 
-  /** Whether a run exceeds the file limit, which would explain why the count stopped early. */
+  /** Whether a run exceeds the file limit, which would explain why the scan stopped early. */
   #isExceeded(counts: ReadonlyMap<string, Count>): boolean {
     const limit = this.#options.files ?? Number.POSITIVE_INFINITY;
     return [...counts.values()].some(({ files }) => files > limit);

@@ -1,6 +1,6 @@
 /**
- * Pre-warms Node. It is loaded with --require, so Node starts the script itself, as in a cold start. It preloads only
- * built-in modules that neither read variables nor print a warning when they load.
+ * Pre-warms Node. The shim is loaded with --require, so Node starts the script itself, as in a cold start. It preloads
+ * only built-in modules that neither read variables nor print a warning when they load.
  */
 export const NODE_SHIM = String.raw`
 delete require.cache[__filename];

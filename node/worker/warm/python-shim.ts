@@ -1,7 +1,7 @@
 /**
  * Pre-warms Python without changing what the script computes.
  *
- * It loads installed modules in the order of a cold start, up to the first statement of the task that is not an
+ * The shim loads installed modules in the order of a cold start, up to the first statement of the task that is not an
  * import. None of the task's own code runs. An import can still depend on the run: it reads the run's variables,
  * argument or input, prints, fails, or imports a module of the task. The shim then executes itself again, and stops
  * before that one.

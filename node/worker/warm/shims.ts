@@ -9,7 +9,10 @@ import { basename, join } from 'node:path';
 import { NODE_SHIM } from './node-shim.ts';
 import { PYTHON_SHIM } from './python-shim.ts';
 
-/** Other options might consume the next word, or change how the shim is interpreted. */
+/**
+ * The interpreter options that allow pre-warming. Other options might consume the next word, or change how the shim is
+ * interpreted.
+ */
 const HARMLESS_OPTION = /^(?:-[BEOsSuv]+|--[a-z-]+=\S*)$/;
 
 /** Whether these options of Node execute code before the shim has received the run. */
@@ -18,7 +21,7 @@ export const loadsCode = (options: string): boolean =>
 
 export interface WarmStart {
   readonly words: readonly [string, ...string[]];
-  /** A file to create first. */
+  /** The shim file, which must be created before the interpreter starts. */
   readonly shim?: { readonly path: string; readonly text: string };
 }
 

@@ -12,14 +12,17 @@ import { workOf } from '../isolation/priority/managed-process.ts';
 export interface WarmPoolOptions {
   /** The maximum number of idle processes over all tasks. @default 32 */
   readonly processes?: number;
-  /** Their maximum total memory. @default an eighth of the machine's */
+  /** The maximum total memory of idle processes. @default an eighth of the machine's */
   readonly memoryBytes?: number;
   /** A task's processes are stopped after this long without a run. @default 600000 */
   readonly idleMs?: number;
 }
 
 export interface WarmPoolDependencies {
-  /** Starts a process for runs like this one, and kills it when `end` aborts. Null if that is not possible. */
+  /**
+   * Starts a process for runs like this one, and kills it when `end` aborts. Resolves with null if that is not
+   * possible.
+   */
   readonly start: (order: LaunchSpec, end: AbortSignal) => Promise<NativeProcess | null>;
   /** The environment variables that describe a run to its program. */
   readonly variablesOf: (order: LaunchSpec) => Readonly<Record<string, string>>;
@@ -44,7 +47,7 @@ interface IdleProcess {
   readonly memoryBytes: number;
 }
 
-/** The processes for interchangeable runs. */
+/** The pre-warmed processes for one group of interchangeable runs. */
 interface Bucket {
   readonly taskId: string;
   readonly ready: IdleProcess[];

@@ -1,4 +1,7 @@
-/** Runs one step of a dependency build in place of the task. Other steps withhold secrets and task variables. */
+/**
+ * Runs one step of a dependency build in place of the task. The other workspace steps give a build no secrets or task
+ * variables.
+ */
 import { join } from 'node:path';
 import { SOCKET_NAME } from '../../environments/proxy/relay-address.ts';
 import type { BuildProxy } from '../../environments/proxy/server.ts';
@@ -7,7 +10,10 @@ import { temporaryDirectoryOf } from './layout.ts';
 import { expose, findInterpreter } from './runtime.ts';
 import type { StepFactory } from './step.ts';
 
-/** Besides the archive, which is an output, a build has the installer's cache and the installed packages on disk. */
+/**
+ * A build needs disk space for two working copies besides its output archive: the installer's cache and the installed
+ * packages.
+ */
 const WORKING_COPIES = 2;
 const EXTRA_FILES = 1_000_000;
 /** Installers unpack many packages in parallel. */
@@ -51,7 +57,7 @@ export const buildStep: StepFactory = (run, services) => {
         await proxy.listen(join(temporaryDirectoryOf(run), SOCKET_NAME), run.owner);
       }
       plan.program = command.value.words;
-      // These may contain registry credentials, so they must not become arguments of `env`.
+      // These variables may contain registry credentials, so they must not become arguments of `env`.
       plan.environment = command.value.variables;
       plan.allowance.bytes += WORKING_COPIES * maxFileBytes;
       plan.allowance.files += EXTRA_FILES;

@@ -16,7 +16,8 @@ export const bundlesStep: StepFactory = (run, services) => {
   if (!usesBundle(order) || order.deployment?.image !== undefined) return null;
   const { sandboxed } = services.isolator;
   const leases: BundleLease[] = [];
-  // Without a sandbox, a private link keeps the path of the cache off the command line, which all users can read.
+  // Without a sandbox, the program uses a link in its run directory. That keeps the bundle cache's path off the
+  // command line, which all users can read.
   const visiblePath = (kind: BundleKind): string => (sandboxed ? MOUNT_POINTS[kind] : join(directory, kind));
 
   async function mount(
@@ -32,7 +33,8 @@ export const bundlesStep: StepFactory = (run, services) => {
     leases.push(lease.value);
     plan.access.bundles = { ...plan.access.bundles, [kind]: lease.value.directory };
     if (sandboxed) return lease;
-    // The daemon's own user can write to the cache, so a write next to the code would change later runs.
+    // Copy the code for a run with the daemon's own user. That user can write to the bundle cache, which would affect
+    // later runs.
     if (owner === null && kind === 'code') await copyCode(lease.value.directory, plan);
     else await makeLink(lease.value.directory, visiblePath(kind), owner);
     return lease;
@@ -82,7 +84,7 @@ export const bundlesStep: StepFactory = (run, services) => {
   };
 };
 
-/** The environment for the platform of this node; null if the run needs none. */
+/** Returns the dependency bundle for this node's platform, or null if the run needs none. */
 function chooseEnvironment(
   order: LaunchSpec,
   services: WorkspaceServices,

@@ -18,9 +18,15 @@ export interface CleanupRetryDependencies {
 }
 
 const RETRY = { firstMs: 10_000, longestMs: 3_600_000 };
-/** The name prefix of directories that were moved aside. A program cannot create such a name there. */
+/**
+ * The name prefix of directories that were moved aside. A program cannot create such a name in the parent of the run
+ * directories.
+ */
 const PREFIX = '.left-';
-/** The tree is moved below a directory that only the daemon can enter, because another run may soon get its uid. */
+/**
+ * The tree is moved below a directory that only the daemon can enter, because another run may soon get the uid that
+ * owns the tree.
+ */
 const TREE = 'tree';
 
 export class CleanupRetry {
@@ -109,7 +115,10 @@ export class CleanupRetry {
   }
 }
 
-/** Frees the name, which another attempt of the run may need. Returns the new path, or null if the move failed. */
+/**
+ * Renames a run directory to free its name, which another attempt of the run may need. Returns the new path, or null
+ * if the move failed.
+ */
 async function moveAside(directory: string): Promise<string | null> {
   for (let number = 0; number < 100; number += 1) {
     const aside = join(dirname(directory), `${PREFIX}${basename(directory)}-${number}`);

@@ -1,5 +1,6 @@
 /**
- * Gives a function the layout that its author has: the code in the working directory, and `node_modules` in the code.
+ * Reproduces the layout that a function has on its author's machine: the code is in the working directory, and
+ * `node_modules` is inside the code directory.
  */
 import type { Dirent } from 'node:fs';
 import { lstat, readdir, stat, symlink } from 'node:fs/promises';
@@ -12,7 +13,7 @@ import { ancestorsOf, exempt, makeDirectory, makeLink } from './directories.ts';
 import type { Plan, RunContext } from './step.ts';
 
 const LINKS_AT_A_TIME = 4;
-/** These bound the cost of a start. Further directories are links. */
+/** These limits bound the cost of starting a run. Directories beyond the limits become symbolic links. */
 const MAX_MOUNTS = 256;
 const MAX_MIRRORED_ENTRIES = 1000;
 
@@ -37,9 +38,9 @@ export function withNodeModules(code: BundleSource, entry: string, environment: 
 /**
  * Fills the writable working directory with the entries of the code, so that relative reads and writes both work.
  *
- * Most entries are links. `os.walk` and its like do not follow a link to a directory, so a handler's directories are
- * mounted, or without a sandbox mirrored: real directories with links inside. Inputs and outputs shadow entries of the
- * code, and the directories above them are always mirrored.
+ * Most entries are links. Functions such as `os.walk` do not follow a link to a directory, so a handler's directories
+ * are mounted instead. Without a sandbox they are mirrored, which means real directories with links inside. Inputs and
+ * outputs shadow entries of the code, and the directories above them are always mirrored.
  */
 export async function showCode(
   code: BundleLease,

@@ -25,7 +25,7 @@ import { expose, findInterpreter } from './runtime.ts';
 import type { Plan, RunContext, StepFactory, WorkspaceServices } from './step.ts';
 import { UntrustedEntry } from './untrusted-entry.ts';
 
-/** In the run directory, outside the working directory and /tmp. */
+/** The name of the file for response frames. It is in the run directory, outside the working directory and /tmp. */
 const RESPONSE_FILE = 'response';
 
 export const STOPPED: Collected = { problem: 'the handler was stopped' };
@@ -113,7 +113,7 @@ async function readResponse(
   return 'value' in response ? storeValue(response.value, { functions }) : response;
 }
 
-/** A small value goes into the report, and a large one into the blob store. */
+/** Stores a handler's return value. A small value goes into the report, and a large one into the blob store. */
 export async function storeValue(
   value: Uint8Array,
   { functions }: Pick<WorkspaceServices, 'functions'>,

@@ -32,7 +32,7 @@ export const inputsStep: StepFactory = (run, services) => {
         if (source === null)
           return notStarted(`the input "${name}" is not available from any reachable node; upload it again`);
         const target = join(cwd, name);
-        // An input shadows the entry of an unpacked archive.
+        // An input shadows a file of the same name from an unpacked archive.
         await rm(target, { force: true, recursive: true });
         await copy(source, target, size, check);
         await chmod(target, 0o700);
@@ -44,7 +44,7 @@ export const inputsStep: StepFactory = (run, services) => {
   };
 };
 
-/** A name that occurs twice, or as both a file and a directory. */
+/** Returns a name that occurs twice or as both a file and a directory, or null if there is no clash. */
 function findClash(names: readonly string[]): string | null {
   const taken = new Set(ancestorsOf(names));
   for (const name of names) {
@@ -60,7 +60,7 @@ async function copy(source: string, target: string, size: number, check: () => v
   try {
     await copyFile(source, target, COPYFILE_EXCL | COPYFILE_FICLONE_FORCE);
   } catch {
-    // The file system has no reflinks. A plain copyFile could not be cancelled.
+    // The file system has no reflinks. Copy in chunks, because a plain `copyFile` could not be cancelled.
     await using file = await open(target, 'wx', 0o600);
     for await (const chunk of createReadStream(source, { highWaterMark: CHUNK_BYTES })) {
       check();

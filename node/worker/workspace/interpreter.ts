@@ -1,4 +1,7 @@
-/** Replaces an interpreter that a `#!` line names and this node lacks, such as the one in its author's virtualenv. */
+/**
+ * Finds a substitute if this node lacks the interpreter that a `#!` line names, such as a Python in the author's
+ * virtualenv.
+ */
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
@@ -6,7 +9,8 @@ import { SHEBANG_BYTES, shebangOf, substitutesFor } from '../../runtimes/shebang
 import type { Plan, RunContext, WorkspaceServices } from './step.ts';
 
 /**
- * Null if there is no substitute, or if the command did not come from the `#!` line. An explicit one is never changed.
+ * Returns a substitute interpreter. Returns null if there is none, or if the command did not come from the `#!` line:
+ * an explicit command is never changed.
  */
 export async function findSubstitute(
   program: string,

@@ -13,7 +13,7 @@ import { accountsFor } from '../isolation/accounts.ts';
 import { makeDirectory, makeFile } from './directories.ts';
 import { PREPARED, type RunContext, type StepFactory, type WorkspaceServices } from './step.ts';
 
-/** Keeps a launcher frame within its bound on a node with very many users. */
+/** Keeps the message to the launcher within its size limit on a node with very many users. */
 const MAX_PENDING_LENGTH = 64 * 1024;
 
 export const temporaryDirectoryOf = ({ directory }: RunContext): string => join(directory, 'tmp');
@@ -44,7 +44,8 @@ export const layoutStep: StepFactory = (run, services) => ({
 });
 
 /**
- * The launcher fills the run directory much faster than the thread pool, but too late for steps that put files there.
+ * Whether the launcher can create the contents of the run directory. It is much faster than the thread pool, but runs
+ * too late for workspace steps that put files into the directory.
  */
 export function isFilledByDriver(
   { filePath, entry, inputs = [], outputs = [] }: LaunchSpec,

@@ -9,7 +9,7 @@ import { makeParents } from './directories.ts';
 import { messageOf, type RunContext, type StepFactory, type WorkspaceServices } from './step.ts';
 import { UntrustedEntry } from './untrusted-entry.ts';
 
-/** Bounds the walk through a tree that has few files. */
+/** Limits the directories visited, because the file limit alone does not bound a tree with few files. */
 const MAX_DIRECTORIES = 8 * MAX_RUN_FILES;
 
 export const outputsStep: StepFactory = (run, services) => {
@@ -87,7 +87,7 @@ class Collector {
       throw new Error(
         `"${name}" is larger than ${formatBytes(maxFileBytes)}; write less, or raise --max-file-bytes`,
       );
-    // Sparse files and hard links take little space in the run directory, but are written out in full here.
+    // Sparse files and hard links take little space in the run directory, but are written to the blob store in full.
     const maxBytes = maxFileBytes + (this.#services.diskLimitBytes ?? Number.POSITIVE_INFINITY);
     if (this.#bytes + file.size > maxBytes)
       throw new Error(

@@ -22,7 +22,10 @@ import {
 
 /** MAX_ARG_STRLEN of execve(2), which includes the terminating zero. */
 const MAX_ARGUMENT_BYTES = 128 * 1024;
-/** Half of the usual ARG_MAX, which the environment shares. It also keeps a launcher frame within its bound. */
+/**
+ * The limit on the total size of the arguments: half of the usual ARG_MAX, which also has to hold the environment. It
+ * also keeps the message to the launcher within its size limit.
+ */
 const MAX_ARGUMENTS_BYTES = 1024 ** 2;
 
 export const programStep: StepFactory = (run, services) => {

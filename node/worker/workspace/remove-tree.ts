@@ -11,7 +11,10 @@ import { actAs } from '../exec/act-as.ts';
  * Up to this many entries are removed in this process. For more, a helper process is cheaper than the system calls.
  */
 const MAX_INLINE_ENTRIES = 64;
-/** The timeout of a helper. The run's processes should be dead, so it finishes unless one of them stops it. */
+/**
+ * The timeout of a helper. The run's processes should be dead, so the helper finishes unless a surviving process stops
+ * it.
+ */
 const CHILD_LIMIT_MS = 120_000;
 
 /**

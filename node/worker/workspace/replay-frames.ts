@@ -1,16 +1,20 @@
-/** Reads the frames that a single-use process has left, by the same rules as those of a resident process. */
+/**
+ * Reads the frames that a single-use process wrote to its response file, with the same rules as for a resident
+ * process.
+ */
 import { type HandlerResponse, invalid } from '../../runtimes/protocol.ts';
 import { protocolError, Session } from '../handlers/session.ts';
 
 /**
- * A runtime with one call sends `retire` at most once, and no output frames. This bounds the work of a forged file.
+ * The limit on frames other than the response, which bounds the work for a forged file. A runtime with one call sends
+ * `retire` at most once, and no output frames.
  */
 const MAX_OTHER_FRAMES = 16;
 const ignore = (): void => undefined;
 
 /**
- * A load failure or a protocol violation is returned as an exception. Null if the process ended before its response
- * was complete.
+ * Returns the call's response. A load failure or a protocol violation is returned as an exception. Returns null if the
+ * process ended before its response was complete.
  */
 export async function replayFrames(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,

@@ -26,16 +26,19 @@ export type Variables = Readonly<Record<string, string>>;
 export interface FunctionServices {
   readonly bundles: Bundles;
   readonly images: Pick<Images, 'acquire'>;
-  /** The node's interpreters, the default of each language first. */
+  /** The node's interpreters. The default interpreter of each language comes first. */
   readonly runtimes: () => readonly Installation[];
-  /** Null if the operator has turned builds off. */
+  /** Returns the dependency builder for an interpreter. The field is null if the operator has turned builds off. */
   readonly builder: ((interpreter: Installation) => Promise<Pick<Builder, 'command'>>) | null;
   readonly buildProxy: { use(): ProxyUse; create(routes: BuildRoutes): BuildProxy };
   readonly blobs: Pick<WritableBlobStore, 'ingest'>;
-  /** Fetches the blob if needed. Null if no member has it. */
+  /** Returns the path of a blob, fetching it if needed. Resolves with null if no member has the blob. */
   readonly blobPath: (sha256: string) => Promise<string | null>;
   readonly maxFileBytes: number;
-  /** Called before a run gets network access as the daemon's own user. The result is called when the run is gone. */
+  /**
+   * Called before a run gets network access as the daemon's own user. The returned function is called when the run is
+   * gone.
+   */
   readonly guardLoopback: () => () => void;
 }
 
@@ -48,7 +51,7 @@ export interface WorkspaceServices {
   readonly diskLimitBytes: number | null;
   /** Looks a name up in the search path. */
   readonly findProgram: (name: string) => Promise<Outcome<string, CommandFailure>>;
-  /** Why the disk takes no more data; null if it has space. */
+  /** Why the disk is too full for more data, or null if it has space. */
   readonly shortage: () => string | null;
   /** Archives are unpacked one at a time, because the Raft log needs the same thread pool. */
   readonly unpacking: Mutex;
@@ -74,9 +77,9 @@ export interface RunContext extends RunRequest {
 }
 
 export interface ImagePlan {
-  /** The first word is an absolute path in the image. */
+  /** The command to start. Its first word is an absolute path in the image. */
   readonly program: Argv;
-  /** They override the runtime's variables, and the task's variables override them. */
+  /** The image's variables. They override the runtime's variables, and the task's variables override both. */
   readonly variables: Variables;
   readonly accounts: AccountFiles;
 }
@@ -84,17 +87,20 @@ export interface ImagePlan {
 /** The process to start. Each step reads what earlier steps have set and adds its own part. */
 export interface Plan {
   program: Argv;
-  /** Variables of the node. A task cannot override them. */
+  /** The environment variables that the node sets. A task cannot override them. */
   environment: Variables;
   /** Variables of the language runtime. They may point into the task's code. */
   runtimeVariables: Variables;
-  /** Called just before the start, because a handler's call contains its deadline. */
+  /**
+   * Returns the standard input. It is called just before the process starts, because a handler's call contains its
+   * deadline.
+   */
   input: () => string | null;
   /** Where the program sees its code. */
   codeDirectory: string;
   /** Where the program sees its dependencies. */
   environmentDirectory: string | null;
-  /** Null unless an image is its root. */
+  /** The container image that is the run's root, or null if there is none. */
   image: ImagePlan | null;
   file: ProcessSpec['file'];
   bytes: number;

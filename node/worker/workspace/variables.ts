@@ -1,4 +1,4 @@
-/** The environment variables of a run. It has these and no others. */
+/** Builds the complete set of environment variables for a run. Nothing else is inherited. */
 import { delimiter } from 'node:path';
 import { DEFAULT_SCALING } from '../../../protocols/schema/function.ts';
 import { variableOf } from '../../../protocols/schema/secret.ts';
@@ -28,7 +28,7 @@ export const variablesStep: StepFactory = (
   async prepare(plan) {
     const { order } = run;
     const user = loginName(order.user.user);
-    // The full path is on the same mount as the working directory, so files can be renamed from one to the other.
+    // Prefer the full path over /tmp: it shares a mount with the working directory, so renames between them work.
     const temporary = temporaryDirectoryOf(run);
     const isTooLong = isolator.sandboxed && Buffer.byteLength(temporary) > MAX_TMPDIR_BYTES;
     const secret = order.secrets.flatMap((each) => {
@@ -53,7 +53,7 @@ export const variablesStep: StepFactory = (
     };
     const assignments = Object.entries(untrusted).map(([name, value]) => `${name}=${value}`);
     if (isDirect || assignments.length === 0) return PREPARED;
-    // Every user of the machine can read a command line.
+    // Without the launcher, variables are passed on a command line, which every user of the machine can read.
     if (secret.length > 0)
       return notStarted('secret variables need the native launcher, which this node lacks');
     // Privileged helpers start the program. Variables such as LD_PRELOAD must not reach them.
@@ -72,7 +72,10 @@ function merge(ofRuntime: Variables, ofTask: Variables): Variables {
   return merged;
 }
 
-/** The run id and attempt mark the process for the reaper. The variables of a run arrive with its call. */
+/**
+ * The variables of a resident process. The run id and attempt mark the process for the reaper. The variables of each
+ * run arrive later, with that run's call.
+ */
 const residentVariables = ({ runId, attempt, taskId, scaling = DEFAULT_SCALING }: LaunchSpec): Variables => ({
   FSCHED_RUN_ID: runId,
   FSCHED_ATTEMPT: String(attempt),

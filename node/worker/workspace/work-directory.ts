@@ -1,4 +1,6 @@
-/** Run directories are named `ROOT/<run>-<attempt>`. A `.pid` file beside one identifies its process. */
+/**
+ * Run directories are named `ROOT/<run>-<attempt>`. A `.pid` file beside each directory identifies the run's process.
+ */
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { chmod, chown, copyFile, mkdir, readdir, readFile, realpath, writeFile } from 'node:fs/promises';
@@ -20,7 +22,10 @@ export function openWorkDirectory(directory: string): string {
 /** The owner of a program's files. Null leaves them with the daemon's user. */
 export type Owner = { readonly uid: number; readonly gid: number } | null;
 
-/** @param root without symbolic links */
+/**
+ * Returns the path of an attempt's run directory.
+ * @param root the parent directory, without symbolic links
+ */
 export function workDirectoryOf(root: string, runId: string, attempt: number): string {
   if (!/^[\w.-]{1,128}$/.test(runId)) throw new Error('the name of the run is not usable as a file name');
   return join(root, `${runId}-${attempt}`);
@@ -80,8 +85,9 @@ export async function findLeftovers(root: string): Promise<AttemptMarks[]> {
 }
 
 /**
- * Null if the record is missing or unreadable, or if the process is gone. Its pid may have been reused since, so a
- * process group with that id need not be ours.
+ * Reads the main process of a run from its `.pid` file. Returns null if the file is missing or unreadable, or if the
+ * process is gone. The pid of a dead process may have been reused, so a process group with that id need not belong to
+ * the run.
  */
 async function readRoot(directory: string): Promise<AttemptMarks['root']> {
   try {

@@ -66,11 +66,11 @@ const STEPS: readonly StepFactory[] = [
   networkStep,
   imageStep,
   layoutStep,
-  // Without an image, one of these two provides the code.
+  // Without an image, one of these two steps provides the code.
   taskFileStep,
   bundlesStep,
   inputsStep,
-  // One of these three sets the program.
+  // One of these three steps sets the program.
   programStep,
   handlerStep,
   buildStep,
@@ -102,7 +102,10 @@ export class Workspace {
     return new Workspace({ ...request, directory, cwd, owner: isolator.ownerOf(order.user) }, services);
   }
 
-  /** @throws errors of the file system, and the abort reason of `kill` */
+  /**
+   * Runs the preparation of each step and returns the process to start.
+   * @throws file system errors, and the abort reason of `kill`
+   */
   async prepare(): Promise<Outcome<Omit<ProcessSpec, 'onExit'>, LaunchFailure>> {
     const { order, directory, owner, kill, isWarm } = this.#run;
     const plan = emptyPlan(this.#run);
@@ -119,7 +122,7 @@ export class Workspace {
     return succeed({ ...plan, input: plan.input(), order, directory, mayRemove, isWarm });
   }
 
-  /** Never rejects. If several steps have a problem, the first is reported. */
+  /** Collects the results of all steps. Never rejects. If several steps have a problem, the first is reported. */
   async collect(wasStopped: boolean): Promise<Collected> {
     let collected: Collected = {};
     for (const step of this.#steps) {
@@ -131,7 +134,7 @@ export class Workspace {
     return collected;
   }
 
-  /** Never rejects, and may be repeated. Resolves to whether the run directory is gone. */
+  /** Cleans up the workspace. Never rejects, and may be repeated. Resolves to whether the run directory is gone. */
   async cleanup(isRemoved: boolean): Promise<boolean> {
     const { leftovers, logger } = this.#services;
     for (const step of this.#steps.splice(0).reverse()) {

@@ -21,7 +21,8 @@ test('a node whose programs cannot join a cgroup keeps its sandbox and reports t
   using scratch = mkdtempDisposableSync(join(tmpdir(), 'fsched-probe-'));
   const own = scratch.path;
   const tag = 'unjoinable';
-  // Groups can be created in a plain directory, but they have no cgroup.procs.
+  // Subdirectories of a plain directory can pose as cgroups, but no process can join them, because they have no
+  // cgroup.procs.
   writeFileSync(join(own, 'cgroup.controllers'), 'cpu memory pids\n');
   const { open } = CgroupTree;
   const redirect: typeof open = (options, clock) => open(options.tag === tag ? { tag, own } : options, clock);

@@ -1,5 +1,6 @@
 /**
- * A daemon's claims in another PID namespace: it claims uid 7, prints the uids that it considers orphaned, and waits.
+ * A stand-in for a daemon in another PID namespace. It claims uid 7, prints the uids that it considers orphaned, and
+ * waits.
  */
 import { UidClaims } from '../../../node/worker/isolation/uid-claims.ts';
 

@@ -9,7 +9,7 @@ import { FakeClock, settled } from '../../support/fake-clock.ts';
 const STEP_MS = 50;
 
 interface Program {
-  /** CPUs that it would use alone. */
+  /** The CPUs that the program would use without competition. */
   demand: number;
   cpuMs: number;
   isLow: boolean;

@@ -84,7 +84,8 @@ try:
         if os.fork() == 0: time.sleep(1000)
         count += 1
 except OSError as error: print("refused", count <= 96, error.errno)`;
-      // The count can exceed 24 if other processes of the same user, which also count, exited in the meantime.
+      // The number of forks can exceed 24 if other processes of the same user, which count against the limit too,
+      // exited in the meantime.
       const report = await worker.run(source, { command: '/usr/bin/python3', timeLimitMs: 20_000 });
       assert.equal(report.stdout, 'refused True 11\n', report.stderr);
       const next = await worker.run('echo fine | cat', { command: 'sh' });

@@ -265,7 +265,7 @@ ${after}`;
       await executor.start();
       assert.equal(isAlive(survivor), false);
       await assert.rejects(lstat(join(directory, 'work', `${runId}-1`)), { code: 'ENOENT' });
-      // The next run with this uid could otherwise read it.
+      // If the secret were left behind, the next run with this uid could read it.
       assert.equal(existsSync(secret), false);
       const allocated = await executor.allocateUser('next', 1);
       assert.equal(allocated.ok && allocated.value.user.uid, range.first);

@@ -1,5 +1,6 @@
 /**
- * The scheduling policy and autogroup that the kernel reports for real programs. They sleep, so no floor raises them.
+ * Checks the scheduling policy and autogroup that the kernel reports for real programs. The programs sleep, so the CPU
+ * floor never raises their priority.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -23,7 +24,7 @@ const HAS_AUTOGROUPS = existsSync('/proc/self/autogroup');
 const NORMAL = { policies: [0], nices: [0] };
 const LOW = { policies: [5], nices: [HAS_AUTOGROUPS ? 19 : 0] };
 
-/** A second thread, and a child in a session of its own. */
+/** A program that starts a second thread, and a child process in a separate session. */
 const FAMILY = `import os, threading, time
 if os.fork() == 0:
     os.setsid()
@@ -53,7 +54,7 @@ async function expectPriority(runId: string, expected: typeof LOW): Promise<void
   });
 }
 
-/** A program with a direct call in progress. */
+/** Starts a program and registers a direct call in progress on it. */
 async function beginCall(bench: LaunchBench, changes: Partial<LaunchSpec> = {}) {
   const runId = `call${process.hrtime.bigint()}`;
   const filePath = join(bench.directory, runId);

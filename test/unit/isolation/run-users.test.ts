@@ -68,7 +68,7 @@ describe('per-run user allocation', () => {
       const first = await users.allocate('/work/a-1');
       assert.ok(first !== null);
       const releases = [first.release(), first.release()];
-      // All uids are in use, so these wait for the release in progress and do not start another.
+      // All uids are in use, so these allocations wait for the release in progress and do not start another.
       const wanted = [users.allocate('/work/b-1'), users.allocate('/work/c-1')];
       for (let turn = 0; turn < 20; turn += 1) await settled();
       assert.deepEqual(

@@ -53,7 +53,7 @@ async function withStoppers(task: (user: { readonly uid: number; readonly gid: n
         try {
           process.kill(pid, 'SIGKILL');
         } catch {
-          // It has already exited.
+          // The process has already exited.
         }
       }
     }

@@ -29,7 +29,7 @@ describe('an archive', () => {
     const common = { path, fileName, entry: 'src/main.py', owner: null, check: () => undefined };
     return { ...common, directory };
   };
-  /** Returns the error, after checking that validation without unpacking gives the same one. */
+  /** Returns the error from unpacking an archive, after checking that validation alone gives the same error. */
   const refused = async (content: Uint8Array, fileName = 'a.tar') => {
     const given = await optionsFor(content, fileName);
     const [done, validated] = [await unpack(given), await unpack({ ...given, directory: null })];

@@ -37,7 +37,7 @@ test('a directory that cannot be removed is moved aside, reported, and retried w
     await clock.until(() => leftovers.healthWarning === null, 60_000);
     assert.deepEqual(await readdir(root), []);
     assert.deepEqual(clock.pending(), []);
-    // The next start finds what this process could not remove.
+    // The next daemon startup finds what this process could not remove.
     isStubborn = true;
     await mkdir(directory);
     await leftovers.remove(directory);

@@ -10,7 +10,7 @@ import { fail } from '../../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../../builders/entities.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
-/** The range of users of runs, if they are to have their own. */
+/** The optional `range` is a range of uids, which gives each run its own user. */
 const [, , directory = '', , range] = process.argv;
 const source = join(directory, 'source');
 await writeFile(source, 'setsid sh -c "trap \'\' TERM; echo \\$\\$; sleep 1000" & sleep 1000');

@@ -1,4 +1,4 @@
-/** Tests when the disk use of runs is counted, and which run is killed. */
+/** Tests when the disk use of runs is scanned, and which run is killed. */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { describe, test } from 'node:test';
@@ -23,7 +23,7 @@ class Bench {
   otherFree: number | null = null;
   counts = 0;
   readonly counted: string[] = [];
-  /** Null means that the run's count never finishes. */
+  /** The disk usage of each run. Null means that the run's scan never finishes. */
   readonly usages = new Map<string, RunUsage | null>();
   readonly ended: string[] = [];
   readonly #cancels = new Map<string, () => void>();
@@ -108,7 +108,7 @@ describe('runs on a disk with free space', () => {
     bench.setUsage('a', 600 * MIB);
     await bench.clock.pass(250);
     assert.equal(bench.counts, 3);
-    // The closer a run is to its limit, the sooner it is counted.
+    // The closer a run is to its limit, the sooner its disk usage is scanned.
     bench.free -= 250 * MIB;
     bench.setUsage('a', 850 * MIB);
     await bench.clock.pass(250);

@@ -1,6 +1,6 @@
 /**
- * `exhausted.test.ts` starts this with a low descriptor limit. It uses up all descriptors, performs one operation and
- * prints the result. An unhandled rejection ends it, as it would end a daemon.
+ * `exhausted.test.ts` starts this script with a low descriptor limit. It uses up all descriptors, performs one
+ * operation and prints the result. An unhandled rejection ends it, as it would end a daemon.
  */
 import { closeSync, openSync } from 'node:fs';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';

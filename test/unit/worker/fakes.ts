@@ -51,7 +51,7 @@ export class FakeProgram implements LaunchedProcess {
     return Buffer.from(stream === 'stdout' ? 'so far' : '').subarray(offset);
   }
 
-  /** The process exits, and its outputs are being collected until `finish`. */
+  /** Makes the process exit. The run then stays in the output collection phase until `finish` is called. */
   exit(): void {
     this.#exit.resolve();
   }

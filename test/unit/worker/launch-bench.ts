@@ -39,7 +39,7 @@ export interface LaunchBenchOptions {
   readonly hidden?: readonly string[];
   /** The disk limits of runs. @default disk use is not watched */
   readonly disk?: DiskLimits;
-  /** The parent of its directory. @default the system's temporary directory */
+  /** The parent of the bench's directory. @default the system's temporary directory */
   readonly base?: string;
   /** The instrument for profiling runs. @default none */
   readonly instrument?: Instrument;
@@ -109,13 +109,13 @@ export class LaunchBench implements AsyncDisposable {
   static async create(options: LaunchBenchOptions = {}): Promise<LaunchBench> {
     const { domains } = await discoverTopology();
     const directory = await mkdtemp(join(options.base ?? tmpdir(), 'fsched-worker-'));
-    // Other users must be able to traverse it to reach their run directories.
+    // Other users must be able to traverse this directory to reach their run directories.
     await chmod(directory, 0o711);
     const bench = new LaunchBench(directory, { ...(domains[0] as LlcDomain), ways: 64 }, options);
     try {
       await bench.worker.start();
     } catch (error) {
-      // Otherwise the running launcher would make the test hang without showing the error.
+      // Dispose of the bench, or the running launcher would make the test hang without showing the error.
       await bench[Symbol.asyncDispose]();
       throw error;
     }
@@ -156,7 +156,7 @@ export class LaunchBench implements AsyncDisposable {
 
   /**
    * Resolves with the standard output so far, once it contains `part`. Use it only for programs that keep running,
-   * because the worker may already have dropped one that has exited.
+   * because the worker may already have dropped a program that has exited.
    */
   async written(runId: string, part: string): Promise<string> {
     for (;;) {
@@ -178,7 +178,7 @@ export class LaunchBench implements AsyncDisposable {
     );
   }
 
-  /** Idempotent. */
+  /** Stops the worker and cleans up. It may be called more than once. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.worker.stop();
     await this.native?.[Symbol.asyncDispose]();
@@ -205,7 +205,7 @@ function readNames(directory: string): string[] {
   return existsSync(directory) ? readdirSync(directory) : [];
 }
 
-/** False for a zombie. */
+/** Whether the process is alive. A zombie does not count as alive. */
 export function isAlive(pid: number): boolean {
   return readProcess(pid)?.alive === true;
 }

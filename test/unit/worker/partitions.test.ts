@@ -23,7 +23,7 @@ const USE: CacheUse = {
   localBandwidthBytesPerSecond: null,
 };
 
-/** Records its calls and enforces nothing. */
+/** Fake partitions that record their method calls and enforce nothing. */
 class RecordingPartitions extends UnenforcedPartitions {
   readonly calls: string[] = [];
   failure: Error | null = null;

@@ -1,4 +1,6 @@
-/** A worker that resident.test.ts kills. It has an idle process with a child, and prints a line when that exists. */
+/**
+ * A worker that resident.test.ts kills. It has an idle process with a child, and prints a line once the child exists.
+ */
 import { NO_SANDBOX } from '../isolation/machine.ts';
 import { residentBench } from './resident-bench.ts';
 

@@ -17,7 +17,9 @@ const ORDER = dispatchOf({
   deployment: { handler: { runtime: 'python', file: 'app.py', name: 'handler' }, dependencies: null },
 });
 
-/** Its processes crash on the event "crash", never answer "hang", and echo any other. */
+/**
+ * Sets up a worker whose fake processes crash on the event "crash", never respond to "hang", and echo any other event.
+ */
 async function setUp(loaded = 0) {
   const bench = await WorkerBench.create();
   const processes: FakeResident[] = [];

@@ -22,7 +22,7 @@ const HOST = fileURLToPath(new URL('./crash-host.ts', import.meta.url));
 
 const bench = (isolation: Partial<IsolationOptions>) =>
   LaunchBench.create({ isolation: { limits: UNLIMITED, ...isolation } });
-/** The two possible in-memory directories for a node's secrets, one for each parent of run directories. */
+/** Returns the two possible in-memory directories for a node's secrets, one for each parent of run directories. */
 const memoryOf = ({ directory }: LaunchBench): string[] =>
   ['work', 'open'].map((name) => join('/dev/shm', `fsched-${tagOf(join(directory, name))}`));
 const isThere = (paths: readonly string[], ...more: string[]): boolean =>

@@ -1,4 +1,4 @@
-/** Tests when world-writable directories are counted, and which results are retained. */
+/** Tests when world-writable directories are scanned, and which results are retained. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SharedUsageMeter } from '../../../node/worker/quota/shared-usage.ts';
@@ -32,7 +32,7 @@ class Bench {
       measure: async (place, owners) => {
         this.counts.push(place);
         const isLarge = place === '/large';
-        // Other users have filled it, so the count is slow.
+        // Other users have filled this directory, so the scan is slow.
         if (isLarge) await new Promise<void>((resolve) => this.clock.after(10_000, resolve));
         const isComplete = !isLarge || this.isComplete;
         return new Map(owners.map(({ name }) => [name, { bytes: MIB, files: 1, isComplete }]));

@@ -32,7 +32,7 @@ test('a series of runs gets one path for each concurrent run and layout, until i
 });
 
 const PLACES = '. .. /tmp /var/tmp /dev/shm';
-/** Prints everything that could tell it of an earlier run. */
+/** A script that prints everything that could reveal a trace of an earlier run. */
 const LOOK = `for place in ${PLACES}; do
   ls -A $place | grep -v '^fsched-'; stat -c %a $place
   test -O $place -a -G $place -a $(stat -c %Y $place) -gt 1000 || echo foreign

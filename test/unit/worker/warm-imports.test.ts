@@ -9,7 +9,7 @@ import { LaunchBench } from './launch-bench.ts';
 
 type Files = Readonly<Record<string, string>>;
 
-/** The first file is the entry. */
+/** Sets up runs of a task with these files. The first file is the entry file. */
 function runner(t: TestContext, bench: LaunchBench, files: Files, changes: Partial<Dispatch> = {}) {
   const [entry = ''] = Object.keys(files);
   const archive = execFileSync('tar', ['-cf', '-', '.'], { cwd: directoryWith(t, files) });
@@ -20,7 +20,9 @@ function runner(t: TestContext, bench: LaunchBench, files: Files, changes: Parti
 
 const SIZE = 'import os\nv = os.environ["FSCHED_INPUT_SIZE"]';
 const MAIN = { 'a.py': 'import re, m\nprint(m.v)' };
-/** Name, the task's files, the output, and the source of an installed module `m`. */
+/**
+ * Each case has a name, the task's files, the expected output, and optionally the source of an installed module `m`.
+ */
 const CASES: readonly (readonly [string, Files, string, string?])[] = [
   ['its own module reads a variable', { ...MAIN, 'm.py': SIZE }, '17'],
   [

@@ -1,4 +1,4 @@
-/** A program in a pre-warmed process sees the same as in a cold start. */
+/** A program in a pre-warmed process sees the same environment as in a cold start. */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { dirname } from 'node:path';

@@ -58,7 +58,7 @@ export class WorkerBench implements AsyncDisposable {
     return bench;
   }
 
-  /** `ok`, or the code of the refusal. */
+  /** Sends a dispatch and returns `ok`, or the code of the refusal. */
   async dispatch(changes: Partial<Dispatch> = {}): Promise<string> {
     const outcome = await this.worker.dispatch(dispatchOf(changes));
     await settled();

@@ -8,18 +8,25 @@ import type { Clock } from '../../../lib/ports.ts';
 import { readMemoryBytes } from '../../../os/procfs.ts';
 import { readCpuUsage } from './usage.ts';
 
-/** A process that forks during one round has its child stopped in the next. */
+/** The limit on rounds of SIGSTOP. A child that is forked during one round is stopped in the next. */
 const MAX_ROUNDS = 8;
-/** The interval between checks grows, because a node may hold hundreds of idle processes. */
+/**
+ * The interval between checks that a stopped process is not running. It grows, because a node may have hundreds of
+ * idle processes.
+ */
 const CHECK_MS = { first: 2000, longest: 16_000 };
-/** Threads take a moment to stop, and the kernel counts in ticks. */
+/**
+ * The CPU time that a stopped process may still show: threads take a moment to stop, and the kernel counts in ticks.
+ */
 const TOLERANCE_NS = 100e6;
 
 interface FreezerDependencies {
   readonly members: () => Promise<readonly number[]>;
-  /** False if there is no cgroup freezer. */
+  /** Freezes or thaws the cgroup. Returns false if there is no cgroup freezer. */
   readonly setFrozen: (isFrozen: boolean) => boolean;
-  /** Called if the process runs although it was stopped, as it can with a timer that sends SIGCONT. */
+  /**
+   * Called if the process runs although it was stopped. A process can resume itself with a timer that sends SIGCONT.
+   */
   readonly onEscape: () => void;
   readonly clock: Clock;
 }
@@ -30,7 +37,7 @@ const sum = (values: readonly number[]): number => values.reduce((total, value) 
 
 export class Freezer {
   memoryBytes = 0;
-  /** Whether it has been frozen for at least one check interval. */
+  /** Whether the process has been frozen for at least one check interval. */
   isIdle = false;
   readonly #deps: FreezerDependencies;
   readonly #stopped = new Set<number>();

@@ -20,10 +20,10 @@ import { readUsage } from './usage.ts';
 
 interface Connection {
   pipes: ResidentPipes | null;
-  /** Why there are no pipes. */
+  /** The reason why `pipes` is null. */
   problem: string;
   group: Parameters<ResidentHooks['attach']>[0];
-  /** Null before the start and after the exit. */
+  /** The process id. Null before the process starts and after it exits. */
   pid: number | null;
   unreadBytes: number;
 }
@@ -116,12 +116,14 @@ function hooksOf(
 }
 
 /**
- * The launcher's init process adopts orphans, so a walk from there is complete. Otherwise all processes are scanned.
+ * Lists a resident process and its descendants. The launcher's init process adopts orphans, so walking its children
+ * finds them all. Without that init process, all processes of the machine are scanned.
  */
 async function listMembers(pid: number, { user }: LaunchSpec, isNative: boolean): Promise<readonly number[]> {
   const parentOf = (child: number): number => readProcess(child)?.parent ?? 0;
   const init = parentOf(pid);
-  // If its init was killed, its parent is a process whose other children belong to other runs.
+  // Check that the init process is alive. If it was killed, the program's new parent also has children from other
+  // runs.
   if (isNative && parentOf(parentOf(init)) === process.pid && existsSync('/proc/thread-self/children'))
     return (await readTreeMemory([init])).map((each) => each.pid).filter((each) => each !== init);
   const found = await findMembers([{ name: '', pid, uid: user.own ? user.user.uid : null }]);

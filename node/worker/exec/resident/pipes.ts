@@ -6,16 +6,25 @@ import type { PipeReference, ProcessListener } from '../../handlers/process-port
 import { O_PATH } from '../../workspace/untrusted-entry.ts';
 
 const CHUNK_BYTES = 65_536;
-/** The default of /proc/sys/fs/pipe-max-size. It bounds a drain while the process continues to write. */
+/**
+ * The default of /proc/sys/fs/pipe-max-size. At most this much is drained at once, because the process may keep
+ * writing.
+ */
 const MAX_PIPE_BYTES = 1024 ** 2;
 /**
- * Reads are synchronous, so all processes share these buffers. Output needs its own, as a response drains the output.
+ * Reads are synchronous, so all processes share these buffers. Output needs a separate buffer, because the output
+ * pipes are drained while a response is being handled.
  */
 const BUFFERS = { response: Buffer.allocUnsafe(CHUNK_BYTES), output: Buffer.allocUnsafe(CHUNK_BYTES) };
-/** A pipe is paused when its use of the event loop exceeds this share by more than `burstMs`. */
+/**
+ * Reading from a pipe is paused when it takes more than `share` of the event loop's time, plus a burst of `burstMs`.
+ */
 const THROTTLE = { share: 0.25, burstMs: 10, copiedBytesPerMs: 2 * 1024 ** 2 };
 
-/** Returns 0 if the pipe is empty. That is the usual case, and most of its cost would be the stack trace of EAGAIN. */
+/**
+ * Reads without blocking, and returns 0 if the pipe is empty. An empty pipe is the usual case, so stack traces are
+ * turned off: building one for EAGAIN would be most of the cost.
+ */
 function readNow(fd: number, buffer: Buffer): number {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
@@ -44,12 +53,16 @@ function openReader(path: string, buffer: Buffer, onData: (bytes: Buffer) => voi
   const fd = openForReading(path);
   let paidAtMs = 0;
   let isLent = false;
-  /** It extends beyond the pause, because the pipe is not polled at once when that ends. */
+  /**
+   * The pipe counts as throttled until this time. That is later than the end of the pause, because polling does not
+   * resume immediately.
+   */
   let throttledUntilMs = 0;
   const callback = (length: number): boolean => {
     const startedAtMs = clock.monotonicMs();
     onData(buffer.subarray(0, length));
-    // A daemon that was descheduled during the callback must not penalize the process for long.
+    // Cap the measured time, so that the process is not penalized for long if the daemon was descheduled during the
+    // callback.
     const costMs =
       Math.min(THROTTLE.burstMs / 2, clock.monotonicMs() - startedAtMs) + length / THROTTLE.copiedBytesPerMs;
     paidAtMs = Math.max(paidAtMs, startedAtMs) + costMs / THROTTLE.share;
@@ -82,11 +95,14 @@ function openReader(path: string, buffer: Buffer, onData: (bytes: Buffer) => voi
 
 export type ResidentPipes = ReturnType<typeof openPipes>;
 
-/** @throws if the daemon is out of descriptors */
+/**
+ * Opens the daemon's ends of the four pipes.
+ * @throws if the daemon is out of descriptors
+ */
 export function openPipes(paths: readonly string[], listener: ProcessListener, clock: Clock) {
   const [callsPath = '', responsesPath = '', stdoutPath = '', stderrPath = ''] = paths;
   using opening = new DisposableStack();
-  // With a read end of its own, the daemon can tell whether a process that died had read its call.
+  // The daemon also opens the read end of the call pipe, to tell whether a process read its call before it died.
   const unread = opening.adopt(openForReading(callsPath), closeSync);
   const fd = openSync(callsPath, constants.O_WRONLY | constants.O_NONBLOCK);
   const calls = new Socket({ fd, readable: false, writable: true }).on('error', () => undefined);
@@ -129,7 +145,10 @@ export function openPipes(paths: readonly string[], listener: ProcessListener, c
       }));
     },
     takeBack: (): void => setLent(false),
-    /** Call it once. Delivers what is left, and returns the number of bytes that the process did not read. */
+    /**
+     * Closes the pipes; call it only once. Delivers the remaining data, and returns the number of bytes that the
+     * process did not read.
+     */
     close(): number {
       using _ = opened;
       responses.drain();

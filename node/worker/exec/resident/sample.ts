@@ -5,7 +5,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { orNull } from '../../../lib/or-null.ts';
 import type { ProcessSample } from '../../handlers/process-port.ts';
 
-/** The reads block the event loop, and a handler chooses how many threads it has. */
+/**
+ * The limit on threads read per sample, because the reads block the event loop and a handler can start any number of
+ * threads.
+ */
 const MAX_THREADS = 96;
 /** USER_HZ is 100 on x86-64 and arm64. */
 const TICK_MS = 10;
@@ -14,7 +17,7 @@ const read = (path: string): string => orNull(() => readFileSync(path, 'latin1')
 const kibOf = (status: string, name: string): number =>
   Number(new RegExp(`^${name}:\\s*(\\d+)`, 'm').exec(status)?.[1] ?? 0);
 
-/** Null if the process is gone. */
+/** Sums the usage of a process and its descendants. Returns null if the process is gone. */
 export function sampleTree(root: number): ProcessSample | null {
   const total = { cpuMs: 0, queuedMs: 0, memoryBytes: 0, isRunnable: false };
   const pids = new Set([root]);

@@ -1,4 +1,7 @@
-/** The daemon's connections to a web server, through the Unix socket on which its bridge relays them. */
+/**
+ * The daemon's connections to a function's web server. They go through a Unix socket, from which the bridge relays
+ * them to the server.
+ */
 import { closeSync, constants, fstatSync, openSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { Socket } from 'node:net';
@@ -7,12 +10,16 @@ import { SOCKET_NAME } from '../../../runtimes/http/runtime.ts';
 import type { ServerPort } from '../../handlers/process-port.ts';
 import { O_PATH } from '../../workspace/untrusted-entry.ts';
 
-/** A server runs its keep-alive timers as it thaws, and would close an older connection under the next request. */
+/**
+ * How long an idle connection may be reused. A frozen server runs its keep-alive timers when it thaws, and would close
+ * an older connection just as the next request arrives.
+ */
 const IDLE_MS = 900;
 
 /**
- * The function can replace the socket, for example with a link to one that only the daemon may use. So the daemon
- * pins what is there, checks it, and connects through the descriptor.
+ * Connects to the bridge's socket. The function could replace the socket, for example with a link to a socket that
+ * only the daemon may use. The daemon therefore opens the path with O_PATH, checks the file, and connects through that
+ * descriptor.
  */
 function dial(path: string, uid: number, allowHalfOpen: boolean): Socket {
   const socket = new Socket({ allowHalfOpen });
@@ -29,8 +36,9 @@ function dial(path: string, uid: number, allowHalfOpen: boolean): Socket {
 }
 
 /**
- * @param directory the run directory of the process
- * @param uid its user
+ * Opens the daemon's connection point to a web server.
+ * @param directory the run directory of the server process
+ * @param uid the user of the server process
  */
 export function openServerPort(directory: string, uid: number): ServerPort {
   const path = join(directory, SOCKET_NAME);

@@ -8,7 +8,10 @@ import type { Clock } from '../../../lib/ports.ts';
 import { USUAL_PATH } from '../../../os/search-path.ts';
 
 const FIRST_BYTES = 4096;
-/** A pipe ends as soon as all its writers are dead. Only an escaped process could keep it open longer than this. */
+/**
+ * How long to wait for the end of a pipe. A pipe ends as soon as all its writers are dead, so only an escaped process
+ * could keep it open for longer.
+ */
 const DRAIN_MS = 1000;
 
 /**
@@ -94,7 +97,7 @@ export class Capture {
   }
 }
 
-/** Throws when descriptors or processes run out. */
+/** Starts a `cat` process that discards the pipe's data. Throws when descriptors or processes run out. */
 function drain(pipeFd: number): ChildProcess {
   // Reopen the pipe, so that the child's descriptor can be blocking while ours stays non-blocking.
   const fd = openSync(`/proc/self/fd/${pipeFd}`, constants.O_RDONLY | constants.O_NONBLOCK);

@@ -9,7 +9,7 @@ import { resolveProgram } from '../../command.ts';
 import { FILTER_DESCRIPTOR } from '../../isolation/seccomp/filter.ts';
 
 export interface ExecChain {
-  /** The path of `taskset`. Without it, programs cannot be pinned. */
+  /** The path of `taskset`. Without this tool, programs cannot be pinned. */
   readonly taskset: string | null;
   /**
    * The path of a `setpriv` that supports `--pdeathsig`. Without it, programs may survive a crash of the daemon until
@@ -29,7 +29,7 @@ export async function detectExecChain(searchPath: string): Promise<ExecChain> {
     findWorking('taskset', ['-c', cpus, 'true'], searchPath),
     findWorking('setpriv', ['--no-new-privs', '--pdeathsig', 'KILL', '--', 'true'], searchPath),
     findWorking('prlimit', ['--core=0:0', '--', 'true'], searchPath),
-    // Do not test with --idle: on a busy machine, that would delay the start of the node.
+    // Do not test with --idle: on a busy machine, that would delay the node's startup.
     findWorking('chrt', ['--batch', '0', 'true'], searchPath),
   ]);
   return { taskset, setpriv, prlimit, chrt };
@@ -47,7 +47,7 @@ async function findWorking(
 
 /**
  * Runs a program and returns whether it exits with 0. The first word is an absolute path.
- * @param filterFd is passed as its FILTER_DESCRIPTOR and then closed
+ * @param filterFd a descriptor that is passed to the program as FILTER_DESCRIPTOR and then closed
  */
 export async function succeeds(
   words: readonly string[],

@@ -20,7 +20,7 @@ const BATCH = 32;
  */
 export interface OpenPipe {
   readonly reader: Socket;
-  /** Stays open as long as `reader` does. */
+  /** The descriptor of the read end. It stays open as long as `reader` does. */
   readonly readFd: number;
   readonly writeFd: number;
 }
@@ -47,7 +47,10 @@ export class PipePool {
     await rm(this.#directory, { recursive: true, force: true });
   }
 
-  /** Null if this machine cannot create named pipes or its disk is full. Throws when descriptors run out. */
+  /**
+   * Returns an open pipe, or null if this machine cannot create named pipes or its disk is full. Throws when
+   * descriptors run out.
+   */
   async take(): Promise<OpenPipe | null> {
     if (this.#names.length === 0) await this.#makeMore();
     const name = this.#names.pop();
@@ -71,7 +74,7 @@ export class PipePool {
       await run('mkfifo', ['-m', '600', ...names]);
       this.#names.unshift(...names);
     } catch {
-      // This program falls back to Node's socket pairs, and the next one tries again.
+      // This program falls back to Node's socket pairs, and the next program tries again.
     }
   }
 }

@@ -16,7 +16,7 @@ import type { Owner } from '../../workspace/work-directory.ts';
 import type { ResidentHooks } from '../executor.ts';
 import type { OpenPipe, PipePool } from './pipe-pool.ts';
 
-/** Our end of a pipe. */
+/** The daemon's end of a pipe. */
 export type OutputPipe = Pick<OpenPipe, 'reader' | 'readFd'>;
 
 type Stdio = ('ignore' | 'pipe' | number)[];
@@ -24,7 +24,7 @@ type Stdio = ('ignore' | 'pipe' | number)[];
 export interface ProgramStreams {
   /** The `stdio` option of `spawn`. An entry is `'pipe'` if no real pipe could be created. */
   readonly stdio: Readonly<Stdio>;
-  /** Null if Node creates the stream. */
+  /** The pipe for standard output, or null if Node creates the stream. */
   readonly stdout: OutputPipe | null;
   readonly stderr: OutputPipe | null;
   /** Closes our copies of the program's descriptors. Call it after `spawn`, or the output streams never end. */
@@ -34,7 +34,8 @@ export interface ProgramStreams {
 }
 
 /**
- * Standard input is an unlinked file that holds `input`, or /dev/null. Throws when descriptors or disk space run out.
+ * Opens the standard streams of a program. Standard input is an unlinked file that holds `input`, or /dev/null. Throws
+ * when descriptors or disk space run out.
  */
 export async function openStreams(
   pool: PipePool,
@@ -45,9 +46,12 @@ export async function openStreams(
     readonly owner: Owner;
     /** Whether descriptor 3 is the pipe of the start latch. */
     readonly latched: boolean;
-    /** Passed as FILTER_DESCRIPTOR and closed with the other descriptors. Null if there is no seccomp filter. */
+    /**
+     * The descriptor of the seccomp filter. It is passed as FILTER_DESCRIPTOR and closed with the other descriptors.
+     * Null if there is no seccomp filter.
+     */
     readonly filterFd: number | null;
-    /** Takes over our ends for a resident process. */
+    /** For a resident process, this callback takes over the daemon's ends of the pipes. */
     readonly connect?: ResidentHooks['connect'] | undefined;
   },
 ): Promise<ProgramStreams> {
@@ -80,8 +84,8 @@ export async function openStreams(
       for (const fd of descriptors)
         if (fd !== nullFd && fd !== filterFd) fchownSync(fd, owner.uid, owner.gid);
     }
-    // List them for each start and as late as possible, because the Raft log store keeps opening files without
-    // O_CLOEXEC.
+    // List the inheritable descriptors for each program, and as late as possible, because the Raft log store keeps
+    // opening files without O_CLOEXEC.
     const masked = maskDescriptors(findInheritableDescriptors(), nullFd);
     const others = Array.from({ length: Math.max(masked.length, FILTER_DESCRIPTOR - 2) }, (_, index) =>
       latched && index === 0 ? 'pipe' : (masked[index] ?? 'ignore'),
@@ -143,7 +147,10 @@ function findInheritableDescriptors(): number[] {
     .sort((a, b) => a - b);
 }
 
-/** False for the descriptor that listed the directory, which is closed by now. */
+/**
+ * Whether a descriptor lacks O_CLOEXEC. Returns false for a closed descriptor, such as the one that listed
+ * /proc/self/fd.
+ */
 function isInheritable(fd: number): boolean {
   const info = orNull(() => readFileSync(`/proc/self/fdinfo/${fd}`, 'latin1')) ?? '';
   const flags = /^flags:\s*([0-7]+)/m.exec(info)?.[1];
@@ -151,7 +158,8 @@ function isInheritable(fd: number): boolean {
 }
 
 /**
- * Returns the `stdio` entries from 3 on, with `nullFd` covering each of `descriptors`, since Node cannot close them.
+ * Returns the `stdio` entries from descriptor 3 on. Node cannot close descriptors in the child, so each of
+ * `descriptors` is replaced with `nullFd`.
  */
 function maskDescriptors(descriptors: readonly number[], nullFd: number): ('ignore' | number)[] {
   const last = descriptors.at(-1) ?? 2;

@@ -36,7 +36,7 @@ interface Spawned {
   readonly child: ChildProcess;
   readonly pid: number;
   readonly streams: ProgramStreams;
-  /** Its cgroup, if it has one. */
+  /** The program's cgroup, if it has one. */
   readonly group: RunCgroup | null;
   readonly latch: StartLatch | null;
 }
@@ -47,7 +47,10 @@ export function spawnDriver(dependencies: Omit<StartDependencies, 'kill'>): Driv
   return { capabilities: new Set(), start: (spec, kill) => startProgram(spec, { ...dependencies, kill }) };
 }
 
-/** A failure leaves nothing running. Throws when descriptors, processes or memory run out. */
+/**
+ * Starts a program and supervises it. A failure leaves nothing running. Throws when descriptors, processes or memory
+ * run out.
+ */
 async function startProgram(
   prepared: ProcessSpec,
   dependencies: StartDependencies,
@@ -77,7 +80,10 @@ async function startProgram(
   return succeed({ pid, cpus, preparedAtMs, startedAtMs, isolation, ...running });
 }
 
-/** Uses a start latch if the process must join a cgroup or a partition before the program's first instruction. */
+/**
+ * Spawns the process. It waits at a start latch if it must join a cgroup or a partition before the program's first
+ * instruction.
+ */
 async function spawnProgram(
   { order, directory, program, environment, access, input }: ProcessSpec,
   { isolator, pipes, shell }: StartDependencies,
@@ -100,7 +106,7 @@ async function spawnProgram(
       filterFd: isolator.openFilter(),
     });
     const stdio = [...streams.stdio];
-    // `detached` gives it its own session and process group.
+    // `detached` gives the program its own session and process group.
     const options = { cwd: access.cwd ?? directory, env: environment, detached: true, stdio };
     const started = await startProcess(() => spawn(file, args, options));
     if (!started.ok) throw started.error;
@@ -147,7 +153,7 @@ function supervise(
   const stdout = captureOf(streams.stdout, child.stdout);
   const stderr = captureOf(streams.stderr, child.stderr);
   const root = { pid, startTicks: readProcess(pid)?.startTicks ?? 0 };
-  // The record is only needed if the daemon crashes, so only the cleanup waits for it.
+  // The `.pid` record is needed only if the daemon crashes, so only the cleanup waits for it to be written.
   const recorded = recordRoot(directory, root).catch((error: unknown) => {
     logger.warn({ err: error, runId }, 'process of a run could not be recorded');
   });
@@ -159,7 +165,8 @@ function supervise(
   });
   const finish = async (): Promise<ProcessEnd> => {
     const exit = await exited;
-    // Wait for both sweeps, because one that is still running would kill a later start of the same attempt.
+    // Wait for both sweeps, because a sweep that is still running would kill the processes of a later dispatch with
+    // the same attempt number.
     await Promise.all([sweep(), killing]);
     const { outOfMemoryAtBytes } = supervisor;
     const [out, err] = await Promise.all([
@@ -212,7 +219,8 @@ function watchExit(
 }
 
 /**
- * Bubblewrap reports signal N as exit status 128 + N, which cannot be told from a program exiting with that status.
+ * Bubblewrap reports signal N as exit status 128 + N, which cannot be distinguished from a program exiting with that
+ * status.
  */
 function readExit(
   code: number | null,

@@ -1,8 +1,8 @@
 /**
  * The CPU priorities of all processes of a node. Deterministic, given a clock.
  *
- * Best-effort runs are low only while the node has direct calls. Without cgroups a low process also yields to every
- * other program of the host, and a node without calls would gain nothing for that.
+ * Best-effort runs have low priority only while the node has direct calls. Without cgroups, a low-priority process
+ * also yields to every other program on the host, which would be a pointless cost on a node without calls.
  */
 import type { Cancel, Clock } from '../../../lib/ports.ts';
 import { FairFloor, type Load } from './fair-floor.ts';
@@ -10,7 +10,9 @@ import { type ManagedOrder, ManagedProcess } from './managed-process.ts';
 import type { PriorityControl, Work } from './types.ts';
 
 const TICK_MS = 250;
-/** With many busy processes, ticks are spread so that sampling takes at most this share of the time. */
+/**
+ * With many busy processes, the interval between ticks grows so that sampling takes at most this share of the time.
+ */
 const MAX_SAMPLING_SHARE = 0.05;
 const MAX_TICK_MS = 1000;
 /** Runs stay at low priority for this long after the last call, so that infrequent calls also find the CPUs free. */
@@ -28,9 +30,9 @@ export class CpuPriorities {
   #lastCallAtMs = Number.NEGATIVE_INFINITY;
   #tickedAtMs = 0;
   #isYielding = false;
-  /** Whether the last tick left a process that may not have normal priority. */
+  /** Whether a process may still need its normal priority restored after the last tick. */
   #isRestoring = false;
-  /** Not null from the moment a tick is scheduled until it has ended. */
+  /** Cancels the next tick. It is set from the moment a tick is scheduled until that tick has ended. */
   #cancelTick: Cancel | null = null;
 
   constructor({ canRaise }: { readonly canRaise: boolean }, { clock }: { readonly clock: Clock }) {
@@ -38,7 +40,9 @@ export class CpuPriorities {
     this.#clock = clock;
   }
 
-  /** The process has normal priority until work begins in it. The caller must call `remove`. */
+  /**
+   * Starts managing a process. The process has normal priority until work begins in it. The caller must call `remove`.
+   */
   add(order: ManagedOrder, control: PriorityControl): ManagedProcess {
     const process = new ManagedProcess(order, {
       control,
@@ -48,7 +52,7 @@ export class CpuPriorities {
     });
     this.#expire();
     this.#processes.add(process);
-    // A call is waiting for it to load.
+    // A process that is started for direct calls means that a call is waiting for it to load.
     if (order.forCalls) this.#noteCall();
     this.#schedule(TICK_MS);
     return process;

@@ -3,13 +3,13 @@
 export interface Claim {
   /** From the outermost level to the claim itself. Claims compete at the first level where their names differ. */
   readonly path: readonly { readonly name: string; readonly weight: number }[];
-  /** May be infinite. */
+  /** The CPUs that the claim could use. The value may be infinite. */
   readonly wantedCpus: number;
 }
 
 /**
- * No claim gets more than it wants, and the surplus goes to the others. If a name has several weights, the last
- * applies.
+ * Divides `cpus` among the claims. No claim gets more than it wants, and the surplus goes to the other claims. If one
+ * name appears with several weights, the last weight applies.
  */
 export function divideCpus<C extends Claim>(cpus: number, claims: readonly C[], depth = 0): Map<C, number> {
   const [first] = claims;

@@ -1,21 +1,31 @@
 /**
  * Decides when best-effort runs stop yielding to calls on one set of CPUs. Pure.
  *
- * The calls of a tenant have one account, and its best-effort runs another. An account's lag grows while it gets less
- * than its floor and shrinks while it gets more. Runs that lag are raised. If they still lag, because the kernel
- * shares by threads and not by tenants, or because they cannot be raised, calls that exceed their share are held back.
+ * Each tenant has two accounts: one for its calls and one for its best-effort runs. An account's lag grows while it
+ * gets less CPU than its floor (its guaranteed minimum) and shrinks while it gets more. Runs that lag get normal
+ * priority. They may still lag, because the kernel shares CPU by thread and not by tenant, or because their priority
+ * cannot be raised. In that case, calls that exceed their share are held back.
  */
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { type Claim, divideCpus } from './cpu-shares.ts';
 import type { Work } from './types.ts';
 
-/** The rest of a share allows for the daemon and other programs, so that moderate traffic keeps its priority. */
+/**
+ * The floor as a fraction of the fair share. The remainder allows for the daemon and other programs, so that moderate
+ * call traffic keeps its priority.
+ */
 const FLOOR_OF_SHARE = 0.8;
-/** Lag is measured as the equivalent time without any CPU. A shorter burst of calls never loses its priority. */
+/**
+ * The lags at which runs get normal priority and at which calls are held back. Lag is measured as the equivalent time
+ * without any CPU. A burst of calls that is shorter than this never loses its priority.
+ */
 const RAISE_AT_LAG_MS = 500;
 const HOLD_AT_LAG_MS = 1000;
 const MAX_LAG_MS = 1500;
-/** The least share of the CPUs that is divided, so that reserved runs with many threads cannot erase the floors. */
+/**
+ * At least this fraction of the CPUs is divided among the accounts, so that reserved runs with many threads cannot
+ * reduce the floors to zero.
+ */
 const MIN_DIVIDED_SHARE = 0.25;
 
 /** The load of one process over the last interval. */
@@ -47,7 +57,7 @@ const demandOf = ({ usedCpus, runnable }: Load): number => Math.max(usedCpus, ru
 
 export class FairFloor {
   readonly #cpus: number;
-  /** Accounts without lag are absent. */
+  /** The lag of each account. Accounts without lag have no entry. */
   #lagsMs = new Map<string, { readonly ms: number; readonly tenant: string; readonly isCalls: boolean }>();
 
   constructor(cpus: number) {
@@ -79,7 +89,10 @@ export class FairFloor {
   }
 }
 
-/** Lists calls first, so that the tenant weights of runs take precedence. Those are usually newer. */
+/**
+ * Groups the loads into accounts. Calls are listed first, so that the tenant weights of runs, which are usually newer,
+ * take precedence.
+ */
 function accountsOf<L extends Load>(loads: readonly L[]): Account<L>[] {
   const of = (work: Work): Account<L>[] =>
     [
@@ -99,7 +112,8 @@ function accountsOf<L extends Load>(loads: readonly L[]): Account<L>[] {
         wantedCpus: sum(members, demandOf),
       };
     });
-  // Runs are not promised the CPU that the busiest caller leaves, because the daemon needs some to serve those calls.
+  // Treat the busiest caller's demand as unlimited. Runs must not be promised the CPU that it leaves unused, because
+  // the daemon needs some CPU to serve its calls.
   const [busiest, ...others] = of('call').sort((a, b) => b.wantedCpus - a.wantedCpus);
   const calls =
     busiest === undefined ? [] : [{ ...busiest, wantedCpus: Number.POSITIVE_INFINITY }, ...others];

@@ -1,5 +1,6 @@
 /**
- * Lowers processes without cgroups: their threads get SCHED_IDLE, and their autogroups nice 19 (sched(7)).
+ * Lowers the CPU priority of processes without cgroups: their threads get SCHED_IDLE, and their autogroups nice 19
+ * (sched(7)).
  *
  * Both are needed. Where autogroups apply, the kernel first divides the CPU among sessions, and each program has its
  * own. The nice value alone does not make the kernel treat a CPU as free when a call wakes up.
@@ -64,11 +65,11 @@ async function setPolicy(
   const script = `for pid; do "$0" --all-tasks ${isLow ? '--idle' : '--other'} --pid 0 "$pid"; done`;
   const pids = new Set(threads.map(({ pid }) => String(pid)));
   const options = { cwd: '/', timeoutMs: CHRT_TIMEOUT_MS };
-  // A failure shows at the next check, which tries again.
+  // Ignore a failure. The next check detects it and tries again.
   await actAs(user, ['sh', '-c', script, chrt, ...pids], options).catch(() => null);
 }
 
-/** Returns false if the value should be checked again. */
+/** Sets the nice value of a process's autogroup. Returns false if the value should be checked again later. */
 function setAutogroupNice(pid: number, nice: number): boolean {
   const path = `/proc/${pid}/autogroup`;
   const current = / nice (-?\d+)/.exec(readSmallFile(path) ?? '')?.[1];

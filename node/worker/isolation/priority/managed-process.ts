@@ -12,7 +12,7 @@ export interface ManagedOrder extends Pick<Dispatch, 'tenant'> {
 
 interface ManagedDependencies {
   readonly control: PriorityControl;
-  /** Whether a lowered process can be raised again. */
+  /** Whether the priority of a process can be raised again after it was lowered. */
   readonly canRaise: boolean;
   /** Called when work begins. */
   readonly onWork: (process: ManagedProcess, work: Work) => void;
@@ -34,7 +34,7 @@ export class ManagedProcess implements ProcessPriority {
   #priority: 'normal' | 'low' | 'paused' = 'normal';
   #wasLow = false;
   #life: 'running' | 'ending' | 'ended' = 'running';
-  /** Whether all its threads were last seen with the wanted priority. */
+  /** Whether all threads of the process were last seen with the wanted priority. */
   #isSettled = true;
   #applying: 'no' | 'yes' | 'outdated' = 'no';
 
@@ -67,7 +67,7 @@ export class ManagedProcess implements ProcessPriority {
     return this.#deps.canRaise || !this.#servesCalls;
   }
 
-  /** Whether it has normal priority, with nothing left to check. */
+  /** Whether the process has normal priority, with nothing left to check. */
   get isAtRest(): boolean {
     return this.#priority === 'normal' && this.#isSettled;
   }
@@ -84,12 +84,16 @@ export class ManagedProcess implements ProcessPriority {
     };
   }
 
-  /** Called when the process is told to stop. It needs the CPU to exit, so it is never lowered again. */
+  /**
+   * Called when the process is told to stop. The process needs CPU time to exit, so its priority is never lowered
+   * again.
+   */
   markStopping(): void {
     this.setYielding(false);
     if (this.#life !== 'running') return;
     this.#life = 'ending';
-    // If it cannot be raised, the floor must cover its exit, even if it was idle.
+    // If the priority cannot be raised, register best-effort work, so that the CPU floor lets even an idle process
+    // exit.
     if (this.isStuckLow) this.begin('best-effort');
   }
 
@@ -113,8 +117,8 @@ export class ManagedProcess implements ProcessPriority {
   }
 
   /**
-   * Makes the process yield the CPU, or stop yielding. One that serves calls is paused instead if lowering is
-   * permanent.
+   * Makes the process yield the CPU, or stop yielding. If a lowered priority cannot be raised again, a process that
+   * serves calls is paused instead.
    */
   setYielding(isYielding: boolean): void {
     if (this.#life === 'ended') return;
@@ -129,7 +133,10 @@ export class ManagedProcess implements ProcessPriority {
     if (priority === 'low' || before === 'low') void this.#apply();
   }
 
-  /** Applies the priority again, to catch children that were missed and low processes that raised themselves. */
+  /**
+   * Applies the priority again, to catch children that were missed and low-priority processes that raised their own
+   * priority.
+   */
   recheck(): void {
     if (this.#applying === 'no' && (this.#priority === 'low' || !this.#isSettled)) void this.#apply();
   }

@@ -1,4 +1,4 @@
-/** Chooses how this node lowers processes, and connects real processes to `CpuPriorities`. */
+/** Chooses how this node lowers the CPU priority of processes, and connects real processes to `CpuPriorities`. */
 import type { LimitStatus } from '../../../../protocols/schema/limits.ts';
 import type { Clock } from '../../../lib/ports.ts';
 import { readProcess } from '../../../os/procfs.ts';
@@ -18,7 +18,7 @@ export interface NodePriorityOptions extends Omit<PolicyTools, 'canRaise'> {
 export interface PrioritizedProgram extends Pick<PriorityControl, 'setPaused'> {
   readonly pid: number;
   readonly group: Pick<RunCgroup, 'setLow'> | null;
-  /** Its user, if that is not the daemon's. */
+  /** The program's user, if that is not the daemon's. */
   readonly owner: Ids | null;
 }
 
@@ -35,7 +35,7 @@ export class NodePriority {
     this.#priorities = new CpuPriorities(this.#tools, dependencies);
   }
 
-  /** The caller must call `remove` when the program has ended. */
+  /** Starts managing a program's priority. The caller must call `remove` when the program has ended. */
   add(order: ManagedOrder, { pid, group, owner, setPaused }: PrioritizedProgram): ManagedProcess {
     let root: TreeRoot | undefined;
     const rootOf = (): TreeRoot => {
@@ -57,7 +57,10 @@ export class NodePriority {
     this.#priorities.remove(process);
   }
 
-  /** The launcher's init process adopts orphans. If it was killed, the new parent also has other runs below it. */
+  /**
+   * Finds the root of the program's process tree. That is normally the launcher's init process, which adopts orphans.
+   * If init was killed, the program's new parent cannot be the root, because other runs are also below it.
+   */
   #findRoot(pid: number): TreeRoot {
     const parentOf = (child: number): number => readProcess(child)?.parent ?? 0;
     const subreaper = this.#tools.launcher === null ? 0 : parentOf(pid);

@@ -7,19 +7,20 @@ import type { CpuSample } from './types.ts';
 /** USER_HZ is 100 on x86-64 and arm64. */
 const TICK_MS = 10;
 const THREADS_PER_TURN = 32;
-/** Counts across all walks, because one tick makes many short walks in a row. */
+/** The threads read across all tree walks. The counter is global, because one tick makes many short walks in a row. */
 let threadsRead = 0;
 
 export interface Thread {
   readonly pid: number;
   readonly tid: number;
   readonly isRunnable: boolean;
-  /** As in sched_setscheduler(2). */
+  /** The scheduling policy, as in sched_setscheduler(2). */
   readonly policy: number;
 }
 
 /**
- * The program's main process, or the launcher's init process above it, which does not count as part of the program.
+ * The root of a process tree: the program's main process, or the launcher's init process above it. The init process
+ * does not count as part of the program.
  */
 export interface TreeRoot {
   readonly pid: number;
@@ -65,7 +66,8 @@ export async function sampleTree(root: TreeRoot): Promise<CpuSample> {
     const stat = readStat(`/proc/${pid}/stat`);
     const timeMs = (user: number): number =>
       (Number(stat(user) ?? 0) + Number(stat(user + 1) ?? 0)) * TICK_MS;
-    // Ticks are too coarse for a young process. The exact time is that of the main thread alone.
+    // Clock ticks are too coarse for a young process, so also read the exact CPU time, which covers only the main
+    // thread.
     const exactMs = Number(readSmallFile(`/proc/${pid}/schedstat`)?.split(' ')[0] ?? 0) / 1e6;
     cpuMs += Math.max(timeMs(14), exactMs) + timeMs(16);
   }

@@ -11,31 +11,38 @@ import type { Cancel } from '../../../lib/ports.ts';
 /** A `reserved` run has a guarantee or CPUs of its own, or is a benchmark or a build. Its priority never changes. */
 export type Work = 'call' | 'best-effort' | 'reserved';
 
-/** The priority of one process and its descendants. It follows from the work in that process. */
+/** The CPU priority of one process and its descendants, which is derived from the work in that process. */
 export interface ProcessPriority {
   /**
-   * Registers work until the returned function is called. The process is low only while all its work is best-effort.
+   * Registers work until the returned function is called. The process has low priority only while all its work is
+   * best-effort.
    * @param tenant the tenant with its current weights; by default the one last given
    */
   begin(work: Work, tenant?: Dispatch['tenant']): Cancel;
-  /** Whether it was lowered and cannot be raised. It must then get only best-effort runs. */
+  /** Whether the priority was lowered and cannot be raised again. The process must then get only best-effort runs. */
   readonly isStuckLow: boolean;
-  /** False if it serves calls and could not be raised again. A best-effort run in it would compete with calls. */
+  /**
+   * Whether the priority may be lowered. False if the process serves calls and its priority could not be raised again.
+   * A best-effort run in such a process would compete with calls.
+   */
   readonly mayLower: boolean;
 }
 
 export interface CpuSample {
   /** The CPU time since the process started. */
   readonly cpuMs: number;
-  /** Its threads that are running or waiting for a CPU now. */
+  /** The number of threads that are running or waiting for a CPU now. */
   readonly runnable: number;
 }
 
 /** Reads and sets the kernel's scheduling state of one process and its descendants. No method rejects. */
 export interface PriorityControl {
   sample(): Promise<CpuSample>;
-  /** Resolves to true if nothing had to change. Otherwise a child may have been missed, and it should be repeated. */
+  /**
+   * Lowers or restores the priority. Resolves to true if nothing had to change. Otherwise a child process may have
+   * been missed, so the caller should repeat the call.
+   */
   setLow(isLow: boolean): Promise<boolean>;
-  /** Absent unless it is a resident process. */
+  /** Pauses or resumes the process. Only a resident process has this method. */
   readonly setPaused?: ((isPaused: boolean) => void) | undefined;
 }

@@ -22,7 +22,10 @@ const MAX_JUMP = 255;
 /** BPF_MAXINSNS. */
 const MAX_INSTRUCTIONS = 4096;
 
-/** @throws RangeError if a jump goes backwards, to a missing label or too far, which the kernel would also reject */
+/**
+ * Encodes the statements as BPF instructions.
+ * @throws RangeError if a jump goes backwards, to a missing label or too far, which the kernel would also reject
+ */
 export function assemble(statements: readonly Statement[]): Uint8Array {
   const instructions = statements.filter(({ kind }) => kind !== 'label');
   if (instructions.length > MAX_INSTRUCTIONS)

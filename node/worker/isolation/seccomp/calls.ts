@@ -6,7 +6,7 @@
 
 export type Architecture = 'x64' | 'arm64';
 
-/** Null if the architecture lacks the call. */
+/** The number of a system call on each architecture, or null if the architecture lacks the call. */
 type Numbers<N = number | null> = { readonly [architecture in Architecture]: N };
 
 const call = <N>(x64: number, arm64: N): Numbers<number | N> => ({ x64, arm64 });
@@ -33,7 +33,7 @@ export const REFUSED_CALLS: Readonly<Record<string, Numbers>> = {
   quotactl: call(179, 60),
   quotactl_fd: onBoth(443),
   fanotify_init: call(300, 262),
-  // Other processes.
+  // Access to other processes.
   ptrace: call(101, 117),
   process_vm_readv: call(310, 270),
   process_vm_writev: call(311, 271),

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { orNull } from '../../../lib/or-null.ts';
 import { openUnnamed } from '../../exec/spawn/program-streams.ts';
 
-/** This is world-writable, so the file is created in a private subdirectory. */
+/** This directory is world-writable, so the file is created in a private subdirectory. */
 const MEMORY = '/dev/shm';
 
 export class FilterFile {
@@ -12,7 +12,7 @@ export class FilterFile {
   readonly #descriptor: number;
 
   /**
-   * Prefers an in-memory file system, because the disk may be full.
+   * Writes the filter to a file. It prefers an in-memory file system, because the disk may be full.
    * @param directory the fallback location, which only the daemon can access
    */
   constructor(directory: string, filter: Uint8Array) {
@@ -20,7 +20,7 @@ export class FilterFile {
     this.#descriptor = orNull(() => openInMemory(filter)) ?? openUnnamed(join(directory, '.filter'), filter);
   }
 
-  /** Returns a new descriptor to pass to a child. */
+  /** Opens the filter file and returns a new descriptor to pass to a child process. */
   open(): number {
     return openSync(`/proc/self/fd/${this.#descriptor}`, 'r');
   }

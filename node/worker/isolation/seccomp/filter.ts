@@ -25,7 +25,7 @@ const EAFNOSUPPORT = errno(97);
 
 /** CLONE_NEWNS, NEWCGROUP, NEWUTS, NEWIPC, NEWUSER, NEWPID and NEWNET (clone(2)). */
 const NAMESPACES = 0x7e02_0000;
-/** Adds CLONE_NEWTIME, whose bit is part of the exit signal in clone(2). */
+/** For unshare(2), CLONE_NEWTIME is refused too. In clone(2), the same bit is part of the exit signal. */
 const UNSHARED = NAMESPACES | 0x80;
 /**
  * AF_UNIX, AF_INET, AF_INET6 and AF_NETLINK (which lists network interfaces). Network namespaces do not isolate other
