@@ -15,5 +15,5 @@ if (isRoot && spawnSync(setpriv, [...args, 'true']).status === 0) {
   await import('./isolation/view.test.ts');
 } else {
   const skip = 'only the launcher of root has a stage, and setpriv (util-linux) keeps it from that';
-  test('sandboxes without a mount template', { skip }, () => undefined);
+  test('the launcher builds sandboxes without a mount template', { skip }, () => undefined);
 }

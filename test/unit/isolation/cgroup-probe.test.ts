@@ -15,7 +15,7 @@ import { NO_SANDBOX } from './machine.ts';
 
 const skip = LAUNCHER_PATH === null && 'needs the native launcher';
 
-test('a node whose programs cannot join a cgroup keeps its sandbox and reports the limits', {
+test('a node whose programs cannot join a cgroup keeps its sandbox and reports which limits it enforces', {
   skip,
 }, async (t) => {
   using scratch = mkdtempDisposableSync(join(tmpdir(), 'fsched-probe-'));

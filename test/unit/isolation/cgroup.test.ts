@@ -25,7 +25,7 @@ async function withFiles(task: (directory: string) => Promise<void>): Promise<vo
 }
 
 describe('cgroup limits', () => {
-  test('are written for the available controllers', () =>
+  test('cgroup limits are written for the available controllers', () =>
     withFiles(async (directory) => {
       await writeFile(join(directory, 'cgroup.controllers'), 'cpu io memory pids\n');
       await writeFile(join(directory, 'cgroup.subtree_control'), 'memory\n');
@@ -60,7 +60,7 @@ describe('cgroup limits', () => {
       assert.equal(group.readWrittenBytes(), 8192);
     }));
 
-  test('include the CPU priority, as a weight on kernels without cpu.idle', () =>
+  test('cgroup settings include the CPU priority, as a weight on kernels without cpu.idle', () =>
     withFiles(async (directory) => {
       const group = new RunCgroup(directory, systemClock);
       const after = (isLow: boolean, file: string): string => {
@@ -72,7 +72,7 @@ describe('cgroup limits', () => {
       assert.deepEqual([after(true, 'cpu.idle'), after(false, 'cpu.idle')], ['1', '0']);
     }));
 
-  test('require the memory and pids controllers', () =>
+  test('cgroup limits require the memory and pids controllers', () =>
     withFiles(async (directory) => {
       await writeFile(join(directory, 'cgroup.controllers'), 'cpu pids\n');
       const opened = await CgroupTree.open({ tag: 'x', own: directory }, systemClock);
@@ -99,7 +99,7 @@ function refusal(): string | false {
 }
 
 describe('a real cgroup', { skip: REFUSAL }, () => {
-  test('kills all its processes, even detached ones, and can then be removed', async () => {
+  test('a real cgroup kills all its processes, even detached ones, and can then be removed', async () => {
     const directory = join(OWN ?? '', `fsched-${tag()}`);
     mkdirSync(directory);
     const group = new RunCgroup(directory, systemClock);
@@ -117,7 +117,7 @@ describe('a real cgroup', { skip: REFUSAL }, () => {
     assert.equal(await group.kill(), true, 'killing a removed cgroup succeeds');
   });
 
-  test('left by a previous daemon process is emptied and removed at the next start', async () => {
+  test('a cgroup left by a previous daemon process is emptied and removed at the next startup', async () => {
     const name = tag();
     const open = () => CgroupTree.open({ tag: name, required: [], own: OWN ?? '' }, systemClock);
     const first = await open();

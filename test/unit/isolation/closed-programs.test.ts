@@ -33,7 +33,7 @@ const settings: [string, Partial<IsolationOptions>, string | false][] = [
 
 for (const [name, isolation, skip] of settings) {
   describe(`a program named by its path, with ${name}`, { skip }, () => {
-    test('is reported as missing if its directory is not accessible to the run', async () => {
+    test('a program named by its path is reported as missing if the run cannot enter its directory', async () => {
       await using places = await install(0o750);
       await using worker = await LaunchBench.create({ isolation });
       const { root, app } = places;
@@ -56,7 +56,7 @@ for (const [name, isolation, skip] of settings) {
       assert.match([...errors].join(), /PROGRAM does not exist/);
     });
 
-    test('is started if all users can reach it', async () => {
+    test('a program named by its path is started if all users can reach it', async () => {
       await using places = await install(0o711);
       await using worker = await LaunchBench.create({ isolation });
       for (const program of ['home/app/bin/tool', 'link', 'way/bin/tool']) {

@@ -80,7 +80,7 @@ function assertNear(actual: number | undefined, expected: number): void {
   );
 }
 
-test('CPUs are divided by weight at each level, and what one claim leaves goes to the others', () => {
+test("CPUs are divided by weight at each level, and one claim's surplus goes to the other claims", () => {
   const claim = (wantedCpus: number, levels: Record<string, number>) => ({
     wantedCpus,
     path: Object.entries(levels).map(([name, weight]) => ({ name, weight })),
@@ -99,7 +99,7 @@ test('CPUs are divided by weight at each level, and what one claim leaves goes t
 });
 
 describe('a best-effort run', () => {
-  test('is low from the first call until 30 s after the last, and then no timer is left', async () => {
+  test('a best-effort run has low priority until 30 s after the last call, and then no timer remains', async () => {
     const { start, pass, clock } = modelNode();
     const [run, reserved] = [start('best-effort', 1), start('reserved', 0)];
     await pass(1000);
@@ -118,7 +118,7 @@ describe('a best-effort run', () => {
     assert.deepEqual([run.isLow, later.isLow, clock.pending()], [false, false, []]);
   });
 
-  test('stays low beside moderate traffic and short bursts', async () => {
+  test('a best-effort run keeps its low priority during moderate call traffic and short bursts', async () => {
     const { start, pass, addProgram, many } = modelNode();
     const runs = many(2, 'best-effort', 1);
     const call = start('call', 0.6);
@@ -135,7 +135,7 @@ describe('a best-effort run', () => {
     );
   });
 
-  test('is lowered again if it raises itself', async () => {
+  test('a best-effort run that raises its own priority is lowered again', async () => {
     const { start, pass } = modelNode();
     start('call', 0);
     const run = start('best-effort', 1);
@@ -145,7 +145,7 @@ describe('a best-effort run', () => {
     assert.equal(run.isLow, true);
   });
 
-  test('is raised permanently when it is told to stop', async () => {
+  test('a best-effort run gets normal priority permanently when it is told to stop', async () => {
     const { start, pass } = modelNode();
     start('call', 0);
     const run = start('best-effort', 1);
@@ -154,7 +154,7 @@ describe('a best-effort run', () => {
     assert.deepEqual([run.isLow, run.changes], [false, 2]);
   });
 
-  test('has its process raised as soon as a call or a reserved run begins in it', async () => {
+  test('a low-priority process gets normal priority as soon as a call or a reserved run begins in it', async () => {
     const { start, pass } = modelNode();
     start('call', 0);
     const shared = start('best-effort', 1);
@@ -169,7 +169,7 @@ describe('a best-effort run', () => {
     assert.equal(shared.process.isStuckLow, false);
   });
 
-  test('does not lower a process that serves calls if that could not be undone', async () => {
+  test('a process that serves calls keeps its normal priority if lowering it would be permanent', async () => {
     const { start, pass } = modelNode({ canRaise: false });
     const [call, run] = [start('call', 0), start('best-effort', 0)];
     call.end();
@@ -187,7 +187,7 @@ for (const canRaise of [true, false]) {
       [[1, 3], 3],
       [[3, 1], 1],
     ] as const) {
-      test(`gives runs their share against 20 processes that serve calls, with weights ${weights}`, async () => {
+      test(`the CPU floor gives runs their share against 20 busy handlers, with weights ${weights}`, async () => {
         const { many, cpusOf } = modelNode({ cpuCount: 4, canRaise });
         const calls = many(20, 'call', 1, 'a', [weights[0]]);
         const [ofRuns, ofCalls] = await cpusOf(many(4, 'best-effort', 1, 'b', [weights[1]]), calls);
@@ -197,13 +197,13 @@ for (const canRaise of [true, false]) {
       });
     }
 
-    test("gives a tenant's own runs half of its share", async () => {
+    test("the CPU floor gives a tenant's runs half of that tenant's share", async () => {
       const { many, cpusOf } = modelNode({ canRaise });
       many(2, 'call', 1);
       assertNear((await cpusOf(many(2, 'best-effort', 1)))[0], 0.8);
     });
 
-    test('takes from the tenant that exceeds its share, and only what the runs can use', async () => {
+    test('the CPU floor takes only what runs can use, and only from the tenant above its share', async () => {
       const { start, many, cpusOf } = modelNode({ cpuCount: 16, canRaise });
       const [greedy, modest] = [many(40, 'call', 1, 'a'), start('call', 1, 'c')];
       const [ofRun = 0, ofCalls = 0] = await cpusOf([start('best-effort', 1, 'b')], [...greedy, modest]);
@@ -212,7 +212,7 @@ for (const canRaise of [true, false]) {
       assert.equal(modest.changes, 0);
     });
 
-    test('releases the calls when the runs end', async () => {
+    test('the CPU floor stops holding back calls when the runs end', async () => {
       const { start, pass, priorities } = modelNode({ cpuCount: 1, canRaise });
       const [call, run] = [start('call', 9, 'a'), start('best-effort', 1, 'b')];
       await pass(5000);
@@ -222,7 +222,7 @@ for (const canRaise of [true, false]) {
       assert.deepEqual([call.isLow, call.isPaused], [false, false]);
     });
 
-    test('lets a killed process exit', async () => {
+    test('the CPU floor gives a killed process enough CPU time to exit', async () => {
       const { start, pass } = modelNode({ cpuCount: 1, canRaise });
       start('call', 1);
       const run = start('best-effort', 0);

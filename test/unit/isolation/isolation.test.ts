@@ -24,7 +24,7 @@ const bench = (isolation: Partial<IsolationOptions>, more: LaunchBenchOptions = 
 const limits = (changes: Partial<IsolationOptions['limits']>) => ({ limits: { ...UNLIMITED, ...changes } });
 
 describe('limits of a run', () => {
-  test('stop a program that allocates memory endlessly, and the node keeps working', async () => {
+  test('the memory limit stops a program that allocates endlessly, and the node keeps working', async () => {
     await using worker = await bench(limits({ memoryBytes: 256 * 1024 ** 2 }));
     const report = await worker.run('a=x; while :; do a="$a$a"; done', {
       command: 'sh',
@@ -36,7 +36,7 @@ describe('limits of a run', () => {
     assert.equal(after.stdout, `${64 << 20}\n`, 'an allocation below the limit succeeds');
   });
 
-  test("use the run's reserved memory if that is below the node's limit", async () => {
+  test("a run's memory limit is its reserved memory if that is below the node's limit", async () => {
     await using worker = await bench(limits({ memoryBytes: 1024 ** 3 }));
     const run = (memoryBytes?: number, seconds = 0) =>
       worker.run(`import time; held = b'x' * (200 << 20); time.sleep(${seconds})`, {
@@ -48,7 +48,7 @@ describe('limits of a run', () => {
     assert.equal((await run(2 ** 40)).state, 'succeeded');
   });
 
-  test('restrict the number of open files and disable core dumps', async () => {
+  test('the limits of a run restrict the number of open files and disable core dumps', async () => {
     await using worker = await bench(limits({ openFiles: 64 }));
     const report = await worker.run('ulimit -n; ulimit -Hn; ulimit -c', { command: 'sh' });
     assert.equal(report.stdout, '64\n64\n0\n');
@@ -62,7 +62,7 @@ except OSError as error: print(len(files) < 64, error.errno)`;
     assert.equal(python.stdout, 'True 24\n');
   });
 
-  test("are capped at the daemon's own hard limit on open files", async () => {
+  test("a run's limit on open files is capped at the daemon's own hard limit", async () => {
     await using worker = await bench(limits({ openFiles: 1_000_000_000 }));
     const report = await worker.run('true', { command: 'sh' });
     assert.equal(report.state, 'succeeded', report.stderr);
@@ -73,7 +73,7 @@ except OSError as error: print(len(files) < 64, error.errno)`;
     ['a sandbox', { sandbox: 'on' }, IS_ROOT ? 'the kernel limits no process of root' : NO_SANDBOX],
     ['both', { runAs: 'nobody', sandbox: 'on' }, NEEDS_ROOT || NO_SANDBOX],
   ] as [string, Partial<IsolationOptions>, string | false][]) {
-    test(`stop a program that forks endlessly and leave no process behind, with ${name}`, {
+    test(`the process limit stops a program that forks endlessly and leaves no process behind, with ${name}`, {
       skip,
     }, async () => {
       await using worker = await bench({ ...options, ...limits({ processes: 24 }) });
@@ -95,7 +95,7 @@ except OSError as error: print("refused", count <= 96, error.errno)`;
 });
 
 describe('the user of a run', () => {
-  test("is the node's user by default, and cannot gain privileges", async () => {
+  test("the user of a run is the node's user by default, and cannot gain privileges", async () => {
     await using worker = await bench({});
     const report = await worker.run('grep NoNewPrivs /proc/self/status', { command: 'sh' });
     assert.match(report.stdout, /NoNewPrivs:\s+1/);
@@ -110,7 +110,7 @@ describe('the user of a run', () => {
     });
   });
 
-  test('has no supplementary groups or capabilities', { skip: NEEDS_ROOT }, async () => {
+  test('the user of a run has no supplementary groups or capabilities', { skip: NEEDS_ROOT }, async () => {
     await using worker = await bench({ runAs: 'nobody' });
     const report = await worker.run('grep -E "^(Uid|Groups|Cap|NoNew)" /proc/self/status; id -un', {
       command: 'sh',
@@ -124,7 +124,7 @@ describe('the user of a run', () => {
     assert.equal(report.result?.isolation?.user, 'nobody');
   });
 
-  test('becomes the owner of its directory only after the node has filled it', {
+  test('the user of a run becomes the owner of the run directory only after the node has filled the directory', {
     skip: NEEDS_ROOT,
   }, async () => {
     const seen: unknown[] = [];
@@ -144,7 +144,7 @@ describe('the user of a run', () => {
     assert.equal(report.stdout, '65534\n', report.error ?? '');
   });
 
-  test('can write to its directory, read its file and input, and open its streams by name', {
+  test('the user of a run can write to its directory, read its file and input, and open its streams by name', {
     skip: NEEDS_ROOT,
   }, async () => {
     await using worker = await bench({ runAs: 'nobody' });
@@ -153,7 +153,7 @@ describe('the user of a run', () => {
     assert.deepEqual([report.stdout, report.stderr], ['[1]copy\nf.sh\n', 'problem\n'], report.error ?? '');
   });
 
-  test("cannot read the node's data", { skip: NEEDS_ROOT }, async () => {
+  test("the user of a run cannot read the node's data", { skip: NEEDS_ROOT }, async () => {
     await using worker = await bench({ runAs: 'nobody' });
     const secrets = ['data/join-token', 'data/peer-key', 'data/log/1.log', 'data/blobs/x'];
     await mkdir(join(worker.directory, 'data'), { mode: 0o700 });
@@ -167,7 +167,7 @@ describe('the user of a run', () => {
     assert.equal(report.stderr.match(/Permission denied/g)?.length, secrets.length + 2, report.stderr);
   });
 
-  test('gains no privileges from a setuid program', { skip: NEEDS_ROOT }, async () => {
+  test('the user of a run gains no privileges from a setuid program', { skip: NEEDS_ROOT }, async () => {
     await using worker = await bench({ runAs: 'nobody' });
     const tool = join(worker.directory, 'id');
     await copyFile('/usr/bin/id', tool);
@@ -181,7 +181,7 @@ describe('the user of a run', () => {
     assert.equal(report.stdout, '65534\n', report.stderr);
   });
 
-  test('is rejected at startup if it does not exist or cannot be switched to', async () => {
+  test('startup fails if the user for runs does not exist or the daemon cannot switch to that user', async () => {
     await assert.rejects(bench({ runAs: 'no-such-user-here' }), /no user "no-such-user-here".*--run-as/);
     await assert.rejects(bench({ runAs: '-u' }), /no user/);
     if (!IS_ROOT) {
@@ -193,7 +193,7 @@ describe('the user of a run', () => {
   });
 });
 
-test('a node warns if its programs are not isolated from it or from each other', async () => {
+test('a node warns if its programs are not isolated from the node or from each other', async () => {
   await using worker = await bench({});
   const warningsOf = async (runAs: IsolationOptions['runAs'], sandbox: IsolationOptions['sandbox']) => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-isolation-'));
@@ -252,7 +252,7 @@ for (const [what, files] of [
 }
 
 describe('the sandbox', () => {
-  test('fails the startup if it is required but does not work', async () => {
+  test('the node fails to start if the sandbox is required but does not work', async () => {
     await assert.rejects(
       bench({ sandbox: 'on' }, { searchPath: '/nowhere' }),
       /--sandbox on: bubblewrap is not/,
@@ -262,7 +262,7 @@ describe('the sandbox', () => {
     assert.deepEqual([report.stdout, report.result?.isolation?.sandbox], ['1\n', 'none']);
   });
 
-  test('names the step that failed if a container lacks a needed capability', {
+  test('the sandbox error names the step that failed if a container lacks a needed capability', {
     skip: NEEDS_ROOT || !HAS_LAUNCHER,
   }, async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-isolation-'));
@@ -286,7 +286,7 @@ describe('the sandbox', () => {
 
   for (const runAs of IS_ROOT ? ['nobody', 'root'] : [null]) {
     describe(`of ${runAs ?? "the node's user"}`, { skip: NO_SANDBOX }, () => {
-      test("has no network access, not even to this machine's loopback", async () => {
+      test("the sandbox has no network access, not even to this machine's loopback", async () => {
         const server = createServer((socket) => socket.end('reached'));
         await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
         const address = server.address();
@@ -305,7 +305,7 @@ describe('the sandbox', () => {
         }
       });
 
-      test('exposes only the system directories, read-only', async () => {
+      test('the sandbox exposes only the system directories, read-only', async () => {
         const worker = await bench({ runAs, sandbox: 'on' });
         await using _ = worker;
         const secret = join(worker.directory, 'secret');
@@ -325,7 +325,7 @@ describe('the sandbox', () => {
         assert.equal(report.result?.isolation?.sandbox, HAS_LAUNCHER ? 'launcher' : 'bubblewrap');
       });
 
-      test('starts programs outside the system directories', async () => {
+      test('the sandbox starts programs outside the system directories', async () => {
         await using worker = await bench({ runAs, sandbox: 'on' });
         assert.equal((await worker.run('console.log(1)', { command: process.execPath })).stdout, '1\n');
         const report = await worker.run('#!/usr/bin/env node\nconsole.log(2)', {
@@ -335,7 +335,7 @@ describe('the sandbox', () => {
         assert.equal(report.stdout, '2\n', report.stderr);
       });
 
-      test('reports exit statuses and signals as they are reported without a sandbox', async () => {
+      test('the sandbox reports exit statuses and signals as they are reported without a sandbox', async () => {
         await using worker = await bench({ runAs, sandbox: 'on' });
         for (const [source, status, signal] of [
           ['exit 3', 3, null],
@@ -348,7 +348,7 @@ describe('the sandbox', () => {
         }
       });
 
-      test('kills all its processes when the run is cancelled or times out', async () => {
+      test('the sandbox kills all its processes when the run is cancelled or times out', async () => {
         await using worker = await bench({ runAs, sandbox: 'on' });
         const runId = await worker.start(
           'setsid env -i sleep 987654 & (sleep 987654 &) ; echo up; sleep 987654',

@@ -69,7 +69,7 @@ async function withExecutor(
 }
 
 describe('the latch', () => {
-  test('starts the program only after it has entered its partition, with the same pid, environment and descriptors', () =>
+  test('a latched program starts only in its partition, with the same pid, environment and descriptors', () =>
     withExecutor(async (launch, directory) => {
       const mark = join(directory, 'mark');
       let entered = 0;
@@ -111,7 +111,7 @@ describe('the latch', () => {
       );
     }));
 
-  test('starts nothing and leaves no shell if the process cannot enter its partition', () =>
+  test('the start latch starts nothing and leaves no shell if the process cannot enter its partition', () =>
     withExecutor(async (launch, directory) => {
       const mark = join(directory, 'mark');
       let entered = 0;
@@ -126,7 +126,7 @@ describe('the latch', () => {
       assert.equal(existsSync(mark), false);
     }));
 
-  test('does not start a program that is killed while it waits', () =>
+  test('the start latch does not start a program that is killed while it waits', () =>
     withExecutor(async (launch, directory) => {
       const mark = join(directory, 'mark');
       const kill = new AbortController();
@@ -136,7 +136,7 @@ describe('the latch', () => {
       assert.equal(existsSync(mark), false);
     }));
 
-  test('exits without starting the program when the daemon dies', async () => {
+  test('the start latch exits without starting the program when the daemon dies', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-latch-'));
     const host = spawn(process.execPath, [HOST, directory], { stdio: ['ignore', 'pipe', 'inherit'] });
     try {

@@ -30,13 +30,13 @@ async function run(source: string) {
 
 describe('a memory limit', () => {
   for (const [name, source] of Object.entries(WITHIN))
-    test(`allows ${name}`, async () => {
+    test(`the memory limit allows ${name}`, async () => {
       const { state, error, stderr } = await run(source);
       assert.deepEqual([state, error, stderr], ['succeeded', null, '']);
     });
 
   for (const [name, source] of Object.entries(BEYOND))
-    test(`kills a run that exceeds it in ${name}`, async () => {
+    test(`the memory limit kills a run that exceeds it in ${name}`, async () => {
       const { state, error } = await run(`${source}\ntime.sleep(600)`);
       assert.equal(state, 'failed');
       assert.match(error ?? '', /64 MiB.*raise --memory /);

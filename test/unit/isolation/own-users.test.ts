@@ -65,7 +65,7 @@ attempt('kill', lambda: os.kill(pid, signal.SIGKILL))
 `;
 
 describe('per-run users', { skip: NEEDS_ROOT }, () => {
-  test('prevent runs from reading, writing, tracing and killing each other', async () => {
+  test('per-run users prevent runs from reading, writing, tracing and killing each other', async () => {
     await using worker = await bench(rangeOf(2));
     const victim = await worker.start('', {
       command: 'sh -c \'echo secret > secret; mkfifo fifo; echo "$$ $PWD"; read end < fifo; echo alive\'',
@@ -88,7 +88,7 @@ describe('per-run users', { skip: NEEDS_ROOT }, () => {
     assert.equal(report.result?.isolation?.ownUser, true);
   });
 
-  test('have their own group and no other groups or capabilities', async () => {
+  test('per-run users have their own group and no other groups or capabilities', async () => {
     const range = rangeOf(1);
     await using worker = await bench(range);
     const { stdout } = await worker.run(
@@ -98,7 +98,7 @@ describe('per-run users', { skip: NEEDS_ROOT }, () => {
     assert.equal(stdout, `${`${range.first}\n`.repeat(3)}CapEff:\t0000000000000000\nNoNewPrivs:\t1\n`);
   });
 
-  test('are cleaned of hidden processes, world-writable files and System V IPC objects after a run', async () => {
+  test('the cleanup of a per-run user removes hidden processes, stray files and System V IPC objects', async () => {
     const range = rangeOf(1);
     await using worker = await bench(range);
     const name = `fsched-left-${range.first}`;
@@ -136,7 +136,7 @@ while not os.path.exists('/tmp/${name}/runs'): time.sleep(0.001)`;
     assert.equal(ipc.includes(` ${range.first} `), false, ipc);
   });
 
-  test("are cleaned of a profiler's files, even if the program moved them", async () => {
+  test("a profiler's files are removed after a run with a per-run user, even if the program moved them", async () => {
     const profiler = new CachegrindProfiler({ searchPath: '' });
     const measure = { profiler: 'cachegrind', ways: 1, wayBytes: 65_536 } as const;
     const own = profiler.instrument(measure);
@@ -171,7 +171,7 @@ while not os.path.exists('/tmp/${name}/runs'): time.sleep(0.001)`;
     }
   });
 
-  test('each have their own process limit', async () => {
+  test('per-run users each have their own process limit', async () => {
     await using worker = await bench(rangeOf(2), { processes: 20 });
     const greedy = (after: string) => `import os, time
 count = 0
@@ -189,7 +189,7 @@ ${after}`;
     await worker.reported(first);
   });
 
-  test('make the node reject a dispatch while all are in use, and are reused after a run finishes', async () => {
+  test('the node rejects a dispatch while all per-run users are in use, and reuses a freed user', async () => {
     await using worker = await bench(rangeOf(1));
     const first = await worker.start('', { command: "sh -c 'echo up; sleep 1000'" });
     await worker.written(first, 'up');
@@ -208,14 +208,14 @@ ${after}`;
     assert.equal((await worker.run('echo fine', shell)).stdout, 'fine\n');
   });
 
-  test('are rejected at startup if the range overlaps an existing user', async () => {
+  test('per-run users are rejected at startup if the range overlaps an existing user', async () => {
     await assert.rejects(
       bench({ first: 65_530, last: 65_534 }),
       /the user "nobody" \(65534\).*--run-uids FIRST-LAST/,
     );
   });
 
-  test('are never shared between two daemons', async () => {
+  test('per-run users are never shared between two daemons', async () => {
     const range = rangeOf(2);
     await using one = await bench(range);
     await using two = await bench(range);
@@ -228,7 +228,7 @@ ${after}`;
     for (const run of [a, b]) run?.worker.worker.cancel(run.runId, 1);
   });
 
-  test('of a killed daemon are cleaned up when any daemon starts', async () => {
+  test('the per-run users of a killed daemon are cleaned up when any daemon starts', async () => {
     const range = rangeOf(1);
     const directory = await mkdtemp(join(tmpdir(), 'fsched-crash-'));
     const elsewhere = await mkdtemp(join(tmpdir(), 'fsched-crash-'));

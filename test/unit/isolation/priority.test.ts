@@ -94,7 +94,9 @@ const MODES: readonly [string, Partial<IsolationOptions>, string | false][] = [
 
 describe('CPU priority without cgroups', () => {
   for (const [name, isolation, skip] of MODES) {
-    test(`is low for every thread of a best-effort run ${name}, once there are calls`, { skip }, async () => {
+    test(`every thread of a best-effort run ${name} gets low CPU priority once the node has calls`, {
+      skip,
+    }, async () => {
       await using bench = await LaunchBench.create({ isolation });
       assert.equal(bench.executor.limitStatus?.priority, CAN_RAISE ? 'sched-idle' : 'sched-idle-permanent');
       const earlier = await startRun(bench, FAMILY, { lowPriority: true });
@@ -107,7 +109,7 @@ describe('CPU priority without cgroups', () => {
     });
   }
 
-  test('cannot be raised by the program itself', { skip: NO_SANDBOX }, async () => {
+  test('a program cannot raise its own CPU priority', { skip: NO_SANDBOX }, async () => {
     await using bench = await LaunchBench.create({ isolation: { sandbox: 'on' } });
     await using _ = await beginCall(bench);
     const source = `import os, resource, time
@@ -122,7 +124,9 @@ time.sleep(600)`;
     await expectPriority(runId, LOW);
   });
 
-  test('is low for a run in a pre-warmed process', { skip: !HAS_LAUNCHER }, async () => {
+  test('a best-effort run in a pre-warmed process gets low CPU priority', {
+    skip: !HAS_LAUNCHER,
+  }, async () => {
     await using bench = await LaunchBench.create();
     await using _ = await beginCall(bench);
     const source = 'import os, time\nprint(os.getpid(), "up", flush=True)\ntime.sleep(600)';
@@ -137,7 +141,7 @@ time.sleep(600)`;
     await eventually('it is low', () => isDeepStrictEqual(priorityOf([pid]), LOW));
   });
 
-  test('is normal again during the grace period', { skip: !HAS_LAUNCHER }, async () => {
+  test('a run gets normal CPU priority again during its grace period', { skip: !HAS_LAUNCHER }, async () => {
     await using bench = await LaunchBench.create();
     await using _ = await beginCall(bench);
     const source = `import signal\nsignal.signal(signal.SIGTERM, signal.SIG_IGN)\n${FAMILY}time.sleep(600)`;
@@ -149,7 +153,7 @@ time.sleep(600)`;
   });
 });
 
-test('a sample has the CPU time and the runnable threads of a program and its children', async () => {
+test('a CPU sample includes the CPU time and the runnable threads of a program and its children', async () => {
   await using bench = await LaunchBench.create();
   const source = `import os, time
 if os.fork() == 0:

@@ -63,7 +63,7 @@ async function withUsers(
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('per-run user allocation', () => {
-  test('sweeps a user once per release, even if it is released twice and several runs wait for it', () =>
+  test('a user that is released twice while several runs wait for it is cleaned up only once', () =>
     withUsers(1, async ({ users, sweeps, claims }) => {
       const first = await users.allocate('/work/a-1');
       assert.ok(first !== null);
@@ -88,7 +88,7 @@ describe('per-run user allocation', () => {
       assert.deepEqual(await claims(), []);
     }));
 
-  test('reports a failed sweep as a health warning and retries until it succeeds', () =>
+  test('the user allocator reports a failed cleanup as a health warning and retries until the cleanup succeeds', () =>
     withUsers(2, async ({ users, sweeps, claims, fireTimers }) => {
       const lease = await users.allocate('/work/a-1');
       const release = lease?.release();
@@ -108,7 +108,7 @@ describe('per-run user allocation', () => {
       assert.deepEqual(await claims(), []);
     }));
 
-  test('retries failed sweeps a few at a time when no user is free', () =>
+  test('the user allocator retries failed cleanups a few at a time when no user is free', () =>
     withUsers(9, async ({ users, sweeps }) => {
       const lease = await Promise.all(Array.from({ length: 9 }, (_, i) => users.allocate(`/work/r${i}-1`)));
       const releases = lease.map((each) => each?.release());

@@ -39,7 +39,7 @@ for (const [name, runAs] of users) {
   };
 
   describe(`the sandbox of ${name}`, { skip: NO_SANDBOX }, () => {
-    test('blocks the system calls on the deny list', { skip: NO_FILTER }, async () => {
+    test('the sandbox blocks the system calls on the deny list', { skip: NO_FILTER }, async () => {
       await using worker = await bench();
       const numbers = Object.entries(REFUSED_CALLS).flatMap(([call, of]) => {
         const number = architecture && of[architecture];
@@ -56,7 +56,7 @@ for (const [name, runAs] of users) {
       assert.equal(report.result?.isolation?.seccomp, true);
     });
 
-    test('blocks namespaces, tracing, and sockets to the host of a virtual machine', {
+    test('the sandbox blocks namespaces, tracing, and sockets to the host of a virtual machine', {
       skip: NO_FILTER,
     }, async () => {
       await using worker = await bench();
@@ -76,7 +76,7 @@ print('unshare(1)', subprocess.run(['unshare', '--user', '--map-root-user', 'id'
       assert.equal(stdout, `${spaces}clone3 -1 38\ntrace -1 1\nvsock 97\nunshare(1) True\n`, stderr);
     });
 
-    test('has no writable in-memory file system, so all writes go to the run directory', async () => {
+    test('the sandbox has no writable in-memory file system, so all writes go to the run directory', async () => {
       await using worker = await bench(system);
       // Tries to write far more than its memory limit to every in-memory file system.
       const source = `import os
@@ -107,7 +107,7 @@ for place in ('/tmp', '/dev/shm'):
       }
     });
 
-    test('runs programs that fork, start threads, and share memory', async () => {
+    test('the sandbox runs programs that fork, start threads, and share memory', async () => {
       await using worker = await bench(system);
       const source = `import multiprocessing, subprocess, tempfile, threading
 def work(value):
@@ -127,7 +127,7 @@ print(value.value, subprocess.run(['echo', 'child'], capture_output=True, text=T
       assert.equal(report.stdout, '4 child\n True\n', report.stderr);
     });
 
-    test('runs node with threads and children', async () => {
+    test('the sandbox runs node with threads and children', async () => {
       await using worker = await bench();
       const source = `const { Worker } = require('node:worker_threads');
         const { execFileSync } = require('node:child_process');
@@ -139,7 +139,7 @@ print(value.value, subprocess.run(['echo', 'child'], capture_output=True, text=T
     });
 
     const java = ['/usr/bin/java'].find((path) => existsSync(path));
-    test('runs java', { skip: java === undefined && 'there is no java' }, async () => {
+    test('the sandbox runs java', { skip: java === undefined && 'there is no java' }, async () => {
       await using worker = await bench({ searchPath: '/usr/bin:/bin' });
       const source = `public class Hello { public static void main(String[] a) throws Exception {
         Thread t = new Thread(() -> System.out.println("thread")); t.start(); t.join(); } }`;
@@ -148,7 +148,7 @@ print(value.value, subprocess.run(['echo', 'child'], capture_output=True, text=T
     });
 
     const valgrind = spawnSync('valgrind', ['--version']).status === 0;
-    test('lets a program be measured by cachegrind', {
+    test('the sandbox lets a program be measured by cachegrind', {
       skip: !valgrind && 'there is no valgrind',
     }, async () => {
       const profiler = new CachegrindProfiler({ searchPath: process.env.PATH ?? '' });

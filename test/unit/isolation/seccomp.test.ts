@@ -25,12 +25,12 @@ describe('the assembler', () => {
     [{ kind: 'return', value: 0x0005_0001 }, [0x06, 0, 0, 0, 1, 0, 5, 0]],
   ];
   for (const [statement, bytes] of instructions) {
-    test(`encodes ${statement.kind} as defined in linux/filter.h`, () => {
+    test(`the BPF assembler encodes ${statement.kind} as defined in linux/filter.h`, () => {
       assert.deepEqual(bytesOf(statement, { kind: 'label', name: 'end' }, done), [...bytes, ...DONE]);
     });
   }
 
-  test('counts jump offsets from the next instruction, without counting labels', () => {
+  test('the BPF assembler counts jump offsets from the next instruction, without counting labels', () => {
     const to = 'far';
     const program = bytesOf(
       { kind: 'equal', value: 7, to },
@@ -43,7 +43,7 @@ describe('the assembler', () => {
     assert.deepEqual(program, [0x15, 0, 2, 0, 7, 0, 0, 0, 0x05, 0, 0, 0, 1, 0, 0, 0, ...DONE, ...DONE]);
   });
 
-  test('rejects jumps to a missing label, backwards or too far, and duplicate labels', () => {
+  test('the BPF assembler rejects jumps to a missing label, backwards or too far, and duplicate labels', () => {
     const jump: Statement = { kind: 'equal', value: 0, to: 'there' };
     const there: Statement = { kind: 'label', name: 'there' };
     assert.throws(() => assemble([jump, done]), /no way leads to there/);
@@ -72,7 +72,7 @@ for (const architecture of ['x64', 'arm64'] as const satisfies Architecture[]) {
     const verdict = (number: number, first = 0) =>
       judge(program, { number, first, architecture: AUDIT[architecture] });
 
-    test('blocks each call on the deny list and allows common calls', () => {
+    test('the seccomp filter blocks each call on the deny list and allows common calls', () => {
       for (const [name, call] of Object.entries(REFUSED_CALLS)) {
         const number = call[architecture];
         if (number !== null) assert.equal(verdict(number), EPERM, name);
@@ -80,7 +80,7 @@ for (const architecture of ['x64', 'arm64'] as const satisfies Architecture[]) {
       for (const number of USUAL[architecture]) assert.equal(verdict(number), ALLOWED, String(number));
     });
 
-    test('allows creating processes and threads, but not namespaces', () => {
+    test('the seccomp filter allows creating processes and threads, but not namespaces', () => {
       const { clone, clone3, unshare } = CONDITIONAL_CALLS;
       const [SIGCHLD, THREAD, FILES] = [17, 0x3d_0f00, 0x400];
       for (const flags of [SIGCHLD, THREAD]) assert.equal(verdict(clone[architecture], flags), ALLOWED);
@@ -95,7 +95,7 @@ for (const architecture of ['x64', 'arm64'] as const satisfies Architecture[]) {
       assert.equal(verdict(clone3[architecture]), ENOSYS, 'libraries fall back to clone');
     });
 
-    test('allows only four socket families and the default personality', () => {
+    test('the seccomp filter allows only four socket families and the default personality', () => {
       const { socket, personality } = CONDITIONAL_CALLS;
       for (const family of [1, 2, 10, 16]) assert.equal(verdict(socket[architecture], family), ALLOWED);
       for (const family of [0, 3, 17, 38, 40, 44])
@@ -106,7 +106,7 @@ for (const architecture of ['x64', 'arm64'] as const satisfies Architecture[]) {
         assert.equal(verdict(personality[architecture], persona), EPERM);
     });
 
-    test('returns ENOSYS for newer and x32 calls, and kills programs of another architecture', () => {
+    test('the seccomp filter returns ENOSYS for newer and x32 calls, and kills non-native programs', () => {
       assert.equal(verdict(LAST_CALL), ALLOWED);
       for (const number of [LAST_CALL + 1, 0x4000_0000, 0x4000_0065, 0xffff_ffff]) {
         assert.equal(verdict(number), ENOSYS, String(number));
@@ -118,7 +118,7 @@ for (const architecture of ['x64', 'arm64'] as const satisfies Architecture[]) {
   });
 }
 
-test('there is no filter for other architectures', () => {
+test('there is no seccomp filter for an unsupported architecture', () => {
   assert.equal(filterFor('riscv64'), null);
 });
 

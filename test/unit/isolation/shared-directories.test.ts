@@ -36,7 +36,7 @@ async function withPlace(
 }
 
 describe('the cleanup of world-writable directories', () => {
-  test('uses one scan for all waiting users, and removes nothing for users without files', async () => {
+  test('the shared directory cleanup scans once for all waiting users, and skips users without files', async () => {
     const scans: (readonly number[])[] = [];
     const began = Promise.withResolvers<void>();
     const free = Promise.withResolvers<void>();
@@ -59,13 +59,13 @@ describe('the cleanup of world-writable directories', () => {
     assert.deepEqual(scans, [[1], uids]);
   });
 
-  test('fails if the directories cannot be scanned', async () => {
+  test('the shared directory cleanup fails if the directories cannot be scanned', async () => {
     const shared = new SharedDirectories({ places: ['/'], findOwners: async () => null });
     await assert.rejects(shared.remove([idsOf(1_900_000_000)]), /can't be listed/);
   });
 
   describe('removes only the files of the given user', { skip: NEEDS_ROOT }, () => {
-    test('including unreadable directories, nested ones and unusual names', () =>
+    test("the cleanup removes a user's unreadable directories, nested directories and files with unusual names", () =>
       withPlace(async ({ place, shared, x, y }) => {
         as(
           x,
@@ -82,7 +82,7 @@ describe('the cleanup of world-writable directories', () => {
         ]);
       }));
 
-    test('including files that another user put into its directory and can no longer remove', () =>
+    test("the cleanup removes files that another user put into this user's directory and can no longer remove", () =>
       withPlace(async ({ place, shared, x, y }) => {
         as(x, 'mkdir d && chmod 777 d', place);
         as(y, 'echo > d/file', place);
@@ -97,7 +97,7 @@ describe('the cleanup of world-writable directories', () => {
         assert.deepEqual(await readdir(place), []);
       }));
 
-    test('over several rounds, if two users have locked each other out of nested directories', () =>
+    test('the cleanup takes several rounds if two users locked each other out of nested directories', () =>
       withPlace(async ({ place, shared, x, y }) => {
         as(x, 'mkdir d && chmod 777 d', place);
         as(y, 'mkdir d/e && chmod 777 d/e && echo > d/e/mine', place);
@@ -112,7 +112,7 @@ describe('the cleanup of world-writable directories', () => {
         assert.deepEqual(await readdir(place), []);
       }));
 
-    test('and reports a leftover that only root can still see', () =>
+    test('the cleanup reports a leftover file that only root can still see', () =>
       withPlace(async ({ place, shared, x, y }) => {
         as(y, 'mkdir d && chmod 777 d', place);
         as(x, 'echo > d/file', place);

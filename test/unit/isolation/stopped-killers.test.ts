@@ -66,20 +66,20 @@ describe('programs that send SIGSTOP to the helper that kills them', {
   skip: NEEDS_ROOT,
   timeout: HANG_MS,
 }, () => {
-  test('are killed when their user is swept', () =>
+  test('programs that stop the kill helper are still killed when their user is cleaned up', () =>
     withStoppers(async (user) => {
       assert.equal(await killUser(user, ports), true);
       assert.deepEqual(await livingOf(user.uid), []);
     }));
 
-  test('are killed at the end of their run', () =>
+  test('programs that stop the kill helper are killed at the end of their run', () =>
     withStoppers(async (user) => {
       const marks = { runId: 'stopper', attempt: 1, directory: '/none/stopper-1', root: null, user };
       assert.equal(await killAttempt(marks, ports), true);
       assert.deepEqual(await livingOf(user.uid), []);
     }));
 
-  test('are killed without affecting another user or root', async () => {
+  test('programs that stop the kill helper are killed without affecting another user or root', async () => {
     const root = spawn('sleep', ['1000'], { stdio: 'ignore' });
     const { first: other } = rangeOf(1);
     const neighbour = spawn('setpriv', ['--reuid', String(other), '--clear-groups', '--', 'sleep', '1000'], {
@@ -96,7 +96,7 @@ describe('programs that send SIGSTOP to the helper that kills them', {
     }
   });
 
-  test('are killed at startup before their directory is removed', async () => {
+  test('programs that stop the kill helper are killed at startup before their directory is removed', async () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-stopped-'));
     await chmod(root, 0o711);
     try {

@@ -51,7 +51,7 @@ const NO_PID_NAMESPACE =
   spawnSync('unshare', [...UNSHARE, 'true']).status !== 0 && 'unshare --pid does not work here';
 
 describe('claims on user ids', () => {
-  test('are exclusive across daemons until they are withdrawn', () =>
+  test('uid claims are exclusive across daemons until they are withdrawn', () =>
     withClaims(async ({ mine, others }) => {
       assert.equal(await mine.claim(claim(7)), true);
       assert.equal(await others.claim(claim(7)), false);
@@ -62,35 +62,38 @@ describe('claims on user ids', () => {
       assert.deepEqual(await swept(mine), [], 'the claims of a live daemon are not swept');
     }));
 
-  test('stay valid across PID namespaces until their daemon is killed', { skip: NO_PID_NAMESPACE }, () =>
-    withClaims(async ({ mine, directory }) => {
-      await mine.claim(claim(8));
-      const host = join(import.meta.dirname, 'claims-host.ts');
-      const daemon = spawn('unshare', [...UNSHARE, process.execPath, host, directory], {
-        stdio: ['pipe', 'pipe', 'inherit'],
-      });
-      const closed = once(daemon, 'close');
-      try {
-        assert.equal(String(await Promise.race([once(daemon.stdout, 'data'), closed])), '[]');
-        assert.deepEqual(await swept(mine), []);
-      } finally {
-        daemon.kill('SIGKILL');
-        await closed;
-      }
-      const orphans = await eventually('the daemon is dead', async () => (await swept(mine)).at(0));
-      assert.deepEqual(orphans, { uid: 7, directory: '/work/host-1' });
-      for (const name of await readdir(directory))
-        if (name !== '8') await utimes(join(directory, name), 1, 1);
-      await swept(mine);
-      assert.equal(
-        (await readdir(directory)).length,
-        2,
-        'only the claim and the socket of the live daemon are left',
-      );
-    }),
+  test(
+    'uid claims stay valid across PID namespaces until their daemon is killed',
+    { skip: NO_PID_NAMESPACE },
+    () =>
+      withClaims(async ({ mine, directory }) => {
+        await mine.claim(claim(8));
+        const host = join(import.meta.dirname, 'claims-host.ts');
+        const daemon = spawn('unshare', [...UNSHARE, process.execPath, host, directory], {
+          stdio: ['pipe', 'pipe', 'inherit'],
+        });
+        const closed = once(daemon, 'close');
+        try {
+          assert.equal(String(await Promise.race([once(daemon.stdout, 'data'), closed])), '[]');
+          assert.deepEqual(await swept(mine), []);
+        } finally {
+          daemon.kill('SIGKILL');
+          await closed;
+        }
+        const orphans = await eventually('the daemon is dead', async () => (await swept(mine)).at(0));
+        assert.deepEqual(orphans, { uid: 7, directory: '/work/host-1' });
+        for (const name of await readdir(directory))
+          if (name !== '8') await utimes(join(directory, name), 1, 1);
+        await swept(mine);
+        assert.equal(
+          (await readdir(directory)).length,
+          2,
+          'only the claim and the socket of the live daemon are left',
+        );
+      }),
   );
 
-  test('are valid again after the directory was emptied', () =>
+  test('uid claims become valid again after the claims directory was emptied', () =>
     withClaims(async ({ mine, others, directory }) => {
       await mine.claim(claim(7));
       for (const name of await readdir(directory)) await rm(join(directory, name));
@@ -98,7 +101,7 @@ describe('claims on user ids', () => {
       assert.deepEqual(await swept(others), []);
     }));
 
-  test('stay valid after close until they are withdrawn, even under a long path', () =>
+  test('uid claims stay valid after close() until they are withdrawn, even if their directory has a long path', () =>
     withClaims(async ({ mine, others, directory }) => {
       await mine.claim(claim(7));
       mine.close();
@@ -107,7 +110,7 @@ describe('claims on user ids', () => {
       assert.deepEqual(await readdir(directory), []);
     }, 'fsched-claims-'.repeat(10)));
 
-  test('in the old format are withdrawn once their daemon is dead and its run is cleaned up', () =>
+  test('uid claims in the old format are withdrawn once their daemon is dead and its run is cleaned up', () =>
     withClaims(async ({ mine, directory }) => {
       const daemon = spawn('sleep', ['1000']);
       const pid = daemon.pid as number;
@@ -124,7 +127,7 @@ describe('claims on user ids', () => {
       assert.equal(await mine.claim(claim(7)), true);
     }));
 
-  test('are orphaned if they predate a reboot or their pid has been reused', () =>
+  test('uid claims are orphaned if they predate a reboot or their pid has been reused', () =>
     withClaims(async ({ mine, directory }) => {
       const { pid, startTicks = 0 } = { ...readProcess(process.pid), pid: process.pid };
       await symlink(`${pid}:${startTicks}:another-boot:/work/a-1`, join(directory, '7'));
@@ -134,7 +137,7 @@ describe('claims on user ids', () => {
       assert.deepEqual(await readdir(directory), []);
     }));
 
-  test('of dead daemons are swept by one daemon at a time', () =>
+  test('uid claims of dead daemons are swept by one daemon at a time', () =>
     withClaims(async ({ mine, others, directory }) => {
       await symlink(`1:1:another-boot:/work/a-1`, join(directory, '7'));
       let atOnce = 0;

@@ -4,7 +4,7 @@ import { parseUidRange } from '../../../node/config/values.ts';
 import { findTaken, UidPool } from '../../../node/worker/isolation/uid-range.ts';
 
 describe('a range of user ids', () => {
-  test('is parsed from FIRST-LAST, and must not include system users or the user nobody', () => {
+  test('a uid range is parsed from FIRST-LAST, and must not include system users or the user nobody', () => {
     assert.deepEqual(parseUidRange(' 60800-61183 '), { ok: true, value: { first: 60_800, last: 61_183 } });
     assert.deepEqual(parseUidRange('70000-70000'), { ok: true, value: { first: 70_000, last: 70_000 } });
     const wrong = [
@@ -24,7 +24,7 @@ describe('a range of user ids', () => {
     }
   });
 
-  test('is taken if it overlaps an existing user, group or subordinate range', () => {
+  test('a uid range is taken if it overlaps an existing user, group or subordinate range', () => {
     const nobody = { users: 'root:x:0:0:root:/root:/bin/sh\n+::::::\n', groups: 'adm:x:4:\n', subIds: '' };
     const range = { first: 1000, last: 1009 };
     assert.equal(findTaken(range, nobody), null);
@@ -36,7 +36,7 @@ describe('a range of user ids', () => {
     assert.equal(findTaken(range, { ...nobody, subIds: 'me:1005:2\n' }), 'the sub-ids of "me" (from 1005)');
   });
 
-  test('allocates the id that was released longest ago first', () => {
+  test('the uid pool first allocates the uid that was released longest ago', () => {
     const pool = new UidPool({ first: 5, last: 7 });
     assert.deepEqual([pool.take(), pool.take(), pool.take(), pool.take()], [5, 6, 7, null]);
     pool.release(6);

@@ -54,7 +54,7 @@ print(before, sent() != '0')`;
       }
     });
 
-    test("the result names the sandbox's builder, and the launcher reports a missing mount template", async () => {
+    test('a result names the tool that built the sandbox, and a missing mount template is reported', async () => {
       await using worker = await bench();
       const { result } = await worker.run('true', { command: 'sh' });
       assert.equal(result?.isolation?.sandbox, HAS_LAUNCHER ? 'launcher' : 'bubblewrap');

@@ -5,7 +5,7 @@ import { callRate, type Interval, slotsOf } from '../../../node/ui/call-series.t
 const interval = (seconds: number, calls: number) =>
   ({ at: new Date(1000 * seconds).toISOString(), calls }) as Interval;
 
-test('a steady load has its true rate in the middle of an interval, and none a minute later', () => {
+test('the call rate of a steady load is correct mid-interval, and zero a minute after the load stops', () => {
   const intervals = [...[30, 40, 50, 60, 70, 80, 90].map((at) => interval(at, 100)), interval(100, 30)];
   assert.equal(callRate(intervals, 103_000), 10);
   assert.equal(callRate(intervals, 163_000), 0);

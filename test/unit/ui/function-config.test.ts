@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { configOf, patchOf } from '../../../node/ui/function-config.ts';
 
-test('an update sends only what was edited, and null for what was deleted', () => {
+test('a settings update sends only the edited settings, and null for deleted ones', () => {
   const before = { environment: { A: '1', B: '2' }, url: 'public', outputs: ['a'] };
   const patch = (after: object) => patchOf(before, JSON.stringify(after));
   assert.deepEqual(patch({ ...before, environment: { B: '2', A: '1' } }), {});
@@ -15,7 +15,7 @@ test('an update sends only what was edited, and null for what was deleted', () =
   for (const text of ['', '{', '[]', 'null']) assert.throws(() => patchOf(before, text), Error, text);
 });
 
-test('cpus is a setting only if the function sets it', () => {
+test('the settings editor shows cpus only if the function sets it', () => {
   const task = { memory_bytes: null, max_running: null, environment: {} };
   assert.equal(configOf({ ...task, cpus: 1 }).cpus, undefined);
   assert.equal(configOf({ ...task, cpus: 1, cpus_configured: true }).cpus, 1);

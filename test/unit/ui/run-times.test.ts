@@ -8,7 +8,7 @@ import { timesOf } from '../../../node/ui/shared/run-times.ts';
 const at = (seconds: number): string => new Date(1000 * seconds).toISOString();
 const run = { created_at: at(0), assigned_at: at(0), started_at: at(23), finished_at: at(44) };
 
-test('waiting and running add up to the total, including the time between assignment and start', () => {
+test("a run's waiting and running times add up to its total, including the delay after its assignment", () => {
   const times = (changes: Partial<RunDetail>) => Object.values(timesOf({ ...run, ...changes }, 60_000));
   assert.deepEqual(times({}), [23, 21, 44]);
   assert.deepEqual(times({ finished_at: null }), [23, 37, 60]);
@@ -16,7 +16,7 @@ test('waiting and running add up to the total, including the time between assign
   assert.deepEqual(times({ started_at: at(-1) }), [0, 44, 44]);
 });
 
-test('phases separate earlier attempts from the queue, and reach the present', () => {
+test("a run's phases separate earlier attempts from queueing, and the current phase extends to the present", () => {
   const earlier_attempts = [{ started_at: at(1), finished_at: at(20) }];
   const retried = { ...run, state: 'running', assigned_at: at(22), finished_at: null, earlier_attempts };
   assert.deepEqual(
@@ -25,6 +25,6 @@ test('phases separate earlier attempts from the queue, and reach the present', (
   );
 });
 
-test('a duration that rounds up moves to the next unit', () => {
+test('a formatted duration that rounds up switches to the next unit', () => {
   assert.deepEqual([0.9998, 119.7].map(formatSeconds), ['1.00 s', '2 min 0 s']);
 });

@@ -50,12 +50,12 @@ test('a run without a mask is drawn on free ways', () => {
   ]);
 });
 
-test('the I/O ways are reported by first way and count', () => {
+test('the ways that I/O devices use are reported as a first way and a number of ways', () => {
   assert.deepEqual(ioWays({ ways: 8, masks: { ...masks, io: 0b1100_0000 } }), { from: 6, ways: 2 });
   assert.equal(ioWays({ ways: 8, masks }), null);
 });
 
-test('the allocatable ways exclude the reserve and foreign ways', () => {
+test('the allocatable ways exclude the reserve and the ways of other programs', () => {
   const full = { ways: 8, masks: { ...masks, pool: 0b1, reserve: 0b1000_0000, foreign: 0b100_0000 } };
   assert.deepEqual(
     wayAllocation([

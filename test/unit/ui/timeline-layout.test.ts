@@ -19,7 +19,7 @@ const drawn = (runs: readonly DrawnRun[]) =>
     bars.map((bar) => [bar.run.run_id, bar.fromMs / 1000, bar.toMs / 1000, bar.level]),
   );
 
-test('concurrent runs are stacked, and a later run reuses a freed level', () => {
+test('the timeline stacks concurrent runs, and a later run reuses a freed level', () => {
   const runs = [
     run('late', 3, 16, null),
     run('small', 2, 11, 15),
@@ -33,7 +33,7 @@ test('concurrent runs are stacked, and a later run reuses a freed level', () => 
   ]);
 });
 
-test('runs are clipped to the window or dropped, without moving the others', () => {
+test('the timeline clips runs to the window or drops them, without moving the other runs', () => {
   const runs = [run('gone', 2, 1, 9), run('old', 2, 5, 12), run('new', 2, 13, 14)];
   assert.deepEqual(drawn(runs), [
     ['old', 10, 12, 2],
@@ -41,18 +41,18 @@ test('runs are clipped to the window or dropped, without moving the others', () 
   ]);
 });
 
-test('a lane is as high as its cache unless more ways were allocated at once', () => {
+test('a timeline lane is as high as its cache has ways, unless more ways were allocated at once', () => {
   const heights = (runs: readonly DrawnRun[]) => layOut(runs, domains, window).map(({ height }) => height);
   assert.deepEqual(heights([]), [8]);
   assert.deepEqual(heights([run('a', 5, 11, 12), run('b', 5, 11, 12)]), [10]);
 });
 
-test('the allocated share is the area of the bars', () => {
+test('the allocated share of a cache equals the area of its timeline bars', () => {
   const [lane] = layOut([run('a', 4, 5, 15), run('b', 8, 15, 17)], domains, window);
   assert.equal(allocatedShare(lane?.bars ?? [], 8, window), (4 * 5 + 8 * 2) / 80);
 });
 
-test('the axis has round times, no more than the requested number', () => {
+test('the timeline axis shows round times, and no more of them than requested', () => {
   const seconds = (from: number, to: number, most: number) =>
     ticksOf({ fromMs: from * 1000, toMs: to * 1000 }, most).map((ms) => ms / 1000);
   assert.deepEqual(seconds(10.5, 20.5, 6), [12, 14, 16, 18, 20]);

@@ -52,7 +52,7 @@ describe('an archive', () => {
     file(`deep/${'long'.repeat(40)}.txt`, 'x'),
   ];
 
-  test('is unpacked, including parent directories that it does not list', async () => {
+  test('an archive is unpacked, including parent directories that it does not list', async () => {
     const tar = await packTar(MEMBERS);
     const zip = storedZip({ 'src/': '', 'src/main.py': 'print(1)', 'src/lib/tool': '#!/bin/sh' });
     for (const [name, content] of [
@@ -73,7 +73,7 @@ describe('an archive', () => {
     }
   });
 
-  test('keeps mtimes and internal links, and can be started through a link', async () => {
+  test('an unpacked archive keeps its mtimes and internal links, and its entry file may be a link', async () => {
     const mtime = new Date('2020-02-02T02:02:02Z');
     const tar = await packTar([
       file('src/main.py', '', { type: 'symlink', linkname: '../hard' }),
@@ -86,12 +86,12 @@ describe('an archive', () => {
     assert.deepEqual([started.mtime, started.nlink, started.mode & 0o777], [mtime, 2, 0o700]);
   });
 
-  test('returns the first 256 KiB of its entry file', async () => {
+  test('unpacking an archive returns the first 256 KiB of its entry file', async () => {
     const done = await unpack(await optionsFor(storedZip({ 'src/main.py': 'x'.repeat(300_000) }), 'a.zip'));
     assert.equal(done.ok && done.value.head.length, 256 * 1024);
   });
 
-  test('is rejected if it has escaping paths, devices or duplicate names, or lacks its entry file', async () => {
+  test('an archive is rejected for escaping paths, devices, duplicate names or a missing entry file', async () => {
     const outside = join(folder, 'outside');
     const main = file('src/main.py', 'x');
     for (const [members, reason] of [
@@ -116,7 +116,7 @@ describe('an archive', () => {
     await assert.rejects(stat(outside));
   });
 
-  test('is rejected if it unpacks to too much or is corrupt', async () => {
+  test('an archive is rejected if it is corrupt or its unpacked contents are too large', async () => {
     const many = Array.from({ length: 10_001 }, (_, at) => file(`f${at}`));
     assert.match(await validate(await packTar(many), 'a.tar'), /more than 10000 files/);
     // A gzip file may consist of several concatenated members.
@@ -136,7 +136,7 @@ describe('an archive', () => {
       assert.match(await refused(Buffer.alloc(2000, 'x'), name), /can't be read/);
   });
 
-  test("is not reported as invalid when unpacking fails because of the node's disk", async () => {
+  test("an archive is not reported as invalid when unpacking fails because of the node's disk", async () => {
     const given = await optionsFor(await packTar(MEMBERS), 'a.tar');
     const check = () => {
       throw new Error('the disk is full');

@@ -13,7 +13,7 @@ const SCHED_IDLE = 5;
 const awaiting = (policy: number): string =>
   `[any(os.sched_getscheduler(0) == ${policy} or time.sleep(0.01) for _ in range(${HANG_MS / 20})), me]`;
 
-test('a resident process is low during a best-effort run, and normal for calls and other runs', async () => {
+test('a resident process has low CPU priority during a best-effort run, but not for other work', async () => {
   await using node = await residentBench({});
   const order = await node.define('python');
   await using site = await node.open(order);

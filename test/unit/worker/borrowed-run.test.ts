@@ -28,7 +28,7 @@ describe('durable runs on resident processes', () => {
     return { ...report, value: value && 'json' in value ? JSON.parse(value.json) : report.error };
   }
 
-  test('runs reuse a process, each with its own output and variables', async () => {
+  test('durable runs reuse a resident process, and each run has its own output and variables', async () => {
     const order = await node.define('python');
     const first = await run(order, 'print("a")');
     assert.deepEqual([first.error, first.stdout, first.result?.warm], [null, 'loading\na\n', false]);
@@ -69,7 +69,7 @@ describe('durable runs on resident processes', () => {
     await eventually('its process ends', () => !isAlive(pid));
   });
 
-  test('an instance adopts the process of a run, and runs can use it only while it is idle', async () => {
+  test("an instance adopts a run's process, and later runs can use the process only while it is idle", async () => {
     const order = await node.define('python');
     await run(order, 'n');
     await using instance = await node.open(order);
@@ -85,14 +85,16 @@ describe('durable runs on resident processes', () => {
     assert.deepEqual([stopped.failure, stopped.error.type], ['crash', 'Sandbox.Stopped']);
   });
 
-  test('the time limit ends the process', async () => {
+  test('a run that reaches its time limit ends its resident process', async () => {
     const order = await node.define('python');
     await run(order, 'n');
     const { state, result } = await run({ ...order, timeLimitMs: 50 }, 'time.sleep(300)');
     assert.deepEqual([state, isAlive(result?.pid ?? process.pid)], ['timed_out', false]);
   });
 
-  test('a cancelled run gets its grace period', { skip: LAUNCHER_PATH === null }, async () => {
+  test('a cancelled run on a resident process gets its grace period', {
+    skip: LAUNCHER_PATH === null,
+  }, async () => {
     const order = await node.define('node', { graceMs: 300_000 });
     const code =
       'process.on("SIGTERM", () => { n = 0; console.log("bye") }); console.log("up"); until(() => !n)';

@@ -54,7 +54,7 @@ for (const emulated of [false, true]) {
   });
 }
 
-test('a node without cache allocation reports the ways of its runs as counted only', async () => {
+test('a node without cache allocation reports the ways of its runs as counted but not enforced', async () => {
   const topology = { domains: [{ id: 0, cpus: [0], ways: 8, wayBytes: 1 }] };
   await using partitions = new UnenforcedPartitions({ reason: 'no CAT here' }, { topology });
   await partitions.acquire({ runId: 'r', attempt: 1, domain: 0, ways: 3, sensitive: true });

@@ -78,7 +78,7 @@ describe('a directory that cannot be moved aside because the disk has no free in
     return { clock, state, leftovers, directory };
   };
 
-  test('is moved and removed once there is space', async () => {
+  test('a directory that cannot be moved aside on a full disk is moved and removed once there is space', async () => {
     using disk = new SmallDisk(1024 ** 2, 20);
     const { clock, state, leftovers } = await setUp(disk);
     state.isStubborn = false;
@@ -86,7 +86,7 @@ describe('a directory that cannot be moved aside because the disk has no free in
     assert.deepEqual(await readdir(disk.path), []);
   });
 
-  test('is left alone if another attempt has reused its name', async () => {
+  test('a delayed cleanup leaves a directory alone if another attempt has reused its name', async () => {
     using disk = new SmallDisk(1024 ** 2, 20);
     const { clock, leftovers, directory } = await setUp(disk);
     await removeTree(directory);

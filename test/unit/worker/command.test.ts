@@ -8,7 +8,7 @@ import { quote } from 'shell-quote';
 import { resolveProgram, splitCommand } from '../../../node/worker/command.ts';
 
 describe('splitCommand', () => {
-  test('splits like a shell', () => {
+  test('splitCommand splits a command into words as a shell does', () => {
     const cases: [string, string[]][] = [
       ['python3', ['python3']],
       ['  node   --max-old-space-size=64 ', ['node', '--max-old-space-size=64']],
@@ -21,7 +21,7 @@ describe('splitCommand', () => {
     for (const [text, words] of cases) assert.deepEqual(splitCommand(text), { ok: true, value: words }, text);
   });
 
-  test('returns every quoted word unchanged', () => {
+  test('splitCommand returns every quoted word unchanged', () => {
     const word = fc.string({ unit: 'binary' }).filter((text) => !/\p{Cc}/u.test(text) && text.isWellFormed());
     fc.assert(
       fc.property(fc.array(word, { minLength: 1, maxLength: 4 }), (args) => {
@@ -30,7 +30,7 @@ describe('splitCommand', () => {
     );
   });
 
-  test('rejects syntax that needs a shell, and suggests an alternative', () => {
+  test('splitCommand rejects syntax that needs a shell, and suggests an alternative', () => {
     const cases: [string, RegExp][] = [
       ['', /empty; write the program/],
       ['   ', /empty/],
@@ -67,7 +67,7 @@ describe('splitCommand', () => {
 });
 
 describe('resolveProgram', () => {
-  test('finds programs in PATH and in the working directory, or explains why not', async () => {
+  test('resolveProgram finds programs in PATH and in the working directory, or explains why it cannot', async () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-path-'));
     try {
       await mkdir(join(root, 'one/both'), { recursive: true });

@@ -26,7 +26,7 @@ async function restart(directory: string): Promise<void> {
 }
 
 describe('startup after a crash', () => {
-  test("kills the previous daemon's programs and removes their directories", async () => {
+  test("startup after a crash kills the previous daemon's programs and removes their directories", async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-crash-'));
     const runId = `crash${randomBytes(6).toString('hex')}`;
     const host = spawn(process.execPath, [HOST, directory, runId], { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -52,7 +52,7 @@ describe('startup after a crash', () => {
     }
   });
 
-  test('does not kill a process that has reused the pid of a lost program', async () => {
+  test("startup after a crash spares an unrelated process that has reused a lost program's pid", async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-crash-'));
     const innocent = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' });
     // A process group without its leader, which can no longer be attributed to a run.

@@ -62,7 +62,7 @@ for (const [mode, isolation, skip] of [
   });
 }
 
-test('a sandbox has the code at /var/task, its own /tmp, and no bundle cache', {
+test('a sandbox has the code at /var/task and its own /tmp, and does not expose the bundle cache', {
   skip: NO_SANDBOX,
 }, async () => {
   await using node = await functionBench({ isolation });
@@ -74,7 +74,7 @@ test('a sandbox has the code at /var/task, its own /tmp, and no bundle cache', {
   assert.match(stderr, /Read-only/);
 });
 
-test('a handler gives a value, a blob or an exception, and never succeeds without a response', async () => {
+test('a handler run yields a value, a blob or an exception, and succeeds only with a response', async () => {
   await using node = await functionBench({ isolation });
   const code = await node.deploy({
     'app.mjs': 'export const handler = async (event, context) => eval(event);',
@@ -99,7 +99,7 @@ test('a handler gives a value, a blob or an exception, and never succeeds withou
   assert.match(silent.error ?? '', /before the handler returned/);
 });
 
-test('a single-use process flushes its output files, and fails if it cannot load or damages its frames', async () => {
+test('a single-use process flushes its output files, and fails on a load error or corrupt frames', async () => {
   await using node = await functionBench({ isolation });
   const call = async (source: string) =>
     node.run({
@@ -116,7 +116,7 @@ test('a single-use process flushes its output files, and fails if it cannot load
   assert.deepEqual([damaged.state, damaged.result?.exception?.type], ['failed', 'Runtime.ProtocolError']);
 });
 
-test('a run gets the environment of its platform, or goes to another node', async () => {
+test("a run gets the dependencies built for its node's platform, or goes to another node", async () => {
   await using node = await functionBench({ isolation });
   const code = await node.deploy({
     'app.mjs': 'import n from "dep"; console.log(n); export const handler = () => n;',
@@ -195,7 +195,7 @@ test("a build has the host's network if the proxy is off", { skip: NO_SANDBOX },
   assert.equal((await build(node)).result?.isolation?.network, true);
 });
 
-test('a node that requires the proxy refuses builds without a sandbox', async () => {
+test('a node that requires the build proxy refuses builds if it has no sandbox', async () => {
   await using node = await functionBench({}, proxy('required'));
   assert.match((await build(node)).error ?? '', /--build-network proxy/);
 });

@@ -44,7 +44,7 @@ const near = (bytes: number | undefined, expected: number): void =>
 describe('the disk use of a run', {
   skip: !(await canMeasure()) && 'there is no find of findutils',
 }, () => {
-  test('counts allocated blocks once per file, counts every name, and does not follow links', () =>
+  test('a disk usage scan counts allocated blocks once per file, counts every name, and does not follow links', () =>
     withRoot(async (root) => {
       for (const run of ['a-1', 'b-1', 'c-1']) mkdirSync(join(root, run));
       await writeFile(join(root, 'large'), Buffer.alloc(8 * MIB));
@@ -61,7 +61,7 @@ describe('the disk use of a run', {
       assert.deepEqual([a?.files, b?.files, c?.files], [3, 4, 101]);
     }));
 
-  test('is counted in trees deeper than PATH_MAX', () =>
+  test('a disk usage scan covers trees deeper than PATH_MAX', () =>
     withRoot(async (root) => {
       const script = `
         const fs = require('node:fs');
@@ -77,7 +77,7 @@ describe('the disk use of a run', {
       spawnSync('rm', ['-rf', join(root, 'r-1')]);
     }));
 
-  test('is counted in directories that the program made unreadable', () =>
+  test('a disk usage scan covers directories that the program made unreadable', () =>
     withRoot(async (root) => {
       mkdirSync(join(root, 'r-1/closed/inside'), { recursive: true });
       await writeFile(join(root, 'r-1/closed/inside/file'), Buffer.alloc(2 * MIB));
@@ -87,7 +87,7 @@ describe('the disk use of a run', {
       chmodSync(join(root, 'r-1/closed'), 0o700);
     }));
 
-  test('counts a deleted file that is still open, only once', () =>
+  test('a disk usage scan counts a deleted file that is still open exactly once', () =>
     withRoot(async (root) => {
       const path = join(root, 'file');
       await writeFile(path, Buffer.alloc(2 * MIB));
@@ -103,7 +103,7 @@ describe('the disk use of a run', {
       closeSync(other);
     }));
 
-  test('counts a deleted file that is only memory-mapped', { skip: NO_MAPPINGS }, () =>
+  test('a disk usage scan counts a deleted file that is only memory-mapped', { skip: NO_MAPPINGS }, () =>
     withRoot(async (root) => {
       const child = spawn('python3', ['-c', MAPPER, join(root, 'file'), '3']);
       try {
@@ -117,7 +117,7 @@ describe('the disk use of a run', {
     }),
   );
 
-  test('stops counting at the file limit, even if all names are links to one file', () =>
+  test('a disk usage scan stops counting at the file limit, even if all names are links to one file', () =>
     withRoot(async (root) => {
       mkdirSync(join(root, 'r-1'));
       await writeFile(join(root, 'r-1/file'), '');
@@ -131,7 +131,7 @@ describe('the disk use of a run', {
       assert.deepEqual([shared?.get('r-1')?.isComplete, shared?.get('r-1')?.files], [false, 101]);
     }));
 
-  test('is marked as incomplete if the count times out', async () => {
+  test('a disk usage scan is marked as incomplete if it times out', async () => {
     // Walking /proc certainly takes longer than this timeout.
     const bounds = { files: null, ms: 5 };
     assert.equal((await measureTree('/', 'proc', bounds))?.isComplete, false);
@@ -140,7 +140,7 @@ describe('the disk use of a run', {
   });
 });
 
-test('concurrent counts let the event loop turn between two spawns', async (t) => {
+test('concurrent disk usage scans yield to the event loop between two spawns', async (t) => {
   const events: string[] = [];
   const onSpawn = (): void => {
     events.push('spawn');

@@ -79,7 +79,7 @@ function reserveOf(isLow: () => boolean, free: () => number): DiskWatchDependenc
 }
 
 describe('runs on a disk with free space', () => {
-  test('idle pre-warmed processes are counted rarely, unless the disk fills', async () => {
+  test('the disk usage of idle pre-warmed processes is scanned rarely, unless the disk is filling up', async () => {
     const bench = new Bench();
     let isIdle = true;
     bench.setUsage('a', 0);
@@ -94,7 +94,7 @@ describe('runs on a disk with free space', () => {
     assert.equal(bench.counts, 3);
   });
 
-  test('are counted periodically and when free space drops, and are killed above their limit', async () => {
+  test('runs are scanned periodically and when free space drops, and killed above their disk limit', async () => {
     const bench = new Bench();
     bench.run('a');
     bench.run('b');
@@ -123,7 +123,7 @@ describe('runs on a disk with free space', () => {
     assert.equal(bench.ended.length, 1, 'once');
   });
 
-  test('are counted in turns when there are many, and all at once after enough space is consumed', async () => {
+  test('many runs are scanned in turns, but all at once after enough disk space is consumed', async () => {
     const bench = new Bench();
     for (let index = 0; index < 48; index++) bench.run(`r${index}`);
     await bench.clock.pass(300);
@@ -136,7 +136,7 @@ describe('runs on a disk with free space', () => {
     assert.equal(bench.counted.length, 96);
   });
 
-  test('are killed for having too many files', async () => {
+  test('runs are killed for having too many files', async () => {
     const bench = new Bench();
     bench.run('a');
     bench.setUsage('a', 0, { files: 1001 });
@@ -144,7 +144,7 @@ describe('runs on a disk with free space', () => {
     assert.match(bench.ended[0] ?? '', /^a: .*1000 files.*\(1001\).*--file-limit/);
   });
 
-  test('cause no polling once they have all finished', async () => {
+  test('the disk watch stops polling once all runs have finished', async () => {
     const bench = new Bench();
     bench.run('a');
     await bench.clock.pass(300);
@@ -156,7 +156,7 @@ describe('runs on a disk with free space', () => {
 });
 
 describe('a run whose count is slow', () => {
-  test('does not delay the counts of other runs', async () => {
+  test('a slow disk usage scan of one run does not delay the scans of other runs', async () => {
     const bench = new Bench();
     bench.run('endless');
     bench.run('a');
@@ -168,7 +168,7 @@ describe('a run whose count is slow', () => {
     assert.deepEqual(bench.endedRuns, ['a']);
   });
 
-  test('does not keep another run from being killed when the disk is nearly full', async () => {
+  test("while one run's scan is slow, another run can still be killed when the disk is nearly full", async () => {
     const bench = new Bench();
     bench.run('endless');
     bench.run('a');
@@ -180,7 +180,7 @@ describe('a run whose count is slow', () => {
     assert.deepEqual(bench.endedRuns, ['a']);
   });
 
-  test('is killed after two consecutive incomplete counts, but not after one', async () => {
+  test('a run is killed after two consecutive incomplete disk usage scans, but not after one', async () => {
     const bench = new Bench();
     bench.run('a');
     bench.setUsage('a', 10 * MIB, { isComplete: false });
@@ -196,7 +196,7 @@ describe('a run whose count is slow', () => {
 });
 
 describe('runs on a disk that keeps filling although none is seen to grow', () => {
-  test('are killed one at a time, newest first, until the disk stops filling', async () => {
+  test('runs are killed one at a time, newest first, while the disk fills from an unknown cause', async () => {
     const bench = new Bench();
     for (const name of ['old', 'middle', 'young']) bench.run(name);
     await bench.clock.pass(300);
@@ -221,7 +221,7 @@ describe('runs on a disk that keeps filling although none is seen to grow', () =
     assert.equal(bench.ended.length, 2, 'the disk has stopped filling');
   });
 
-  test('are killed if the disk is completely full', async () => {
+  test('runs are killed if the disk is completely full, even if no run is seen to grow', async () => {
     const bench = new Bench();
     bench.run('a');
     await bench.clock.pass(300);
@@ -231,7 +231,7 @@ describe('runs on a disk that keeps filling although none is seen to grow', () =
     assert.deepEqual(bench.endedRuns, ['a']);
   });
 
-  test('are killed first if their count is slow', async () => {
+  test('if the disk keeps filling and no run is seen to grow, a run with a slow scan is killed first', async () => {
     const bench = new Bench();
     for (const name of ['old', 'endless', 'young']) bench.run(name);
     await bench.clock.pass(300);
@@ -242,7 +242,7 @@ describe('runs on a disk that keeps filling although none is seen to grow', () =
     assert.deepEqual(bench.endedRuns, ['endless']);
   });
 
-  test('are not killed because a different disk is full', async () => {
+  test('runs are not killed when the full disk is not the one that they use', async () => {
     const bench = new Bench();
     bench.run('a');
     bench.otherFree = 0;
@@ -256,7 +256,7 @@ describe('runs on a disk that keeps filling although none is seen to grow', () =
 });
 
 describe('runs on a disk that is nearly full', () => {
-  test('count as growing if they create many files', async () => {
+  test('on a nearly full disk, runs count as growing if they create many files', async () => {
     const bench = new Bench();
     bench.run('a');
     await bench.clock.pass(300);
@@ -266,7 +266,7 @@ describe('runs on a disk that is nearly full', () => {
     assert.deepEqual(bench.endedRuns, ['a']);
   });
 
-  test('are killed one at a time, largest first, if they are growing', async () => {
+  test('on a nearly full disk, growing runs are killed one at a time, largest first', async () => {
     const bench = new Bench();
     for (const name of ['small', 'large', 'idle']) bench.run(name);
     bench.setUsage('idle', 900 * MIB);
@@ -293,7 +293,7 @@ describe('runs on a disk that is nearly full', () => {
     assert.equal(bench.ended.length, 2, 'a run that does not grow is not killed');
   });
 
-  test('count as growing if they write a lot, even if no stored data is found', async () => {
+  test('on a nearly full disk, a run that writes a lot counts as growing even if no files are found', async () => {
     const bench = new Bench();
     bench.run('writer');
     bench.run('other');
@@ -335,7 +335,7 @@ describe('a program that fills the disk', () => {
       spawn(process.execPath, ['-e', write], { detached: true, env: {} });`,
     ],
   ] as const) {
-    test(`${how} is killed, and its run fails`, async () => {
+    test(`a program that fills the disk ${how} is killed, and its run fails`, async () => {
       await using bench = await LaunchBench.create({ disk: limits });
       const report = await bench.run(script(body));
       assert.equal(report.state, 'failed');
@@ -351,7 +351,9 @@ describe('a program that fills the disk', () => {
       `cd /; (exec env -i setsid sh -c 'f=$(mktemp -p /tmp); exec 5> $f; rm $f; head -c 20000000 /dev/zero >&5; sleep 1000' &); sleep 1000`,
     ],
   ] as const) {
-    test(`${how} is killed if runs have their own users`, { skip }, async () => {
+    test(`a program that fills the disk ${how} is killed if runs have their own users`, {
+      skip,
+    }, async () => {
       const first = 1_850_000_000 + randomInt(50_000_000);
       await using bench = await LaunchBench.create({
         disk: limits,
@@ -362,13 +364,13 @@ describe('a program that fills the disk', () => {
     });
   }
 
-  test('with empty files is killed', async () => {
+  test('a program that fills the disk with empty files is killed', async () => {
     await using bench = await LaunchBench.create({ disk: limits });
     const report = await bench.run(script("for (let i = 0; i < 600; i++) fs.writeFileSync('f' + i, '');"));
     assert.match(report.error ?? '', / 500 files.*--file-limit/);
   });
 
-  test('with hard links to one file is killed', async () => {
+  test('a program that fills the disk with hard links to one file is killed', async () => {
     await using bench = await LaunchBench.create({ disk: limits });
     const report = await bench.run(
       script("fs.writeFileSync('f', ''); for (let i = 0; i < 600; i++) fs.linkSync('f', 'f' + i);"),
@@ -376,14 +378,16 @@ describe('a program that fills the disk', () => {
     assert.match(report.error ?? '', / 500 files.*--file-limit/);
   });
 
-  test('with deleted files that a child process has mapped is killed', { skip: NO_MAPPINGS }, async () => {
+  test('a program that fills the disk with deleted files that a child process has mapped is killed', {
+    skip: NO_MAPPINGS,
+  }, async () => {
     await using bench = await LaunchBench.create({ disk: limits });
     const mapper = `require('node:child_process').spawn('python3', ['-c', ${JSON.stringify(MAPPER)}, 'f', '20']);`;
     const report = await bench.run(script(mapper));
     assert.match(report.error ?? '', / 8 MiB on disk.*--disk-limit/);
   });
 
-  test('with one large file is stopped by the kernel', async () => {
+  test('a program that fills the disk with one large file is stopped by the kernel', async () => {
     const isolation = {
       limits: { memoryBytes: null, cpus: null, processes: null, openFiles: null, fileBytes: 8 * MIB },
     };

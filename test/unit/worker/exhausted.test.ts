@@ -18,7 +18,7 @@ describe('when descriptors have run out', () => {
     ['running a tool fails', 'tool', /^false$/],
   ];
   for (const [name, operation, expected] of cases) {
-    test(`${name}, and the process keeps running`, () => {
+    test(`when descriptors have run out, ${name}, and the process keeps running`, () => {
       const words = ['-c', 'ulimit -n 100 && exec "$@"', 'sh', process.execPath, host, operation];
       const { status, stdout, stderr } = spawnSync('sh', words, { encoding: 'utf8', timeout: HANG_MS });
       assert.equal(status, 0, stderr);
@@ -28,7 +28,7 @@ describe('when descriptors have run out', () => {
 });
 
 describe('startProcess', () => {
-  test('returns a running child, or the error as a value', async () => {
+  test('startProcess returns a running child, or the error as a value', async () => {
     const started = await startProcess(() => spawn('sh', ['-c', 'exit 7'], { stdio: 'ignore' }));
     assert.ok(started.ok && started.value.pid > 0);
     const code = await new Promise((resolve) => started.value.once('exit', resolve));
@@ -37,7 +37,7 @@ describe('startProcess', () => {
     assert.match(absent.ok ? '' : absent.error.message, /ENOENT/);
   });
 
-  test('returns the error as a value if spawn throws for lack of memory', async () => {
+  test('startProcess returns the error as a value if spawn throws for lack of memory', async () => {
     const refused = await startProcess(() => {
       throw Object.assign(new Error('spawn ENOMEM'), { code: 'ENOMEM' });
     });

@@ -29,7 +29,7 @@ function open() {
   return { stream, seen };
 }
 
-test('frames out of order, and a content type that is not a valid header value, are rejected', () => {
+test('a handler stream rejects out-of-order frames, and a content type that is not a valid header value', () => {
   const { stream } = open();
   const accepted = [
     stream.receive('data', TYPE),
@@ -42,7 +42,7 @@ test('frames out of order, and a content type that is not a valid header value, 
   assert.deepEqual(accepted, [false, false, true, false, true, false]);
 });
 
-test("a sender stops at the receiver's window, and resumes once the client has drained", () => {
+test("a stream's sender pauses at the receiver's window, and resumes once the client has read the data", () => {
   for (const length of [1, 1000, MAX_CHUNK_BYTES]) {
     const { stream, seen } = open();
     const chunk = Buffer.alloc(length);
@@ -58,7 +58,7 @@ test("a sender stops at the receiver's window, and resumes once the client has d
   }
 });
 
-test('a disconnect cancels an open stream, and is overdue only if the handler does not return', () => {
+test('a disconnect cancels an open stream, and the call is overdue only if the handler does not return', () => {
   const { stream, seen } = open();
   stream.receive('head', TYPE);
   stream.onCancel();

@@ -18,7 +18,7 @@ const daemonise = (options: { env?: string; cwd?: string } = {}) => `
 `;
 
 describe('the cleanup of a run', () => {
-  test('kills a child that changed its session and still holds the output pipe', async () => {
+  test('the cleanup of a run kills a child that changed its session and still holds the output pipe', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run(
       `${daemonise()} up.then(() => { console.log(child.pid); process.exit(0); });`,
@@ -28,7 +28,7 @@ describe('the cleanup of a run', () => {
     assert.ok((report.result?.executionTimeNs ?? 0) < 20e9);
   });
 
-  test('kills a child that cleared its environment but is still in the working directory', async () => {
+  test('the cleanup kills a child that cleared its environment but is still in the working directory', async () => {
     await using bench = await LaunchBench.create();
     const source = `${daemonise({ env: '{}', cwd: '.' })} up.then(() => { console.log(child.pid); process.exit(0); });`;
     const report = await bench.run(source);
@@ -36,14 +36,14 @@ describe('the cleanup of a run', () => {
     assert.equal(isAlive(Number(report.stdout)), false);
   });
 
-  test('kills background jobs immediately', async () => {
+  test('the cleanup of a run kills background jobs immediately', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run('sleep 1000 & (sleep 1000 & sleep 1000 &); echo $!', { command: 'sh' });
     assert.equal(report.state, 'succeeded');
     assert.equal(isAlive(Number(report.stdout)), false);
   });
 
-  test('kills a program that ignores SIGTERM at its time limit', async () => {
+  test('the worker kills a program that ignores SIGTERM at its time limit', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run("trap '' TERM INT HUP; while :; do sleep 1; done", {
       command: 'sh',
@@ -54,7 +54,7 @@ describe('the cleanup of a run', () => {
     assert.deepEqual([report.result?.exitStatus, report.result?.signal], [137, 'SIGKILL']);
   });
 
-  test('kills a child that can be found only through its parent when the run is cancelled', async () => {
+  test('cancelling a run kills a child that can be found only through its parent', async () => {
     await using bench = await LaunchBench.create();
     const runId = await bench.start(
       `${daemonise({ env: '{}' })} up.then(() => console.log(child.pid)); setInterval(() => {}, 1000);`,
@@ -67,7 +67,7 @@ describe('the cleanup of a run', () => {
     await bench.assertNothingLeft(runId);
   });
 
-  test('kills a program that keeps forking', async () => {
+  test('the cleanup of a run kills a program that keeps forking', async () => {
     await using bench = await LaunchBench.create();
     // Several processes each keep replacing themselves with a child in a new session.
     const chain = 'setsid sh -c \'sh "$0" next\' "$0" &';
@@ -83,7 +83,7 @@ describe('the cleanup of a run', () => {
     assert.deepEqual(await livingOf(runId), []);
   });
 
-  test('leaves other runs alone', async () => {
+  test('the cleanup of a run leaves other runs alone', async () => {
     await using bench = await LaunchBench.create();
     const other = await bench.start('echo up; sleep 1000', { command: 'sh' });
     await bench.written(other, 'up');
@@ -93,7 +93,7 @@ describe('the cleanup of a run', () => {
     await bench.reported(other);
   });
 
-  test('removes a directory with odd permissions, links and names', async () => {
+  test('the cleanup of a run removes a directory with odd permissions, links and names', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run(
       'mkdir -p a/b/c && ln -s / root && touch "a/b/-rf x" && mkfifo pipe && chmod 000 a/b/c a/b a && chmod 500 .',
@@ -102,7 +102,7 @@ describe('the cleanup of a run', () => {
     assert.equal(report.state, 'succeeded', report.stderr);
   });
 
-  test('kills an older attempt when a newer one is dispatched', async () => {
+  test('the worker kills an older attempt when a newer one is dispatched', async () => {
     await using bench = await LaunchBench.create();
     const runId = await bench.start('echo up; sleep 1000', { command: 'sh', runId: `older${process.pid}` });
     await bench.written(runId, 'up');
@@ -114,7 +114,7 @@ describe('the cleanup of a run', () => {
     await bench.assertNothingLeft(runId);
   });
 
-  test('kills all runs without reporting them when the worker stops', async () => {
+  test('the worker kills all runs without reporting them when it stops', async () => {
     await using bench = await LaunchBench.create();
     // The program keeps running, because one that exited might be reported before the worker stops.
     const runId = await bench.start(

@@ -8,7 +8,7 @@ const started = (bench: WorkerBench) => bench.executor.programs.map(({ order }) 
 const send = (bench: WorkerBench, ...ids: string[]) =>
   ids.map((runId) => bench.dispatch({ runId, lane: 'l' }));
 
-test('a lane executes one attempt at a time, and does not wait for its report to be accepted', async () => {
+test('a lane executes one attempt at a time, without waiting for a master to accept each report', async () => {
   await using bench = await WorkerBench.create();
   bench.answer = async () => 'retry';
   send(bench, 'a', 'b', 'c');
@@ -38,7 +38,7 @@ test('an attempt that is cancelled while it waits never starts, and does not fre
   assert.deepEqual(started(bench), ['a', 'c']);
 });
 
-test('attempts behind a slow one are refused', async () => {
+test('attempts that wait behind a slow attempt in a lane are refused', async () => {
   await using bench = await WorkerBench.create();
   const answers = send(bench, 'a', 'b', 'c');
   await bench.clock.pass(MAX_TURN_MS);
@@ -48,7 +48,7 @@ test('attempts behind a slow one are refused', async () => {
   assert.deepEqual(started(bench), ['a']);
 });
 
-test('attempts stay in a lane that moves slowly, up to a limit', async () => {
+test('attempts keep waiting in a slowly advancing lane, up to a total time limit', async () => {
   await using bench = await WorkerBench.create();
   const turnMs = MAX_TURN_MS - 100;
   const served = Math.ceil(MAX_LANE_WAIT_MS / turnMs);

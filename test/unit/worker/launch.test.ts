@@ -23,7 +23,7 @@ const INTROSPECT = `
 const SHELL = 'sh';
 
 describe('launching a program', () => {
-  test('starts COMMAND FILE INPUT_SIZE pinned, with its own directory, process group, session and environment', async () => {
+  test('a program starts as COMMAND FILE INPUT_SIZE, pinned, in its own directory and session', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run(INTROSPECT, { fileName: 'a task.js', inputSize: 12_345 });
     assert.equal(report.state, 'succeeded', report.stderr);
@@ -62,7 +62,7 @@ describe('launching a program', () => {
     assert.ok(nanoseconds > 1e6 && nanoseconds < 30e9, `${nanoseconds}`);
   });
 
-  test('gives parameters on standard input and in the environment', async () => {
+  test('a program gets its parameters on standard input and in the environment', async () => {
     await using bench = await LaunchBench.create();
     const parameters = JSON.stringify({ text: 'größe "1"', list: [1, 2] });
     const seen = JSON.parse((await bench.run(INTROSPECT, { parameters })).stdout);
@@ -70,7 +70,7 @@ describe('launching a program', () => {
     assert.equal(seen.env.FSCHED_PARAMETERS, parameters);
   });
 
-  test('gives parameters that are too large for the environment on standard input only', async () => {
+  test('a program gets its parameters only on standard input if they are too large for the environment', async () => {
     await using bench = await LaunchBench.create();
     const largest = JSON.stringify('x'.repeat(100 * 1024 - 2));
     assert.equal(
@@ -84,7 +84,7 @@ describe('launching a program', () => {
     assert.equal(seen.env.FSCHED_PARAMETERS_BYTES, '600002');
   });
 
-  test("passes the task's variables, which override the defaults, along with the run's variables", async () => {
+  test("a program gets the run's variables and the task's variables, which override the defaults", async () => {
     await using bench = await LaunchBench.create();
     const environment = [
       { name: 'BASH_ENV', value: '/nowhere' },
@@ -96,13 +96,13 @@ describe('launching a program', () => {
     assert.ok(env.FSCHED_RUN_ID);
   });
 
-  test('gives an empty standard input without parameters', async () => {
+  test('a program without parameters gets an empty standard input', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run('readlink /proc/self/fd/0; cat', { command: SHELL });
     assert.equal(report.stdout, '/dev/null\n');
   });
 
-  test('leaks no descriptor of the daemon, not even an inherited one without close-on-exec', async () => {
+  test('a program inherits no descriptor of the daemon, even one that lacks close-on-exec', async () => {
     const host = fileURLToPath(new URL('./descriptor-host.ts', import.meta.url));
     const leaked = openSync('/etc/passwd', 'r');
     // Node itself sets close-on-exec on descriptors below 16 at startup.
@@ -123,7 +123,7 @@ describe('launching a program', () => {
     }
   });
 
-  test('lets a program open its standard streams by name, as in a shell', async () => {
+  test('a program can open its standard streams by name, as in a shell', async () => {
     await using bench = await LaunchBench.create();
     const source = 'cat /dev/stdin > /dev/stdout; echo problem > /dev/stderr';
     const report = await bench.run(source, { command: SHELL, parameters: '[1]' });
@@ -137,7 +137,7 @@ describe('launching a program', () => {
     'it\'s "quoted" $HOME *.js',
     'x'.repeat(255),
   ]) {
-    test(`runs a file named ${fileName.slice(0, 30)}`, async () => {
+    test(`the executor runs a file named ${fileName.slice(0, 30)}`, async () => {
       await using bench = await LaunchBench.create();
       const report = await bench.run('echo "$0"; ls -A', { command: SHELL, fileName });
       assert.equal(report.state, 'succeeded', report.stderr);
@@ -147,7 +147,7 @@ describe('launching a program', () => {
   }
 
   for (const fileName of ['', '.', '..', '../escape', 'a/b', 'a\0b', 'ä'.repeat(128)]) {
-    test(`refuses a file named ${JSON.stringify(fileName.slice(0, 30))}`, async () => {
+    test(`the executor refuses a file named ${JSON.stringify(fileName.slice(0, 30))}`, async () => {
       await using bench = await LaunchBench.create();
       const report = await bench.run('', { fileName });
       assert.equal(report.state, 'failed');
@@ -156,7 +156,7 @@ describe('launching a program', () => {
     });
   }
 
-  test("executes the task's file directly if the command names it", async () => {
+  test("the executor executes the task's file directly if the command names it", async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run('#!/bin/sh\necho "$0 $2"', {
       command: './task',
@@ -167,7 +167,7 @@ describe('launching a program', () => {
     assert.match(report.stdout, /task 7\n$/);
   });
 
-  test('passes the words of a command unchanged', async () => {
+  test('the executor passes the words of a command unchanged', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run('', {
       command: `${SHELL} -c 'echo "$1|$2"' zero "a  b;c"`,
@@ -176,7 +176,7 @@ describe('launching a program', () => {
     assert.match(report.stdout, /^a {2}b;c\|\/.*\/f\n$/);
   });
 
-  test('fails a run whose command does not exist, is not executable or needs a shell', async () => {
+  test('the executor fails a run whose command does not exist, is not executable or needs a shell', async () => {
     await using bench = await LaunchBench.create();
     const cases: [string, RegExp][] = [
       ['no-such-program-here', /"no-such-program-here" was not found in the PATH.*install it/],
@@ -195,7 +195,7 @@ describe('launching a program', () => {
     }
   });
 
-  test('reports a missing interpreter', async () => {
+  test('the executor reports a missing interpreter', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run('#!/no/such/interpreter\n', { command: './task.js' });
     assert.equal(report.state, 'failed');
@@ -203,13 +203,13 @@ describe('launching a program', () => {
     assert.match(report.error ?? '', /#! line/);
   });
 
-  test('uses the standard directories if PATH is empty', async () => {
+  test('the executor uses the standard directories if PATH is empty', async () => {
     await using bench = await LaunchBench.create({ searchPath: searchPathOf({ PATH: '' }) });
     const report = await bench.run('echo "$PATH"', { command: SHELL });
     assert.equal(report.stdout, '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\n');
   });
 
-  test('works without util-linux, and then pins programs only if it has the launcher', async () => {
+  test('the executor works without util-linux, and then needs the native launcher to pin programs', async () => {
     await using bench = await LaunchBench.create({ searchPath: '/nowhere' });
     const report = await bench.run('console.log(1)');
     assert.equal(report.state, 'succeeded', report.error ?? '');
@@ -217,7 +217,7 @@ describe('launching a program', () => {
     assert.equal(report.stdout, '1\n');
   });
 
-  test('reports exit statuses and signals', async () => {
+  test('the executor reports exit statuses and signals', async () => {
     await using bench = await LaunchBench.create();
     const cases: [string, number, string | null][] = [
       ['exit 0', 0, null],
@@ -236,7 +236,7 @@ describe('launching a program', () => {
 });
 
 describe("a program's output", () => {
-  test('is truncated at the limit while the program keeps writing', async () => {
+  test("a program's output is truncated at the limit while the program keeps writing", async () => {
     await using bench = await LaunchBench.create({ outputLimitBytes: 1024 * 1024 });
     const source = `
       const block = Buffer.alloc(65536, 'a');
@@ -250,7 +250,7 @@ describe("a program's output", () => {
     assert.deepEqual([report.stderr, report.result?.stderr.truncated], ['written', false]);
   });
 
-  test('is not marked as truncated if it fits exactly', async () => {
+  test("a program's output is not marked as truncated if it fits the limit exactly", async () => {
     await using bench = await LaunchBench.create({ outputLimitBytes: 5 });
     const exact = await bench.run('printf 12345', { command: SHELL });
     assert.deepEqual([exact.stdout, exact.result?.stdout.truncated], ['12345', false]);
@@ -258,7 +258,7 @@ describe("a program's output", () => {
     assert.deepEqual([more.stdout, more.result?.stdout.truncated], ['12345', true]);
   });
 
-  test('may be any bytes', async () => {
+  test("a program's output may contain any bytes", async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run(
       'process.stdout.write(Buffer.from(Array.from({ length: 256 }, (_, i) => i)))',
@@ -266,13 +266,13 @@ describe("a program's output", () => {
     assert.deepEqual([...(report.result?.stdout.bytes ?? [])], [...Array(256).keys()]);
   });
 
-  test('may be closed early', async () => {
+  test('a program may close its output streams early', async () => {
     await using bench = await LaunchBench.create();
     const report = await bench.run('echo first; exec 1>&- 2>&-; sleep 0.1; exit 4', { command: SHELL });
     assert.deepEqual([report.stdout, report.result?.exitStatus], ['first\n', 4]);
   });
 
-  test('can be read while the program runs', async () => {
+  test("a program's output can be read while the program runs", async () => {
     await using bench = await LaunchBench.create();
     const runId = await bench.start('echo one; read line < fifo', { command: SHELL });
     const other = await bench.start('printf two; while :; do sleep 1; done', { command: SHELL });

@@ -25,7 +25,7 @@ async function assertPrints(node: Node, fileName: string, source: string, expect
 }
 
 describe('a #! line', () => {
-  test('takes precedence over the extension, even if its path does not exist on the node', async () => {
+  test('a #! line overrides the file extension, even if the node lacks the path that the line names', async () => {
     await using node = await (NO_SANDBOX ? functionBench({ searchPath }) : inSandbox());
     for (const [name, source] of [
       ['a.sh', '#!/bin/bash\n[[ a == a ]] && echo 1'],
@@ -38,7 +38,7 @@ describe('a #! line', () => {
       await assertPrints(node, name, source, '1\n');
   });
 
-  test('selects an interpreter that exists, and never another language', async (t) => {
+  test('a #! line selects an interpreter that exists, and never one for another language', async (t) => {
     await using node = await functionBench({ searchPath });
     const python = join(directoryWith(t, {}), 'python');
     symlinkSync('/usr/bin/python3', python);
@@ -65,7 +65,7 @@ const SCRIPTS: Readonly<Record<string, readonly [string, string]>> = {
 };
 
 describe('a sandbox', { skip: NO_SANDBOX }, () => {
-  test("names the run's user, group and home directory", async () => {
+  test("a sandbox has account entries for the run's user, group and home directory", async () => {
     await using node = await inSandbox();
     const script = `set -e; id -gn > /dev/null; [ "$(whoami)" = "$USER" ]
       [ "$(getent passwd "$LOGNAME" | cut -d: -f6)" = "$HOME" ]; id -un 0`;
@@ -73,14 +73,14 @@ describe('a sandbox', { skip: NO_SANDBOX }, () => {
   });
 
   for (const base of ['/tmp', '/var/tmp', '/dev/shm'])
-    test(`has separate, fresh temporary directories when the node's data is in ${base}`, async () => {
+    test(`a sandbox has separate, fresh temporary directories when the node's data is in ${base}`, async () => {
       await using node = await inSandbox(base);
       const script = `for d in . /tmp /var/tmp /dev/shm; do echo $d >> $d/d; done
         cat d /tmp/d /var/tmp/d /dev/shm/d "$TMPDIR/d"`;
       await assertPrints(node, 'a.sh', script, '.\n/tmp\n/var/tmp\n/dev/shm\n/tmp\n');
     });
 
-  test('has a TMPDIR that is short enough for Unix sockets', async () => {
+  test('a sandbox has a TMPDIR that is short enough for Unix sockets', async () => {
     await using node = await inSandbox();
     const source = 'from multiprocessing.connection import Listener; Listener().close()';
     const { state, stderr } = await node.sh(source, {
@@ -90,7 +90,7 @@ describe('a sandbox', { skip: NO_SANDBOX }, () => {
     assert.equal(state, 'succeeded', stderr);
   });
 
-  test('runs every interpreter that an extension selects', async (t) => {
+  test('a sandbox can run every interpreter that a file extension selects', async (t) => {
     await using node = await inSandbox();
     for (const name of COMMON_INTERPRETERS) {
       const script = SCRIPTS[name];
@@ -99,7 +99,7 @@ describe('a sandbox', { skip: NO_SANDBOX }, () => {
     }
   });
 
-  test('runs a jar', async (t) => {
+  test('a sandbox runs a jar', async (t) => {
     if (await lacks('javac')) return t.skip('needs javac');
     const cwd = directoryWith(t, {
       'A.java': `class A { public static void main(String[] a) throws Exception {

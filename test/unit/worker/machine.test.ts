@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { readMachine } from '../../../node/worker/machine.ts';
 
 describe('the machine', () => {
-  test('reports plausible CPU, memory and load figures', () => {
+  test('readMachine reports plausible CPU, memory and load figures', () => {
     const { cpus, memoryBytes, freeMemoryBytes, load1 } = readMachine();
     assert.ok(Number.isInteger(cpus) && cpus > 0);
     assert.ok(memoryBytes > 64 * 1024 * 1024);

@@ -70,7 +70,7 @@ async function measuredRun(
   return { report: await reported.promise, executor };
 }
 
-test('the reading of the instrument goes into the result', async () => {
+test("a profiler's measurement is included in the run's result", async () => {
   const { report } = await measuredRun(succeed(READ));
   assert.equal(report.state, 'succeeded');
   assert.deepEqual(report.result?.measurement, READ);

@@ -19,7 +19,7 @@ const REPORT: AttemptReport = {
 };
 
 describe('the outbox', () => {
-  test('retains no abort signal of a delivered report', async (t) => {
+  test('the outbox retains no abort signal of a delivered report', async (t) => {
     setFlagsFromString('--expose-gc');
     const collect: () => void = runInNewContext('gc');
     const made: WeakRef<AbortSignal>[] = [];

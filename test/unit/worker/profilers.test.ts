@@ -20,13 +20,13 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 describe('the measured cache geometry', () => {
-  test("is the machine's own for the timing profilers", () => {
+  test("the timing profilers use the machine's own cache geometry", () => {
     const odd = { ways: 11, wayBytes: 1.375 * MIB };
     assert.deepEqual(measuredGeometry('wallclock', odd), odd);
     assert.deepEqual(measuredGeometry('resctrl', odd), odd);
   });
 
-  test('has a power of two of sets and about the same total size for cachegrind', () => {
+  test('cachegrind simulates a cache of about the real size, with a power-of-two number of sets', () => {
     const cases = [
       [
         { ways: 16, wayBytes: 128 * KIB },
@@ -74,7 +74,7 @@ cmd: ./a 100000
 const TAIL = '7 8 9\nsummary: 730317 1258 1239 129557 1226 1008 110700 382 351\n';
 
 describe("cachegrind's output", () => {
-  test('instruction, read and write misses are summed', () => {
+  test("cachegrind's instruction, read and write misses are summed", () => {
     assert.deepEqual(parseSummary({ head: HEAD, tail: TAIL }), {
       llBytes: 393216,
       llWays: 3,
@@ -85,12 +85,12 @@ describe("cachegrind's output", () => {
     });
   });
 
-  test('a direct-mapped cache is read as one way', () => {
+  test("a direct-mapped cache in cachegrind's output is read as one way", () => {
     const head = HEAD.replace('393216 B, 64 B, 3-way associative', '131072 B, 64 B, direct-mapped');
     assert.equal(parseSummary({ head, tail: TAIL })?.llWays, 1);
   });
 
-  test('a truncated file, or one with other columns, is rejected', () => {
+  test('a cachegrind file that is truncated or has unexpected columns is rejected', () => {
     assert.equal(parseSummary({ head: HEAD, tail: 'fn=main\n0 1 2' }), null);
     assert.equal(parseSummary({ head: '', tail: TAIL }), null);
     assert.equal(parseSummary({ head: HEAD, tail: 'summary: 730317\n' }), null);
@@ -130,7 +130,7 @@ describe("collecting cachegrind's files", () => {
     return reading.ok ? reading.value : reading.error;
   }
 
-  test('a percent sign in the directory name is escaped', async () => {
+  test('a percent sign in the directory name is escaped for cachegrind', async () => {
     const place = join(directory, '50%in');
     await mkdir(place);
     const words = await new CachegrindProfiler({ searchPath: '' })
@@ -140,12 +140,12 @@ describe("collecting cachegrind's files", () => {
       assert.match(words.find((word) => word.startsWith(option)) ?? '', /\/50%%in\/.*\/%p\.\w+$/);
   });
 
-  test('the counts are read from an output file', async () => {
+  test("cachegrind's counts are read from its output file", async () => {
     const reading = await readingAfter((folder) => writeFile(join(folder, '1.out'), HEAD + TAIL));
     assert.ok(typeof reading === 'object' && reading.counts?.iRefs === 730317, JSON.stringify(reading));
   });
 
-  test('a link to a file of the node is not followed, and a FIFO is not waited for', async () => {
+  test("collecting cachegrind's files neither follows a link to a file of the node nor blocks on a FIFO", async () => {
     const secret = join(directory, 'secret');
     await writeFile(secret, 'TOP SECRET\n');
     for (const name of ['a.log', 'a.out']) {
@@ -164,7 +164,7 @@ describe("collecting cachegrind's files", () => {
     }
   });
 
-  test('a link in place of the folder is not followed', async () => {
+  test("collecting cachegrind's files does not follow a link that replaces their directory", async () => {
     const elsewhere = join(directory, 'elsewhere');
     await mkdir(elsewhere);
     await writeFile(join(elsewhere, '1.log'), '==1== TOP SECRET\n');
@@ -175,7 +175,7 @@ describe("collecting cachegrind's files", () => {
     assert.ok(typeof reading === 'string' && !reading.includes('SECRET'), JSON.stringify(reading));
   });
 
-  test('only the end of a log is read, and terminal escapes are removed', async () => {
+  test('only the end of a Valgrind log is read, and terminal escapes are removed', async () => {
     const reading = await readingAfter(async (folder) => {
       await truncate(await emptyFile(join(folder, '1.log')), 2 ** 33);
       await appendFile(join(folder, '1.log'), '\n==1== no \u001b[2J memory\n');
@@ -183,7 +183,7 @@ describe("collecting cachegrind's files", () => {
     assert.equal(reading, 'valgrind left no counts (no \ufffd[2J memory)');
   });
 
-  test('out-of-range counts are rejected', async () => {
+  test('out-of-range cachegrind counts are rejected', async () => {
     const reading = await readingAfter((folder) =>
       writeFile(join(folder, '1.out'), `${HEAD}summary: 99999999999999999999 0 0 0 0 0 0 0 0\n`),
     );
@@ -197,7 +197,7 @@ async function emptyFile(path: string): Promise<string> {
 }
 
 describe('the one-pass curve tool', { skip: missingTools() }, () => {
-  test('is built again after a failed build', async () => {
+  test('the one-pass curve tool is built again after a failed build', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-profiler-'));
     try {
       const toolFolder = join(directory, 'tool');
@@ -224,7 +224,7 @@ describe('the profilers of a node', () => {
   const nowhere = new CachegrindProfiler({ searchPath: '/nonexistent' });
   const measure = { profiler: 'cachegrind', ways: 1, wayBytes: 64 } as const;
 
-  test('are only wallclock without valgrind and partitions, and the others explain why they are unavailable', async () => {
+  test('without Valgrind and partitions, every profiler but wallclock explains why it is unavailable', async () => {
     const set = new ProfilerSet([resctrlProfiler({ enforces: () => false }), nowhere, wallclockProfiler], {
       logger: silentLogger,
     });
@@ -239,7 +239,7 @@ describe('the profilers of a node', () => {
     assert.match(partition.ok ? '' : partition.error, /does not enforce cache partitions/);
   });
 
-  test('put resctrl first if partitions are enforced, and wallclock reports the execution time', async () => {
+  test('resctrl is the first profiler if ways are enforced, and wallclock reports the execution time', async () => {
     const set = new ProfilerSet([wallclockProfiler, resctrlProfiler({ enforces: () => true })], {
       logger: silentLogger,
     });

@@ -71,7 +71,7 @@ async function setUp(loaded = 0) {
   };
 }
 
-test('frames survive any split of the stream', () => {
+test('response frames are decoded correctly however the stream is split', () => {
   const bytes = Buffer.from('- ready 0\na stdout 3\né\na value 2\n42');
   for (let at = 0; at <= bytes.length; at++) {
     const reader = new FrameReader();
@@ -86,7 +86,7 @@ test('frames survive any split of the stream', () => {
   }
 });
 
-test('a process enters its class once, and again with its children only after a run has used it', async () => {
+test('a process enters its cache class once, and again with its children only after a run used it', async () => {
   await using node = await setUp();
   await node.call('first');
   await node.pass(1000);
@@ -105,7 +105,7 @@ test('a process enters its class once, and again with its children only after a 
   assert.deepEqual([node.states(), node.moves.slice(4)], [['ended'], ['-100', '-101']]);
 });
 
-test('a timeout fails neither a simultaneous call nor the next', async () => {
+test('a call that times out does not fail a simultaneous call or the next call', async () => {
   await using node = await setUp();
   const hung = node.call('hang');
   await node.pass(4000);
@@ -119,7 +119,7 @@ test('a timeout fails neither a simultaneous call nor the next', async () => {
   assert.deepEqual([await slow, node.states()], ['value', ['ended', 'running']]);
 });
 
-test('only repeated crashes cause backoff', async () => {
+test('a handler process is restarted with backoff only after repeated crashes', async () => {
   await using node = await setUp(1);
   for (let round = 0; round < 5; round++)
     assert.deepEqual([await node.call('crash'), await node.call('good')], ['crash', 'value']);
@@ -131,14 +131,14 @@ test('only repeated crashes cause backoff', async () => {
   assert.equal(await delayed, 'value');
 });
 
-test('a call that a dead process never read goes to its replacement', async () => {
+test('a call that its process never read before dying goes to the replacement process', async () => {
   await using node = await setUp();
   await node.call('first');
   node.processes[0]?.exit();
   assert.equal(await node.call('second'), 'value');
 });
 
-test('initialization has a time limit, and its failure is returned at once until the next try', async () => {
+test('loading a handler has a time limit, and after a failure calls fail at once until the retry', async () => {
   await using node = await setUp();
   const { load } = node.behaviour;
   node.behaviour.load = () => undefined;
@@ -153,7 +153,7 @@ test('initialization has a time limit, and its failure is returned at once until
   assert.equal(await node.call('third'), 'value');
 });
 
-test('memory pressure evicts the least recently used process, and the idle timeout evicts those without an instance', async () => {
+test('memory pressure evicts the least recently used process, and idle processes of runs expire', async () => {
   await using node = await setUp(1);
   const busy = node.call('hang');
   for (const id of ['old', 'new']) {
@@ -189,7 +189,7 @@ test('a run is refused if there is too little memory for another process', async
   assert.deepEqual([await node.run('a', 'good'), node.processes.length], ['FULL', 0]);
 });
 
-test('runs that lose a shared process are not reported, and their later attempts do not share one', async () => {
+test('runs whose shared process dies are not reported, and each retry gets its own process', async () => {
   await using node = await setUp();
   const reports = () => node.bench.reports.map(({ runId, state }) => `${runId} ${state}`);
   await node.run('a', 'hang');

@@ -71,14 +71,14 @@ test('conflicting input names fail the run, and a missing blob counts as a fault
   }
 });
 
-test('inputs and declared outputs raise the disk limit by their allowance', async () => {
+test("a run's disk limit is raised to allow for its inputs and declared outputs", async () => {
   await using node = await functionBench({ disk: { bytes: MIB, files: 100 } }, { maxFileBytes: 2 * MIB });
   const inputs = [{ name: 'in', ...(await node.store('x'.repeat(4 * MIB))) }];
   const report = await node.sh('cp in out; sleep 1000', { inputs, outputs: ['out'] });
   assert.match(report.error ?? '', /more than 7(\.0)? MiB/);
 });
 
-test('a run is cancelled while its input is being fetched', async () => {
+test('a run can be cancelled while its input is being fetched', async () => {
   const fetching = Promise.withResolvers<void>();
   await using node = await functionBench({}, { blobPath: () => new Promise(() => fetching.resolve()) });
   const runId = await node.bench.start('', { inputs: [{ name: 'in', ...(await node.store('')) }] });

@@ -11,7 +11,7 @@ import { NO_SANDBOX } from '../isolation/machine.ts';
 import { functionBench, sandboxed } from './function-bench.ts';
 import { HAS_LAUNCHER } from './launch-bench.ts';
 
-test('args replace the file and the input size', async () => {
+test("a run's args replace the file name and the input size on the command line", async () => {
   await using node = await functionBench();
   assert.equal((await node.run({ command: 'printf [%s]', args: ['a b', ''] })).stdout, '[a b][]');
   assert.equal((await node.run({ command: 'echo', args: [] })).stdout, '\n');
@@ -33,7 +33,9 @@ test('a run with args does not take a pre-warmed process', { skip: !HAS_LAUNCHER
   assert.ok(isWarm);
 });
 
-test('network access follows the function, within what the node allows', { skip: NO_SANDBOX }, async () => {
+test("a run's network access follows the function's setting, as far as the node allows it", {
+  skip: NO_SANDBOX,
+}, async () => {
   const host = `${readlinkSync('/proc/self/ns/net')}\n`;
   for (const [options, expected] of [
     [{}, [false, 'refused', false]],
@@ -50,7 +52,7 @@ test('network access follows the function, within what the node allows', { skip:
   }
 });
 
-test("a networked run of the daemon's user is not trusted on loopback, but that user's other processes are", {
+test("a run under the daemon's user is not trusted on loopback, but that user's other processes are", {
   skip: NO_SANDBOX,
 }, async () => {
   const guard = new LoopbackGuard({ sockets: new SocketOwners(), clock: systemClock });
@@ -78,7 +80,7 @@ for (const [where, isolation, skip] of [
   ['in', sandboxed(), NO_SANDBOX],
   ['without', {}, false],
 ] as const) {
-  test(`a grace period sends SIGTERM, then SIGKILL, ${where} a sandbox`, {
+  test(`a run with a grace period gets SIGTERM and then SIGKILL, ${where} a sandbox`, {
     skip: skip || !HAS_LAUNCHER,
   }, async () => {
     await using node = await functionBench({ isolation });

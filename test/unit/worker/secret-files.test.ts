@@ -59,7 +59,7 @@ describe('the secrets of a run', () => {
     ['in a sandbox', { sandbox: 'on' }, NO_SANDBOX],
     ['as a user of its own in a sandbox', { runAs: rangeOf(4), sandbox: 'on' }, NEEDS_ROOT || NO_SANDBOX],
   ] as [string, Partial<IsolationOptions>, string | false][]) {
-    test(`are files that the program can read, ${where}, and are removed when it ends`, {
+    test(`a run's secrets are files that the program can read, ${where}, and are removed when it ends`, {
       skip,
     }, async () => {
       await using worker = await bench(isolation);
@@ -72,7 +72,7 @@ describe('the secrets of a run', () => {
     });
   }
 
-  test('are also removed if the program cannot start, and when the node stops', async () => {
+  test("a run's secrets are removed if the program cannot start, and when the node stops", async () => {
     const worker = await bench({});
     const report = await worker.run('', { command: '/bin/no-such-program', secrets });
     assert.equal(report.state, 'failed');
@@ -83,7 +83,9 @@ describe('the secrets of a run', () => {
     assert.equal(isThere(memoryOf(worker)), false);
   });
 
-  test('cannot be read by another run or added to by the program', { skip: NEEDS_ROOT }, async () => {
+  test("other runs cannot read a run's secrets, and the program cannot add files to them", {
+    skip: NEEDS_ROOT,
+  }, async () => {
     await using worker = await bench({ runAs: rangeOf(4) });
     const victim = await worker.start('', {
       command:
@@ -105,7 +107,7 @@ describe('the secrets of a run', () => {
     assert.equal(existsSync(directory), false);
   });
 
-  test('are removed at the next start after a crash', async () => {
+  test("a run's secrets are removed at the next startup after a crash", async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-secrets-'));
     const memory = join('/dev/shm', `fsched-${tagOf(join(directory, 'work'))}`);
     const host = spawn(process.execPath, [HOST, directory, 'crashed'], {
@@ -129,7 +131,7 @@ describe('the secrets of a run', () => {
     }
   });
 
-  test('are stored on disk if another user owns their directory in /dev/shm', {
+  test("a run's secrets are stored on disk if another user owns their directory in /dev/shm", {
     skip: NEEDS_ROOT,
   }, async () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-secrets-'));

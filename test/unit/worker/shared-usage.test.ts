@@ -45,7 +45,7 @@ class Bench {
   }
 }
 
-test('a slow directory does not delay the others, and its incomplete count is still used', async () => {
+test('a slow scan of one shared directory delays no other, and its incomplete result is still used', async () => {
   const bench = new Bench();
   bench.isComplete = false;
   await bench.clock.pass(300);
@@ -57,7 +57,7 @@ test('a slow directory does not delay the others, and its incomplete count is st
   assert.deepEqual([bench.meter.of('a').bytes, bench.meter.healthWarning], [0, null]);
 });
 
-test('a shared directory is counted when its free space drops, and otherwise periodically', async () => {
+test('a shared directory is scanned when its free space drops, and otherwise periodically', async () => {
   const bench = new Bench();
   const small = () => bench.counts.filter((place) => place === '/small').length;
   await bench.clock.pass(5_000);

@@ -56,7 +56,7 @@ async function startSleepers(size: number): Promise<ChildProcess[]> {
 }
 
 describe('the event loop is blocked only briefly', () => {
-  test('by a scan of processes with large environments, of which only the start is read', async (context) => {
+  test('a process scan reads only the start of large environments, in short event loop turns', async (context) => {
     const size = 40;
     const children = await startSleepers(size);
     try {
@@ -76,7 +76,7 @@ describe('the event loop is blocked only briefly', () => {
     }
   });
 
-  test('by the removal of many files, which is left to a helper process', async (context) => {
+  test('a helper process removes large directories, so the event loop is not blocked', async (context) => {
     const root = await promises.mkdtemp(join(tmpdir(), 'fsched-slices-'));
     const tree = join(root, 'r-1');
     await promises.mkdir(join(tree, 'inside'), { recursive: true });

@@ -10,7 +10,7 @@ import { NO_SANDBOX } from '../isolation/machine.ts';
 import { sandboxed } from './function-bench.ts';
 import { HAS_LAUNCHER, LaunchBench } from './launch-bench.ts';
 
-test('a series of runs gets one path for each concurrent run and layout, until it ends', async () => {
+test('a series of runs gets one spare directory per concurrent run and layout, until the series ends', async () => {
   using root = mkdtempDisposableSync(join(tmpdir(), 'fsched-spare-'));
   const clock = new FakeClock(0);
   const spares = new SpareDirectories(root.path, clock);
@@ -39,7 +39,7 @@ const LOOK = `for place in ${PLACES}; do
 done
 python3 -c 'import os, sys; print([os.listxattr(each) for each in sys.argv[1:]])' ${PLACES}`;
 
-test('a run finds no trace of the run whose directories it gets', {
+test('a run that reuses the directories of an earlier run finds no trace of that run', {
   skip: NO_SANDBOX || !HAS_LAUNCHER,
 }, async () => {
   const clock = new FakeClock(0);

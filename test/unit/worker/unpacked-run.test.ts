@@ -20,7 +20,9 @@ const MODES: readonly [string, () => Partial<IsolationOptions>, string | false][
 
 describe('a program in an archive', () => {
   for (const [name, isolation, skip] of MODES) {
-    test(`gets a fresh copy of its files for each run, ${name}`, { skip }, async () => {
+    test(`a program in an archive gets a fresh copy of its files for each run, ${name}`, {
+      skip,
+    }, async () => {
       await using bench = await LaunchBench.create({ isolation: isolation() });
       const main = `
         const { readdirSync, rmSync, writeFileSync } = require('node:fs');

@@ -38,7 +38,7 @@ function metered(loopDelayMs = 0) {
   return { meter, sample, work };
 }
 
-test('time on the run queue does not count as waiting, and loading does not count as call time', () => {
+test('the usage meter does not count run queue time as waiting, or load time as call time', () => {
   const { meter, work } = metered();
   assert.equal(work(1000, 1, 100, 400), 0.5);
   assert.deepEqual(meter.estimate, {
@@ -55,7 +55,7 @@ test('a very short handler counts as CPU-bound, and a very short measurement giv
   assert.deepEqual([metered().work(1000, 2000, 100), metered().work(20, 0, 0)], [1, null]);
 });
 
-test('the delay of a slow daemon is not waiting', () => {
+test("the usage meter does not count the daemon's event loop delay as the handler's waiting time", () => {
   assert.deepEqual([metered(10).work(1000, 50, 10), metered(1).work(1000, 50, 10)], [1, 0.01]);
   assert.equal(metered(10).work(1000, 1, 10), 0.01);
 });
@@ -72,7 +72,7 @@ test('durable runs may start many processes at once only if their calls are long
   );
 });
 
-test('the event loop delay weights stalls by their length, fades, and is measured only on demand', () => {
+test('the event loop delay weights stalls by their length, decays over time, and is measured only on demand', () => {
   const timers: (() => void)[] = [];
   let nowMs = 0;
   const delay = new LoopDelay({
@@ -104,14 +104,14 @@ test('a process that has not had a CPU yet is not counted as waiting', () => {
   assert.deepEqual([work(100, 0, 0), work(100, 0, 20, 180)], [null, 1]);
 });
 
-test('the estimate follows a function that changes its behaviour', () => {
+test('the usage estimate adapts when a function changes its behaviour', () => {
   const { work } = metered();
   for (let round = 0; round < 100; round++) work(1000, 10, 1000);
   for (let round = 0; round < 5; round++) work(1000, 1, 0);
   assert.ok(Number(work(1000, 1, 0)) < 0.1);
 });
 
-test('a sample covers the children of a process, and is null after its end', async () => {
+test('a usage sample covers the children of a process, and is null once the process has ended', async () => {
   const code =
     'import sys, time\nx = b"x" * 50_000_000\nwhile time.process_time() < 0.1: pass\nprint(flush=True)\nsys.stdin.read()';
   using child = spawn('sh', ['-c', 'python3 -c "$0"; exit', code], { stdio: ['pipe', 'pipe', 'inherit'] });
@@ -123,7 +123,7 @@ test('a sample covers the children of a process, and is null after its end', asy
   assert.equal(sampleTree(child.pid ?? 0), null);
 });
 
-test('the limit of a parent cgroup bounds the memory of the node, and its page cache is available', () => {
+test("the limit of a parent cgroup bounds the node's memory, and the cgroup's page cache counts as available", () => {
   for (const [membership, mount, limit, usage, prefix] of [
     ['0::/service/daemon', '', 'memory.max', 'memory.current', ''],
     ['4:memory:/service/daemon\n0::/', 'memory', 'memory.limit_in_bytes', 'memory.usage_in_bytes', 'total_'],

@@ -90,7 +90,7 @@ for (const [name, files, expected, library] of CASES)
     for (const { stdout, stderr } of [cold, warm]) assert.deepEqual([stdout, stderr], [`${expected}\n`, '']);
   });
 
-test('a task whose code runs when the interpreter starts stays cold', async (t) => {
+test('a task is not pre-warmed if its code would run when the interpreter starts', async (t) => {
   for (const [files, name, value] of [
     [{ 'a.js': '', 'm.js': 'console.log(process.env.FSCHED_INPUT_SIZE)' }, 'NODE_OPTIONS', '-r ./m.js'],
     [{ 'a.py': '', 'sitecustomize.py': `${SIZE}\nprint(v)` }, 'PYTHONPATH', '.'],

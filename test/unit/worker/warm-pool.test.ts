@@ -83,7 +83,7 @@ test('a pre-warmed process that cannot enter its partition is killed, and the la
   assert.equal(living.size, 0);
 });
 
-test('idle processes expire, and the least recently used are evicted beyond the count or memory limit', async () => {
+test("idle pre-warmed processes expire, and the least recently used are evicted at the pool's limits", async () => {
   const { clock, tasks, refill } = setUp({ processes: 3, memoryBytes: 1000, idleMs: 60_000 });
   await refill(orderOf('a'));
   clock.advance(1);

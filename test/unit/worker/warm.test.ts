@@ -49,7 +49,9 @@ const MODES: readonly [string, () => Partial<IsolationOptions>, string | false][
 
 describe('a run in a pre-warmed process', () => {
   for (const [name, isolation, skip] of MODES) {
-    test(`sees the same as in a cold start, ${name}`, { skip }, async () => {
+    test(`a run in a pre-warmed process sees the same environment as in a cold start, ${name}`, {
+      skip,
+    }, async () => {
       await using bench = await LaunchBench.create({ isolation: { limits: UNLIMITED, ...isolation() } });
       for (const [fileName, command, source] of [
         ['task.py', 'python3', PYTHON],
@@ -77,7 +79,7 @@ describe('a run in a pre-warmed process', () => {
     });
   }
 
-  test('fails in the same way as in a cold start', async () => {
+  test('a run in a pre-warmed process fails in the same way as in a cold start', async () => {
     await using bench = await LaunchBench.create();
     for (const source of [
       'import sys\ndef f(): raise ValueError("no")\nf()',
@@ -92,7 +94,9 @@ describe('a run in a pre-warmed process', () => {
   });
 
   const skip = process.geteuid?.() === 0 ? false : 'only root can give runs users of their own';
-  test('releases its idle user when another run needs one and none is free', { skip }, async () => {
+  test('an idle pre-warmed process releases its user when another run needs a user and none is free', {
+    skip,
+  }, async () => {
     const { first } = randomUidRange();
     const isolation = { limits: UNLIMITED, sandbox: 'on' as const, runAs: { first, last: first + 2 } };
     await using bench = await LaunchBench.create({ isolation });
@@ -105,7 +109,7 @@ describe('a run in a pre-warmed process', () => {
     for (const run of runs) assert.equal((await bench.reported(run)).state, 'cancelled');
   });
 
-  test('is killed with its children at its time limit, and unused processes stop with the node', async () => {
+  test('a warm run and its children are killed at the time limit, and the pool stops with the node', async () => {
     await using bench = await LaunchBench.create();
     const source =
       'import os, time\nif os.environ["FSCHED_INPUT_SIZE"] == "1":\n  os.fork()\n  time.sleep(1000)';

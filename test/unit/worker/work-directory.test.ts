@@ -29,7 +29,7 @@ const SKIP_SWAP =
       'python3 is not installed, or its libc has no renameat2';
 
 describe('working directories', () => {
-  test('are created empty, replacing an old one', async () => {
+  test('a working directory is created empty, replacing an old one', async () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-work-'));
     try {
       await mkdir(join(root, 'r-1/old'), { recursive: true });
@@ -40,7 +40,7 @@ describe('working directories', () => {
     }
   });
 
-  test('are removed without following links', async () => {
+  test('working directories are removed without following links', async () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-work-'));
     try {
       await mkdir(join(root, 'kept'));
@@ -55,7 +55,7 @@ describe('working directories', () => {
     }
   });
 
-  test('are removed however deep and full they are', async () => {
+  test('working directories are removed however deep and full they are', async () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-work-'));
     const directory = join(root, 'r-1');
     try {
@@ -79,7 +79,7 @@ describe('working directories', () => {
     }
   });
 
-  test('are removed even if file names are not valid UTF-8', async () => {
+  test('working directories are removed even if file names are not valid UTF-8', async () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-work-'));
     const directory = join(root, 'r-1');
     await mkdir(directory);
@@ -89,7 +89,7 @@ describe('working directories', () => {
     await rm(root, { recursive: true });
   });
 
-  test('are removed as their owner, so a swapped link cannot delete other files', {
+  test('working directories are removed as their owner, so a swapped link cannot delete other files', {
     skip: SKIP_SWAP,
   }, async () => {
     const root = await mkdtemp(join(tmpdir(), 'fsched-work-'));
@@ -120,7 +120,7 @@ describe('working directories', () => {
     }
   });
 
-  test('are removed by an unprivileged daemon even if the program removed the permissions', (context) => {
+  test('an unprivileged daemon removes a working directory even if its permissions were removed', (context) => {
     const module = fileURLToPath(new URL('../../../node/worker/workspace/remove-tree.ts', import.meta.url));
     const isRoot = process.getuid?.() === 0;
     const root = mkdtempSync(join(tmpdir(), 'fsched-work-'));

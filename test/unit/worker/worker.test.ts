@@ -8,7 +8,7 @@ import { FAKE_ISOLATION, USAGE } from './fakes.ts';
 import { WorkerBench } from './worker-bench.ts';
 
 describe('Worker', () => {
-  test('finishes its attempts while leaving, accepts no new ones, and hands back those that remain', async () => {
+  test('a leaving worker finishes its attempts, accepts no new ones, and hands back any that remain', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch();
     await bench.dispatch({ runId: 'r2' });
@@ -28,7 +28,7 @@ describe('Worker', () => {
     assert.deepEqual(named, [['r2', 'reporting']], 'it stays listed until the master is told');
   });
 
-  test('sends a start notice only for a program that does not finish quickly', async () => {
+  test('the worker sends a start notice only for a program that does not finish quickly', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch({ runId: 'short' });
     await bench.dispatch({ runId: 'long' });
@@ -40,7 +40,7 @@ describe('Worker', () => {
     assert.deepEqual(bench.started, [{ runId: 'long', attempt: 1, term: 1, atMs: 1_700_000_000_000 }]);
   });
 
-  test('executes a dispatch and reports the result', async () => {
+  test('the worker executes a dispatch and reports the result', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ domain: 16, parameters: '{"a":1}' }), 'ok');
     assert.deepEqual(bench.executor.last.order, {
@@ -89,7 +89,7 @@ describe('Worker', () => {
     assert.deepEqual(bench.clock.pending(), [], 'the time limit is no longer counted');
   });
 
-  test('allocates a user to each attempt until it is cleaned up, and refuses a dispatch if none is free', async () => {
+  test('the worker holds a user for each attempt until cleanup, and refuses a dispatch without one', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ ways: 1 }), 'ok');
     assert.deepEqual([...bench.executor.users], ['r1-1']);
@@ -105,7 +105,7 @@ describe('Worker', () => {
     assert.deepEqual([...bench.executor.users], []);
   });
 
-  test('reserves ways until the program ends, and refuses a dispatch that does not fit', async () => {
+  test('the worker reserves ways until the program ends, and refuses a dispatch that does not fit', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ ways: 5 }), 'ok');
     assert.deepEqual(bench.free(), [3, 4]);
@@ -130,7 +130,7 @@ describe('Worker', () => {
     );
   });
 
-  test('never overbooks, however many dispatches come at once', async () => {
+  test('the worker never allocates more ways than it has, however many dispatches arrive at once', async () => {
     await using bench = await WorkerBench.create();
     const outcomes = await Promise.all(
       Array.from({ length: 10 }, (_, index) => bench.dispatch({ runId: `r${index}`, ways: 3 })),
@@ -139,7 +139,7 @@ describe('Worker', () => {
     assert.deepEqual(bench.free(), [2, 4]);
   });
 
-  test('refuses new runs while its disk is full, keeps its current ones, and recovers when there is space', async () => {
+  test('the worker refuses new runs while its disk is full, keeps its current runs, and recovers', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ runId: 'before' }), 'ok');
     bench.shortage = 'the disk is full';
@@ -153,14 +153,14 @@ describe('Worker', () => {
     assert.equal(await bench.dispatch({ runId: 'after' }), 'ok');
   });
 
-  test('drops an attempt that hit a full disk without a report, so that the master places it elsewhere', async () => {
+  test('the worker drops an attempt that hit a full disk without a report, so the run is requeued', async () => {
     await using bench = await WorkerBench.create();
     bench.executor.failure = { code: 'NO_ROOM', message: 'no space left on device' };
     assert.equal(await bench.dispatch(), 'ok');
     assert.deepEqual([bench.worker.held(), bench.reports, bench.free()], [[], [], [8, 4]]);
   });
 
-  test('refuses unknown domains, invalid way counts and tasks without a file, and reserves nothing for them', async () => {
+  test('a dispatch with an unknown domain, invalid ways or no file is refused and reserves nothing', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ domain: 1 }), 'UNKNOWN_DOMAIN');
     for (const ways of [0, -1, 1.5, Number.NaN, 9]) assert.equal(await bench.dispatch({ ways }), 'FULL');
@@ -176,7 +176,7 @@ describe('Worker', () => {
     assert.equal(await bench.dispatch(), 'ok', 'the same dispatch can be retried');
   });
 
-  test('executes a repeated dispatch only once, whether it is running or finished', async () => {
+  test('the worker executes a repeated dispatch only once, whether it is running or finished', async () => {
     await using bench = await WorkerBench.create();
     assert.deepEqual(await Promise.all([bench.dispatch(), bench.dispatch()]), ['ok', 'ok']);
     assert.equal(await bench.dispatch(), 'ok');
@@ -188,7 +188,7 @@ describe('Worker', () => {
     assert.equal(bench.reports.length, 1);
   });
 
-  test('refuses stale dispatches, comparing the term first and then the attempt', async () => {
+  test('the worker refuses stale dispatches, comparing the term first and then the attempt', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ term: 3, attempt: 2 }), 'ok');
     assert.equal(await bench.dispatch({ term: 3, attempt: 1 }), 'STALE');
@@ -199,7 +199,7 @@ describe('Worker', () => {
     assert.equal(bench.executor.programs.length, 1);
   });
 
-  test('kills the older attempt of a run for a newer one, which gets its ways, and reports only the newer', async () => {
+  test('a newer attempt of a run kills the older one, gets its ways, and is the only one reported', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ ways: 8 }), 'ok');
     const older = bench.executor.last;
@@ -218,7 +218,7 @@ describe('Worker', () => {
     );
   });
 
-  test('abandons a dispatch that is superseded while it waits for its file', async () => {
+  test('the worker abandons a dispatch that is superseded while it waits for its file', async () => {
     await using bench = await WorkerBench.create();
     const file = Promise.withResolvers<string>();
     bench.taskFile = (dispatch) => (dispatch.attempt === 1 ? file.promise : Promise.resolve('/shelf/file'));
@@ -233,7 +233,7 @@ describe('Worker', () => {
     assert.equal(bench.executor.last.order.attempt, 2);
   });
 
-  test('stops a program at its time limit', async () => {
+  test('the worker stops a program at its time limit', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch({ timeLimitMs: 1500 });
     bench.clock.advance(1499);
@@ -245,7 +245,7 @@ describe('Worker', () => {
     assert.equal(bench.reports[0]?.result?.exitStatus, 137);
   });
 
-  test('lets a program that has just ended keep its own result', async () => {
+  test('the worker keeps the result of a program that ended just before it was stopped', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch();
     bench.executor.last.finish({ killed: true });
@@ -254,7 +254,7 @@ describe('Worker', () => {
     assert.equal(bench.reports[0]?.state, 'succeeded');
   });
 
-  test('cancels the named attempt or an older one, but never a newer one', async () => {
+  test('the worker cancels the named attempt or an older one, but never a newer one', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch({ term: 6, attempt: 2 });
     assert.equal(bench.worker.cancel('r1', 2, 5), false, 'the same number, dispatched by a newer master');
@@ -264,7 +264,7 @@ describe('Worker', () => {
     assert.equal(bench.executor.last.kill.aborted, true);
   });
 
-  test('cancels an attempt that is running or being prepared, and no other', async () => {
+  test('the worker cancels an attempt that is running or being prepared, and no other', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch();
     assert.equal(bench.worker.cancel('r1', 2), false);
@@ -287,7 +287,7 @@ describe('Worker', () => {
     );
   });
 
-  test('reports a different error message for each kind of failure', async () => {
+  test('the worker reports a different error message for each kind of failure', async () => {
     const cases: [number, string | null, RegExp][] = [
       [3, null, /exit status 3/],
       [127, null, /exit status 127, which usually means/],
@@ -323,7 +323,7 @@ describe('Worker', () => {
     assert.deepEqual(bench.started, []);
   });
 
-  test('retries a report with backoff until a master accepts it', async () => {
+  test('the worker retries a report with backoff until a master accepts it', async () => {
     await using bench = await WorkerBench.create();
     const answers: (Delivery | Error)[] = ['retry', new Error('unreachable'), 'retry', 'accepted'];
     bench.answer = async () => {
@@ -345,7 +345,7 @@ describe('Worker', () => {
     assert.deepEqual(bench.clock.pending(), []);
   });
 
-  test('waits at most five seconds between two deliveries of a report', async () => {
+  test('the worker waits at most five seconds between two deliveries of a report', async () => {
     await using bench = await WorkerBench.create();
     bench.answer = async () => 'retry';
     await bench.dispatch();
@@ -358,7 +358,7 @@ describe('Worker', () => {
     assert.deepEqual(bench.clock.pending(), [3750]);
   });
 
-  test('forgets a report that is stale', async () => {
+  test('the worker drops a report that the master rejects as stale', async () => {
     await using bench = await WorkerBench.create();
     bench.answer = async () => 'stale';
     await bench.dispatch();
@@ -368,7 +368,7 @@ describe('Worker', () => {
     assert.deepEqual(bench.worker.held(), []);
   });
 
-  test('serves the output of its attempts', async () => {
+  test('the worker serves the output of its attempts', async () => {
     await using bench = await WorkerBench.create();
     bench.answer = async () => 'retry';
     await bench.dispatch();
@@ -383,7 +383,7 @@ describe('Worker', () => {
     assert.equal(bench.worker.output('r1', 2, 'stdout', 0), null);
   });
 
-  test('kills all attempts without reports when its node is removed, and accepts runs after rejoining', async () => {
+  test('a removed node kills all attempts without reporting them, and accepts runs after rejoining', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch(), 'ok');
     bench.worker.abandonAll();
@@ -393,7 +393,7 @@ describe('Worker', () => {
     assert.equal(bench.worker.held().length, 1);
   });
 
-  test('kills all attempts without reports when it stops, and refuses further dispatches', async () => {
+  test('the worker kills all attempts without reports when it stops, and refuses further dispatches', async () => {
     await using bench = await WorkerBench.create();
     bench.answer = () => new Promise(() => undefined);
     await bench.dispatch({ runId: 'hangs', ways: 1 });
@@ -411,7 +411,7 @@ describe('Worker', () => {
   });
 });
 
-test('a result includes the mean number of other programs that shared its cache', async () => {
+test("a run's result includes the mean number of other programs that shared its cache", async () => {
   await using bench = await WorkerBench.create();
   await bench.dispatch();
   await bench.dispatch({ runId: 'r2' });
