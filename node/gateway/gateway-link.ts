@@ -119,9 +119,16 @@ export class GatewayLink {
 
   #receive(message: FromGateway): void {
     this.#silentChecks = 0;
-    if ('id' in message)
-      void this.#answer(message).then((value) => this.#batch.add({ type: 'reply', id: message.id, value }));
+    if ('id' in message) void this.#reply(message);
     else this.#note(message);
+  }
+
+  async #reply(query: Query): Promise<void> {
+    const value = await this.#answer(query).catch((error: unknown) => {
+      this.#deps.logger.error({ err: error, query: query.type }, "a gateway's query failed");
+      return null;
+    });
+    this.#batch.add({ type: 'reply', id: query.id, value });
   }
 
   async #answer(query: Query): Promise<unknown> {

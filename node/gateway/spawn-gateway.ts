@@ -1,6 +1,7 @@
 /** Starts a gateway as a child process, with Node's IPC channel, which can carry sockets. */
 import { fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { VERSION } from '../lib/version.ts';
 import type { SpawnGateway } from './gateway-link.ts';
 import type { FromGateway } from './messages.ts';
 
@@ -8,7 +9,7 @@ const PROGRAM = import.meta.url.endsWith('.ts') ? './child/gateway-worker.ts' : 
 const STDERR_CHARS = 2000;
 
 export const spawnGateway: SpawnGateway = (onMessage) => {
-  const child = fork(fileURLToPath(new URL(PROGRAM, import.meta.url)), {
+  const child = fork(fileURLToPath(new URL(PROGRAM, import.meta.url)), [VERSION], {
     serialization: 'advanced',
     execArgv: [],
     env: { MALLOC_ARENA_MAX: '2' },

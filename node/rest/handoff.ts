@@ -88,6 +88,8 @@ export function handOff(
       // Copy the original addresses to the tunnel, because rate limits and the trust in local users depend on them.
       for (const key of ['remoteAddress', 'remotePort', 'localAddress', 'localPort'] as const)
         Object.defineProperty(tunnel, key, { value: raw[key] });
+      // A Unix socket cannot be reset. Closing `raw` makes the gateway drop the connection without close_notify.
+      tunnel.resetAndDestroy = () => raw.destroy();
       server.emit('secureConnection', tunnel);
     };
     if (gateways.take({ raw, setIdle, resume, resumeThrough })) setIdle(false);

@@ -1,11 +1,20 @@
 /** The entry point of a gateway process. It lives exactly as long as its IPC channel to the daemon. */
 import type { Socket } from 'node:net';
+import { VERSION } from '../../lib/version.ts';
 import { systemClock, systemRandom } from '../../os/adapters.ts';
 import { openLentPipes } from '../../worker/exec/resident/pipes.ts';
 import { MessageBatch } from '../message-batch.ts';
 import type { FromGateway, ToGateway } from '../messages.ts';
 import { Gateway } from './gateway.ts';
 import { orderPipes } from './ordered-pipes.ts';
+
+// An upgrade replaces this file while the old daemon still runs, and the messages may differ between versions.
+if (process.argv[2] !== VERSION) {
+  process.stderr.write(
+    `version ${VERSION} is installed, but the daemon runs ${process.argv[2]}: restart the node\n`,
+  );
+  process.exit(1);
+}
 
 const daemonPid = process.ppid;
 let unsentBatches = 0;
