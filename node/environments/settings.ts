@@ -1,6 +1,6 @@
 /**
- * Collects the operator's registry, proxy and CA settings for a build. Only listed settings pass. They travel by
- * value, because the build runs as another user and cannot read the daemon's home directory.
+ * Collects the operator's registry, proxy and CA settings for a build. Only settings on an allow list are passed on.
+ * Their contents are copied, because the build runs as another user and cannot read the daemon's home directory.
  */
 
 import { readFileSync, realpathSync, statSync } from 'node:fs';
@@ -23,7 +23,10 @@ const FILE_VARIABLES = [
   'GIT_SSL_CAINFO',
   'NETRC',
 ];
-/** A larger file, such as a complete CA bundle, does not fit into a variable and is mounted instead. */
+/**
+ * Files up to this size are copied through an environment variable. A larger file, such as a complete CA bundle, is
+ * mounted instead.
+ */
 const MAX_COPIED_BYTES = 16 * 1024;
 
 export class OperatorSettings implements InstallerSettings {
@@ -63,12 +66,14 @@ export class OperatorSettings implements InstallerSettings {
     }
   }
 
-  /** An installer's own proxy settings win over the variables. Empty ones change nothing. */
+  /** Overrides the proxy environment variables with an installer's own proxy settings. Empty settings are ignored. */
   preferUpstream(given: { readonly [Key in keyof UpstreamSettings]?: string | undefined }): void {
     Object.assign(this.upstream, Object.fromEntries(Object.entries(given).filter(([, value]) => value)));
   }
 
-  /** Ignores anything but an HTTP or HTTPS URL. uv allows `NAME=` before it. */
+  /**
+   * Lets the build reach a registry. Ignores anything but an HTTP or HTTPS URL, which may have uv's `NAME=` prefix.
+   */
   addRegistry(value: string): void {
     const url = /^(?:[\w.-]+=)?(https?:\/\/.+)/i.exec(value)?.[1];
     if (url !== undefined) this.registries.add(url);
@@ -95,7 +100,7 @@ export class OperatorSettings implements InstallerSettings {
     return join(this.#buildHome, name);
   }
 
-  /** Mounts a local path or `file:` URL, or allows a registry's URL. Returns how the build names it. */
+  /** Mounts a local path or `file:` URL, or allows access to a registry URL. Returns the value to use in the build. */
   location(value: string, base = '.'): string {
     this.addRegistry(value);
     if (value.startsWith('file:')) {

@@ -43,11 +43,11 @@ const FIXED_VARIABLES = {
 export class Workspace {
   readonly job: BuildJob;
   readonly settings: InstallerSettings;
-  /** The writable counterpart of the directory that holds the declaration. Installers run in it. */
+  /** The writable copy of the directory that holds the dependency declaration. Installers run in this directory. */
   readonly project: string;
   /** The directory whose content becomes the environment. */
   readonly environment: string;
-  /** The writable counterpart of the bundle. */
+  /** The writable copy of the bundle. */
   readonly sources: string;
   readonly #variables: NodeJS.ProcessEnv;
 
@@ -63,9 +63,9 @@ export class Workspace {
       mkdirSync(path, { recursive: true });
     for (const [name, content] of Object.entries(settings.files))
       writeFileSync(withParent(join(home, name)), content, { mode: 0o600 });
-    // Install scripts must find the function's Node, not the one that npm came with.
+    // Install scripts must find the function's Node binary, not the binary that npm was installed with.
     symlinkSync(job.step.runtime === 'node' ? job.interpreter : process.execPath, join(bin, 'node'));
-    // The worker finds the stray processes of a run by its FSCHED_ variables.
+    // Pass on the FSCHED_ variables, which the worker uses to find a run's stray processes.
     const marks = Object.fromEntries(
       Object.entries(process.env).filter(([name]) => name.startsWith('FSCHED_')),
     );
@@ -102,7 +102,7 @@ export class Workspace {
     this.run(installer.name, [...installer.words, ...words], variables);
   }
 
-  /** All output of the command goes to standard error. */
+  /** Runs a command, and sends all its output to standard error. */
   run(name: string, words: Words, variables: NodeJS.ProcessEnv): void {
     this.#spawn(name, words, variables, STDERR);
   }
@@ -131,10 +131,13 @@ export class Workspace {
   }
 }
 
-/** The master picks such lines out of the log, and `deploy` prints them. */
+/** Logs a build warning. The master extracts lines with this prefix from the log, and `deploy` prints them. */
 export const warn = (message: string): void => console.error(`warning: ${message}`);
 
-/** Names the resolved packages that the author's lock file does not have. The provided SDK is announced already. */
+/**
+ * Warns about resolved packages that the author's lock file lacks. Packages of the provided AWS SDK are skipped,
+ * because the SDK has its own notice.
+ */
 export function warnAboutChanges(file: string, locked: readonly string[], resolved: readonly string[]): void {
   const known = new Set(locked);
   const added = [...new Set(resolved)].filter(
@@ -150,7 +153,10 @@ function withParent(path: string): string {
   return path;
 }
 
-/** The manifest does not cover files behind such a link, so the package would be built without them. */
+/**
+ * Throws if `directory` contains a symbolic link to a directory. The manifest does not cover the files behind such a
+ * link, so the package would be built without them.
+ */
 function refuseDirectoryLinks(root: string, directory: string): void {
   for (const entry of readdirSync(join(root, directory), { withFileTypes: true })) {
     const path = join(directory, entry.name);

@@ -20,9 +20,9 @@ export interface CallHead extends Credentials {
 
 const REQUEST_LINE = /^POST \/functions\/(\w[\w.@-]{0,127})\/invoke HTTP\/1\.1$/;
 const HEADER_LINE = /^[\w-]+:[\x20-\x7e]*$/;
-/** The daemon treats the second type as JSON too, because `curl -d` sends it. */
+/** The daemon treats form-encoded bodies as JSON too, because `curl -d` sends that content type. */
 const JSON_TYPE = /^application\/(json|x-www-form-urlencoded)(; ?charset=utf-8)?$/i;
-/** Each of these changes the framing, or makes the call a durable run. */
+/** Headers that only the daemon handles. Each changes the HTTP framing or makes the call a durable run. */
 const FOR_THE_DAEMON: ReadonlySet<string> = new Set([
   'transfer-encoding',
   'content-encoding',
@@ -33,7 +33,10 @@ const FOR_THE_DAEMON: ReadonlySet<string> = new Set([
   'prefer',
 ]);
 
-/** @param head the request line and the headers as Latin-1, without the empty line that ends them */
+/**
+ * Parses the head of a direct call. Returns null for any request that the daemon must handle.
+ * @param head the request line and the headers as Latin-1, without the empty line that ends them
+ */
 export function readCallHead(head: string): CallHead | null {
   const [first = '', ...lines] = head.split('\r\n');
   const name = REQUEST_LINE.exec(first)?.[1];
@@ -63,15 +66,15 @@ export function readCallHead(head: string): CallHead | null {
 export interface CallRequest {
   readonly head: CallHead;
   readonly event: Buffer;
-  /** The bytes of the whole request. */
+  /** The length of the whole request in bytes. */
   readonly length: number;
 }
 
-/** Reads the requests of one connection. It remembers the last head, because a client usually sends the same again. */
+/** Reads the requests of one connection. Caches the last parsed head, because clients usually repeat their headers. */
 export class CallReader {
   #previous: { readonly text: string; readonly head: CallHead | null } = { text: '', head: null };
 
-  /** @param bytes start at the beginning of a request */
+  /** Reads one request from `bytes`, which must start at the beginning of a request. */
   read(bytes: Buffer): CallRequest | 'incomplete' | 'other' {
     const headBytes = bytes.indexOf('\r\n\r\n');
     if (headBytes < 0) {

@@ -4,7 +4,7 @@
 export const START_CALLS_PER_SECOND = 500;
 const STOP_CALLS_PER_SECOND = 50;
 export const QUIET_SECONDS = 60;
-/** A gateway keeps about three CPUs busy with the shortest handlers. */
+/** A gateway keeps about three CPUs busy when handlers are very short. */
 const CPUS_PER_GATEWAY = 4;
 const MAX_AUTOMATIC = 16;
 
@@ -26,7 +26,7 @@ export class GatewayDemand {
     return this.#isFixed || this.#quietSeconds < QUIET_SECONDS ? this.#size : 0;
   }
 
-  /** Counts calls that a gateway has served, or could have. */
+  /** Counts calls that a gateway has served or could have served. */
   count(calls: number): void {
     this.#calls += calls;
   }

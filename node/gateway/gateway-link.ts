@@ -1,4 +1,4 @@
-/** The daemon's end of one gateway process: its connections, its queries and the processes that it has borrowed. */
+/** The daemon's link to one gateway process. Tracks the gateway's connections, queries and borrowed processes. */
 import type { Socket } from 'node:net';
 import type { Clock, Logger } from '../lib/ports.ts';
 import type { HandedConnection } from '../rest/handoff.ts';
@@ -6,13 +6,18 @@ import type { GatewayService, OpenLoan } from './gateway-service.ts';
 import { MessageBatch } from './message-batch.ts';
 import type { FromGateway, GatewaySettings, Notice, Query, ToGateway } from './messages.ts';
 
-/** A gateway that sends nothing for this many health checks is killed. A stall of the daemon counts as one. */
+/**
+ * A gateway that sends nothing for this many health checks is killed. A stall of the daemon, however long, counts as a
+ * single check.
+ */
 export const MAX_SILENT_CHECKS = 10;
 
 export interface GatewayProcess {
-  /** Resolves with a description of how it ended. */
+  /** Resolves with a description of how the process ended. */
   readonly exited: Promise<string>;
-  /** The daemon retains its own descriptor of the socket, and must not read from it. */
+  /**
+   * Sends messages, optionally with a socket. The daemon retains its descriptor of the socket but must not read it.
+   */
   send(messages: readonly ToGateway[], socket?: Socket): void;
   kill(): void;
 }
@@ -27,7 +32,7 @@ interface LinkDependencies {
 }
 
 export class GatewayLink {
-  /** Resolves with the cause if the process failed, and with null if the daemon ended it. */
+  /** Resolves with the cause if the gateway failed, or with null if the daemon stopped the gateway. */
   readonly exited: Promise<string | null>;
   readonly #deps: LinkDependencies;
   readonly #process: GatewayProcess;
@@ -47,7 +52,7 @@ export class GatewayLink {
       const isExpected = this.#state === 'ended';
       this.#state = 'ended';
       for (const { raw } of this.#connections.values()) raw.destroy();
-      // What the processes have read and written is unknown.
+      // The borrowed processes cannot be reused, because the state of their pipes is unknown.
       for (const loan of this.#loans.values()) loan.close('unusable');
       this.#loans.clear();
       if (isExpected) return null;
@@ -86,14 +91,17 @@ export class GatewayLink {
     return this.#connections.has(id);
   }
 
-  /** Written at once, so that it precedes the response to the request that made the change. */
+  /**
+   * Tells the gateway that its cached state is stale. The message is sent immediately, so that it precedes the
+   * response to the request that changed the state.
+   */
   invalidate(): void {
     this.#invalidations += 1;
     this.#batch.add({ type: 'invalidate' });
     this.#batch.flush();
   }
 
-  /** The process ends when it has no connection and no loan left. */
+  /** Starts to drain the gateway, which exits once it has no connections or borrowed processes left. */
   drain(isStopping: boolean): void {
     if (this.#state === 'ended') return;
     this.#state = 'draining';
@@ -106,7 +114,7 @@ export class GatewayLink {
     this.#process.kill();
   }
 
-  /** Call this about once a second. */
+  /** Kills the gateway if it has been unresponsive for too long. Call this about once a second. */
   checkHealth(): void {
     this.#silentChecks += 1;
     if (this.#silentChecks > MAX_SILENT_CHECKS) this.#process.kill();
@@ -138,7 +146,7 @@ export class GatewayLink {
       return connection === undefined ? null : service.forward(query, connection.raw);
     }
     if (query.type === 'borrow') return this.#lend(query.loan, query.taskId);
-    // A reply must not carry old state past an invalidation.
+    // Repeat the query if an invalidation was sent meanwhile, so that the reply never contains stale state.
     for (;;) {
       const before = this.#invalidations;
       const value = query.type === 'resolve' ? service.resolve(query) : await service.authorize(query);

@@ -1,6 +1,4 @@
-/**
- * The gateway processes of a node: it starts them under load, gives them connections, and replaces those that fail.
- */
+/** Manages a node's gateway processes: starts them under load, assigns connections, and replaces failed gateways. */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
@@ -13,7 +11,10 @@ import type { GatewaySettings } from './messages.ts';
 import { openTunnels, type Tunnels } from './tunnels.ts';
 
 const TICK_MS = 1000;
-/** A connection moves only after this many calls, which bounds the cost of reconnecting if it comes back. */
+/**
+ * A connection moves to a gateway only after this many calls. This bounds the cost of moving a connection that the
+ * gateway then returns to the daemon.
+ */
 export const CALLS_BEFORE_MOVING = 32;
 const MAX_RESTART_TICKS = 32;
 /** After this long without a failure, the restart delay is forgotten. */
@@ -42,7 +43,7 @@ export class GatewayPool implements CallGateways {
   readonly #service: GatewayService;
   readonly #demand: GatewayDemand;
   readonly #links = new Set<GatewayLink>();
-  /** Calls in a row that a gateway could have served, by connection of the daemon. */
+  /** For each connection that the daemon serves, the number of consecutive calls that a gateway could have served. */
   readonly #streaks = new WeakMap<Socket, number>();
   #tunnels: Tunnels | null = null;
   #stops: readonly Cancel[] = [];
@@ -74,7 +75,7 @@ export class GatewayPool implements CallGateways {
     this.#resize();
   }
 
-  /** Resolves when all processes have exited. Calls in progress get `stopTimeoutMs`. */
+  /** Stops all gateways, and resolves when they have exited. Calls in progress get `stopTimeoutMs` to finish. */
   async stop(): Promise<void> {
     for (const stop of this.#stops) stop();
     const links = [...this.#links];
@@ -97,7 +98,7 @@ export class GatewayPool implements CallGateways {
 
   shouldMove(request: IncomingMessage): boolean {
     const streak = (this.#streaks.get(request.socket) ?? 0) + 1;
-    // A client's calls look alike, so one in a streak stands for all.
+    // A client's calls are usually alike, so only one call in each streak is checked.
     const isSampled = streak % CALLS_BEFORE_MOVING === 0;
     const isServable = isSampled && readCallHead(headOf(request)) !== null;
     this.#streaks.set(request.socket, isSampled ? 0 : streak);

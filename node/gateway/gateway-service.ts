@@ -23,13 +23,16 @@ import type { Borrower, LoanTerms } from '../worker/functions/types.ts';
 import type { Fault } from '../worker/handlers/faults.ts';
 import type { CallGroup, Grant, LoanReport, Queries, Target, Version, Versions } from './messages.ts';
 
-/** Changes are pushed to gateways. This bounds how long one acts on old state if it does not read them. */
+/**
+ * The lifetime of a grant. State changes are pushed to gateways, so this only bounds how long a gateway uses stale
+ * state if it does not read its messages.
+ */
 export const GRANT_MS = 1000;
 
 export interface ServiceDependencies {
   readonly listener: Pick<CallListener, 'rates' | 'shares' | 'metrics'>;
   readonly backend: Pick<RestBackend, 'bearer'>;
-  /** Wall-clock time. Null if the token does not expire. */
+  /** Returns the wall-clock time at which a token expires, or null if it never expires. */
   readonly expiryOf: (token: TokenId) => number | null;
   readonly invocations: Pick<
     Invocations,
@@ -48,7 +51,8 @@ export interface OpenLoan {
 }
 
 /**
- * The daemon waits for a token that it does not know yet, and counts that attempt, when it gets the connection back.
+ * Rejects an unknown token without waiting. The gateway then returns the connection, and the REST server waits for the
+ * token and counts the authentication attempt.
  */
 const neverWait = (): Promise<void> => Promise.reject(new ApiError('UNAUTHORIZED', 'unknown token'));
 
@@ -61,7 +65,10 @@ export class GatewayService {
     this.#deps = dependencies;
   }
 
-  /** Null for any refusal. The gateway then returns the connection, and the REST server gives the reason. */
+  /**
+   * Returns a grant for the credentials, or null if they are refused for any reason. After a refusal the gateway
+   * returns the connection, and the REST server tells the client the reason.
+   */
   async authorize(query: Queries['authorize']['query']): Promise<Grant | null> {
     const { backend, listener, expiryOf, clock } = this.#deps;
     try {
@@ -89,7 +96,10 @@ export class GatewayService {
     };
   }
 
-  /** Never rejects. Null if the name does not resolve, which the REST server explains. */
+  /**
+   * Executes a call that a gateway has forwarded, and never rejects. Resolves with null if the function name does not
+   * resolve, in which case the REST server sends the error.
+   */
   async forward(query: Queries['forward']['query'], socket: Socket): Promise<CallResponse | null> {
     const { listener, onCalls, clock, logger } = this.#deps;
     const startedAtMs = clock.monotonicMs();
@@ -105,7 +115,10 @@ export class GatewayService {
     return response;
   }
 
-  /** Each slot of a borrowed process counts as a connection of its function, because a call may occupy it for long. */
+  /**
+   * Lends a process to a gateway, or returns null. Each slot of the process counts against the function's share of
+   * connections, because a call may occupy the slot for a long time.
+   */
   async lend(taskId: string, borrower: Borrower): Promise<OpenLoan | null> {
     const { invocations, listener } = this.#deps;
     const lent = await invocations.lend(taskId, borrower);
@@ -139,7 +152,7 @@ export class GatewayService {
       invocations.recordRejection(found.main, { code: 'QUEUE_FULL', message: refusal.message });
       return presentRefusal(refusal, call.requestId);
     }
-    // Drawing again would favour the version that has no borrowed process.
+    // Use the version that the gateway picked. Picking again would favour the version without a borrowed process.
     const drawn = [found.main, found.canary?.task].find((task) => task !== undefined && task.id === taskId);
     try {
       const answer = await invokeByName(invocations, query, call, () => socket.destroyed, drawn);

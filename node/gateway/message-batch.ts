@@ -1,4 +1,6 @@
-/** Sends the messages of one event loop turn in one write, which costs less than serializing each by itself. */
+/**
+ * Sends the messages of one event loop turn in one write, which is cheaper than serializing each message separately.
+ */
 import type { Clock } from '../lib/ports.ts';
 
 export class MessageBatch<Message> {

@@ -11,7 +11,7 @@ export interface GatewaySettings
     RestOptions,
     'headersTimeoutMs' | 'responseRateWindowMs' | 'keepAliveMs' | 'keepAliveGraceMs'
   > {
-  /** Null for plain HTTP. */
+  /** The TLS settings, or null for plain HTTP. */
   readonly tls: {
     readonly secureContext: TlsPair['secureContext'];
     /** The Unix socket on which the daemon takes decrypted connections. */
@@ -19,17 +19,19 @@ export interface GatewaySettings
   } | null;
 }
 
-/** The headers that decide who calls, and for which tenant. */
+/** The headers that identify the caller and the tenant. */
 export interface Credentials {
   readonly authorization: string;
   readonly tenantHeader: string | undefined;
 }
 
-/** The daemon's permission to serve calls with some credentials. */
+/** The daemon's permission for a gateway to serve calls that carry particular credentials. */
 export interface Grant {
   readonly tenant: string;
   readonly validMs: number;
-  /** Calls that the daemon has already counted against the rate limit, and for how long they may be used. */
+  /**
+   * The number of calls already counted against the rate limit. The gateway may spend these credits for `creditMs`.
+   */
   readonly credits: number;
   readonly creditMs: number;
 }
@@ -52,7 +54,7 @@ export interface Target {
   readonly tenant: string;
 }
 
-/** Calls with the same outcome and nearly the same latency. The times are means. */
+/** Calls with the same outcome and nearly the same latency. The times are averages over the group. */
 export interface CallGroup {
   readonly isError: boolean;
   readonly count: number;
@@ -70,7 +72,7 @@ export interface LoanReport {
 export interface Queries {
   authorize: { query: Credentials & { readonly credits: number }; reply: Grant };
   resolve: { query: Target; reply: Versions };
-  /** Executes a call. `taskId` is the version that the gateway has drawn, if any. */
+  /** Executes a call. `taskId` is the version that the gateway has already picked, if any. */
   forward: {
     query: Target & { readonly connection: string; readonly taskId: string | undefined; readonly call: Call };
     reply: CallResponse;
@@ -88,7 +90,7 @@ export type Ask = <Type extends keyof Queries>(
 ) => Promise<Queries[Type]['reply'] | null>;
 
 export type Notice =
-  /** Sent once at the start, and in response to `ping`. */
+  /** Sent once when the gateway starts, and in response to each `ping`. */
   | { readonly type: 'alive' }
   | { readonly type: 'idle'; readonly connection: string; readonly isIdle: boolean }
   | { readonly type: 'closed'; readonly connection: string }
@@ -108,9 +110,9 @@ export type FromGateway = Query | Notice;
 export type ToGateway =
   | { readonly type: 'settings'; readonly settings: GatewaySettings }
   | { readonly type: 'ping' }
-  /** Comes with the socket. */
+  /** Hands a connection to the gateway. The socket is attached to the message. */
   | { readonly type: 'connection'; readonly connection: string }
-  /** The daemon has evicted the connection, or it has ended there. */
+  /** The daemon has evicted the connection, or the connection has ended on the daemon's side. */
   | { readonly type: 'close'; readonly connection: string }
   | { readonly type: 'reply'; readonly id: number; readonly value: unknown }
   /** Tokens, members or functions have changed. */

@@ -26,7 +26,8 @@ export const spawnGateway: SpawnGateway = (onMessage) => {
       child.once('close', (status, signal) => resolve(`${signal ?? `status ${status}`} ${stderr}`.trim()));
     }),
     send(messages, socket): void {
-      // With a server, Node would make the listener's `close` wait for this child, even after it has exited.
+      // Detach the socket from its server. Otherwise Node would make the server's `close` wait for this child process,
+      // even after the child has exited.
       if (socket !== undefined) Object.assign(socket, { server: null });
       // A write fails only if the child is gone, which `exited` reports.
       if (child.connected) child.send(messages, socket, { keepOpen: true }, () => undefined);

@@ -13,12 +13,12 @@ export interface Tunnels {
   close(): void;
 }
 
-/** @param onTunnel returns false if no connection has this id */
+/** Listens for tunnels from gateways. `onTunnel` must return false if no connection has the given id. */
 export async function openTunnels(
   directory: string,
   onTunnel: (id: string, tunnel: Socket) => boolean,
 ): Promise<Tunnels> {
-  // The path of a Unix socket is limited to 107 bytes, which a data directory may exceed.
+  // Go through /proc, because the path of a Unix socket is limited to 107 bytes and the data directory may be longer.
   const fd = openSync(directory, 'r');
   const path = `/proc/${process.pid}/fd/${fd}/gateway.sock`;
   const server = createServer((tunnel) => {

@@ -29,7 +29,10 @@ interface Extent {
 
 const DockerManifest = Type.Array(Type.Object({ Config: Type.String(), Layers: Type.Array(Type.String()) }));
 
-/** `sha256` is that of the archive's index, or else the image id. */
+/**
+ * Reads the image in an archive. In the result, `sha256` is the digest of the archive's index, or the image id if the
+ * archive has no index.
+ */
 export async function readArchive(
   path: string,
   architectures: readonly string[],
@@ -69,7 +72,7 @@ export async function readArchive(
     : { variants: [], others: [`${os}/${architecture}`], sha256 };
 }
 
-/** The files by name. The names in an image archive are short enough for a plain header. */
+/** Returns the position and size of each file, by name. Names in an image archive fit in a plain tar header. */
 async function listMembers(file: FileHandle): Promise<ReadonlyMap<string, Extent>> {
   const { size: end } = await file.stat();
   const members = new Map<string, Extent>();

@@ -17,15 +17,15 @@ export const MANIFEST_TYPES = [
 ];
 const LAYER_TYPE =
   /^application\/vnd\.(?:oci\.image\.layer\.(?:nondistributable\.)?v1|docker\.image\.rootfs\.diff)\.tar(?:[+.](?:gzip|zstd))?$/;
-/** A variant is stored in the log and sent with each run, so its size is limited. */
+/** An image variant is stored in the Raft log and sent with each run, so its size is limited. */
 const MAX_VARIANT_BYTES = 64 * 1024;
 const MAX_MANIFESTS = 32;
 
 /** A registry or an archive. */
 export interface ContentSource {
-  /** The caller verifies the digest. */
+  /** Fetches a manifest or blob. The caller must verify the digest. */
   document(kind: 'manifests' | 'blobs', sha256: string): Promise<Buffer>;
-  /** For an archive: the position of a blob, or null if it was not saved. */
+  /** Only for archives. Returns the position of a blob, or null if the archive does not contain the blob. */
   offsetOf?(sha256: string): number | null;
 }
 
@@ -86,7 +86,7 @@ export interface FoundVariants {
   readonly others: readonly string[];
 }
 
-/** @param top an index or a manifest */
+/** Reads the platform variants of an image. `top` is the image's index or its only manifest. */
 export async function readVariants(
   top: Buffer,
   source: ContentSource,
@@ -103,7 +103,7 @@ export async function readVariants(
   }
   async function visit(bytes: Buffer, isArchiveEntry: boolean): Promise<void> {
     const { manifests, config, layers } = parseDocument(Manifest, bytes, "the image's manifest");
-    // A variant such as amd64/v3 needs more of the CPU than the plain architecture.
+    // Sort the plain architecture first, because a variant such as amd64/v3 needs more CPU features.
     const children = manifests?.toSorted((a, b) =>
       (a.platform?.variant ?? '').localeCompare(b.platform?.variant ?? ''),
     );

@@ -7,12 +7,12 @@ import { ArchiveError } from '../bundle/member.ts';
  */
 export type ImageErrorCode = 'INVALID' | 'CORRUPT' | 'UNREACHABLE' | 'DENIED' | 'REFUSED';
 
-/** It is an ArchiveError so that its message passes unchanged from an unpacking thread. */
+/** Extends ArchiveError, so that the message is passed on unchanged from an unpacking thread. */
 export class ImageError extends ArchiveError {
   override readonly name = 'ImageError';
   readonly code: ImageErrorCode;
 
-  /** The message may quote a registry or an image, so it is cleaned and cut. */
+  /** The message may quote a registry or an image, so it is sanitized and truncated. */
   constructor(code: ImageErrorCode, message: string, options?: ErrorOptions) {
     super(printable(message).slice(0, 1024), options);
     this.code = code;

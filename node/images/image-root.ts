@@ -1,4 +1,7 @@
-/** Reads an unpacked root from outside. Its links are untrusted, so they are resolved here and never by the kernel. */
+/**
+ * Reads the unpacked root file system of an image from the host. Its symbolic links are untrusted, so this module
+ * resolves them and the kernel never does.
+ */
 import { lstatSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
@@ -6,10 +9,10 @@ import { orNull } from '../lib/or-null.ts';
 import { MAX_LINK_HOPS, partsOf } from './tree.ts';
 
 const MAX_ACCOUNTS_BYTES = 256 * 1024;
-/** The calls block, which is faster for cached inodes, so their number needs a bound. */
+/** Path lookups are synchronous, which is faster for cached inodes. They block the event loop, so they are limited. */
 const MAX_LOOKUPS = 512;
 
-/** The path of an executable file, as the image's processes see it. `name` is searched for as execvp(3) does. */
+/** Searches the image for the executable `name` as execvp(3) does. The path found is as seen from inside the image. */
 export function findProgram(
   root: string,
   name: string,
@@ -35,7 +38,7 @@ export function findProgram(
   );
 }
 
-/** Null unless the path leads to a regular file. */
+/** Returns the mode of the regular file that `path` resolves to, or null if it resolves to no regular file. */
 function modeOf(root: string, path: string, budget: { lookups: number }): number | null {
   const pending = partsOf(path).reverse();
   const trail: string[] = [];
@@ -56,7 +59,7 @@ function modeOf(root: string, path: string, budget: { lookups: number }): number
   return null;
 }
 
-/** /etc/passwd and /etc/group are mount points, so no link leads to them. */
+/** Reads the image's /etc/passwd and /etc/group. Both are mount points, so their paths contain no symbolic link. */
 export function readImageAccounts(root: string): { readonly passwd: string; readonly group: string } {
   const read = (path: string): string =>
     statSync(path).size > MAX_ACCOUNTS_BYTES ? '' : readFileSync(path, 'utf8');

@@ -1,9 +1,9 @@
 /**
- * The images of one node, as three kinds of entry in its bundle cache. A root keeps its unpacked layers, and a layer
- * keeps its download. Only downloads outlive a reboot: their digests are verified again, so they need no fsync.
- *
- * Every key starts with the owner. A manifest can name any digest, so a cache shared among tenants would hand a
- * private layer to whoever knows its digest.
+ * Stores a node's images in its bundle cache as three kinds of entry: root file systems, unpacked layers and
+ * downloads. A root keeps its layers in the cache, and a layer keeps its download. Only downloads are reused after a
+ * reboot. Their digests are then verified again, so they need no fsync.
+ * Every cache key starts with the image's owner. A manifest can name any digest, so a cache shared among tenants would
+ * give a private layer to any tenant that knows its digest.
  */
 import { hash } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
@@ -24,10 +24,10 @@ import type { LayerRequest } from './layer.ts';
 import { RegistryClient, type RegistryClientDependencies } from './registry-client.ts';
 import type { MountPoints, RootRequest } from './root.ts';
 
-/** Lambda's limit. */
+/** The same limit as on AWS Lambda. */
 const MAX_IMAGE_BYTES = 10 * 1024 ** 3;
 const LAYERS_AT_A_TIME = 3;
-/** Smaller layers have a queue of their own, so that new code does not wait behind someone's base image. */
+/** Layers below this size have their own queue, so that new code does not wait behind a large base image. */
 const SMALL_LAYER_BYTES = 4 * 1024 ** 2;
 const DOWNLOAD_FILE = 'layer';
 const DAMAGED: BundleFailure = { code: 'MISSING', message: 'a cached layer was damaged; try again' };
@@ -44,7 +44,7 @@ export interface ImageStoreOptions {
 
 export interface ImageStoreDependencies extends RegistryClientDependencies {
   readonly cache: EntryCache;
-  /** Fetches the blob if needed. Null if no node has it. */
+  /** Returns the local path of a blob, which is fetched if needed. Resolves with null if no node has the blob. */
   readonly blobPath: (sha256: string) => Promise<string | null>;
 }
 
@@ -53,7 +53,7 @@ export interface Pull {
   readonly owner: string;
   readonly source: Image['source'];
   readonly variant: ImageVariant;
-  /** The task's file, which is the archive if there is no `source`. */
+  /** The digest of the task's file. Without `source`, that file is the image archive. */
   readonly sha256: string;
   readonly credentials: RegistryCredentials | null;
 }
@@ -78,7 +78,7 @@ export class ImageStore {
     this.#maxBytes = Math.min(MAX_IMAGE_BYTES, options.cacheBytes);
   }
 
-  /** Always contacts the registry, which also verifies the credentials. */
+  /** Resolves an image reference. Always contacts the registry, which also verifies the credentials. */
   resolve(
     { tag, sha256, ...source }: ImageReference,
     credentials: RegistryCredentials | null,
@@ -98,7 +98,7 @@ export class ImageStore {
     });
   }
 
-  /** `resolve` for an uploaded archive. */
+  /** Like `resolve`, but for an uploaded archive. */
   inspect(sha256: string, architectures: readonly string[]): Promise<Outcome<ResolvedImage, BundleFailure>> {
     return attempt(async () => ({
       ...(await readArchive(await this.#archive(sha256), architectures)),
@@ -106,7 +106,7 @@ export class ImageStore {
     }));
   }
 
-  /** The root of the image. A cached one needs no I/O, and so no registry. */
+  /** Leases the root file system of an image. A cached root needs no I/O, so the registry may be unreachable. */
   async acquire(pull: Pull, signal: AbortSignal): Promise<Outcome<BundleLease, BundleFailure>> {
     const { layers, workingDirectory } = pull.variant;
     const content = JSON.stringify([
@@ -117,7 +117,7 @@ export class ImageStore {
     const key = `${pull.owner} root ${hash('sha256', content)}`;
     const recipe = { key, fill: (job: CacheJob) => attempt(() => this.#fillRoot(pull, job)) };
     let root = await this.#deps.cache.obtain(recipe, signal);
-    // Each such failure has discarded one damaged download.
+    // Each DAMAGED failure discards one damaged download, so retry at most once per layer.
     for (let left = layers.length; left > 0 && !root.ok && root.error === DAMAGED; left--)
       root = await this.#deps.cache.obtain(recipe, signal);
     return root;
@@ -131,7 +131,7 @@ export class ImageStore {
       const total = [...sizes.set(part, bytes).values()].reduce((sum, size) => sum + size);
       if (total > this.#maxBytes) throw this.#tooLarge();
     };
-    // The stored sizes are known, so an image that is far too large costs no download.
+    // The compressed sizes are known in advance, so an image that is far too large is refused without a download.
     if (variant.layers.reduce((sum, { size }) => sum + size, 0) > this.#maxBytes) throw this.#tooLarge();
     const useLayer = async (layer: ImageLayer): Promise<string> => {
       const onBytes = (bytes: number): void => count(layer.diffId, bytes);
@@ -186,7 +186,7 @@ export class ImageStore {
     } catch (error) {
       download?.discard();
       if (download === undefined || isFresh) throw error;
-      // A power loss may have damaged it.
+      // A power loss may have damaged the cached download.
       unwrap(fail(DAMAGED));
     }
   }
@@ -218,7 +218,7 @@ async function runThread(
   }
 }
 
-/** Carries the failure of one cache entry through the entry that needs it. */
+/** Returns the value, or throws the failure of a cache entry so that the entry that depends on it fails too. */
 function unwrap<T>(outcome: Outcome<T, BundleFailure>): T {
   if (outcome.ok) return outcome.value;
   throw Object.assign(new Error(outcome.error.message), { failure: outcome.error });

@@ -1,6 +1,6 @@
 /**
- * Unpacks one untrusted layer. Its files are stored under numbers, beside a list of its entries, so no name from the
- * layer reaches the file system here. The calls block, so the daemon makes them in a worker thread.
+ * Unpacks one untrusted layer. Its files are stored under numeric names, beside a list of its entries, so no name from
+ * the layer reaches the file system here. The file operations block, so the daemon runs them in a worker thread.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -27,7 +27,7 @@ export interface LayerRequest {
   /** The layer, or the archive that contains it. */
   readonly path: string;
   readonly layer: ImageLayer;
-  /** Must not exist. */
+  /** The directory to unpack into. It must not exist yet. */
   readonly directory: string;
   readonly maxBytes: number;
 }
@@ -44,7 +44,10 @@ const MAX_LISTING_BYTES = 128 * 1024 ** 2;
 export const readEntries = (directory: string): LayerEntry[] =>
   JSON.parse(readFileSync(join(directory, ENTRIES_FILE), 'utf8'));
 
-/** Calls `onUsage` with each increase in disk usage. After an error, the caller removes the directory. */
+/**
+ * Unpacks a layer, and calls `onUsage` with each increase in disk usage. After an error, the caller must remove the
+ * directory.
+ */
 export async function unpackLayer(request: LayerRequest, onUsage: (bytes: number) => void): Promise<void> {
   const { layer, directory, maxBytes } = request;
   const limits = { maxBytes, maxMembers: MAX_ENTRIES, maxDepth: MAX_PATH_BYTES };
@@ -106,7 +109,10 @@ async function decompressorOf(request: LayerRequest): Promise<typeof readGzip | 
 const readGzip = (request: LayerRequest): AsyncIterable<Buffer> =>
   pipeline(readStored(request), createGunzip({ chunkSize: CHUNK_BYTES }), () => undefined);
 
-/** Node's decoder may end after any frame, and a zstd:chunked layer has a frame for each file. */
+/**
+ * Decompresses a zstd layer frame by frame. Node's decoder may stop after any frame, and a zstd:chunked layer has one
+ * frame for each file.
+ */
 async function* readZstd(request: LayerRequest): AsyncGenerator<Buffer> {
   for (let position = 0, frames = 0; position < request.layer.size; frames++) {
     if (frames === MAX_ENTRIES) throw new ArchiveError('a layer has too many zstd frames');
@@ -130,7 +136,8 @@ function checkNames({ name, kind, target }: Member): void {
 }
 
 /**
- * The function's user owns nothing, so all files are readable by all. Owners, setuid bits and attributes are dropped.
+ * Writes one file of a layer. The function's user owns no files, so every file is made world-readable. Owners, setuid
+ * bits and attributes are dropped.
  */
 async function writeContent(path: string, member: Member, onUsage: (bytes: number) => void): Promise<void> {
   const file = openSync(path, 'wx', 0o600);
@@ -143,7 +150,7 @@ async function writeContent(path: string, member: Member, onUsage: (bytes: numbe
     }
     onUsage(BLOCK_BYTES - (size % BLOCK_BYTES));
     fchmodSync(file, member.isExecutable ? 0o755 : 0o644);
-    // Keep the mtime, because Python compares it with the one in the compiled file.
+    // Keep the mtime, because Python compares it with the mtime recorded in the .pyc file.
     const mtime = member.mtime.getTime() >= 0 ? member.mtime : new Date(0);
     futimesSync(file, mtime, mtime);
   } finally {

@@ -48,7 +48,7 @@ export class RegistryClient implements ContentSource {
     this.#origin = new URL(originOf(options.registry));
   }
 
-  /** The manifest or index that the tag names now. */
+  /** Fetches the manifest or index that the tag currently points to. */
   tagged(tag: string): Promise<Buffer> {
     return this.#read(`manifests/${tag}`, DOCUMENT_LIMIT_MS, async (response) => {
       const bytes = await buffer(bodyOf(response, MAX_DOCUMENT_BYTES));
@@ -132,7 +132,7 @@ export class RegistryClient implements ContentSource {
     }
   }
 
-  /** The Authorization header that answers a challenge (RFC 9110, section 11.6.1). */
+  /** Returns the Authorization header that answers a challenge (RFC 9110, section 11.6.1). */
   async #answer(challenge: string, signal: AbortSignal): Promise<string> {
     const { credentials, repository } = this.#options;
     const basic =

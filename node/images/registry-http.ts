@@ -1,5 +1,6 @@
 /**
- * GET requests of a pull. A tenant chooses the registry, so each connection and each redirect obeys the dial rules.
+ * Sends the GET requests of an image pull. A tenant chooses the registry, so every connection and redirect is checked
+ * against the dial rules.
  */
 import { get as getHttp, type IncomingMessage } from 'node:http';
 import { get as getHttps } from 'node:https';
@@ -31,7 +32,7 @@ const SILENCE_MS = 20_000;
 const MAX_REDIRECTS = 5;
 const REDIRECTS = [301, 302, 303, 307, 308];
 
-/** Follows redirects, but never from HTTPS to HTTP. */
+/** Sends a GET request. Follows redirects, but never from HTTPS to HTTP. */
 export async function get(request: RegistryRequest, network: RegistryNetwork): Promise<RegistryResponse> {
   let { url } = request;
   for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
@@ -74,7 +75,7 @@ async function send(request: RegistryRequest, network: RegistryNetwork): Promise
   return promise;
 }
 
-/** Whether the server answered a TLS handshake with something else. */
+/** Whether the error means that the server answered a TLS handshake with something other than TLS. */
 export const lacksTls = ({ code }: NodeJS.ErrnoException): boolean => code === 'EPROTO';
 
 export function unreachable(url: URL, cause: NodeJS.ErrnoException): ImageError {
@@ -96,7 +97,7 @@ export function unreachable(url: URL, cause: NodeJS.ErrnoException): ImageError 
   return new ImageError('UNREACHABLE', `the registry at ${url.host} is unreachable: ${reason}`, { cause });
 }
 
-/** The body in chunks. It ends with an error if the connection breaks or the body exceeds `maxBytes`. */
+/** Yields the response body in chunks. Throws if the connection breaks or the body exceeds `maxBytes`. */
 export async function* bodyOf({ url, message }: RegistryResponse, maxBytes: number): AsyncGenerator<Buffer> {
   let bytes = 0;
   try {

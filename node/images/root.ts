@@ -1,6 +1,7 @@
 /**
- * Writes the root of an image. Its files are hard links into the unpacked layers, so images share them on disk and in
- * the page cache on any file system, without overlayfs. The calls block, so the daemon makes them in a worker thread.
+ * Writes the root file system of an image. Its files are hard links into the unpacked layers, so images share files on
+ * disk and in the page cache, on any file system and without overlayfs. The file operations block, so the daemon runs
+ * them in a worker thread.
  */
 import { chmodSync, linkSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,15 +19,15 @@ export interface RootRequest {
   readonly layers: readonly string[];
   readonly workingDirectory: string;
   readonly mountPoints: MountPoints;
-  /** Must not exist. */
+  /** The directory to write the root into. It must not exist yet. */
   readonly directory: string;
 }
 
-/** With the directory of the cache, a path has to fit in PATH_MAX. */
+/** A path in the image must still fit in PATH_MAX when the cache directory is prepended. */
 const MAX_PATH_BYTES = 3072;
 const DIRECTORY_ENTRY_BYTES = 64;
 
-/** Calls `onUsage` with each increase in disk usage. */
+/** Writes the root file system, and calls `onUsage` with each increase in disk usage. */
 export function writeRoot(request: RootRequest, onUsage: (bytes: number) => void): void {
   const { layers, mountPoints } = request;
   const tree = new ImageTree();

@@ -1,4 +1,4 @@
-/** What an image starts, from its configuration and the function's settings. Pure. */
+/** Derives how to start an image from the image's configuration and the function's settings. Pure. */
 import type { FunctionConfig, SettingsPatch } from '../../protocols/schema/function-config.ts';
 import type { ImageMode, ImageVariant } from '../../protocols/schema/oci-image.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
@@ -9,10 +9,10 @@ export const OWN_ARCHITECTURE = OCI_ARCHITECTURES[process.arch] ?? process.arch;
 
 /** Docker's default. */
 const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
-/** Of several exposed ports, these are the likeliest to speak plain HTTP. */
+/** If an image exposes several ports, these are the most likely to serve plain HTTP. */
 const HTTP_PORTS = [8080, 80, 8000, 3000];
 
-/** The settings that only one mode has. */
+/** The settings that belong to a single mode, and therefore select that mode. */
 const MODE_SETTINGS = [
   ['program', ['command', 'args']],
   ['lambda', ['handler']],
@@ -37,7 +37,10 @@ export function chooseMode({ ports }: ImageVariant, config: FunctionConfig): Out
     : fail(`"${clash.key}" belongs to the image mode ${clash.mode}, but this image runs in the mode ${mode}`);
 }
 
-/** Undefined: the image names none, and the server is expected to read PORT. */
+/**
+ * Returns the port of the image's server. Returns undefined if the image names no port, in which case the server is
+ * expected to read the PORT variable.
+ */
 export function choosePort(variant: ImageVariant): number | undefined {
   const { ports } = variant;
   const named = Number(variablesOfImage(variant).PORT);
@@ -48,9 +51,9 @@ export function choosePort(variant: ImageVariant): number | undefined {
 interface Overrides {
   /** Replaces ENTRYPOINT and CMD. */
   readonly command?: readonly string[] | undefined;
-  /** The same, as a shell command. */
+  /** A shell command that replaces ENTRYPOINT and CMD. */
   readonly serve?: string | undefined;
-  /** Replace CMD, as the arguments of `docker run` do. */
+  /** Arguments that replace CMD, as in `docker run`. */
   readonly args?: readonly string[] | undefined;
 }
 

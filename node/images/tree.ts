@@ -12,7 +12,10 @@ const MAX_STEPS = 100 * MAX_ENTRIES;
 const WHITEOUT = '.wh.';
 const OPAQUE = '.wh..wh..opq';
 
-/** `path` has no `..`. `special` is a device, pipe or socket, which only hides what was there. */
+/**
+ * One entry of a layer. `path` contains no `..`. A `special` entry is a device, pipe or socket. It is not created, and
+ * only hides an earlier entry at the same path.
+ */
 export type LayerEntry =
   | { readonly kind: 'directory' | 'special'; readonly path: string }
   | { readonly kind: 'file'; readonly path: string; readonly content: number }
@@ -23,13 +26,13 @@ export interface Directory {
   readonly children: Map<string, TreeNode>;
   /** The last layer that contained this directory or an entry in it. */
   layer: number;
-  /** The last layer that removed what lower layers had put in it. */
+  /** The last layer that removed the lower layers' entries from this directory. */
   clearedBy?: number;
 }
 
 export type TreeNode =
   | Directory
-  /** `source` is a layer and the number of a file in it. Null: an empty file. */
+  /** `source` is the number of a layer and of a file in that layer, or null for an empty file. */
   | { readonly kind: 'file'; readonly layer: number; readonly source: readonly [number, number] | null }
   | { readonly kind: 'symlink'; readonly layer: number; readonly target: string };
 
@@ -53,8 +56,8 @@ export class ImageTree {
   }
 
   /**
-   * Makes `path` a directory or a file that is reached without any link. The launcher mounts there with the daemon's
-   * privileges, so the image must not control where the path leads.
+   * Makes `path` a directory or file, and removes all symbolic links on the way to it. The launcher mounts onto this
+   * path with the daemon's privileges, so the image must not control where the path leads.
    */
   makeMountPoint(path: string, kind: 'directory' | 'file'): void {
     const parts = partsOf(path);
@@ -66,7 +69,7 @@ export class ImageTree {
         return void this.#put(parent, name, { kind, layer: this.#layer, source });
       }
       const isLink = parent.children.get(name)?.kind === 'symlink';
-      // What was reached through a link to a directory stays reachable.
+      // When a link to a directory is replaced, the entries of that directory must stay reachable.
       const kept = isLink && found?.node.kind === 'directory' ? [...found.node.children.keys()] : [];
       parent = this.#directory(parent, name);
       for (const child of kept) {
@@ -140,7 +143,9 @@ export class ImageTree {
     return { node: trail.at(-1)?.directory ?? this.root, path: path() };
   }
 
-  /** Keeps a directory, and replaces anything else. */
+  /**
+   * Returns the subdirectory `name`. If the entry is missing or is not a directory, a new directory takes its place.
+   */
   #directory(parent: Directory, name: string): Directory {
     const found = parent.children.get(name);
     if (found?.kind !== 'directory')

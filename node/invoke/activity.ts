@@ -1,4 +1,4 @@
-/** Collects logs, statistics and instances from all members. It needs no master. */
+/** Collects logs, statistics and instance lists from all members. This works without a master. */
 import pMap from 'p-map';
 import type { CallOverview, InstanceList, ListedInstance } from '../../protocols/schema/call-overview.ts';
 import { supports } from '../../protocols/schema/features.ts';
@@ -26,7 +26,7 @@ import { combineLogs, cursorKey, NOT_STORED, parseCursor, sumGaps } from './log-
 import type { FunctionActivity, LogQuery, ResolvedTask, TimeRange } from './types.ts';
 
 const TIMEOUT_MS = 2_000;
-/** For statistics that are read from disk. */
+/** The timeout for statistics of a time range, which nodes read from disk. */
 const RANGE_TIMEOUT_MS = 8_000;
 const PARALLEL_REQUESTS = 32;
 
@@ -41,7 +41,10 @@ interface Collected {
   readonly response: ControlResponse | null;
 }
 
-/** An older node ignores the range, and sends its last 15 minutes. */
+/**
+ * Restricts a node's statistics to `range`. A node of an older release ignores the range and sends its last 15
+ * minutes.
+ */
 function inRange(range: StatsRange | undefined, part: NodeStats): NodeStats {
   if (range === undefined || part.gaps !== undefined) return part;
   const intervals = part.intervals
@@ -63,7 +66,8 @@ const fromReport = ({ name, ...report }: ProcessReport, member: Member): Unnumbe
 });
 
 /**
- * An older node reports no processes, but has one for each record. Once all are upgraded, a record is only a budget.
+ * Derives the processes of an older node from its instance records. Such a node reports no processes, but runs one
+ * process per record. Once all members are upgraded, a record is only a budget, and the result is empty.
  */
 function fromRecords(member: Member, stateStore: StateStore): readonly Unnumbered[] {
   if (supports(stateStore.featureLevel, 'budgets')) return [];
@@ -93,7 +97,7 @@ export class ClusterActivity implements FunctionActivity {
   async stats(task: ResolvedTask, asked: TimeRange = {}): Promise<FunctionStats> {
     const { stateStore, clock } = this.#deps;
     const range = statsRangeOf(asked, clock.nowMs());
-    // An older node cannot tell versions apart, so until all are upgraded every version counts.
+    // An older node cannot filter by version, so all versions are included until every member is upgraded.
     const selected = supports(stateStore.featureLevel, 'aliases') ? task.selection?.versions : undefined;
     const only = selected?.map(({ id }) => id);
     const collected = await this.#collect(
@@ -156,7 +160,7 @@ export class ClusterActivity implements FunctionActivity {
     return { instances: this.#instancesOf(collected, within), unreachable: unreachable(collected) };
   }
 
-  /** No table says where a process is, so every member is asked. */
+  /** Stops a process. The cluster state does not record which node has the process, so every member is asked. */
   async stopInstance(id: string, within: string | null): Promise<Answer<ListedInstance>> {
     const collected = await this.#collect(() => ({ type: 'process-stop', id, within }));
     const found = this.#instancesOf(collected, within).find((each) => each.id === id);
@@ -178,7 +182,7 @@ export class ClusterActivity implements FunctionActivity {
   async logs(task: ResolvedTask, { cursor = '', requestId, ...query }: LogQuery): Promise<FunctionLog> {
     const positions = parseCursor(cursor);
     const versions = task.selection?.versions.flatMap(({ version }) => version ?? []);
-    // A request id selects its call whatever the version, because the alias may have moved since.
+    // A search by request id ignores the version, because the alias may have moved since the call.
     const filter = { ...query, ...(requestId === undefined ? versions && { versions } : { requestId }) };
     const collected = await this.#collect((member) => ({
       type: 'function-logs',
@@ -194,7 +198,7 @@ export class ClusterActivity implements FunctionActivity {
 
   #instancesOf(collected: readonly Collected[], within: string | null = null): ListedInstance[] {
     const { stateStore } = this.#deps;
-    // Numbering a version scans all tasks.
+    // Cache the version numbers, because computing a number scans all tasks.
     const versions = new Map<string, number | null>();
     const versionOf = ({ taskId, functionName, tenant }: Unnumbered): number | null => {
       if (!versions.has(taskId))

@@ -5,7 +5,10 @@ import type { CallResult } from '../../protocols/schema/invocation.ts';
 import { takesCalls } from '../worker/functions/budget.ts';
 import type { Policy } from './policy.ts';
 
-/** A slot gets calls for this much handler time in advance, so that a fast handler does not idle for a round trip. */
+/**
+ * Each slot is sent enough calls in advance to cover this much handler time, so that a fast handler does not idle
+ * during a round trip.
+ */
 const PIPELINE_MS = 1;
 const MAX_PIPELINE = 8;
 const MAX_BACKOFF_MS = 250;
@@ -14,16 +17,17 @@ const UNUSABLE_AFTER = 7;
 
 export interface Target {
   readonly node: NodeId;
-  /** Simultaneous calls that its budget allows. */
+  /** The number of simultaneous calls that the node's budget allows. */
   slots: number;
   /**
-   * Simultaneous calls that it last said it can usefully take. This is only a preference: a handler that starts to
-   * wait sends no new figure, and the calls that it waits for must still reach it.
+   * The number of simultaneous calls that the node last reported it can usefully take. This is a preference and not a
+   * limit: a handler may start to wait for nested calls without a new report, and those calls must still reach the
+   * node.
    */
   capacity: number;
-  /** Whether it has a process without a reservation, which serves while no node has slots. */
+  /** Whether the node has a process without a reservation. Such a process serves calls while no node has slots. */
   hasUnreserved: boolean;
-  /** The ways that a call there is charged for; 0 if a record is charged instead. */
+  /** The number of ways that a call on the node is charged for, or 0 if an instance record is charged instead. */
   chargedWays: number;
   calls: number;
   refusals: number;
@@ -32,7 +36,7 @@ export interface Target {
 
 export class Balancer {
   readonly #self: NodeId;
-  /** This node comes first. */
+  /** The nodes that can take calls, with the local node first. */
   #targets: Target[] = [];
   #concurrency = 1;
   #meanDurationMs = PIPELINE_MS;
@@ -79,7 +83,8 @@ export class Balancer {
   }
 
   /**
-   * Reserves a slot: on this node if it has capacity, otherwise on the least busy node. Null: the call has to wait.
+   * Reserves a slot on this node if it has capacity, or else on the least busy node. Returns null if the call has to
+   * wait.
    */
   acquire(nowMs: number): Target | null {
     const depth = Math.max(1, Math.min(MAX_PIPELINE, Math.floor(PIPELINE_MS / this.#meanDurationMs)));
@@ -107,14 +112,14 @@ export class Balancer {
       target.refusals = 0;
       this.#meanDurationMs += (result.durationMs - this.#meanDurationMs) / 16;
     } else if (target.retryAtMs <= nowMs) {
-      // Even a healthy node is skipped for a moment, so that the call tries another.
+      // Even a healthy node is skipped for a moment, so that the call tries another node.
       target.retryAtMs = nowMs + Math.min(MAX_BACKOFF_MS, 2 ** target.refusals);
       if (result.waitedFor === undefined) target.refusals += 1;
     }
   }
 }
 
-/** The calls that the node can work on at once. */
+/** The number of calls that the node can work on at once. */
 export const usefulSlots = ({ slots, capacity }: Target): number => Math.max(1, Math.min(slots, capacity));
 
 const loadOf = (target: Target): number => target.calls / usefulSlots(target);

@@ -1,7 +1,9 @@
 /** Sums of call counts, over intervals, functions or nodes. Pure. */
 import type { CacheCount, CallCounts, GuaranteeCounts } from '../../protocols/schema/function-activity.ts';
 
-/** Numbers of calls by the cache that they had. Masks are left out, because they differ from node to node. */
+/**
+ * Counts calls by the cache allocation that they ran with. Way masks are ignored, because they differ between nodes.
+ */
 export class CacheCounts {
   readonly #counts = new Map<string, Omit<CacheCount, 'calls'> & { calls: number }>();
 
@@ -12,7 +14,7 @@ export class CacheCounts {
     else known.calls += calls;
   }
 
-  /** The most frequent first. */
+  /** Returns the counts, with the most frequent cache allocation first. */
   list(): readonly CacheCount[] {
     return [...this.#counts.values()].map((each) => ({ ...each })).sort((a, b) => b.calls - a.calls);
   }
@@ -41,7 +43,7 @@ export const sumGuarantees = (parts: readonly GuaranteeCounts[]): GuaranteeCount
 
 type Timed = CallCounts & { readonly atMs: number };
 
-/** Oldest first. */
+/** Sums the counts that belong to the same interval, and returns the oldest interval first. */
 export const sumByInterval = (parts: readonly Timed[]): readonly Timed[] =>
   [...Map.groupBy(parts, ({ atMs }) => atMs)]
     .sort(([a], [b]) => a - b)

@@ -66,7 +66,7 @@ export function addInterval(sum: Interval, part: Interval): void {
   for (const cache of part.cache.list()) sum.cache.add(cache, cache.calls);
 }
 
-/** The sum has the time of the latest interval. */
+/** Sums several intervals. The result has the timestamp of the latest interval. */
 export function mergeIntervals(intervals: readonly Interval[]): CallInterval {
   const histogram = new Map<number, number>();
   for (const { latency } of intervals)

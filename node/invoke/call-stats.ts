@@ -1,4 +1,7 @@
-/** Counts and latencies of the calls that entered at this node, in intervals that can be summed over nodes. Pure. */
+/**
+ * Counts and latencies of the calls that this node received from clients. They are stored in intervals that can be
+ * summed across nodes. Pure.
+ */
 import { LRUCache } from 'lru-cache';
 import type { NodeOverview } from '../../protocols/schema/call-overview.ts';
 import {
@@ -24,10 +27,10 @@ import {
 } from './call-interval.ts';
 import type { FinishedCall } from './types.ts';
 
-/** Functions whose recent statistics a node keeps in memory. */
+/** The maximum number of functions whose recent statistics a node keeps in memory. */
 const MAX_FUNCTIONS = 256;
 
-/** The rate covers the current interval and five earlier ones. */
+/** The call rate is computed over the current interval and this many earlier intervals. */
 const RATE_INTERVALS = 5;
 
 interface History {
@@ -38,7 +41,7 @@ interface History {
   lastRejectedAtMs: number | null;
 }
 
-/** @param only the task ids that count; absent: all */
+/** Returns the intervals that are still retained. If `only` is given, only those task ids are included. */
 const retained = (
   versions: History['versions'] | undefined,
   nowMs: number,
@@ -72,7 +75,7 @@ export class CallStats {
       .slice(-KEPT_INTERVALS);
   }
 
-  /** The sum of each version's intervals. */
+  /** Returns each version's totals over its intervals. */
   byVersion(
     key: FunctionKey,
     nowMs: number,
@@ -88,7 +91,7 @@ export class CallStats {
       .slice(-MAX_LISTED_VERSIONS);
   }
 
-  /** Totals over the intervals that `read` returns. */
+  /** Returns the cache statistics of a function, summed over the intervals that `read` returns. */
   cacheOf(
     key: FunctionKey,
     nowMs: number,
@@ -101,7 +104,10 @@ export class CallStats {
     };
   }
 
-  /** @param within the tenant whose functions count, with its sub-tenants; null for all */
+  /**
+   * Returns this node's part of the call overview.
+   * @param within the tenant whose functions are included, together with its sub-tenants; null for all tenants
+   */
   overview(within: string | null, nowMs: number): Pick<NodeOverview, 'intervals' | 'functions'> {
     const spanMs = RATE_INTERVALS * INTERVAL_MS + (nowMs % INTERVAL_MS);
     const visible = [...this.#functions.values()]
@@ -109,7 +115,7 @@ export class CallStats {
       .map(({ versions, ...history }) => ({ ...history, intervals: retained(versions, nowMs) }))
       .filter(({ intervals }) => intervals.length > 0);
     return {
-      // After the wall clock has stepped back there can be more.
+      // If the wall clock has stepped back, there can be more than KEPT_INTERVALS intervals.
       intervals: sumByInterval(visible.flatMap(({ intervals }) => intervals)).slice(-KEPT_INTERVALS),
       functions: visible.map(({ intervals, lastRejectedAtMs, ...named }) => {
         const counts = sumCounts(intervals);
@@ -140,7 +146,7 @@ export class CallStats {
   }
 }
 
-/** Versions without recent calls are dropped whenever another one is added. */
+/** Returns the intervals of a version. Adding a new version drops the versions that have no recent calls. */
 function intervalsOf({ versions }: History, taskId: string, nowMs: number): Interval[] {
   const known = versions.get(taskId);
   if (known !== undefined) return known;
@@ -150,7 +156,7 @@ function intervalsOf({ versions }: History, taskId: string, nowMs: number): Inte
   return intervals;
 }
 
-/** Appends the interval unless it is the last one. */
+/** Returns the interval that starts at `atMs`. A new interval is appended unless the last one starts at that time. */
 function intervalAt(intervals: Interval[], atMs: number): Interval {
   const last = intervals.at(-1);
   if (last?.atMs === atMs) return last;

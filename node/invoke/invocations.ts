@@ -26,7 +26,10 @@ import { type Resolution, Resolver } from './resolver.ts';
 import { Router, type RouterDependencies } from './router.ts';
 import type { CallHistory, DirectInvocations, DroppedLogs, FinishedCall, ResolvedTask } from './types.ts';
 
-/** A node serves calls for this long after its state was last known to be current. Revocations wait no longer. */
+/**
+ * A node serves calls for this long after its state was last known to be current. A revocation therefore takes effect
+ * within this time.
+ */
 export const LEASE_MS = 30_000;
 /** How long a node that has just started or is stopping waits for news from the master. */
 const NEWS_WAIT_MS = 2_000;
@@ -42,7 +45,7 @@ export interface InvocationsDependencies extends Pick<RouterDependencies, 'sizeO
   readonly stateStore: StateStore;
   readonly mesh: Pick<Mesh, 'id' | 'call' | 'invoke'>;
   readonly leader: () => NodeId | null;
-  /** How long ago this node's state was last known to be current; null: never. */
+  /** Returns how long ago this node's state was last known to be current, or null if it has never been current. */
   readonly staleMs: () => number | null;
   readonly sites: Sites;
   /** Absent in simulations, which keep no logs. */
@@ -135,7 +138,7 @@ export class Invocations implements DirectInvocations {
     const isListed = (): boolean =>
       leader() !== null && clock.monotonicMs() < untilMs && stateStore.instances.onNode(mesh.id).length > 0;
     while (!signal.aborted && (this.#host.isBusy || isListed())) await pause(clock, POLL_MS, signal);
-    // Clients may keep this node busy forever, so only the calls that it has by now are awaited.
+    // Clients may keep this node busy forever, so wait only for the calls that are already in progress.
     const earlier = this.#router.inProgress();
     while (!signal.aborted && earlier()) await pause(clock, POLL_MS, signal);
   }
@@ -156,8 +159,8 @@ export class Invocations implements DirectInvocations {
   }
 
   /**
-   * For gateways: all versions of a reference, and for how long this node may serve it. Null if `resolve` would fail
-   * or wait.
+   * Returns to a gateway all versions that a reference resolves to, and for how long the result is valid. Returns null
+   * if `resolve` would fail or wait.
    */
   resolution(reference: string, tenant: string): (Resolution & { readonly validMs: number }) | null {
     const found = this.#hasLease() ? this.#resolver.find(reference, tenant) : null;
@@ -166,20 +169,23 @@ export class Invocations implements DirectInvocations {
       : null;
   }
 
-  /** Lends a process of this node to a gateway. Null if there is none to spare. */
+  /** Lends one of this node's processes to a gateway. Resolves with null if no process is available. */
   async lend(
     taskId: string,
     borrower: Borrower,
   ): Promise<{ readonly task: Task; readonly loan: Loan } | null> {
     const { stateStore } = this.#deps;
     const task = stateStore.task(taskId);
-    // A gateway's short queue would not count against a tenant's quota of queued calls.
+    // Do not lend if the tenant has a quota of queued calls, because calls queued in a gateway would evade the quota.
     if (task === undefined || policyOf(stateStore, task).maxQueued < MAX_QUEUED_CALLS) return null;
     const loan = await this.#host.lend(taskId, borrower);
     return loan && { task, loan };
   }
 
-  /** @param callMs the time that calls have spent in the lent process since the last report, finished or not */
+  /**
+   * Records the calls that a gateway executed on a lent process.
+   * @param callMs the time that finished and unfinished calls have spent in the process since the last report
+   */
   recordLent(task: Task, calls: readonly FinishedCall[], callMs: number): void {
     let [count, latencySumMs] = [0, 0];
     for (const finished of calls) {
@@ -227,7 +233,7 @@ export class Invocations implements DirectInvocations {
     );
   }
 
-  /** Loads a version that the table assigns to this node, or is about to. */
+  /** Loads a version that the cluster state assigns to this node or is about to assign. */
   async preload(request: PreloadRequest): Promise<ControlResponse> {
     const { clock } = this.#deps;
     const askedAtMs = clock.monotonicMs();
@@ -243,14 +249,15 @@ export class Invocations implements DirectInvocations {
     }
   }
 
-  /** This node's part of `activity`. */
+  /** Answers a request for this node's logs, statistics or processes. `activity` combines the answers of all nodes. */
   report(request: ActivityRequest | LogRequest): Promise<ControlResponse> {
     return answerWithHistory(request, { ...this.#deps, stats: this.#stats, hosted: this.hosted });
   }
 
   #record(finished: FinishedCall): void {
     const nowMs = this.#deps.clock.nowMs();
-    // It goes first, because it may find that the statistics under this name are those of a deleted function.
+    // Record in the history first. The history may find that the statistics under this name belong to a deleted
+    // function.
     this.#deps.history?.record(finished, nowMs);
     this.#stats.record(finished, nowMs);
     for (const listener of this.#listeners) listener(finished);
@@ -267,7 +274,7 @@ export class Invocations implements DirectInvocations {
     this.#leaseEndsAtMs = Math.max(this.#leaseEndsAtMs, this.#deps.clock.monotonicMs() - staleMs + LEASE_MS);
   }
 
-  /** Once per batch of log entries. */
+  /** Schedules an update from the cluster state, so that one update covers a whole batch of log entries. */
   #followSoon(): void {
     if (this.#isFollowDue) return;
     this.#isFollowDue = true;

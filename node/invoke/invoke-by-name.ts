@@ -4,8 +4,8 @@ import type { Task } from '../../protocols/schema/task.ts';
 import type { Invoker, ResolvedTask } from './types.ts';
 
 /**
- * Resolves and invokes. If the version is deleted while the call is queued, the call has not started and is resolved
- * again, so that a rollback fails no call.
+ * Resolves a function name and invokes the function. If the version is deleted while the call is queued, the name is
+ * resolved again, so that a rollback fails no call.
  * @param drawn the version for the first try, if the caller has already resolved the name
  */
 export async function invokeByName(

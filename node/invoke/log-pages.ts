@@ -11,7 +11,7 @@ import type { Member } from '../../protocols/schema/member.ts';
 
 type Filter = Omit<LogSelection, 'after'>;
 
-/** A cursor has one position per node, because their clocks differ. The end of a peer id identifies a node in it. */
+/** A cursor has one position per node, because node clocks differ. The end of a node's peer id is its cursor key. */
 export const cursorKey = ({ id }: Pick<Member, 'id'>): string => id.slice(-8);
 
 export const parseCursor = (cursor: string): ReadonlyMap<string, number> =>
@@ -32,10 +32,10 @@ export function matcherOf(filter: Filter): (entry: LogEntry) => boolean {
     (search === undefined || entry.text.toLowerCase().includes(search));
 }
 
-/** A node of an older release has only what is in its memory. */
+/** The gap reported for a node of an older release, which keeps logs only in memory. */
 export const NOT_STORED: LogGap = { reason: 'not_stored', sequence: 0, atMs: null, count: null };
 
-/** One for each reason. */
+/** Merges a node's log gaps into one gap per reason. */
 export const sumGaps = (node: string, gaps: readonly LogGap[]): FunctionLog['gaps'] =>
   [...Map.groupBy(gaps, ({ reason }) => reason)].map(([reason, same]) => ({
     node,
@@ -45,8 +45,9 @@ export const sumGaps = (node: string, gaps: readonly LogGap[]): FunctionLog['gap
   }));
 
 /**
- * Sequences follow the clock, so they order the entries of all nodes. A page ends where the first node stopped
- * reading: beyond that point, entries of the others would hide a hole.
+ * Merges the nodes' logs into one page. Sequence numbers follow the clock, so they order the entries of all nodes. The
+ * page ends at the first point where any node stopped reading, because that node's entries beyond the point would be
+ * silently missing.
  */
 export function combineLogs(
   parts: readonly { readonly member: Pick<Member, 'id' | 'name'>; readonly log: NodeLog }[],
@@ -54,7 +55,7 @@ export function combineLogs(
   earlier: ReadonlyMap<string, number>,
 ): Omit<FunctionLog, 'unreachable'> {
   const { isForward = false } = filter;
-  // An older node applies no filter.
+  // Filter again here, because a node of an older release applies no filter.
   const matches = matcherOf(filter);
   const all = parts
     .flatMap(({ member, log }) =>

@@ -1,4 +1,4 @@
-/** Answers other members about this node's calls and processes. `ClusterActivity` combines the answers. */
+/** Answers other members' requests about this node's calls and processes. `ClusterActivity` combines the answers. */
 import { MAX_OVERVIEW_CLASSES, type NodeOverview } from '../../protocols/schema/call-overview.ts';
 import { MAX_LISTED_PROCESSES, type ProcessReport } from '../../protocols/schema/function-activity.ts';
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
@@ -59,7 +59,7 @@ export function answerActivity(request: ActivityRequest, deps: NodeActivityDepen
         classes: classesOf(processes(request.within)).slice(0, MAX_OVERVIEW_CLASSES),
       };
     case 'process-list': {
-      // If the list must be cut, the oldest remain, and a stuck process is among them.
+      // If the list must be truncated, keep the oldest processes, because a stuck process is likely to be old.
       const oldestFirst = processes(request.within).sort((a, b) => a.createdAtMs - b.createdAtMs);
       return { type: 'process-list', processes: oldestFirst.slice(0, MAX_LISTED_PROCESSES) };
     }
@@ -70,7 +70,7 @@ export function answerActivity(request: ActivityRequest, deps: NodeActivityDepen
   }
 }
 
-/** Also answers the requests that need the disk. */
+/** Answers an activity or log request, including requests that need the history on disk. */
 export async function answerWithHistory(
   request: ActivityRequest | LogRequest,
   deps: NodeActivityDependencies & { readonly history?: CallHistory },

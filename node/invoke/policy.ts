@@ -27,10 +27,10 @@ export function policyOf(
   return {
     ...scaling,
     minInstances: Math.min(scaling.minInstances, ...quotas.flatMap(({ runs }) => runs ?? [])),
-    // The function's own limit protects something like a database, so it must bound calls and not only instances.
+    // A function's own limit may protect a resource such as a database, so it must bound calls as well as instances.
     concurrency: hasOwnLimit ? 1 : scaling.concurrency,
     isLimited,
-    // During an upgrade an older master may take over, and it counts only allocations against a limit.
+    // During an upgrade an older master may take over, and that master counts only reserved instances against a limit.
     isReserved:
       task.needs?.cpus !== undefined || (isLimited && !supports(stateStore.featureLevel, 'budgets')),
     // A cold start needs one place in the queue.
@@ -38,6 +38,6 @@ export function policyOf(
   };
 }
 
-/** Whether a call keeps its stream. Older nodes do not know streams, and Python handlers cannot write to one. */
+/** Whether a call may stream its response. Older nodes do not support streaming, and neither do Python handlers. */
 export const mayStream = (stateStore: Pick<StateStore, 'featureLevel'>, { deployment }: Task): boolean =>
   supports(stateStore.featureLevel, 'streaming') && deployment?.handler?.runtime !== 'python';

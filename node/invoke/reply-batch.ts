@@ -16,7 +16,10 @@ export class ReplyBatch {
     this.#clock = clock;
   }
 
-  /** @param isBacklogged whether the instances have enough queued calls to stay busy meanwhile */
+  /**
+   * Delivers a reply now or with the next batch.
+   * @param isBacklogged whether the instances have enough queued calls to stay busy while the reply is delayed
+   */
   add(reply: () => void, isBacklogged: boolean): void {
     this.#replies.push(reply);
     if (isBacklogged) this.#cancel ??= this.#clock.after(MAX_DELAY_MS, () => this.#flush());

@@ -1,4 +1,6 @@
-/** Resolves the references of direct calls. It caches them, because numbering a version scans all tasks. */
+/**
+ * Resolves the function references of direct calls. Results are cached, because numbering a version scans all tasks.
+ */
 import { selectsCanary, urlAccessOf } from '../../protocols/schema/alias.ts';
 import { supports } from '../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
@@ -33,7 +35,7 @@ export class Resolver {
     return succeed(canary && selectsCanary(canary, this.#deps.random.next()) ? canary.task : main);
   }
 
-  /** Like `resolve`, without drawing a version. */
+  /** Like `resolve`, but does not pick between the main and canary versions. */
   find(reference: string, tenant: string): Answer<Resolution> {
     const key = `${tenant} ${reference}`;
     const cached = this.#cache.get(key);

@@ -1,4 +1,7 @@
-/** The calls of one function version that entered at this node: a bounded queue in front of its instances. */
+/**
+ * A bounded queue for the calls that clients send to this node for one function version. The route passes each call on
+ * to an instance.
+ */
 
 import type { NodeId } from '../../protocols/schema/fields.ts';
 import type { CallUsage, FunctionLoad, Shortage } from '../../protocols/schema/instance.ts';
@@ -14,16 +17,16 @@ import { type Policy, policyOf, TICK_MS } from './policy.ts';
 import { ReplyBatch } from './reply-batch.ts';
 
 export const QUEUE_TIMEOUT_MS = 30_000;
-/** A node that restarts is back within this time, so a shorter lack of nodes fails no call. */
+/** Calls wait this long when no node can run the function. A restarting node is back within this time. */
 const NO_NODE_TIMEOUT_MS = 3_000;
 
 export interface RouteDependencies {
   readonly self: NodeId;
   readonly stateStore: StateStore;
   readonly send: (node: NodeId, taskId: string, call: Call) => Promise<CallResult>;
-  /** The input size of an event; null if it is unknown. */
+  /** Returns the input size of an event, or null if the size is unknown. */
   readonly sizeOf: (task: Task, event: Uint8Array) => number | null;
-  /** The load is above what the master knows. */
+  /** Called when the load rises above the load last reported to the master. */
   readonly onRise: () => void;
   readonly onUsage: (usage: CallUsage) => void;
   readonly clock: Clock;
@@ -58,7 +61,7 @@ export class Route {
   readonly #replies: ReplyBatch;
   #policy: Policy;
   readonly #queue = new CallQueue<Queued>();
-  /** When a node last said that the first process was still starting. Queue time counts from then. */
+  /** When a node last reported that its first process was still starting. The queue timeout runs from that time. */
   #startingAtMs = Number.NEGATIVE_INFINITY;
   #sent = 0;
   #period: Period = { peak: 0, lentMs: 0 };
@@ -79,7 +82,7 @@ export class Route {
     return this.#sent + this.#queue.length;
   }
 
-  /** Covers this period and the previous one. */
+  /** The load to report to the master, covering the current and the previous period. */
   get load(): FunctionLoad {
     const lent = Math.ceil(Math.max(this.#period.lentMs, this.#previous.lentMs) / TICK_MS);
     const peak = Math.max(this.#period.peak, this.#previous.peak) + lent;
@@ -107,7 +110,7 @@ export class Route {
     this.#deps.onUsage({ tenant: tenantOf(this.#task), calls, callMs, wayMs });
   }
 
-  /** Call after every change of the instances. */
+  /** Updates the route from the cluster state. Call this after every change to the function's instances. */
   follow(): void {
     const { stateStore } = this.#deps;
     const { id, name } = this.#task;
@@ -133,14 +136,14 @@ export class Route {
     this.#period = { peak: this.calls, lentMs: 0 };
   }
 
-  /** Takes the master's response to a load report. */
+  /** Records why the function lacks capacity, according to the master's response to a load report. */
   explain(shortage: Shortage | undefined): void {
     this.#shortage = shortage;
     if (shortage?.kind === 'quota')
       this.refuse({ ...this.#refusal('QUEUE_FULL', 'is over its quota'), retryAfterSeconds: 60 });
   }
 
-  /** Ends queued calls, none of which has started. */
+  /** Fails the queued calls that match `applies`. None of these calls has started. */
   refuse(failure: ApiFailure, applies: (queued: Queued) => boolean = () => true): void {
     for (const { resolve } of this.#queue.takeAll(applies)) resolve(fail(failure));
   }
@@ -202,7 +205,7 @@ export class Route {
     this.#pump();
   }
 
-  /** A timer may fire slightly early. */
+  /** Dispatches queued calls at `atMs`. The time is checked again, because a timer may fire slightly early. */
   #pumpAt(atMs: number): void {
     const leftMs = atMs - this.#deps.clock.monotonicMs();
     if (leftMs > 0) this.#deps.clock.after(leftMs, () => this.#pumpAt(atMs));

@@ -1,4 +1,7 @@
-/** Routes the calls that enter at this node, and reports their load and this node's measurements. It never commits. */
+/**
+ * Routes the calls that clients send to this node, and reports their load and this node's measurements to the master.
+ * The router never commits to the Raft log.
+ */
 import { type CallUsage, type FunctionUse, MAX_REPORTED } from '../../protocols/schema/instance.ts';
 import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
 import type { Answer, ApiFailure } from '../../protocols/schema/outcome.ts';
@@ -27,7 +30,7 @@ export class Router {
     this.#deps = dependencies;
   }
 
-  /** Returns a test of whether any call that is in progress now is still unfinished. */
+  /** Returns a function that tells whether any of the calls now in progress is still unfinished. */
   inProgress(): () => boolean {
     const earlier = this.#epoch;
     this.#epoch = { calls: 0 };
@@ -78,7 +81,7 @@ export class Router {
     return route;
   }
 
-  /** One report is in flight at a time. */
+  /** Reports the load to the master. At most one report is in flight at a time. */
   async #reportLoad(): Promise<void> {
     if (!this.#deps.hasMaster()) return;
     if (this.#report !== 'none') {
@@ -100,7 +103,7 @@ export class Router {
       usage,
       ...(uses && { uses }),
     });
-    // Without a response the usage may have been counted, and no call may count twice.
+    // Resend usage only after `not-master`. If no response came, the master may already have counted the usage.
     if (response?.type === 'not-master') for (const each of usage) this.#usage.add(each);
     const shortages = new Map(
       response?.type === 'instance-load' ? response.shortages.map((each) => [each.taskId, each]) : [],

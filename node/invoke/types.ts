@@ -15,29 +15,29 @@ import type { Task } from '../../protocols/schema/task.ts';
 import type { Cancel } from '../lib/ports.ts';
 import type { CallStats } from './call-stats.ts';
 
-/** What NAME@VERSION or NAME@ALIAS stands for. */
+/** The versions that NAME@VERSION or NAME@ALIAS resolves to. */
 export interface Selection {
   readonly qualifier: string;
   /** The main version, then the canary. */
   readonly versions: readonly Task[];
-  /** Access to the function URL of an alias, whichever version is drawn. Absent: it has none. */
+  /** Who may use the alias's function URL, regardless of the version picked. Absent if the alias has no URL. */
   readonly url?: 'token' | 'public';
 }
 
-/** A numbered version. It has no selection if it was found by NAME alone or by id. */
+/** A version of a function. `selection` is absent if the version was found by NAME alone or by task id. */
 export type ResolvedTask = Task & { readonly selection?: Selection };
 
 export interface Invoker {
   /**
-   * Finds a deployed handler by `NAME`, `NAME@VERSION`, `NAME@ALIAS` or task id in one tenant. An alias's weight is
-   * drawn anew each time. Fails with NOT_FOUND, with CONFLICT if it has no handler, and with UNAVAILABLE once this
-   * node has been cut off from the cluster for too long.
+   * Finds a deployed handler by `NAME`, `NAME@VERSION`, `NAME@ALIAS` or task id in one tenant. For an alias, a version
+   * is picked by weight each time. Fails with NOT_FOUND if nothing matches, with CONFLICT if the task has no handler,
+   * and with UNAVAILABLE once this node has been cut off from the cluster for too long.
    */
   resolve(reference: string, tenant: string): Promise<Answer<ResolvedTask>>;
   /**
-   * Executes the call at most once. After QUEUE_FULL or UNAVAILABLE it has not started. If its node is lost, the
-   * result is an error with the failure `crash`.
-   * @param isAbandoned whether the client has gone; checked before a queued call is sent
+   * Executes the call at most once. A call that fails with QUEUE_FULL or UNAVAILABLE has not started. If the executing
+   * node is lost, the result is an error with the failure `crash`.
+   * @param isAbandoned whether the client has disconnected; checked before a queued call is sent
    */
   invoke(task: ResolvedTask, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>>;
 }
@@ -47,7 +47,10 @@ export interface FinishedCall {
   readonly answer: Answer<Pick<ExecutedCall, 'type' | 'durationMs' | 'coldStartMs' | 'cache'>>;
   /** Includes queueing, the mesh hop and a cold start. For a streamed response, it ends with the headers. */
   readonly latencyMs: number;
-  /** How many calls it stands for, with their mean times. @default 1 */
+  /**
+   * The number of calls that this record represents. The times are then averages.
+   * @default 1
+   */
   readonly count?: number;
 }
 
@@ -55,12 +58,12 @@ export type { HostedProcess, HostedProcesses } from '../worker/functions/types.t
 
 export type LogWriter = (chunk: Pick<LogEntry, 'requestId' | 'stream' | 'text'>) => void;
 
-/** Records that this node has lost since it started, by cause. */
+/** The number of log records that this node has dropped since startup, by cause. */
 export type DroppedLogs = Readonly<Record<'overload' | 'disk' | 'export', number>>;
 
-/** This node's stored logs and statistics. Recording never waits. An unknown task has none. */
+/** This node's stored logs and statistics. Recording never blocks. Queries for an unknown task return no data. */
 export interface CallHistory {
-  /** The last 15 minutes, including those before a restart. The caller records new calls in it. */
+  /** The statistics of the last 15 minutes, including calls before a restart. The caller adds new calls to them. */
   readonly recent: CallStats;
   readonly dropped: DroppedLogs;
   writerFor(task: Task): LogWriter;
@@ -73,30 +76,34 @@ export interface CallHistory {
 
 export interface TimeRange {
   readonly sinceMs?: number;
-  /** Exclusive. */
+  /** The end of the time range, exclusive. */
   readonly untilMs?: number;
 }
 
 export interface LogQuery extends TimeRange {
-  /** Text that an entry contains, in either case. */
+  /** Selects entries that contain this text, ignoring case. */
   readonly search?: string;
-  /** The oldest entries that match, instead of the newest. */
+  /** Whether to return the oldest matching entries instead of the newest. */
   readonly isForward?: boolean;
   readonly cursor?: string | undefined;
-  /** A request id, or its beginning. */
+  /** A request id, or a prefix of the id. */
   readonly requestId?: string | undefined;
 }
 
 /**
- * A task stands for the versions of its selection, or else for all versions of its function. `within` is a tenant with
- * its sub-tenants, or null for all.
+ * Queries the activity of functions across the cluster. A `task` argument covers the versions in its `selection`, or
+ * all versions of its function if it has no selection. `within` is a tenant with its sub-tenants, or null for all
+ * tenants.
  */
 export interface FunctionActivity {
   stats(task: ResolvedTask, range?: TimeRange): Promise<FunctionStats>;
   logs(task: ResolvedTask, query: LogQuery): Promise<FunctionLog>;
   overview(within: string | null): Promise<CallOverview>;
   instances(within: string | null): Promise<InstanceList>;
-  /** Only on the master. Fails with NOT_FOUND, with UNAVAILABLE, or with CONFLICT if its node is too old. */
+  /**
+   * Stops an instance. Works only on the master. Fails with NOT_FOUND, with UNAVAILABLE, or with CONFLICT if the
+   * instance's node runs too old a release.
+   */
   stopInstance(id: string, within: string | null): Promise<Answer<ListedInstance>>;
 }
 

@@ -16,7 +16,7 @@ export class UsageBatch {
     sum.wayMs += wayMs;
   }
 
-  /** Removes and returns as much as one message can carry. */
+  /** Removes and returns as many usage entries as fit in one message. */
   take(): CallUsage[] {
     const taken = [...this.#sums].slice(0, MAX_REPORTED);
     for (const [tenant] of taken) this.#sums.delete(tenant);

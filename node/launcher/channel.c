@@ -39,7 +39,7 @@ void send_frame(uint32_t id, char kind, const void *body, size_t length) {
   }
 }
 
-/* `path` may be null. */
+/* Tells the daemon that a program failed to start. `path` is the file that caused the error, or null. */
 void send_start_failure(uint32_t id, enum step failed, int32_t code, const char *path) {
   char body[5 + PATH_MAX] = {(char)failed};
   size_t length = path == NULL ? 0 : strnlen(path, PATH_MAX);

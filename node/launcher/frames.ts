@@ -12,7 +12,7 @@ export interface View {
   readonly own: readonly string[];
 }
 
-/** A path relative to the run directory, and the content of the file. Null makes it a directory. */
+/** A path relative to the run directory, and the content of the file. Null content creates a directory. */
 export type DirectoryEntry = readonly [name: string, content: string | null];
 
 /** Describes a program to start. It inherits no environment variables or descriptors. */
@@ -20,22 +20,25 @@ export interface ProgramSpec {
   /** The argument vector. The first element is the absolute path of the program. */
   readonly words: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
-  /** The run directory. With `file`, the launcher creates it if it is missing. */
+  /** The run directory. If `file` is set, the launcher creates this directory when it is missing. */
   readonly directory: string;
   /** The working directory. @default the run directory */
   readonly cwd?: string;
   /**
-   * A file to copy into the run directory. The program's user becomes the owner of both. Null if the directory is
-   * already prepared.
+   * A file to copy into the run directory, or null if the directory is already prepared. The program's user becomes
+   * the owner of the copy and of the directory.
    */
   readonly file: { readonly source: string; readonly name: string } | null;
-  /** Created in order before `file` is copied. Ignored without `file`. */
+  /** Files and directories to create, in order, before `file` is copied. Ignored if `file` is null. */
   readonly entries?: readonly DirectoryEntry[];
   /** Whether to delete the run directory once all processes of the program are dead. */
   readonly isRemoved: boolean;
-  /** Where to take empty directories from, and to move the emptied run directory instead of deleting it. */
+  /**
+   * The path of a spare run directory. The launcher reuses the empty directories at this path, and moves the emptied
+   * run directory to this path instead of deleting it.
+   */
   readonly spare?: string;
-  /** The content of its standard input, or null for none. */
+  /** The content of the program's standard input, or null for no input. */
   readonly input: string | null;
   /** How many bytes of each output stream are captured. */
   readonly outputLimitBytes: number;
@@ -53,13 +56,17 @@ export interface ProgramSpec {
   readonly filter: Uint8Array | null;
   /** Whether the exec waits for a `go` frame. */
   readonly isHeld: boolean;
-  /** Whether the program warms up and then stops until its request is on descriptor 4. It is timed from then. */
+  /**
+   * Whether the program warms up and then stops until its request arrives on descriptor 4. Its execution time starts
+   * when it resumes.
+   */
   readonly isWarm: boolean;
   /** A file to create for a profiler's counts, passed as descriptor 4. Only the daemon's user can open it by name. */
   readonly countsFile: string | null;
   /**
-   * Makes it resident. Receives the paths of its pipes for calls, responses, standard output and standard error, which
-   * are valid only during the callback. It must not throw.
+   * If set, the program is resident: it stays alive to serve calls. The callback receives the paths of the pipes for
+   * calls, responses, standard output and standard error. The paths are valid only during the callback, which must not
+   * throw.
    */
   readonly onPipes?: (paths: readonly string[]) => void;
 }
@@ -71,21 +78,21 @@ export interface StartFailure {
   readonly step: Step;
   /** As in errno(3). */
   readonly errno: number;
-  /** The path that the failed call was about, if any. */
+  /** The path that the failed system call was given, if any. */
   readonly path?: string;
 }
 
 /** How a program ended. Its time is measured by CLOCK_MONOTONIC, from just before the exec until the exit. */
 export interface ProgramExit {
-  /** Whether all processes that it started are dead. */
+  /** Whether all processes that the program started are dead. */
   readonly isContained: boolean;
-  /** Whether the run directory was deleted. The launcher leaves a directory that has more than a few files. */
+  /** Whether the run directory was deleted. The launcher does not delete a directory with more than a few files. */
   readonly isRemoved: boolean;
   /** Whether the stream exceeded the output limit. */
   readonly isTruncated: { readonly stdout: boolean; readonly stderr: boolean };
-  /** 0..255; 128 + signal number when a signal ended it. */
+  /** The exit status, from 0 to 255. If a signal ended the program, this is 128 plus the signal number. */
   readonly exitStatus: number;
-  /** The number of the signal that ended it, or 0. */
+  /** The number of the signal that ended the program, or 0. */
   readonly signal: number;
   readonly executionTimeNs: number;
   readonly usage: ProgramUsage;
@@ -97,7 +104,7 @@ export type LauncherMessage =
   | { readonly kind: 'unstaged'; readonly errno: number }
   /** The process is fully set up, and only the exec remains. */
   | { readonly kind: 'ready'; readonly id: number; readonly pid: number }
-  /** Descriptors of the launcher, whose process id is `pid`. */
+  /** The pipes of a resident program, as descriptor numbers in the launcher. `pid` is the launcher's process id. */
   | {
       readonly kind: 'pipes';
       readonly id: number;
@@ -127,7 +134,7 @@ const STEPS = {
   e: 'exec',
 } as const;
 
-/** The size of the length, the program id and the kind. */
+/** The size of a frame header: the length, the program id and the kind. */
 const HEAD_BYTES = 9;
 
 function frame(id: number, kind: string, body: Uint8Array = new Uint8Array()): Buffer {
@@ -138,7 +145,10 @@ function frame(id: number, kind: string, body: Uint8Array = new Uint8Array()): B
   return Buffer.concat([head, body]);
 }
 
-/** Encodes a letter, the length, the bytes, and a NUL, which lets the launcher use them as a C string in place. */
+/**
+ * Encodes one item as a letter, the length, the bytes and a NUL. The NUL lets the launcher use the bytes as a C string
+ * without copying them.
+ */
 function item(letter: string, value: string | Uint8Array): Buffer {
   const length = Buffer.byteLength(value);
   const bytes = Buffer.allocUnsafe(length + 6);
@@ -160,7 +170,10 @@ function viewItems({ shared, own }: View): Buffer[] {
   return [item('b', String(shared.length)), known, items(own)];
 }
 
-/** Standard input is sent first, in its own frame, so that the launcher does not have it in memory when it forks. */
+/**
+ * Encodes the frames that start a program. Standard input is sent first, in its own frame, so that the input is no
+ * longer in the launcher's memory when the launcher forks.
+ */
 export function startFrames(id: number, spec: ProgramSpec): Buffer {
   const { user, groupFile, filter, file } = spec;
   const limits = [...spec.limits].map(([name, value]) => `${name}=${value}`);
@@ -194,7 +207,7 @@ export function startFrames(id: number, spec: ProgramSpec): Buffer {
 
 export const goFrame = (id: number): Buffer => frame(id, 'g');
 
-/** Sends a warm program its request and standard input, and resumes it. */
+/** Encodes the frames that give a warm program its request and standard input, and resume the program. */
 export const resumeFrames = (id: number, request: string, input: string | null): Buffer =>
   Buffer.concat([
     frame(id, 'r', Buffer.from(request)),

@@ -1,4 +1,7 @@
-/* The init process of one run, which is a fork of the launcher, and its child up to the exec of the program. */
+/*
+ * The init process of one run, which is a fork of the launcher. Also contains the code that init's child runs before
+ * it execs the program.
+ */
 #include "launcher.h"
 
 #include <fcntl.h>
@@ -112,8 +115,8 @@ static int start_program(void *argument) {
   step = GROUP;
   if (group_fd >= 0) MUST_AT(spec->group, write(group_fd, "0", 1));
   /*
-   * Unshare only after joining: with the nsdelegate mount option, a process cannot join a cgroup outside its cgroup
-   * namespace.
+   * Unshare the cgroup namespace only after joining the cgroup. With the nsdelegate mount option, a process cannot
+   * join a cgroup outside its cgroup namespace.
    */
   if (has_word(spec->view, "--unshare-cgroup-try")) (void)unshare(CLONE_NEWCGROUP);
   step = CPUS;
@@ -191,8 +194,8 @@ static int kill_descendants(void) {
 }
 
 /*
- * Ends the reports, and waits until the launcher has sent the result. An exit would end them only after tearing down
- * the namespaces and freeing the run's directories.
+ * Closes the report stream, and waits until the launcher has sent the result. Simply exiting would close the stream
+ * only after the kernel had torn down the namespaces and freed the run's directories.
  */
 static void await_launcher(void) {
   if (shutdown(CHANNEL_FD, SHUT_WR) < 0) return;
@@ -224,7 +227,7 @@ _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid)
   if (directory < 0 && errno == ENOENT && spec->file != NULL) directory = create_directory(spec);
   if (spec->file != NULL) fill_directory(spec, directory);
   isolate(spec, namespaces);
-  /* Init may have the same uid as the program, which must not be able to read its memory. */
+  /* Init may have the same uid as the program, and the program must not be able to read init's memory. */
   prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
   static char stack[65536] __attribute__((aligned(16)));
   step = FORK;

@@ -47,7 +47,7 @@ export class NativeProgram {
     this.#send = send;
   }
 
-  /** Resolves with the pid once only the exec remains. */
+  /** Resolves with the pid when the process is fully set up and only the exec remains. */
   get ready(): Promise<Outcome<number, StartFailure>> {
     return this.#ready.promise;
   }
@@ -67,7 +67,7 @@ export class NativeProgram {
     return this.#ended.promise;
   }
 
-  /** Lets a held program exec. */
+  /** Lets a program that was started with `isHeld` proceed to its exec. */
   go(): void {
     this.#send(goFrame(this.#id));
   }
@@ -82,7 +82,7 @@ export class NativeProgram {
     this.#send(killFrame(this.#id));
   }
 
-  /** Sends SIGTERM to every process in its sandbox, or to its process group if it has no sandbox. */
+  /** Sends SIGTERM to every process in the program's sandbox, or to its process group if it has no sandbox. */
   terminate(): void {
     this.#send(terminateFrame(this.#id));
   }
@@ -104,7 +104,9 @@ export class NativeProgram {
     this.#end(null);
   }
 
-  /** A program ends without having started if its init process was killed. That counts as a failed start. */
+  /**
+   * Records the end of the program. If init was killed before the program started, the start is reported as failed.
+   */
   #end(ending: ProgramExit | null): void {
     this.#failStart({ step: 'fork', errno: 0 });
     this.#ended.resolve(ending);
@@ -138,12 +140,12 @@ export class LauncherClient implements AsyncDisposable {
     return this.#healthWarning;
   }
 
-  /** Why sandboxes are slow to build. Null if they are not, or if none has been built yet. */
+  /** Why sandboxes are slow to build. Null if they are built at normal speed, or if no sandbox has been built yet. */
   get slowness(): string | null {
     return this.#slowness;
   }
 
-  /** Starts the launcher unless it is running. A failure gives the reason. */
+  /** Starts the launcher unless it is already running. On failure, the outcome contains the reason. */
   async open(): Promise<Outcome<void, string>> {
     const connection = await this.#connect();
     return connection.ok ? succeed(undefined) : connection;
@@ -168,8 +170,8 @@ export class LauncherClient implements AsyncDisposable {
   }
 
   /**
-   * Runs a test program without input or output, and succeeds if it exits with 0. The error is null if it exited
-   * otherwise or the launcher is gone.
+   * Runs a test program without input or output, and succeeds if the program exits with status 0. The error is null if
+   * the program exited with another status or the launcher is gone.
    */
   async probe(
     isolated: Pick<ProgramSpec, 'words' | 'directory' | 'user' | 'cpus' | 'limits' | 'view' | 'filter'>,
@@ -187,7 +189,7 @@ export class LauncherClient implements AsyncDisposable {
 
   /**
    * Sets the scheduling policy of threads (sched_setscheduler(2)), which Node cannot do. Failures are not reported.
-   * @param uid the effective user to do it as; null: the daemon's
+   * @param uid the effective user for the system call, or null for the daemon's user
    */
   setPolicy(tids: readonly number[], policy: number, uid: number | null): void {
     const channel = this.#child?.stdio[CHANNEL] as Duplex | undefined;
@@ -235,7 +237,7 @@ export class LauncherClient implements AsyncDisposable {
         else this.#receive(message);
       }
     });
-    // `close` follows the last message, whereas the child's `exit` may precede it.
+    // Wait for the channel's `close`, because the child's `exit` event may come before the last message.
     channel.once('close', () => {
       greeting.resolve(null);
       this.#onExit(child);

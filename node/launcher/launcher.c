@@ -64,9 +64,9 @@ void close_source(struct source *source) {
 }
 
 /*
- * Handles a `P` frame: a scheduling policy, the effective uid that sets it (-1 for ours), and thread ids, 4 bytes
- * each. A fork switches to that uid, because switching here would deny the daemon access to our descriptors in /proc.
- * That user cannot signal the fork.
+ * Handles a `P` frame: a scheduling policy, the effective uid to set it with (-1 for the launcher's), and thread ids,
+ * 4 bytes each. A forked child switches to that uid. If the launcher itself switched, the daemon would lose access to
+ * the launcher's descriptors in /proc. The user with that uid cannot signal the child.
  */
 static void set_policy(const char *body, const char *end) {
   int32_t policy, uid, thread;
@@ -87,7 +87,7 @@ static void set_policy(const char *body, const char *end) {
 static void handle_frame(void) {
   uint32_t length, id;
   if (!read_all(&length, sizeof length) || length < 5 || length > MAX_FRAME) shut_down();
-  /* Unmapped right after use, because each new process briefly shares this process's memory. */
+  /* The frame is unmapped right after use, because each new process briefly shares the launcher's memory. */
   char *frame = mmap(NULL, length, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (frame == MAP_FAILED || !read_all(frame, length)) shut_down();
   memcpy(&id, frame, sizeof id);

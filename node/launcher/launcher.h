@@ -12,7 +12,7 @@
 
 /* The control socket. In the launcher it leads to the daemon; in init and its program, to the launcher. */
 #define CHANNEL_FD 3
-/* Makes init kill its program. The three signals stay blocked until init has installed its handlers. */
+/* Makes init kill its program. This signal and the next two stay blocked until init has installed its handlers. */
 #define KILL_SIGNAL SIGUSR1
 /* Makes init resume a warm program. */
 #define RESUME_SIGNAL SIGUSR2
@@ -20,7 +20,7 @@
 #define TERMINATE_SIGNAL SIGPWR
 /* A warm program reads its request from this descriptor when it resumes. */
 #define REQUEST_FD 4
-/* A resident program reads calls from the first, and writes responses to the second. */
+/* A resident program reads calls from CALLS_FD, and writes responses to RESPONSES_FD. */
 #define CALLS_FD 5
 #define RESPONSES_FD 6
 /* How long to wait for killed processes, which may be stuck in an uninterruptible sleep. */
@@ -30,16 +30,16 @@
 struct report {
   char kind;         /* h: ready to exec; s: started; x: failed to start; w: warmed up and stopped; z: exited */
   char step;         /* x: the step that failed */
-  char is_contained; /* z: all its processes are dead */
+  char is_contained; /* z: all processes of the run are dead */
   char is_emptied;   /* z: the run directory is empty */
-  char is_spare;     /* z: the run directory has only empty directories, which another run may have */
-  char is_unused;    /* z: nothing was sent in its network namespace */
+  char is_spare;     /* z: the run directory holds only empty directories, so another run can reuse it */
+  char is_unused;    /* z: no packet was sent in the run's network namespace */
   int32_t code;      /* x: errno; z: the status from wait(2) */
   int64_t started_ns, ended_ns; /* CLOCK_MONOTONIC, just before the exec and when the main process exited */
   int64_t user_ns, system_ns, minor_faults, peak_bytes;
 };
 
-/* The body of the daemon's `z` frame. It is little-endian, like every supported architecture. */
+/* The body of the `z` frame that the daemon receives. It is little-endian, like every supported architecture. */
 struct __attribute__((packed)) exit_info {
   uint8_t is_contained, is_removed; /* is_removed: the run directory was deleted */
   uint8_t truncated;                /* bit mask: 1 for stdout, 2 for stderr */
@@ -73,7 +73,7 @@ struct spec {
   char **entries;    /* created before `file`: pairs of a name and its content; a name that ends in / is a directory */
   char *counts;      /* a file to create, which the program can write to only through REQUEST_FD */
   char *is_removed;  /* delete the run directory at the end */
-  char *spare;       /* where the empty directories of an earlier run may be, and where this run's go */
+  char *spare;       /* the path of a spare run directory, reused at the start and replaced at the end */
   char *group;       /* the path of the cgroup.procs file to join */
   char *user;        /* UID:GID */
   char *cpus;        /* 0,1,... */
@@ -111,21 +111,23 @@ void raise_loopback(void);
 int is_network_unused(void);
 
 /* run-directory.c: fills and empties the run directory. */
-/* A directory with this many entries or more is left to the daemon, which removes it as its owner. */
+/*
+ * The launcher does not delete a directory with this many entries or more. The daemon does, as the directory's owner.
+ */
 #define MAX_ENTRIES 64
 int is_directory_entry(const char *name);
 void fill_directory(const struct spec *spec, int directory);
 int remove_entry(int directory, const struct dirent *entry, uid_t owner, int *left);
 int empty_directory(int directory);
 
-/* spare-directory.c: `create_directory` takes the spare or makes a new run directory, and opens it. */
+/* spare-directory.c: `create_directory` reuses the spare run directory or creates a new one, and opens it. */
 int create_directory(const struct spec *spec);
-/* Returns whether the run directory is ready for another run. Call it just before exiting. */
+/* Returns whether the run directory is ready for reuse by another run. Call this just before exiting. */
 int make_spare(const struct spec *spec, int directory);
 
 void send_report(struct report report);
 
-/* CLOCK_MONOTONIC. */
+/* Returns the time of CLOCK_MONOTONIC in nanoseconds. */
 int64_t now_ns(void);
 
 /* Reads up to `size` - 1 bytes of a file as a string. Returns false if it cannot be read. */
@@ -133,7 +135,7 @@ int read_text(const char *path, char *text, size_t size);
 
 /* Reports the current `step` and errno to the launcher as a failed start, and exits. */
 _Noreturn void fail_start(void);
-/* The same, naming the path that the failed call was about. The path follows the report in the same message. */
+/* Like `fail_start`, but also reports the path that caused the error. The path follows the report in one message. */
 _Noreturn void fail_start_at(const char *path);
 
 /* Makes `user` (UID:GID) the owner of a file. Does nothing if `user` is null. */
@@ -141,7 +143,7 @@ int set_owner(int fd, const char *user);
 extern enum step step;
 
 /*
- * A service manager signals every process of a service that it stops. The launcher and init ignore these signals, so
+ * A service manager that stops a service signals all its processes. The launcher and init ignore these signals, so
  * that the daemon decides what happens to programs. Programs get the default handlers.
  */
 static const int IGNORED_SIGNALS[] = {SIGTERM, SIGINT, SIGHUP};

@@ -1,8 +1,8 @@
 /*
  * Most mounts are the same in every sandbox, and setting them up often takes longer than the program runs. They are
- * therefore set up once, in a template mount namespace that each program copies (mount_namespaces(7)). A template
- * is rebuilt as soon as the host replaces a file or directory that it mounts. Other changes to the host's mounts
- * become visible when it expires.
+ * therefore set up once, in a template mount namespace that each program copies (mount_namespaces(7)). A template is
+ * rebuilt as soon as the host replaces a file or directory that the template mounts. Other changes to the host's
+ * mounts become visible when the template expires.
  */
 #include "launcher.h"
 
@@ -52,7 +52,7 @@ int expire_templates(void) {
   return next;
 }
 
-/* Concatenates the shared options, with their NULs, and returns the length. A null `into` only measures. */
+/* Concatenates the shared options, with their NULs, and returns the length. If `into` is null, nothing is written. */
 static size_t join(const struct spec *spec, char *into) {
   size_t length = 0;
   for (int i = 0; i < spec->shared && spec->view[i] != NULL; i++) {
@@ -77,7 +77,7 @@ static int build_template(const struct spec *spec) {
     step = VIEW;
     int own_namespace = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
     build_root(spec->view);
-    /* Check that it can be entered. That also needs CAP_SYS_CHROOT, which a service may lack. */
+    /* Check that the namespace can be entered. Entering also needs CAP_SYS_CHROOT, which a service may lack. */
     MUST(setns(own_namespace, CLONE_NEWNS));
     send_report((struct report){.kind = 'h'});
     for (;;) pause();

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #define MAX_TREES 1024
-/* How often a source is opened again because the host has replaced it. */
+/* The maximum number of times that a mount source is reopened because the host has replaced it. */
 #define MAX_REOPENS 16
 
 /* These system calls date from Linux 5.2 to 5.12, so the C library may not define them. */
@@ -52,8 +52,8 @@ static int write_file(const char *path, const char *text) {
 }
 
 /*
- * Returns a detached copy of the mount tree at `path`, to be attached once the new root exists, or -1. If `opened` is
- * not AT_FDCWD, it is a descriptor of that path.
+ * Returns a detached copy of the mount tree at `path`, or -1 on error. The copy is attached once the new root exists.
+ * `opened` is a descriptor of `path`, or AT_FDCWD.
  */
 static int clone_tree(int opened, const char *path, uint64_t attributes) {
   int flags = CLONE_TREE | O_CLOEXEC | ALL_BELOW | (opened == AT_FDCWD ? 0 : AT_EMPTY_PATH);
@@ -84,7 +84,7 @@ static int clone_host_tree(const char *path, uint64_t attributes) {
 
 static void make_parents(const char *path) {
   char part[PATH_MAX];
-  /* They usually exist, and one lookup costs less than a failing mkdir for each. */
+  /* The parent directories usually exist, and one lookup is cheaper than a failing mkdir for each parent. */
   const char *last = strrchr(path, '/');
   snprintf(part, sizeof part, "%.*s", last == NULL ? 0 : (int)(last - path), path);
   if (*part == 0 || access(part, F_OK) == 0) return;
@@ -94,7 +94,7 @@ static void make_parents(const char *path) {
   }
 }
 
-/* Mounts `tree` on `path`, and closes it. Returns -1 with errno set, and leaves no new mount point, if that fails. */
+/* Mounts `tree` on `path`, and closes `tree`. On failure, returns -1 with errno set and leaves no new mount point. */
 static int attach_tree(int tree, const char *path) {
   struct stat found;
   MUST_AT(path, fstat(tree, &found));
@@ -119,11 +119,14 @@ static const char *const DEVICES[] = {"null", "zero", "full", "random", "urandom
 /* The parts of /proc that control the machine. They are mounted read-only. */
 static const char *const PROC_CONTROLS[] = {"sys", "sysrq-trigger", "irq", "bus"};
 
-/* Where the old root is while the new one is built. An image is read-only and brings the directory (image-view.ts). */
+/*
+ * The mount point of the old root while an image's root is built. An image is read-only, so it already contains this
+ * directory (image-view.ts).
+ */
 #define IMAGE_OUTSIDE "/.fsched/outside"
 static int is_image;
 
-/* True while a mount template is built. It omits proc and devpts, because each program mounts its own. */
+/* True while a mount template is built. A template omits proc and devpts, because each program mounts its own. */
 int is_template;
 
 static void mount_terminals(const char *path) {
@@ -197,7 +200,7 @@ static int may_skip(char *const *bind) {
   return is_option(bind, "--ro-bind-try", 2) && (errno == ENOENT || errno == ENOTDIR || errno == EACCES);
 }
 
-/* Hashes the inodes that the bind mounts among the first `words` words would mount now. */
+/* Hashes the current inodes of the bind mount sources in the first `words` words of `view`. */
 uint64_t hash_sources(char *const *view, int words) {
   uint64_t hash = 0;
   for (char *const *word = view; word < view + words && *word != NULL; word++) {
@@ -229,7 +232,7 @@ static void clone_trees(char *const *view, int *trees) {
  */
 static void attach_source(char *const *bind, int tree) {
   for (int reopens = 0; tree < 0 || attach_tree(tree, bind[2]) < 0; reopens++) {
-    /* EAGAIN means that a rename disturbed openat2. */
+    /* EAGAIN means that openat2 raced with a rename. */
     if ((errno != ENOENT && errno != EAGAIN) || reopens == MAX_REOPENS) fail_start_at(bind[2]);
     /* The host's paths are out of reach inside a mount template, so the source counts as missing. */
     tree = host_root < 0 ? -1 : clone_host_tree(bind[1], attributes_of(bind));
@@ -342,7 +345,10 @@ void isolate(const struct spec *spec, int namespaces) {
   step = NAMESPACES;
   if (namespaces & CLONE_NEWNET) {
     raise_loopback();
-    /* As in Docker, a server may listen on port 80 of its own network. A failure here affects only that. */
+    /*
+     * As in Docker, a server may listen on port 80 in its own network namespace. Nothing else depends on this write,
+     * so a failure is ignored.
+     */
     write_file("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
   }
   if (spec->network >= 0) {
@@ -358,8 +364,8 @@ void isolate(const struct spec *spec, int namespaces) {
 }
 
 /*
- * Detaches the run's own /tmp. If the run directory is below /tmp, that contains mount points, which cannot be removed
- * while in use.
+ * Detaches the run's private /tmp. If the run directory is below /tmp, the private /tmp contains mount points, which
+ * cannot be removed while they are in use.
  */
 void detach_scratch(const struct spec *spec, int namespaces) {
   if (!(namespaces & CLONE_NEWNS) && spec->template < 0) return;

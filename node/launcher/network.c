@@ -1,7 +1,8 @@
 /*
- * A sandbox's network namespace has only a loopback device. The kernel takes a millisecond or more to create one and
- * destroys them serially, so a namespace is reused if its program sent nothing. Such a program cannot have left data
- * behind: only the loopback device could have carried it, and its counters would show that.
+ * A sandbox's network namespace has only a loopback device. The kernel takes a millisecond or more to create a
+ * namespace and destroys namespaces serially, so a namespace is reused if its program sent nothing. Such a program
+ * cannot have left data behind, because any data would have passed through the loopback device and shown in its
+ * counters.
  */
 #include "launcher.h"
 

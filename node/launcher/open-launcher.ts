@@ -1,4 +1,4 @@
-/** Finds a launcher for this machine: the one in the package, or one compiled here if that does not run. */
+/** Finds a launcher binary for this machine. Uses the packaged binary if it runs, and compiles one otherwise. */
 import { createHash } from 'node:crypto';
 import { access, constants, mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ const SHIPPED = fileURLToPath(new URL(isSource ? '../../dist/' : './', import.me
 const SOURCE_FOLDER = fileURLToPath(new URL(isSource ? './' : './launcher/', import.meta.url));
 
 export interface LauncherPaths {
-  /** The directory for a launcher compiled here. */
+  /** The directory for a launcher that is compiled on this machine. */
   readonly folder: string;
   /** The directory of the packaged launchers. @default the directory of the bundle */
   readonly shipped?: string;
@@ -21,7 +21,7 @@ export interface LauncherPaths {
   readonly compiler?: string;
 }
 
-/** Starts a launcher. A failure gives the reason and the remedy. */
+/** Starts a launcher. On failure, the outcome contains the reason and the remedy. */
 export async function openLauncher(
   { folder, shipped = SHIPPED, compiler = 'cc' }: LauncherPaths,
   logger: Logger,
@@ -42,7 +42,7 @@ async function open(path: string, logger: Logger): Promise<Outcome<LauncherClien
   return opened.ok ? succeed(launcher) : opened;
 }
 
-/** Returns the path of a launcher compiled from the sources, reusing one from an earlier start. */
+/** Compiles the launcher and returns its path. Reuses a binary that an earlier daemon process compiled. */
 async function compile(folder: string, compiler: string): Promise<Outcome<string, string>> {
   try {
     const compiled = join(folder, `launcher-${await digestOfSources()}`);
@@ -70,7 +70,7 @@ const isExecutable = (path: string): Promise<boolean> =>
     () => false,
   );
 
-/** The digest is part of the binary's name, so that changed sources are compiled again. */
+/** Hashes the launcher's sources. The digest is part of the binary's name, so changed sources are compiled again. */
 async function digestOfSources(): Promise<string> {
   const hash = createHash('sha256');
   for (const name of [...SOURCES, ...HEADERS]) hash.update(await readFile(join(SOURCE_FOLDER, name)));

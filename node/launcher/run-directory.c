@@ -21,7 +21,7 @@ int is_directory_entry(const char *name) { return *name != 0 && name[strlen(name
 
 static void create_entry(int directory, const char *name, const char *content, const char *user) {
   int is_directory = is_directory_entry(name);
-  /* A spare run directory has its subdirectories already. */
+  /* A reused run directory already contains its subdirectories. */
   if (is_directory && mkdirat(directory, name, 0700) < 0)
     MUST_AT(name, errno == EEXIST ? utimensat(directory, name, NULL, 0) : -1);
   int fd =
@@ -63,10 +63,10 @@ void fill_directory(const struct spec *spec, int directory) {
 static int remove_entries(int directory, uid_t owner, int *left);
 
 /*
- * Removes a file or a tree, and returns whether it is gone.
- *
- * Every directory stays open. The file system then frees its block when this process exits, after the result has been
- * sent. That is most of the cost of a removal, and it waits for the disk if freed blocks are discarded.
+ * Removes a file or a directory tree, and returns whether it is gone.
+ * Removed directories are left open, so the file system frees their blocks only when this process exits, after the
+ * result has been sent. Freeing blocks is most of the cost of a removal, and waits for the disk if the file system
+ * discards freed blocks.
  */
 int remove_entry(int directory, const struct dirent *entry, uid_t owner, int *left) {
   const char *name = entry->d_name;
@@ -89,7 +89,7 @@ static int remove_entries(int directory, uid_t owner, int *left) {
   return 1;
 }
 
-/* Empties a directory that has few entries, and returns whether it is now empty. Call it just before exiting. */
+/* Empties a directory that has few entries, and returns whether it is now empty. Call this just before exiting. */
 int empty_directory(int directory) {
   struct stat found;
   int left = MAX_ENTRIES;

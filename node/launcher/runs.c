@@ -25,7 +25,7 @@ void terminate_run(const struct run *run) {
   if (run->reports.fd >= 0) kill(run->init, TERMINATE_SIGNAL);
 }
 
-/* Releases a held program, or resumes a warm one whose input and request have been written. */
+/* Lets a held program exec, or resumes a warm program whose input and request have been written. */
 void resume_run(struct run *run) {
   if (run->request < 0) {
     if (run->reports.fd >= 0) (void)!send(run->reports.fd, "g", 1, MSG_NOSIGNAL);
@@ -88,7 +88,7 @@ void read_report(struct run *run) {
   /* ECONNRESET means that init exited with unread input. The reports that it sent can still be read. */
   if (length < 0 && (errno == EINTR || errno == ECONNRESET)) return;
   if (length <= 0) {
-    /* Init exits when its socket closes, which should not delay the result. */
+    /* Keep the socket open until the result is sent. Init exits when it closes, and that could delay the result. */
     int held = fcntl(run->reports.fd, F_DUPFD_CLOEXEC, 0);
     close_source(&run->reports);
     finish_run(run);
@@ -151,9 +151,9 @@ void read_output(struct run *run, int stream) {
 }
 
 /*
- * Frees finished runs. Call it only between batches of epoll events, which may still point to such a run. An init
- * process exits slowly, because the kernel first tears down its namespaces, so this does not wait for it. Returns
- * whether any is still exiting.
+ * Frees finished runs, and returns whether any init process is still exiting. Call this only between batches of epoll
+ * events, because an event may still point to a finished run. This does not wait for init processes, which exit slowly
+ * because the kernel first tears down their namespaces.
  */
 int free_finished_runs(void) {
   int any_exiting = 0;

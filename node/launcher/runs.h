@@ -24,11 +24,11 @@ struct run {
   pid_t drainers[2];
   uint64_t left[2];   /* how many more bytes of each stream are forwarded */
   char *directory;    /* the run directory, if it is to be deleted */
-  char *spare;        /* where to move it instead, if init leaves it as a spare */
+  char *spare;        /* where to move the run directory instead, if init has made it reusable */
   int input, request; /* a warm program's stdin and request, written when the request arrives; otherwise -1 */
   int is_killed, is_finished, is_spare;
   int has_private_network;
-  int network; /* the descriptor of that namespace; -1 until it is known */
+  int network; /* the descriptor of the run's network namespace; -1 until it is known */
   struct report start_failure;
   char *failed_path; /* the path that `start_failure` is about, or null */
   struct exit_info exit_info;

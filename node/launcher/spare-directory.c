@@ -1,9 +1,10 @@
 /*
- * Passes the empty directories of one run on to the next. Creating and removing them is most of the file system's work
- * for a short run. The daemon lends each run a path, from which it takes the directories and to which they return.
- *
- * A directory is kept only if its run can have left nothing on it. That needs a private network namespace, because
- * over the host's abstract sockets a run could pass an open descriptor to a process that outlives it.
+ * Reuses the empty directories of one run for the next run. Creating and removing directories is most of the file
+ * system's work for a short run. The daemon gives each run a spare path. The run takes its directories from that path,
+ * and moves them back at the end.
+ * A directory is reused only if the run cannot have left anything on it. That requires a private network namespace.
+ * Otherwise the run could use the host's abstract sockets to pass an open descriptor to a process that outlives the
+ * run.
  */
 #include "launcher.h"
 
@@ -18,17 +19,17 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-/* What an owner can change on a directory, other than the mode, the group and the times, which are reset. */
+/* The directory attributes that an owner can change. The mode, group and times are omitted, because they are reset. */
 struct attributes {
   long device, blocks, flags, xattr_bytes;
   struct fsxattr extended;
 };
 
-/* Those of the run directory before the run. */
+/* The attributes of the run directory before the run. */
 static struct attributes pristine;
 static int is_lent;
 
-/* Values that the file system does not support stay zero. */
+/* Reads a directory's attributes and owner. Attributes that the file system does not support stay zero. */
 static int read_attributes(int directory, struct attributes *attributes, uid_t *owner) {
   struct stat found;
   memset(attributes, 0, sizeof *attributes);
@@ -58,7 +59,7 @@ static int is_entry(const struct spec *spec, const char *path) {
   return 0;
 }
 
-/* Removes everything but the directories of `spec`, and returns whether those are pristine. */
+/* Removes everything except the directories in `spec`, and returns whether their attributes are unchanged. */
 static int strip(const struct spec *spec, int directory, const char *prefix, uid_t owner, int *left) {
   struct attributes attributes;
   uid_t found;
@@ -84,7 +85,7 @@ int make_spare(const struct spec *spec, int directory) {
   if (!is_lent || fstat(directory, &found) < 0) return 0;
   /* A second descriptor, so that `directory` can still be read from its start. */
   if (!strip(spec, openat(directory, ".", O_RDONLY | O_CLOEXEC), "", found.st_uid, &left)) return 0;
-  /* Nothing may remain under the run's user id. No link is left that these paths could follow. */
+  /* Take back ownership, so that the run's user owns nothing. No symbolic link remains to redirect these paths. */
   uid_t uid = geteuid();
   gid_t gid = getegid();
   if (fchown(directory, uid, gid) < 0 || fchmod(directory, 0700) < 0) return 0;

@@ -30,12 +30,13 @@ static int namespaces_of(char *const *view) {
 }
 
 /*
- * Runs in the new init process. Moves each of `descriptors` to the number that is its index (standard streams, control
- * socket, request or counts file, resident pipes), puts the namespaces after them, and closes the rest.
+ * Runs in the new init process. Moves `descriptors[i]` to descriptor number i (standard streams, control socket,
+ * request or counts file, resident pipes). The namespace descriptors get the next numbers, and all other descriptors
+ * are closed.
  */
 static _Noreturn void start_init(struct spec *spec, int *descriptors, int flags, uid_t uid, gid_t gid) {
   int last = descriptors[RESPONSES_FD] >= 0 ? RESPONSES_FD : descriptors[REQUEST_FD] >= 0 ? REQUEST_FD : CHANNEL_FD;
-  /* Move descriptors to high numbers first, so that dup2 overwrites none that is still needed. */
+  /* Move descriptors to high numbers first, so that dup2 does not overwrite a descriptor that is still needed. */
   int *const namespaces[] = {&spec->template, &spec->network};
   for (int i = 0; i < 2; i++)
     if (*namespaces[i] >= 0) *namespaces[i] = fcntl(*namespaces[i], F_DUPFD, FIRST_SPARE_FD);
@@ -96,7 +97,7 @@ void start_run(uint32_t id, char *frame, char *end) {
              socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) == 0 && pipe2(pipes[0], O_CLOEXEC) == 0 &&
              pipe2(pipes[1], O_CLOEXEC) == 0 && setsockopt(channel[0], SOL_SOCKET, SO_PASSCRED, &yes, sizeof yes) == 0;
   if (is_ready) {
-    /* The program must own these to reopen them by name, as in /dev/stdout. */
+    /* The program must own these files and pipes to reopen them by name, for example as /dev/stdout. */
     if (input >= 0) set_owner(input, spec.user);
     if (spec.is_warm != NULL) set_owner(request, spec.user);
     for (int i = 0; i < 2; i++) set_owner(pipes[i][1], spec.user);
@@ -151,8 +152,8 @@ void start_run(uint32_t id, char *frame, char *end) {
   watch(&run->reports);
   if (spec.is_resident != NULL) {
     /*
-     * Node cannot receive descriptors, so it opens these through /proc. They stay open until its `c` frame, even if
-     * the program ends first, so that their numbers are not reused for another program.
+     * Node cannot receive descriptors, so the daemon opens these pipes through /proc. They stay open until the
+     * daemon's `c` frame, even if the program ends first, so that their numbers are not reused for another program.
      */
     int32_t ends[] = {getpid(), calls[1], responses[0], pipes[0][0], pipes[1][0]};
     run->output[0].fd = run->output[1].fd = -1;

@@ -1,4 +1,4 @@
-/** Calls that wait for a process, oldest first, bounded in number and in bytes. Routers and hosts both use it. */
+/** A queue of calls that wait for a process, oldest first, bounded in number and bytes. Used by routers and hosts. */
 import type { Call } from '../../protocols/schema/invocation.ts';
 
 /** Limits on the queue of one function version at one node. */
@@ -7,7 +7,7 @@ export const MAX_QUEUED_BYTES = 64 * 1024 ** 2;
 
 export interface QueuedCall {
   readonly call: Call;
-  /** Monotonic time of its arrival. */
+  /** The monotonic time at which the call arrived. */
   readonly sinceMs: number;
 }
 
@@ -23,7 +23,7 @@ export class CallQueue<Entry extends QueuedCall> {
     return this.#entries[0];
   }
 
-  /** False if the queue is full. */
+  /** Appends a call. Returns false if the queue is full. */
   offer(entry: Entry, maxCalls = MAX_QUEUED_CALLS): boolean {
     if (this.#entries.length >= maxCalls || this.#bytes >= MAX_QUEUED_BYTES) return false;
     this.#entries.push(entry);

@@ -5,9 +5,9 @@ import type { Schedule } from '../../protocols/schema/schedule.ts';
 
 /** The times at which an expression fires in its time zone, in milliseconds since the Unix epoch. */
 export interface CronExpression {
-  /** The first time after `atMs`, or null if there is none. */
+  /** Returns the first firing time after `atMs`, or null if there is none. */
   after(atMs: number): number | null;
-  /** The last time at or before `atMs`, or null if there is none. */
+  /** Returns the last firing time at or before `atMs`, or null if there is none. */
   until(atMs: number): number | null;
 }
 
@@ -17,10 +17,10 @@ const EXPRESSION = /^(@[a-z]+|\S+( +\S+){4})$/i;
 const RATE = /^rate\(([1-9]\d{0,5}) (minute|hour|day)s?\)$/;
 const UNIT_MS: Readonly<Record<string, number>> = { minute: 60_000, hour: 3_600_000, day: 86_400_000 };
 
-/** A fixed period, such as rate(7 minutes). Needs the feature `projects`. */
+/** Whether the expression is a fixed period, such as rate(7 minutes). Rates need the cluster feature `projects`. */
 export const isRate = (cron: string): boolean => cron.startsWith('rate(');
 
-/** Periods count from the Unix epoch, so that replacing a schedule does not shift its times. */
+/** Parses a rate. Periods count from the Unix epoch, so that replacing a schedule does not shift its firing times. */
 function readRate(expression: string): Outcome<CronExpression, string> {
   const [, count, unit = ''] = RATE.exec(expression) ?? [];
   const periodMs = Number(count) * (UNIT_MS[unit] ?? 0);

@@ -12,7 +12,7 @@ export function formatBytes(bytes: number): string {
   return `${Number.isInteger(value) ? value : value.toFixed(1)} ${units[unit]}`;
 }
 
-/** `640 µs`, `12.3 ms`, `4.21 s`, `3 min 20 s`. */
+/** Formats a duration, as in `640 µs`, `12.3 ms`, `4.21 s` or `3 min 20 s`. */
 export function formatSeconds(seconds: number): string {
   if (seconds < 0.001) return `${Math.round(seconds * 1e6)} µs`;
   if (seconds < 0.9995) return `${(seconds * 1000).toPrecision(3)} ms`;

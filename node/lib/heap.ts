@@ -1,6 +1,6 @@
 /** A binary min-heap. Adding an item and removing any item take O(log n). */
 export interface HeapItem {
-  /** The item's index, which only the heap may change. -1 if it is in no heap. */
+  /** The item's index in the heap, or -1 if the item is not in a heap. Only the heap may change this field. */
   place: number;
 }
 

@@ -1,4 +1,4 @@
-/** Chooses a function's interpreter on one node. The master and that node both use this, so they agree. */
+/** Chooses a function's interpreter on one node. The master and the node both use this module, so they agree. */
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import type { Deployment } from '../../protocols/schema/function.ts';
 import {
@@ -10,7 +10,7 @@ import { excludesVersion } from './version-range.ts';
 
 export type InterpreterOffers = Pick<CapacityNotice, 'platforms' | 'interpreters'>;
 
-/** Null if the function needs no interpreter of the node. */
+/** Returns the interpreter that a function needs from its node, or null if the function needs no interpreter. */
 export function requirementOf(deployment: Deployment | undefined): InterpreterRequirement | null {
   if (deployment?.interpreter !== undefined) return deployment.interpreter;
   const runtime =
@@ -26,10 +26,10 @@ export const chooseInterpreter = <T extends OfferedInterpreter>(
 ): T | undefined =>
   offered.find((each) => each.runtime === runtime && !excludesVersion(versions, each.version));
 
-/** The platform of the interpreter that a node would choose; undefined if it has none that fits. */
+/** Returns the platform of the interpreter that a node would choose, or undefined if no interpreter fits. */
 export function platformOn(node: InterpreterOffers, requirement: InterpreterRequirement): string | undefined {
   if (node.interpreters !== undefined) return chooseInterpreter(node.interpreters, requirement)?.platform;
-  // An older node reports only its defaults, without their versions.
+  // A node of an older release reports only its default interpreters, without their versions.
   const defaults: Readonly<Record<string, string | undefined>> = node.platforms ?? {};
   return requirement.versions === '' ? defaults[requirement.runtime] : undefined;
 }

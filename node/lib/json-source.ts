@@ -4,7 +4,9 @@
  * recursive, so deep nesting is safe, and each call reads each character once.
  */
 
-/** Returns the source of an object's member, or null. For duplicate keys the last wins, as in `JSON.parse`. */
+/**
+ * Returns the JSON text of an object's member, or null if it is absent. As in `JSON.parse`, the last duplicate wins.
+ */
 export function memberSource(object: string, key: string): string | null {
   const span = memberSpan(object, key);
   return span && object.slice(...span);
@@ -14,7 +16,7 @@ export function memberSource(object: string, key: string): string | null {
 export const memberSpan = (object: string, key: string): [number, number] | null =>
   memberSpans(object, [key]).get(key) ?? null;
 
-/** The values of several members, found in one pass. */
+/** Returns the JSON text of several members by key, in one pass over the object. */
 export const memberSources = (object: string, keys: readonly string[]): Map<string, string> =>
   new Map([...memberSpans(object, keys)].map(([key, span]) => [key, object.slice(...span)]));
 

@@ -2,7 +2,7 @@
 export class Mutex {
   #last: Promise<unknown> = Promise.resolve();
 
-  /** Not reentrant: `work` must not wait for the same mutex. */
+  /** Runs `work` after all earlier tasks. The mutex is not reentrant, so `work` must not wait for the same mutex. */
   take<T>(work: () => Promise<T>): Promise<T> {
     const turn = this.#last.then(work);
     this.#last = turn.catch(() => undefined);

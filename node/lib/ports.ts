@@ -23,7 +23,7 @@ export interface Clock {
 }
 
 export interface Random {
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   next(): number;
   /** Returns a unique id: 128 random bits in lower-case hexadecimal. */
   id(): string;

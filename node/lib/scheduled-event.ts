@@ -4,7 +4,7 @@ import type { Schedule } from '../../protocols/schema/schedule.ts';
 
 const ACCOUNT = '000000000000';
 
-/** As JSON. It depends only on its arguments, because the next master may submit the same run again. */
+/** Returns the event as JSON. The result is deterministic, because the next master may submit the same run again. */
 export function scheduledEvent({ id, name }: Pick<Schedule, 'id' | 'name'>, dueAtMs: number): string {
   const digest = createHash('sha256').update(`${id} ${dueAtMs}`).digest('hex');
   return JSON.stringify({

@@ -1,7 +1,8 @@
 import type { Cancel } from './ports.ts';
 
 /**
- * A change notification without a payload. It is created before its users, so they can be constructed in any order.
+ * A change notification without a payload. Create the signal first, so that its sender and its listeners can be
+ * constructed in any order.
  */
 export class Signal {
   readonly #listeners = new Set<() => void>();

@@ -1,4 +1,4 @@
-/** The messages for a join token that is no longer valid, shared by every place that detects this. */
+/** Error messages for a join token that is no longer valid, shared by all code that detects such a token. */
 import type { ProofRefusal } from '../../protocols/schema/messages.ts';
 
 const ANOTHER = 'create a new one on a member with: fsched token create --join';

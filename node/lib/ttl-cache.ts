@@ -9,7 +9,7 @@ export type TtlCache<T extends object> = LRUCache<string, T, () => T>;
 export const ttlCache = <T extends object>(ttlMs: number, clock: Pick<Clock, 'monotonicMs'>): TtlCache<T> =>
   new LRUCache({
     max: MAX_ENTRIES,
-    // The library still serves an entry whose age equals `ttl`.
+    // Subtract 1 ms, because lru-cache still serves an entry whose age equals `ttl`.
     ttl: ttlMs - 1,
     perf: { now: () => clock.monotonicMs() },
     // Any other resolution starts real timers, which a simulated clock does not control.

@@ -1,11 +1,9 @@
 /** Version ranges, written as PEP 440 specifiers. */
 
-/** Bounds the work on an absurd specifier. */
+/** Limits the work spent on an unreasonably long version specifier. */
 const MAX_PARTS = 32;
 
-/**
- * Returns true if a clause rules out the version. It judges plain release numbers only, not pre-releases or epochs.
- */
+/** Whether a clause of `specifier` rules out `version`. Always false for pre-releases and versions with an epoch. */
 export function excludesVersion(specifier: string, version: string): boolean {
   if (!/^[\d.]+$/.test(version)) return false;
   const actual = version.split('.').map(Number);
@@ -30,7 +28,8 @@ export function excludesVersion(specifier: string, version: string): boolean {
 }
 
 /**
- * Whether the text is a specifier of plain release numbers, without spaces, and short enough for three to be stored.
+ * Whether the text is a version specifier with only plain release numbers and no spaces. The length is limited so that
+ * three specifiers can be stored.
  */
 export const isSpecifier = (text: string): boolean =>
   text.length <= 80 && /^(?:(?:[=!~<>]=|[<>])\d+(?:\.\d+)*(?:\.\*)?(?:,(?!$)|$))+$/.test(text);

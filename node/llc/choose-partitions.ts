@@ -25,7 +25,7 @@ export interface ChosenPartitions {
   readonly topology: Topology;
 }
 
-/** Makes an emulated resctrl. */
+/** Creates an emulated resctrl filesystem. */
 export type Emulate = (topology: Topology) => ResctrlFs;
 
 export interface ChoiceOptions {
@@ -72,7 +72,7 @@ export async function choosePartitions(
     return succeed({ partitions: manage(fs, topology, options, dependencies), kind: mode, topology });
   }
   const found = await (dependencies.detect ?? detectResctrl)();
-  // A user with write access could use resctrl once it is mounted, so let the manager poll for it.
+  // This user has write access and could use resctrl once it is mounted, so let the manager poll for the mount.
   const mayBeMounted = found.kind === 'not-mounted' && mode === 'auto' && (await isWritable(found.root));
   if (mayBeMounted && topology.source !== 'override') {
     dependencies.logger.warn({}, found.message);
@@ -105,7 +105,10 @@ const isWritable = (path: string): Promise<boolean> =>
     () => false,
   );
 
-/** Typical of Intel servers. MBA is emulated only on request, because it reduces the number of CLOSIDs. */
+/**
+ * Memory bandwidth allocation (MBA) as on typical Intel servers. MBA is emulated only on request, because it reduces
+ * the number of CLOSIDs.
+ */
 const EMULATED_MBA = { closids: 8, minBandwidth: 10, granularity: 10 };
 
 export const emulator =

@@ -28,7 +28,7 @@ export function parseCpuInfo(text: string): CpuInfo {
  * Intel's first model with a non-inclusive L3. Model numbers are those of Linux, arch/x86/include/asm/intel-family.h.
  */
 export const SKYLAKE_SERVER = 85;
-/** Broadwell-DE, and the client CPUs from Skylake to Rocket Lake. */
+/** Later models with an inclusive L3: Broadwell-DE, and the client CPUs from Skylake to Rocket Lake. */
 const LATER_INCLUSIVE_MODELS: ReadonlySet<number> = new Set([86, 94, 102, 125, 126, 142, 158, 165, 166, 167]);
 
 /** Whether L3 keeps a copy of every line in L2; undefined if unknown. Sysfs does not expose this CPUID bit. */

@@ -2,7 +2,10 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** Returns distinct CPUs in ascending order. Skips anything but numbers and ranges, which the kernel never writes. */
+/**
+ * Returns the distinct CPUs of a list in ascending order. Skips any part that is not a number or a range, although the
+ * kernel writes no such parts.
+ */
 export function parseCpuList(text: string): number[] {
   const cpus = new Set<number>();
   for (const part of text.trim().split(',')) {
@@ -15,7 +18,7 @@ export function parseCpuList(text: string): number[] {
   return [...cpus].sort((a, b) => a - b);
 }
 
-/** The shortest list that `parseCpuList` reads back. `cpus` is ascending. */
+/** Formats CPUs as the shortest list in the kernel's notation. `cpus` must be in ascending order. */
 export function formatCpuList(cpus: readonly number[]): string {
   const parts: string[] = [];
   for (let start = 0; start < cpus.length; ) {

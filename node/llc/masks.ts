@@ -1,6 +1,6 @@
 /** Capacity bit masks as unsigned 32-bit numbers: bit n is way n (kernel documentation, filesystems/resctrl.rst). */
 
-/** All `ways` bits. `ways` is 0 to 32. */
+/** Returns the mask with the lowest `ways` bits set. `ways` is 0 to 32. */
 export const fullMask = (ways: number): number => 2 ** ways - 1;
 
 export const unite = (left: number, right: number): number => (left | right) >>> 0;
@@ -14,7 +14,7 @@ export function popCount(mask: number): number {
   return count;
 }
 
-/** The lowest contiguous span of set bits; 0 for 0. */
+/** Returns the lowest contiguous span of set bits, or 0 for an empty mask. */
 export function lowestRun(mask: number): number {
   if (mask >>> 0 === 0) return 0;
   const first = (mask & -mask) >>> 0;
@@ -23,7 +23,7 @@ export function lowestRun(mask: number): number {
   return without(mask, carried > 0xffff_ffff ? 0 : carried);
 }
 
-/** Also true of 0, which has no gap. */
+/** Whether the set bits have no gap. The empty mask counts as contiguous. */
 export const isContiguous = (mask: number): boolean => lowestRun(mask) === mask >>> 0;
 
 export const formatMask = (mask: number): string => (mask >>> 0).toString(16);

@@ -1,13 +1,15 @@
-/** Static properties of each profiler, which the master can read without running one. Pure. */
+/** Static properties of each profiler, which the master can read without running the profiler. Pure. */
 import { LINE_BYTES } from '../../predictor/cachegrind.ts';
 import type { ProfilerName } from '../../protocols/schema/task.ts';
 import type { LlcGeometry } from './geometry.ts';
 
 interface Traits {
   readonly deterministic: boolean;
-  /** Whether it simulates the cache, so that it needs only one real way and disturbs no other run. */
+  /** Whether the profiler simulates the cache. If so, it needs only one real way and disturbs no other run. */
   readonly simulates: boolean;
-  /** Whether other runs would distort its results, so that it needs a whole LLC domain whatever its ways. */
+  /**
+   * Whether other runs would distort the results. If so, the profiler needs a whole LLC domain for any number of ways.
+   */
   readonly needsQuiet: boolean;
   /** Multiplier for a measured run's time limit. Cachegrind slows a program down 30 to 100 times. */
   readonly timeFactor: number;
@@ -32,10 +34,10 @@ export const TRAITS: Readonly<Record<ProfilerName, Traits>> = {
 };
 
 /**
- * The cache that a profiler measures in place of `domain`'s while the cluster lacks the feature `cacheHierarchy`.
- * Cachegrind's number of sets is a power of two, so a way
- * of another size becomes the power of two below it, and there are more of them: 16 ways of 1.25 MiB are measured as
- * 20 of 1 MiB. The size of the whole is kept to half a way.
+ * Returns the cache geometry that a profiler measures instead of `domain`, while the cluster lacks the feature
+ * `cacheHierarchy`. Cachegrind needs the number of sets to be a power of two. The way size is therefore rounded down
+ * to a power of two, and the number of ways is increased: 16 ways of 1.25 MiB are measured as 20 ways of 1 MiB. The
+ * total size stays within half a way of the real size.
  */
 export function measuredGeometry(profiler: ProfilerName, domain: LlcGeometry): LlcGeometry {
   if (profiler !== 'cachegrind') return { ways: domain.ways, wayBytes: domain.wayBytes };

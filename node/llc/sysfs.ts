@@ -8,19 +8,19 @@ import { ASSUMED_GEOMETRY, type LlcGeometry, MASK_BITS } from './geometry.ts';
 export interface SysfsCache {
   readonly level: number;
   readonly id: number | null;
-  /** Includes CPUs that this process may not use. */
+  /** All CPUs that share the cache, including CPUs that this process may not use. */
   readonly sharedBy: readonly number[];
   readonly geometry: LlcGeometry | null;
 }
 
 export interface SysfsCpu {
   readonly id: number;
-  /** The hardware threads of its core, itself included. */
+  /** The hardware threads of this CPU's core, including this CPU. */
   readonly siblings: readonly number[];
   readonly caches: readonly SysfsCache[];
 }
 
-/** Returns the online CPUs among `allowed` in ascending order. Null allows all. */
+/** Returns the online CPUs among `allowed` in ascending order. If `allowed` is null, returns all online CPUs. */
 export async function readCpus(sysfsRoot: string, allowed: readonly number[] | null): Promise<SysfsCpu[]> {
   const cpuRoot = join(sysfsRoot, 'devices/system/cpu');
   const usable = (await listCpus(cpuRoot)).filter((cpu) => allowed === null || allowed.includes(cpu));
@@ -36,7 +36,9 @@ export async function readCpus(sysfsRoot: string, allowed: readonly number[] | n
   );
 }
 
-/** Returns the CPUs of each NUMA node that has any. Emulated nodes (`numa=fake`) repeat a list, which counts once. */
+/**
+ * Returns the CPUs of each NUMA node that has CPUs. Emulated nodes (`numa=fake`) with the same CPUs count as one node.
+ */
 export async function readNumaNodes(sysfsRoot: string): Promise<number[][]> {
   const root = join(sysfsRoot, 'devices/system/node');
   const names = (await readdir(root).catch(() => [])).filter((name) => /^node\d+$/.test(name));
@@ -85,8 +87,8 @@ async function readCache(directory: string, cpu: number): Promise<SysfsCache | n
 }
 
 /**
- * The kernel reports zero ways for an unknown or fully associative cache, and some VMs report thousands. Without a way
- * count that fits a resctrl mask, the size is divided into the assumed number of ways.
+ * Derives a cache's geometry. The kernel reports zero ways for an unknown or fully associative cache, and some VMs
+ * report thousands. If the way count does not fit a resctrl mask, the size is divided into an assumed number of ways.
  */
 function toGeometry(
   size: number | null,

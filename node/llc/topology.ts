@@ -26,7 +26,7 @@ interface CpuGroup {
   readonly cache: SysfsCache | null;
 }
 
-/** Never fails: a machine that reports no shared cache gets one assumed domain per NUMA node. */
+/** Detects the LLC domains, and never fails. If the machine reports no shared cache, each NUMA node is one domain. */
 export async function discoverTopology(options: TopologyOptions = {}): Promise<Topology> {
   const { sysfsRoot = '/sys', procRoot = '/proc', geometry: override = null } = options;
   const allowed = await readAllowedCpus(procRoot);
@@ -56,7 +56,10 @@ function assumedCpus(allowed: readonly number[] | null): SysfsCpu[] {
   return ids.map((id) => ({ id, siblings: [id], caches: [] }));
 }
 
-/** Null if the last listed level is private to each core, as on Arm servers whose system-level cache is not listed. */
+/**
+ * Groups CPUs by their last-level cache. Returns null if the last listed level is private to each core, as on Arm
+ * servers whose system-level cache is not listed.
+ */
 function groupByCache(cpus: readonly SysfsCpu[]): CpuGroup[] | null {
   // Level 3 wins over a level 4 (memory-side eDRAM), because cache allocation works on level 3.
   const levels = cpus.flatMap(({ caches }) => caches.map(({ level }) => level));
@@ -106,7 +109,9 @@ function hierarchyOf(
   };
 }
 
-/** Zero if unknown. An L2 that several cores share is divided among them. */
+/**
+ * Returns the L2 size per core, or 0 if it is unknown. An L2 that several cores share is divided among those cores.
+ */
 function l2BytesPerCore({ caches, siblings }: SysfsCpu): number {
   const l2 = caches.find(({ level }) => level === 2);
   if (!l2?.geometry) return 0;
@@ -114,7 +119,7 @@ function l2BytesPerCore({ caches, siblings }: SysfsCpu): number {
   return Math.floor((l2.geometry.ways * l2.geometry.wayBytes) / cores);
 }
 
-/** Arm kernels print no model name, so this falls back to libuv's. */
+/** Returns the CPU model name. Arm kernels print no model name in cpuinfo, so libuv's name is the fallback. */
 function modelName(cpuinfo: string): string {
   const named = /^(?:model name|cpu model|cpu)\s*:\s*(.*\S)/im.exec(cpuinfo)?.[1];
   return named ?? machineCpus()[0]?.model.trim() ?? 'unknown';

@@ -5,9 +5,12 @@ export interface LlcDomain extends CacheGeometry {
   readonly id: number;
   /** Online CPUs, ascending. */
   readonly cpus: readonly number[];
-  /** Physical cores among `cpus`. Absent if no two of them are SMT siblings. */
+  /** The number of physical cores among `cpus`. Absent if no two of these CPUs are SMT siblings. */
   readonly cores?: number;
-  /** Sub-NUMA nodes that split the cache; `wayBytes` is already divided by it. Absent without sub-NUMA clustering. */
+  /**
+   * The number of sub-NUMA nodes that split the cache. `wayBytes` is already divided by this number. Absent without
+   * sub-NUMA clustering.
+   */
   readonly subNumaNodes?: number;
 }
 

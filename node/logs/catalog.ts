@@ -1,7 +1,8 @@
 /**
- * Decides which stored directory belongs to which function. While the node applies commands one by one, it sees every
- * deletion. After a restart or a snapshot it may have missed one, so a directory counts only once one of its task ids
- * is found in the table. A later function or tenant of the same name therefore never gets an earlier one's directory.
+ * Decides which stored log directory belongs to which function. While the node applies commands one by one, it sees
+ * every deletion. After a restart or a snapshot the node may have missed a deletion, so a directory is used only once
+ * one of its task ids is found in the cluster state. A new function or tenant with the same name therefore never gets
+ * the directory of a deleted one.
  */
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
@@ -11,11 +12,11 @@ import type { FunctionFiles } from './function-files.ts';
 
 export interface CatalogDependencies {
   readonly stateStore: Pick<StateStore, 'task' | 'tasks'>;
-  /** False while the node replays its log, when a missing task may not have been applied yet. */
+  /** Returns false while the node replays its Raft log. A task that is missing then may simply not be applied yet. */
   readonly isCurrent: () => boolean;
   readonly create: (owner: { readonly tenant: string; readonly name: string }) => FunctionFiles;
   readonly onConfirm: (files: FunctionFiles) => void;
-  /** Called when a function's versions change or it is deleted. */
+  /** Called when a function's versions change or the function is deleted. */
   readonly onChange: (files: FunctionFiles) => void;
 }
 
@@ -46,7 +47,7 @@ export class Catalog {
     return this.#confirmed.get(keyOf(task));
   }
 
-  /** Finds or creates the directory; undefined if the task has been deleted. */
+  /** Finds or creates the directory of a task's function. Returns undefined if the task has been deleted. */
   open(taskId: string): FunctionFiles | undefined {
     const { stateStore, create } = this.#deps;
     const task = stateStore.task(taskId);
@@ -59,13 +60,13 @@ export class Catalog {
     return files;
   }
 
-  /** Must be called after each command that adds or deletes a task. */
+  /** Updates the catalog from the cluster state. Call this after each command that adds or deletes a task. */
   follow(): void {
     this.#update([...this.#confirmed.values()]);
     this.confirm();
   }
 
-  /** Must be called when a snapshot has replaced the state. */
+  /** Marks all directories as unconfirmed. Call this when a snapshot has replaced the cluster state. */
   invalidate(): void {
     for (const files of this.#confirmed.values()) this.#unconfirmed.add(files);
     this.#confirmed.clear();

@@ -6,13 +6,13 @@ import { findMembers } from '../members.ts';
 import { dependenciesOf, readPackage } from './package-json.ts';
 
 export const PNPM_WORKSPACE = 'pnpm-workspace.yaml';
-/** Parsing YAML is slow, and the master does it on its event loop. */
+/** YAML files are limited in size, because parsing is slow and the master parses them on its event loop. */
 const MAX_YAML_LENGTH = 128 * 1024;
 
 export interface NodeProject {
-  /** Where the package manager runs. */
+  /** The directory in which the package manager runs. */
   readonly root: string;
-  /** The package of the handler: the root or a member. */
+  /** The directory of the handler's package, which is the root or a workspace member. */
   readonly directory: string;
   /** The package.json of the root and of each member, by directory. */
   readonly packages: Map<string, Table>;
@@ -22,7 +22,7 @@ export interface NodeProject {
   readonly pnpm: Table | null;
 }
 
-/** Returns null if `directory` is not the root of a workspace. */
+/** Reads the npm or pnpm workspace whose root is `directory`. Returns null if `directory` is not a workspace root. */
 export async function readWorkspace(inputs: BuildInputs, directory: string) {
   const path = join(directory, PNPM_WORKSPACE);
   const text = await inputs.text(path);
@@ -38,7 +38,10 @@ export async function readWorkspace(inputs: BuildInputs, directory: string) {
   return patterns.length === 0 ? null : { source: join(directory, 'package.json'), patterns, pnpm: null };
 }
 
-/** Uses the package.json nearest to `entry` that has dependencies, or else simply the nearest one. */
+/**
+ * Finds the project of `entry` from the nearest package.json that has dependencies. If no package.json has any, the
+ * nearest package.json is used.
+ */
 export async function findProject(inputs: BuildInputs, entry: string): Promise<NodeProject> {
   const ancestors = ancestorsOf(entry);
   let nearest: string | undefined;

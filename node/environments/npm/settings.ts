@@ -2,15 +2,15 @@
 import { join } from 'node:path';
 import type { OperatorSettings } from '../settings.ts';
 
-/** Keys that start with `//` hold the credentials of one registry. */
+/** The npmrc keys that are passed to a build. Keys that start with `//` hold the credentials of one registry. */
 const KEYS =
   /^(?:\/\/.+:\w+|(?:@.+:)?registry|replace-registry-host|(?:https-|no)?proxy|ca(?:\[\]|file)?|cert|key|strict-ssl|fetch-[\w-]+|maxsockets|offline|ignore-scripts|before|min-release-age)$/;
 const PROXY_KEYS = /^(?:https-|no)?proxy$/;
 const FILE_KEYS = /(?:^|:)(?:ca|cert|key)file$/;
-/** Debian keeps npm's own dependencies here, where only Debian's Node looks by itself. */
+/** Debian installs npm's own dependencies here. Only Debian's build of Node searches this directory by default. */
 const DEBIAN_MODULES = '/usr/share/nodejs';
 
-/** Merges the global npmrc, the user's npmrc and the variables into one user npmrc. Later lines win. */
+/** Merges the global npmrc, the user's npmrc and the environment variables into one user npmrc. Later lines win. */
 export function addNpmSettings(settings: OperatorSettings, npmDirectory: string): void {
   const { env } = settings;
   const fromVariables = new Map<string, string>();
@@ -46,7 +46,7 @@ export function addNpmSettings(settings: OperatorSettings, npmDirectory: string)
     }
     return `${key}=${FILE_KEYS.test(key) ? JSON.stringify(settings.file(text)) : value}\n`;
   });
-  // npm uses either setting for both schemes.
+  // npm uses `https-proxy` or `proxy`, whichever is set, for both HTTP and HTTPS.
   const proxy = proxies.get('https-proxy') || proxies.get('proxy');
   settings.preferUpstream({ http: proxy, https: proxy, noProxy: proxies.get('noproxy') });
   settings.files['.npmrc'] = passed.join('');

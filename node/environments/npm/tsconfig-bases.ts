@@ -1,5 +1,6 @@
 /**
- * Checks the tsconfig.json of TypeScript code, and finds the packages that it extends, which are needed at run time.
+ * Checks the tsconfig.json of TypeScript code, and finds the packages that the tsconfig.json extends. Those packages
+ * are needed at run time.
  */
 import { dirname, join } from 'node:path';
 import { packageNameOf } from '../../runtimes/javascript/packages.ts';
@@ -8,7 +9,10 @@ import { ancestorsOf, type BuildInputs } from '../inputs.ts';
 
 export const isTypeScript = (path: string): boolean => /(?<!\.d)\.(?:[cm]?ts|tsx)$/.test(path);
 
-/** `packages` maps the name of each package to the file that extends it. `files` is the chain in the bundle. */
+/**
+ * Follows the `extends` chain of the tsconfig.json for `file`. In the result, `packages` maps each extended package to
+ * the file that extends it, and `files` lists the bundle's files in the chain.
+ */
 export async function readTsconfigBases(inputs: BuildInputs, file: string) {
   const packages = new Map<string, string>();
   const nearest = await firstOf(

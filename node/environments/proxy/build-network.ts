@@ -1,10 +1,14 @@
-/** Whether the builds of a node go through the proxy, and what the operator is told if they do not. */
+/** Decides whether a node's builds go through the proxy, and words the operator's warning if they do not. */
 import type { NodeConfig } from '../../config/config.ts';
 
-/** `preferred` falls back on the host's network where there is no sandbox. */
+/** With `preferred`, builds use the proxy if the node has a sandbox, and the host's network otherwise. */
 export type ProxyUse = 'off' | 'preferred' | 'required';
 
-/** @param predatesProxy whether an earlier release founded the cluster, whose builds may rely on the host's network */
+/**
+ * Resolves the `buildNetwork` setting.
+ * @param predatesProxy whether the cluster was created by a release without the proxy. The builds of such a cluster
+ * may rely on the host's network.
+ */
 export function proxyUseOf(setting: NodeConfig['buildNetwork'], predatesProxy: boolean): ProxyUse {
   if (setting === 'auto') return predatesProxy ? 'off' : 'preferred';
   return setting === 'proxy' ? 'required' : 'off';

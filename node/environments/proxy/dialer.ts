@@ -1,4 +1,4 @@
-/** Decides whether a build may reach a host, and connects to the very addresses that it has checked. */
+/** Decides whether a build may reach a host, and connects only to the addresses that passed that check. */
 
 import type { LookupAddress } from 'node:dns';
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
@@ -31,7 +31,7 @@ export interface DialerDependencies {
   readonly lookup: (host: string) => Promise<readonly LookupAddress[]>;
 }
 
-/** A connection for one HTTP request, with the request target and the headers that its peer needs. */
+/** A connection for one HTTP request, with the request target and the headers to send on that connection. */
 export interface HttpRoute {
   readonly socket: Socket;
   readonly path: string;
@@ -48,10 +48,10 @@ export class Dialer {
   readonly #deps: DialerDependencies;
   readonly #policy: RegistryPolicy;
   readonly #own: ReturnType<typeof networks>;
-  /** Lookups share the thread pool with the Raft log, so a build gets one thread. */
+  /** DNS lookups share the thread pool with the Raft log, so each build runs only one lookup at a time. */
   readonly #resolver = new Mutex();
   #pendingLookups = 0;
-  /** An installer opens dozens of connections to one host. */
+  /** DNS results are cached, because an installer opens dozens of connections to one host. */
   readonly #lookups = new LRUCache<string, Promise<readonly LookupAddress[]>>({
     max: MAX_LOOKUPS,
     ttl: 10_000,
@@ -65,8 +65,8 @@ export class Dialer {
   }
 
   /**
-   * Returns the operator's proxy, or the addresses to connect to.
-   * @throws Refusal, and errors of the resolver
+   * Returns the URL of the operator's proxy, or the addresses to connect to directly.
+   * @throws a Refusal if the build may not reach the host, or the error of a failed DNS lookup
    */
   async route(url: URL): Promise<URL | readonly LookupAddress[]> {
     const upstream = upstreamFor(this.#upstream, url);
@@ -79,7 +79,7 @@ export class Dialer {
       throw error;
     });
     const permitted = found.filter(({ address }) => this.#permits(url, address));
-    // The proxy may choose any of the addresses.
+    // The operator's proxy may choose any of the addresses, so with a proxy all addresses must be permitted.
     if (upstream === null ? permitted.length > 0 : permitted.length === found.length)
       return upstream ?? permitted;
     if (found.some(({ address }) => this.#deps.rules.permitsRegistry(address)))
@@ -89,12 +89,15 @@ export class Dialer {
     );
   }
 
-  /** A byte stream to the URL's host and port. It lasts until the signal aborts. */
+  /** Opens a byte stream to the URL's host and port. The stream stays open until the signal aborts. */
   async tunnel(url: URL, signal: AbortSignal): Promise<Socket> {
     return open(await this.route(url), url, signal);
   }
 
-  /** Many proxies allow tunnels only to port 443, so a plain request is passed on as one. */
+  /**
+   * Opens a connection for a plain HTTP request. The request is not tunnelled through an HTTP proxy, because many
+   * proxies allow tunnels only to port 443.
+   */
   async http(url: URL, signal: AbortSignal): Promise<HttpRoute> {
     const route = await this.route(url);
     const path = url.pathname + url.search;
@@ -107,7 +110,10 @@ export class Dialer {
     return { socket, path, headers: {} };
   }
 
-  /** The API trusts local connections of the daemon's user, so not even --allow-dial opens this machine to a build. */
+  /**
+   * Whether the build may connect to `address`. The REST API trusts local connections from the daemon's user, so even
+   * --allow-dial does not let a build reach the node's own machine.
+   */
   #permits(url: URL, address: string): boolean {
     const isOwn = this.#own.check(address, isIP(address) === 4 ? 'ipv4' : 'ipv6');
     if (isOwn && !this.#policy.lists(endpointOf(url))) return false;

@@ -1,4 +1,7 @@
-/** Relays the proxy port of a build to the daemon's socket. It is a thread, because the build program blocks. */
+/**
+ * Relays connections from a build's proxy port to the daemon's Unix socket. The relay runs in a worker thread, because
+ * the build program blocks its main thread.
+ */
 import { connect, createServer } from 'node:net';
 import { parentPort } from 'node:worker_threads';
 import { RELAY, SOCKET_PATH } from './relay-address.ts';

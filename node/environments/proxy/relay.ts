@@ -11,7 +11,10 @@ import { PROBLEMS_PATH, SOCKET_PATH } from './relay-address.ts';
 const BYPASS_ADVICE =
   "a program tried to connect without the build's proxy (HTTPS_PROXY), which is its only network: use HTTPS URLs instead of SSH, vendor the package, or start the nodes with --build-network host";
 
-/** Changes when a packet of this network namespace has no route, or a query finds no resolver on loopback. */
+/**
+ * Returns the failure counters of this network namespace as a string. The string changes when a packet has no route,
+ * or when a DNS query finds no resolver on loopback.
+ */
 function failedSends(): string {
   const rows = (orNull(() => readFileSync('/proc/net/snmp', 'latin1')) ?? '')
     .split('\n')
@@ -31,7 +34,10 @@ async function fetchProblems(): Promise<string[]> {
   return (await json(response)) as string[];
 }
 
-/** A refusal is reported even if the build succeeds, because an optional package may be missing. */
+/**
+ * Runs `build` while the relay is running, and warns about refused connections. The warnings are printed even if the
+ * build succeeds, because an optional package may be missing.
+ */
 export async function withRelay(program: string, build: () => Promise<void>): Promise<void> {
   const relay = new Worker(program);
   await once(relay, 'message');

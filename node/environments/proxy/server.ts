@@ -1,6 +1,6 @@
 /**
- * The HTTP proxy of one build (RFC 9110, sections 7.6 and 9.3.6). It listens on a Unix socket, the only way out of the
- * build's network namespace. Its clients and the servers that they name are untrusted.
+ * The HTTP proxy of one build (RFC 9110, sections 7.6 and 9.3.6). The proxy listens on a Unix socket, which is the
+ * only way out of the build's network namespace. Neither the clients nor the servers that they request are trusted.
  */
 import { once } from 'node:events';
 import { chown } from 'node:fs/promises';
@@ -37,20 +37,22 @@ function untilClosed(stream: Duplex | ServerResponse): AbortSignal {
 export class BuildProxy implements Disposable {
   readonly #dialer: Dialer;
   readonly #resources = new DisposableStack();
-  /** Installers hide what a proxy answers, so the build program fetches these and prints them. */
+  /** Refused and failed connections. Installers hide proxy errors, so the build program fetches and prints these. */
   readonly #problems = new Set<string>();
 
   constructor(dialer: Dialer) {
     this.#dialer = dialer;
   }
 
-  /** Precondition: only the daemon can reach the directory of `path`. */
+  /**
+   * Listens on the Unix socket `path`. The caller must ensure that only the daemon can access the socket's directory.
+   */
   async listen(path: string, owner: { readonly uid: number; readonly gid: number } | null): Promise<void> {
     const address = this.#resources.use(socketAddressOf(path));
     const clients = new Set<Duplex>();
     const server = createServer((incoming, response) => void this.#forward(incoming, response));
     server.maxConnections = MAX_CONNECTIONS;
-    // An installer would race with the close of an idle connection.
+    // Idle connections are never closed, because an installer might be sending a request at that moment.
     server.keepAliveTimeout = 0;
     server.on('connect', ({ url = '' }, client, head) => void this.#tunnel(url, client, head));
     server.on('connection', (client) => {

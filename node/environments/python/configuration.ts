@@ -6,7 +6,7 @@ import { type RequirementsReader, refuseVariables } from './requirements.ts';
 import { iniSection } from './settings.ts';
 import { readToml } from './sources.ts';
 
-/** uv settings that have no effect on the installed packages, or are translated elsewhere. */
+/** uv settings that either do not affect the installed packages or are translated elsewhere. */
 const PORTABLE_UV_KEY =
   /^(?:build-backend|cache-(?:dir|keys)|compile-bytecode|conflicts|(?:default|dependency)-groups|dev-dependencies|(?:required-)?environments|link-mode|managed|package|python(?:-.*)?|required-version|sources|workspace|publish-url|check-url|trusted-publishing|add-bounds|concurrent-.*|preview)$/;
 /** Keys of `[tool.uv.pip]` that only say where to install, or how to write a requirements file. */
@@ -24,8 +24,9 @@ export function stringsOf(source: string, table: Table, key: string): string[] {
 }
 
 /**
- * Gives `reader` the settings in `root` that pip has too, and returns those that need uv. Their local paths start with
- * "./" and are relative to the reader's directory. `given` is the `[tool.uv]` table of `source`.
+ * Passes to `reader` the settings in `root` that pip also supports, and returns the settings that need uv. Local paths
+ * in the result start with "./" and are relative to the reader's directory. `given` is the `[tool.uv]` table of
+ * `source`.
  */
 export async function applySettings(
   inputs: BuildInputs,
@@ -63,7 +64,10 @@ export async function applySettings(
   return settings;
 }
 
-/** pip does not read a pip.conf in a project, but its author has it there to be installed, as in a Dockerfile. */
+/**
+ * Applies a project's pip.conf. pip itself ignores a pip.conf in a project, but authors include the file in order to
+ * copy it into place, for example in a Dockerfile.
+ */
 async function applyPipConf(inputs: BuildInputs, reader: RequirementsReader, path: string): Promise<void> {
   const text = await inputs.text(path);
   if (text === null) return;

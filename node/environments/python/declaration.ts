@@ -13,7 +13,7 @@ import { refuseUnsupported, warnAboutUnused } from './unused-files.ts';
 export interface PythonDeclaration extends PythonProject {
   readonly runtime: 'python';
   readonly directory: string;
-  /** The package of the AWS SDK that the function imports without declaring it. */
+  /** The AWS SDK package that the function imports but does not declare. */
   readonly sdk?: string;
   readonly isOnlySdk: boolean;
 }
@@ -21,7 +21,10 @@ export interface PythonDeclaration extends PythonProject {
 /** The directories that `runtimes/python/fsched_loader.py` puts on the import path. */
 const VENDOR_DIRECTORIES = ['.', 'vendor', 'package', '.python_packages/lib/site-packages'];
 
-/** Inline metadata wins. Otherwise the directory nearest to `entry` that declares a package decides. */
+/**
+ * Reads the dependency declaration for `entry`. Inline script metadata takes precedence. Otherwise the declaration
+ * comes from the nearest directory that declares at least one package.
+ */
 export async function readPythonDeclaration(
   inputs: BuildInputs,
   entry: string,
@@ -95,7 +98,7 @@ async function findProject(inputs: BuildInputs, entry: string): Promise<PythonPr
   return null;
 }
 
-/** The platform is not known before the build, so this reads every variant. */
+/** Reads requirements.txt and all its platform variants, because the platform is not known before the build. */
 async function readRequirementsFiles(inputs: BuildInputs, directory: string): Promise<PythonProject | null> {
   const source = join(directory, 'requirements.txt');
   const variants: Record<string, Requirements> = {};
@@ -105,7 +108,7 @@ async function readRequirementsFiles(inputs: BuildInputs, directory: string): Pr
     const match = /^(?:\.((?:arm\.)?3\.\d+))?$/.exec(path.slice(source.length));
     if (match === null) continue;
     const reader = new RequirementsReader(inputs, directory);
-    // As for "uv pip install". The options in the requirements file come later, and win.
+    // Apply the project's settings as "uv pip install" does. Options in the requirements file override them.
     const given = tableAt(await readToml(inputs, pyproject), 'tool', 'uv');
     settings = await applySettings(inputs, reader, { root: directory, source: pyproject, given });
     if (Object.keys(settings).length + reader.result.options.length > 0) inputs.needsNewNodes = true;
@@ -120,7 +123,10 @@ async function readRequirementsFiles(inputs: BuildInputs, directory: string): Pr
   };
 }
 
-/** Recognizes the result of `pip install --target`. A requirement with a marker may be absent. */
+/**
+ * Whether the bundle already contains the project's requirements, as installed by `pip install --target`. A
+ * requirement that has an environment marker need not be present.
+ */
 function isVendored(project: PythonProject, paths: readonly string[], entry: string): boolean {
   const vendored = new Map<string, string>();
   for (const path of paths.filter((path) => path.endsWith('.dist-info/METADATA'))) {

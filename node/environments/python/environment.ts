@@ -1,6 +1,7 @@
 /**
- * Builds the environment of a Python function: its declared packages, and beneath them the provided AWS SDK. As on
- * Lambda, the SDK is resolved on its own, so it never changes the function's versions, and its copies of them lose.
+ * Builds the environment of a Python function from its declared packages and the AWS SDK that fsched provides. As on
+ * Lambda, the SDK is resolved separately, so it never changes the versions of the function's packages. If both include
+ * a package, the function's copy takes precedence.
  */
 import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +13,10 @@ import { PythonInstaller } from './install.ts';
 import { finishSitePackages } from './site-packages.ts';
 import { normalizeName } from './specifiers.ts';
 
-/** A function that declares nothing sees the packages of its node. Providing the SDK must not hide them. */
+/**
+ * A function that declares no dependencies can import the node's own packages. This line keeps those packages visible
+ * when fsched provides the AWS SDK.
+ */
 const NODE_PACKAGES = 'import site; any(map(site.addsitedir, site.getsitepackages()))\n';
 
 export function pythonInstaller(declaration: PythonDeclaration, workspace: Workspace): Installer {
@@ -21,7 +25,7 @@ export function pythonInstaller(declaration: PythonDeclaration, workspace: Works
   const side = join(scratchOf(workspace.job.workDirectory), 'sdk');
   const own = isOnlySdk ? null : new PythonInstaller(declaration, workspace, target);
   const sdkInstaller = (lock: Table): Installer => {
-    // Each release of boto3 needs the botocore of the same number.
+    // Each boto3 release needs the botocore release with the same version number.
     const constraints = listOf(lock.versions)
       .flatMap((pin) => /^botocore==(1\.(?:3[3-9]|[4-9]\d|\d{3}).*)/.exec(String(pin))?.[1] ?? [])
       .map((version) => `boto3<=${version}`);

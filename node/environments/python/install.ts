@@ -1,6 +1,7 @@
 /**
  * Resolves and installs the dependencies of a Python function with uv or pip. The lock constrains the declared
- * requirements instead of replacing them, so it needs no URLs, and each platform evaluates the markers for itself.
+ * requirements instead of replacing them. The lock therefore needs no URLs, and each platform evaluates the
+ * environment markers for itself.
  */
 import { hash } from 'node:crypto';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
@@ -18,7 +19,7 @@ import type { Requirements } from './requirements.ts';
 import { parseRequirement } from './specifiers.ts';
 
 const NO_PINS: Pins = { versions: [], commits: [] };
-/** uv rejects or ignores these in a requirements file. */
+/** Options that uv rejects or ignores in a requirements file. */
 const PIP_ONLY = /^--(?:pre|prefer-binary|require-hashes|trusted-host|use-feature)(?: |$)/;
 
 export class PythonInstaller implements Installer {
@@ -28,7 +29,7 @@ export class PythonInstaller implements Installer {
   readonly #requirements: Requirements;
   readonly #usesUv: boolean;
   readonly #target: string;
-  /** The directory for generated input files. It is separate from the author's files, which uv would also read. */
+  /** The directory for generated input files. It is outside the project, or uv would also read the author's files. */
   readonly #directory: string;
 
   constructor(declaration: PythonDeclaration, workspace: Workspace, target: string) {
@@ -93,7 +94,7 @@ export class PythonInstaller implements Installer {
     let versions = listOf(lock.versions).map(String);
     if (lock.platform !== platform) {
       console.error(`Installing on ${platform} the versions that were resolved on ${lock.platform}`);
-      // Where the author chose versions by platform, the pins of another platform do not apply.
+      // If the author declared different versions for each platform, pins from another platform do not apply.
       const { packages, constraints } = this.#requirements;
       const declared = [
         packages,
@@ -158,7 +159,10 @@ export class PythonInstaller implements Installer {
     };
   }
 
-  /** Among hashed requirements, as "uv export" writes them, pip refuses a directory. It accepts the wheel of one. */
+  /**
+   * Rewrites the requirement line of a local package for the installer. pip refuses a directory when other
+   * requirements have hashes, as in the output of "uv export". In that case a wheel is built from the directory.
+   */
   #localPackage(line: string): string {
     const { project } = this.#workspace;
     if (this.#usesUv) return project + line.slice(1);
@@ -191,14 +195,14 @@ export class PythonInstaller implements Installer {
     });
   }
 
-  /** Local directories become URLs, because the installers disagree on how to quote a path. */
+  /** Returns the option lines, with local paths as URLs because pip and uv disagree on how to quote a path. */
   #options(): string[] {
     return this.#requirements.options.map((line) =>
       line.replace(/(?<= )\.\/.*/, (path) => pathToFileURL(join(this.#workspace.project, path)).href),
     );
   }
 
-  /** Gives the options of the requirements file the effect and the precedence that they have in pip. */
+  /** Returns environment variables that make uv apply the requirements file's options with pip's precedence. */
   #uvVariables(): Record<string, string> {
     const options = this.#options().map((line) => line.split(' '));
     const valuesOf = (name: string): string[] =>
@@ -225,7 +229,7 @@ export class PythonInstaller implements Installer {
   }
 }
 
-/** As in SeBS, the most specific requirements file replaces the others. */
+/** Chooses the most specific requirements file. As in the SeBS benchmark suite, all other variants are ignored. */
 function chooseVariant({ source, variants }: PythonDeclaration, version: string): [string, Requirements] {
   const minor = version.split('.', 2).join('.');
   const specific = Object.keys(variants).filter((suffix) => suffix !== '');

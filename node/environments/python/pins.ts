@@ -1,4 +1,6 @@
-/** Pinned versions and Git commits: read from the installers and from lock files, and applied to requirements. */
+/**
+ * Reads pinned versions and Git commits from installer output and lock files, and applies the pins to requirements.
+ */
 import { listOf, type Table, tableAt, withoutCredentials } from '../inputs.ts';
 import { pylockHashes, pylockMarker } from './formats/pylock.ts';
 import { normalizeName } from './specifiers.ts';
@@ -14,7 +16,10 @@ const GIT_URL = /git\+(\w+:\/\/[^/\s]*\/[^@#\s]+)(?:@([^#\s]+))?/;
 const repositoryOf = (line: string): string =>
   withoutCredentials(GIT_URL.exec(line)?.[1] ?? '').replace(/\.git$/, '');
 
-/** Reads the output of `uv pip compile` or `pip freeze`. Paths and other URLs are already fixed by the manifest. */
+/**
+ * Reads the pins in the output of `uv pip compile` or `pip freeze`. Paths and URLs other than Git URLs need no pin,
+ * because the manifest already fixes them.
+ */
 export function parseFrozen(text: string): Pins {
   const lines = text.split('\n');
   const versions = lines.flatMap((line) => {
@@ -25,7 +30,10 @@ export function parseFrozen(text: string): Pins {
   return { versions: versions.sort(), commits: commits.sort() };
 }
 
-/** Reads the lock of uv, Poetry, PDM or Pipenv, or a pylock.toml. As constraints, its pins work with any mirror. */
+/**
+ * Reads the pins in a uv, Poetry, PDM or Pipenv lock file, or in a pylock.toml. The pins are used as constraints, so
+ * they work with any mirror.
+ */
 export function parseLockFile(lock: Table, withHashes: boolean): Pins {
   const pins: Pins = { versions: [], commits: [] };
   const pin = (name: unknown, version: unknown, markers: unknown, hashes: readonly unknown[]): void => {
@@ -77,7 +85,7 @@ export function parseLockFile(lock: Table, withHashes: boolean): Pins {
   return pins;
 }
 
-/** NAME==VERSION or the commit of each pin. */
+/** Returns NAME==VERSION for each pinned version, and the commit for each Git pin. */
 export const describePins = ({ versions, commits }: Pins): string[] => [
   ...versions.map((line) =>
     line.replace(/^([^=]+)(\S+).*/, (_, name, version) => normalizeName(name) + version),
@@ -85,7 +93,10 @@ export const describePins = ({ versions, commits }: Pins): string[] => [
   ...commits.map((line) => `commit ${GIT_URL.exec(line)?.[2]}`),
 ];
 
-/** Replaces the branch or tag of a Git requirement, unless its repository is pinned at several commits. */
+/**
+ * Replaces the branch or tag of a Git requirement with the pinned commit. Returns the line unchanged unless exactly
+ * one pinned commit applies.
+ */
 export function pinCommit(line: string, commits: readonly string[]): string {
   const reference = GIT_URL.exec(line)?.[2] ?? 'HEAD';
   const pins = commits.filter(

@@ -15,20 +15,20 @@ import { parseRequirement } from './specifiers.ts';
 
 export interface PythonProject {
   readonly source: string;
-  /** By the suffix of the requirements file, such as `3.11` or `arm.3.11`. The empty suffix is the default. */
+  /** The requirements by file name suffix, such as `3.11` or `arm.3.11`. The empty suffix is the default. */
   readonly variants: Readonly<Record<string, Requirements>>;
   readonly requiresPython?: string;
   /** The path of the author's lock file in the bundle. */
   readonly lockFile?: string | undefined;
-  /** `[tool.uv]` settings that pip has no equivalent for, and the dependencies whose sources are among them. */
+  /** `[tool.uv]` settings that have no pip equivalent, and the dependencies whose sources those settings define. */
   readonly uv?: { readonly settings: Table; readonly dependencies: readonly string[] };
 }
 
 const MAX_SCRIPT_BYTES = 4 * 1024 ** 2;
-/** In order of precedence. */
+/** The lock files that may accompany a pyproject.toml, in order of precedence. */
 export const PYPROJECT_LOCKS = ['uv.lock', 'poetry.lock', 'pdm.lock', 'pylock.toml'];
 
-/** Returns null if the file has no `script` block. */
+/** Reads the inline script metadata (PEP 723) of `entry`. Returns null if the file has no `script` block. */
 export async function readInlineMetadata(inputs: BuildInputs, entry: string): Promise<PythonProject | null> {
   const text = decodeText((await inputs.files.read(entry, MAX_SCRIPT_BYTES)) ?? new Uint8Array());
   const [, block, second] = text.split(/^# \/\/\/ script[ \t]*\n/m, 3);
@@ -59,7 +59,7 @@ function standard(source: string, table: Table): Translation {
   };
 }
 
-/** The settings of `first` win. */
+/** Merges two translations. Where they conflict, the settings of `first` win. */
 const combine = (first: Translation, second: Translation): Translation => ({
   ...second,
   ...first,
@@ -97,7 +97,7 @@ export async function readPyproject(inputs: BuildInputs, directory: string): Pro
   return assemble(inputs, source, declared, { lockFile: lock && join(root, lock), workspace, files });
 }
 
-/** Reads a Pipfile, or else a lock file that is a complete declaration. */
+/** Reads a Pipfile or, if there is none, a lock file that declares all dependencies by itself. */
 export async function readOtherFormats(
   inputs: BuildInputs,
   directory: string,
@@ -170,7 +170,8 @@ async function assemble(
       settings.sources = { ...tableAt(settings.sources), [name]: await reader.addSource(source, origin) };
     }
   }
-  // No version satisfies this, so a package that needs another member fails instead of taking it from an index.
+  // No version satisfies `<0`. A package that needs one of these workspace members therefore fails to install, instead
+  // of fetching a package with the same name from an index.
   for (const [name, path] of workspace?.members ?? [])
     if (!reader.hasPackage(path)) reader.result.constraints.push(`${name}<0`);
   return {

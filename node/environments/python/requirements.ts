@@ -19,8 +19,8 @@ export interface Requirements {
   readonly constraints: string[];
   readonly options: string[];
   /**
-   * Where the dependencies of local packages come from, by name. uv finds that by itself, but pip would ask the index.
-   * Empty if only uv can express it.
+   * The sources of the local packages' dependencies, by name. uv finds these sources by itself, but pip would search
+   * the index instead. A value is empty if only uv can express the source.
    */
   readonly sources: Record<string, string>;
 }
@@ -50,7 +50,7 @@ export class RequirementsReader {
     this.directory = directory;
   }
 
-  /** Reads the file that `source` names by `reference`. Each file is read once, so a cycle ends. */
+  /** Reads the file that `source` includes as `reference`. Each file is read once, so circular includes terminate. */
   async include(source: string, reference: string, role: Role = 'packages'): Promise<void> {
     const path = pathInBundle(source, dirname(source), reference);
     if (!this.#isNew(`${role} ${path}`)) return;
@@ -88,7 +88,7 @@ export class RequirementsReader {
     this.result.options.push(`${option} ${this.#relative(path)}`);
   }
 
-  /** Adds the local packages of a uv source, and returns it with their paths rewritten as `./path`. */
+  /** Adds the local packages that a uv source names. Returns the source with their paths rewritten as `./path`. */
   async addSource(source: string, origin: unknown): Promise<Table[]> {
     const entries = listOf(origin).map((entry) => ({ ...tableAt(entry) }));
     for (const entry of entries)
@@ -97,7 +97,7 @@ export class RequirementsReader {
     return entries;
   }
 
-  /** Whether the package in this directory of the bundle is among the requirements, or one of them depends on it. */
+  /** Whether the local package in the bundle directory `path` is a direct or indirect requirement. */
   hasPackage(path: string): boolean {
     return this.#seen.has(`package ${path}`);
   }
@@ -110,7 +110,7 @@ export class RequirementsReader {
       const value = argument.replace(/^(["'])(.*)\1$/, '$2');
       if (option === '--requirement') await this.include(source, value);
       else if (option === '--constraint') await this.include(source, value, 'constraints');
-      // An editable install would point into the build directory.
+      // Install the package normally, because an editable install would point into the build directory.
       else if (option === '--editable')
         this.result[role].push(
           await this.#localized(source, /^\w[\w.-]*(?:\[|$)/.test(value) ? `./${value}` : value),
@@ -138,7 +138,7 @@ export class RequirementsReader {
     if (!(await this.#inputs.has(project))) return path;
     const table = await readToml(this.#inputs, project);
     const workspace = await findWorkspace(this.#inputs, path);
-    // uv reads these to find the sources of the package.
+    // uv reads every pyproject.toml of the workspace to find the package's sources.
     for (const member of workspace === null ? [] : [workspace.root, ...workspace.members.values()])
       await this.#inputs.add(join(member, 'pyproject.toml'));
     const { dependencies, 'optional-dependencies': extras, dynamic } = tableAt(table, 'project');
@@ -154,7 +154,7 @@ export class RequirementsReader {
       const [entry] = await this.addSource(project, origin);
       this.result.sources[name] = location === null ? '' : String(entry?.path ?? location);
     }
-    // Poetry's build backend turns these into URLs.
+    // Poetry's build backend turns path dependencies into URLs, so their directories are needed too.
     for (const origin of Object.values(tableAt(table, 'tool', 'poetry', 'dependencies')))
       await this.addSource(project, origin);
     return path;

@@ -43,7 +43,10 @@ const configDirectories = ({ env }: OperatorSettings): string[] => [
   '/etc',
 ];
 
-/** Merges pip's files and variables in pip's order of precedence, and passes the result as variables. */
+/**
+ * Merges pip's configuration files and environment variables in pip's order of precedence, and passes the result to
+ * the build as environment variables.
+ */
 export function addPipSettings(settings: OperatorSettings, interpreter: string): void {
   const { env, variables } = settings;
   const explicit = env.PIP_CONFIG_FILE ? settings.read(env.PIP_CONFIG_FILE) : '';
@@ -87,7 +90,10 @@ export function addPipSettings(settings: OperatorSettings, interpreter: string):
   variables.PIP_CONFIG_FILE = '/dev/null';
 }
 
-/** Parses Python's configparser syntax, in which a line that is indented further continues the value. */
+/**
+ * Returns the entries of one section in Python's configparser syntax. A more deeply indented line continues the
+ * previous value.
+ */
 export function iniSection(text: string, wanted: string): [string, string][] {
   const entries: [string, string][] = [];
   let section = '';
@@ -107,7 +113,10 @@ export function iniSection(text: string, wanted: string): [string, string][] {
   return entries;
 }
 
-/** Call this after `addPipSettings`. uv does not read pip's settings, so they are translated where uv has none. */
+/**
+ * Adds the operator's uv settings. uv does not read pip's settings, so a pip setting is translated if the matching uv
+ * setting is absent. Call this after `addPipSettings`.
+ */
 export function addUvSettings(settings: OperatorSettings): void {
   const { env, variables } = settings;
   for (const [name, value] of Object.entries(env)) {
@@ -128,7 +137,7 @@ export function addUvSettings(settings: OperatorSettings): void {
     if (variables.PIP_INDEX_URL) config['index-url'] = variables.PIP_INDEX_URL;
     if (/^(?:1|y|yes|t|true|on)$/i.test(variables.PIP_NO_INDEX ?? '')) config['no-index'] ??= true;
   }
-  // pip skips a missing directory, where uv would fail.
+  // Drop missing directories: pip skips them, but uv would fail.
   const links = wordsOf(variables.PIP_FIND_LINKS).filter(
     (link) => link.includes('://') || settings.readOnly.has(link),
   );
@@ -141,7 +150,7 @@ export function addUvSettings(settings: OperatorSettings): void {
   if (variables.PIP_ONLY_BINARY) pip['only-binary'] ??= variables.PIP_ONLY_BINARY.split(/[\s,]+/);
   settings.files['.config/uv/uv.toml'] = stringify({ ...config, pip });
 
-  // As in pip, the settings for the package index win over the general ones.
+  // As in pip, PIP_CERT takes precedence over the general certificate variables.
   const certificate =
     variables.PIP_CERT ?? variables.SSL_CERT_FILE ?? variables.REQUESTS_CA_BUNDLE ?? variables.CURL_CA_BUNDLE;
   if (certificate) variables.SSL_CERT_FILE = certificate;
@@ -162,7 +171,10 @@ function takeUpstream(settings: OperatorSettings, table: Table): void {
   settings.preferUpstream({ http, https, noProxy });
 }
 
-/** As in uv, the user's file wins over the first system file, and their lists are concatenated. */
+/**
+ * Reads uv's configuration files. As in uv, the user's file overrides the first system file, and lists from both files
+ * are concatenated.
+ */
 function readUvConfig(settings: OperatorSettings): Table {
   const { UV_CONFIG_FILE, UV_NO_CONFIG = '' } = settings.env;
   const fileIn = (directory: string): string => join(directory, 'uv/uv.toml');

@@ -1,4 +1,4 @@
-/** Where uv takes a package from: `[tool.uv.sources]`, and the workspace around a project. */
+/** Finds where uv gets each package from, using `[tool.uv.sources]` and the workspace around a project. */
 import { join } from 'node:path';
 import { parse } from 'smol-toml';
 import {
@@ -25,7 +25,7 @@ export async function readToml(inputs: BuildInputs, path: string): Promise<Table
   return parseTable(path, (await inputs.text(path)) ?? '', parse);
 }
 
-/** Returns null unless the project in `directory` is the root or a member of a workspace. */
+/** Returns the uv workspace in which the project in `directory` is the root or a member, or null if there is none. */
 export async function findWorkspace(inputs: BuildInputs, directory: string): Promise<UvWorkspace | null> {
   for (const root of ancestorsOf(join(directory, 'pyproject.toml'))) {
     const source = join(root, 'pyproject.toml');
@@ -50,8 +50,8 @@ export function workspacePatterns(pyproject: Table): string[] {
 }
 
 /**
- * The sources that apply to the project in `directory`, by normalized name, with paths relative to it. Members of the
- * workspace become paths, even if the author has not listed them.
+ * Returns the sources for the project in `directory`, by normalized package name. Paths are relative to `directory`.
+ * Every workspace member becomes a path source, even if the author has not listed that member as a source.
  */
 export function sourcesFor(
   directory: string,

@@ -1,19 +1,19 @@
-/** The parts of PEP 508 that are needed without an installer. */
+/** Parses the parts of a PEP 508 requirement that fsched needs without running an installer. */
 
 export interface Requirement {
-  /** Normalized. */
+  /** The normalized package name. */
   readonly name: string;
-  /** With the brackets, or empty. */
+  /** The extras including their brackets, or the empty string. */
   readonly extras: string;
   /** Version clauses, or `@ URL`. */
   readonly specifier: string;
-  /** With the semicolon, or empty. */
+  /** The environment marker including its semicolon, or the empty string. */
   readonly marker: string;
 }
 
 export const normalizeName = (name: string): string => name.toLowerCase().replace(/[-_.]+/g, '-');
 
-/** Returns null for a line that does not start with a package name: an option, a path or a URL. */
+/** Parses a requirement line. Returns null if the line starts with an option, a path or a URL instead of a name. */
 export function parseRequirement(line: string): Requirement | null {
   const match = /^([a-z0-9][\w.-]*) ?(\[[^\]]*\])? ?([<>=!~(@][^;]*)?(;.*)?$/is.exec(
     line.split(' --')[0] ?? '',

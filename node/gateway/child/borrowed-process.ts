@@ -1,6 +1,6 @@
 /**
  * A handler process whose pipes the daemon has lent to this gateway. Calls use the same session, time limits and log
- * rules as in the daemon. The daemon still owns the process: it kills it, and reports how it ended.
+ * rules as in the daemon. The daemon still owns the process, so the daemon kills the process and reports its exit.
  */
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
@@ -15,9 +15,12 @@ import { LoanTally } from './loan-tally.ts';
 import type { LentPipes } from './ordered-pipes.ts';
 
 export const REPORT_MS = 50;
-/** A process goes back after this long without a call. */
+/** A borrowed process is returned to the daemon after this long without a call. */
 export const UNUSED_MS = 50;
-/** A process that logs more than this per report goes back, because the daemon has the rules for dropping logs. */
+/**
+ * A process that logs more than this between two reports is returned to the daemon, which has the rules for dropping
+ * logs.
+ */
 export const MAX_LOG_CHARS = 1024 ** 2;
 const MAX_UNSENT_BATCHES = 16;
 const NO_OUTPUT = new Uint8Array();
@@ -26,13 +29,13 @@ export interface BorrowedDependencies {
   /** @throws if the pipes are gone, or are not the expected ones */
   readonly openPipes: (pipes: LoanTerms['pipes'], listener: ProcessListener) => LentPipes;
   readonly send: (notice: Notice) => void;
-  /** Writes that the daemon has not read yet. */
+  /** Returns the number of message batches that the daemon has not read yet. */
   readonly unsentBatches: () => number;
   readonly clock: Clock;
 }
 
 interface Dependencies extends BorrowedDependencies {
-  /** It has stopped taking calls for another reason than being unused. */
+  /** Called when the process stops taking calls for any reason other than being unused. */
   readonly onChange: () => void;
   readonly onReturned: () => void;
 }
@@ -52,12 +55,12 @@ export class BorrowedProcess implements CallProcess {
   #state: 'serving' | 'recalled' | 'returned' = 'serving';
   #isUsable = true;
   #ended: LoanEnd | null = null;
-  /** Calls whose result has not been tallied. It trails `uses`. */
+  /** The number of calls whose result has not been tallied yet. This count decreases later than `uses`. */
   #pending = 0;
   #unreadBytes = 0;
   #background: CallLog | null = null;
 
-  /** Null if its pipes cannot be opened. The loan has then been returned. */
+  /** Opens a lent process. If its pipes cannot be opened, gives the process back to the daemon and returns null. */
   static open(loan: number, terms: LoanTerms, dependencies: Dependencies): BorrowedProcess | null {
     try {
       return new BorrowedProcess(loan, terms, dependencies);
@@ -114,7 +117,7 @@ export class BorrowedProcess implements CallProcess {
     return this.#ended?.end ?? null;
   }
 
-  /** Resolves with null if the handler has certainly not seen the call. */
+  /** Executes a call. Resolves with null if the handler has certainly not seen the call. */
   async execute(call: Call, queuedAtMs: number): Promise<ExecutedCall | null> {
     const { clock } = this.#deps;
     const { timeLimitMs, cache } = this.#terms;
@@ -143,7 +146,10 @@ export class BorrowedProcess implements CallProcess {
     this.recall(null);
   }
 
-  /** It takes no further call, and goes back after those in progress. @param end null if it is still alive */
+  /**
+   * Stops taking calls, and returns the process to the daemon once the calls in progress have finished.
+   * @param end how the process ended, or null if it is still alive
+   */
   recall(end: LoanEnd | null): void {
     if (this.#state === 'returned' || this.#ended !== null) return;
     this.#state = 'recalled';
@@ -153,7 +159,7 @@ export class BorrowedProcess implements CallProcess {
       this.#unreadBytes = this.#pipes.close();
       this.session.close();
     }
-    // This may run inside a read of the pipes, which must not be closed under it.
+    // Deferred, because this method may run during a read of the pipes, and they must not be closed mid-read.
     queueMicrotask(() => this.#returnIfDone());
   }
 
@@ -180,7 +186,7 @@ export class BorrowedProcess implements CallProcess {
     if (this.#state !== 'recalled' || this.#pending > 0) return;
     this.#state = 'returned';
     this.#cancelReports();
-    // The daemon's session resumes at a frame boundary, with no call left in the pipe.
+    // The daemon can reuse the process only at a frame boundary and with no call left in the pipe.
     const isClean = this.#ended === null && this.#pipes.close() === 0 && !this.session.isInsideFrame;
     this.#report();
     const state = isClean && this.#isUsable ? 'usable' : 'unusable';

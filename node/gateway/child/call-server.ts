@@ -15,7 +15,7 @@ interface CallServerDependencies extends BorrowedDependencies {
   readonly random: Random;
 }
 
-/** A recall can overtake the reply that grants its loan. */
+/** A loan whose reply has not been handled yet. The daemon's recall of the loan can arrive before that reply. */
 interface PendingLoan {
   recall: { readonly end: LoanEnd | null } | null;
 }
@@ -34,7 +34,7 @@ export class CallServer {
     this.#directory = new Directory(dependencies);
   }
 
-  /** Null: the call has not started, and the daemon must respond. */
+  /** Serves a call. Resolves with null if the call has not started and the daemon must respond instead. */
   async serve(connection: string, head: CallHead, event: Buffer): Promise<CallResponse | null> {
     const tenant = this.#grants.spend(head) ?? (await this.#grants.renew(head));
     if (tenant === null) return null;
@@ -55,7 +55,7 @@ export class CallServer {
     this.#directory.invalidate();
   }
 
-  /** @param end null if the process is still alive */
+  /** Recalls a borrowed process. `end` says how the process ended, or is null if the process is still alive. */
   recall(loan: number, end: LoanEnd | null): void {
     const known = this.#loans.get(loan);
     if (known instanceof BorrowedProcess) known.recall(end);

@@ -1,6 +1,6 @@
 /**
- * One client connection in a gateway. It serves calls one at a time. At the first request that is anything else, it
- * returns the connection to the daemon with every byte that it has not served.
+ * One client connection in a gateway, which serves one call at a time. At the first request that is not a direct call,
+ * the gateway returns the connection to the daemon, together with all bytes that are not yet served.
  */
 import { STATUS_CODES } from 'node:http';
 import { connect, type Socket } from 'node:net';
@@ -13,18 +13,21 @@ import type { GatewaySettings, Notice } from '../messages.ts';
 const ARRIVAL_MS = 1000;
 /** After this long without a request, the daemon may evict the connection to admit another. */
 const IDLE_MS = 1000;
-/** A larger body is written by itself instead of being copied behind its headers. */
+/** A body up to this size is copied into one buffer with its headers. A larger body is written separately. */
 const COPIED_BYTES = 16_384;
 const EMPTY: Buffer = Buffer.alloc(0);
 
 interface ConnectionDependencies {
-  /** Resolves with null if the call has not started, and the daemon must respond. */
+  /** Serves a call. Resolves with null if the call has not started and the daemon must respond instead. */
   readonly serve: (head: CallHead, event: Buffer) => Promise<CallResponse | null>;
   readonly send: (notice: Notice) => void;
   readonly clock: Pick<Clock, 'monotonicMs' | 'nowMs' | 'soon'>;
 }
 
-/** `idle` is `waiting` once the daemon has been told. `relaying`: the daemon has it, through a tunnel. */
+/**
+ * A `waiting` connection becomes `idle` when the gateway reports it as idle to the daemon. A `relaying` connection is
+ * served by the daemon through a tunnel.
+ */
 type State = 'arriving' | 'executing' | 'writing' | 'waiting' | 'idle' | 'relaying' | 'gone';
 
 export class ClientConnection {
@@ -55,13 +58,19 @@ export class ClientConnection {
     this.#keepsAlive = false;
   }
 
-  /** The node is stopping: a request in progress gets its response. The daemon closes what it serves itself. */
+  /**
+   * Called when the node stops. A request in progress still gets its response. The daemon itself closes the
+   * connections that it serves.
+   */
   stop(): void {
     this.disableKeepAlive();
     if (this.#state === 'waiting' || this.#state === 'idle') this.#socket.destroy();
   }
 
-  /** The daemon may have evicted the connection just as a call arrived. */
+  /**
+   * Closes the connection, but lets a call in progress finish. The daemon may have evicted the connection just as that
+   * call arrived.
+   */
   closeAfterCall(): void {
     this.disableKeepAlive();
     if (this.#state !== 'executing' && this.#state !== 'writing') this.#socket.destroy();
@@ -84,7 +93,7 @@ export class ClientConnection {
     this.#unserved = this.#unserved.length === 0 ? bytes : Buffer.concat([this.#unserved, bytes]);
     if (this.#state === 'idle') this.#deps.send({ type: 'idle', connection: this.#id, isIdle: false });
     if (this.#state === 'idle' || this.#state === 'waiting') this.#enter('arriving');
-    // A revocation that reached this process in the same turn of the event loop takes effect first.
+    // Read later, so that a token revocation received in the same event loop turn takes effect first.
     if (this.#state === 'arriving') this.#deps.clock.soon(this.#readRequest);
     else this.#socket.pause();
   };
@@ -134,7 +143,7 @@ export class ClientConnection {
     this.#enter(isPipelined ? 'arriving' : 'waiting');
     if (!isPipelined) return;
     this.#readRequest();
-    // Reading on while requests are buffered would let a client fill the memory.
+    // Stay paused while many request bytes are buffered, or a client could fill the gateway's memory.
     if (this.#unserved.length <= MAX_HEAD_BYTES || (this.#state as State) === 'arriving')
       this.#socket.resume();
   };
@@ -158,7 +167,7 @@ export class ClientConnection {
     socket.pipe(tunnel).pipe(socket);
     socket.once('close', () => tunnel.destroy());
     tunnel.once('close', () => {
-      // What the client has not taken by the time limit for responses is dropped.
+      // Data that the client has not read within the time limit for responses is dropped.
       if (this.#state === 'relaying') this.#enter('writing');
       socket.destroySoon();
     });

@@ -6,9 +6,9 @@ import { selectsCanary } from '../../../protocols/schema/alias.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import type { Ask, Target, Version, Versions } from '../messages.ts';
 
-/** A name is busy from this many calls in one period until the end of the next period. */
+/** A function name is busy once it gets this many calls in one period, and stays busy through the next period. */
 export const BUSY = { calls: 20, periodMs: 100 };
-/** A copy is refreshed this long before it expires, so that no call has to wait. */
+/** A cached resolution is refreshed this long before it expires, so that no call has to wait. */
 const REFRESH_MS = 250;
 const MAX_NAMES = 1024;
 
@@ -36,7 +36,7 @@ export class Directory {
     this.#deps = dependencies;
   }
 
-  /** Counts a call, and draws its version. Null if the daemon must resolve the name. */
+  /** Counts a call, and picks its version at random by weight. Returns null if the daemon must resolve the name. */
   draw(target: Target): Version | null {
     const nowMs = this.#deps.clock.monotonicMs();
     const entry = this.#entryOf(target);

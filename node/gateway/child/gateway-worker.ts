@@ -1,4 +1,4 @@
-/** The entry point of a gateway process. It lives exactly as long as its IPC channel to the daemon. */
+/** The entry point of a gateway process. The process exits when its IPC channel to the daemon closes. */
 import type { Socket } from 'node:net';
 import { VERSION } from '../../lib/version.ts';
 import { systemClock, systemRandom } from '../../os/adapters.ts';
@@ -33,7 +33,7 @@ const gateway = new Gateway({
 });
 
 process.title = 'fsched gateway';
-// A terminal signals the whole process group, but the daemon must drain its gateways before they stop.
+// Ignore these signals. A terminal signals the whole process group, but the daemon must drain its gateways first.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'])
   process.on(signal, () => undefined);
 process.on('disconnect', () => process.exit());

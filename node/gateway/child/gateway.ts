@@ -15,7 +15,7 @@ interface GatewayDependencies extends Pick<BorrowedDependencies, 'openPipes' | '
   readonly random: Random;
 }
 
-/** Node does not say which TCP socket a TLS socket wraps. */
+/** Identifies a connection by its addresses, because Node does not expose which TCP socket a TLS socket wraps. */
 const addressesOf = ({ remoteAddress, remotePort, localAddress }: Socket): string =>
   `${remoteAddress} ${remotePort} ${localAddress}`;
 

@@ -1,6 +1,6 @@
 /**
- * A gateway's copy of the token state: which credentials may call, and how many calls the rate limit has left for
- * them.
+ * A gateway's copy of the token state: which credentials may call functions, and how many calls the rate limit still
+ * allows for each.
  */
 import { LRUCache } from 'lru-cache';
 import type { Clock } from '../../lib/ports.ts';
@@ -14,9 +14,11 @@ interface Entry {
   validUntilMs: number;
   credits: number;
   creditsUntilMs: number;
-  /** How many credits it last received. The next request asks for twice as many, unless some expired unused. */
+  /**
+   * The number of credits last received. The next query asks for twice as many, unless some credits expired unused.
+   */
   block: number;
-  /** The query in flight. False: the daemon has refused. */
+  /** The query in flight. Resolves with false if the daemon refuses the credentials. */
   renewal: Promise<boolean> | null;
 }
 
@@ -34,20 +36,20 @@ export class Grants {
     this.#clock = clock;
   }
 
-  /** Spends a credit and returns the caller's tenant. Null if the daemon must be asked first. */
+  /** Spends a credit and returns the caller's tenant. Returns null if the daemon must be asked first. */
   spend(credentials: Credentials): string | null {
     const entry = this.#entries.get(keyOf(credentials));
     return entry === undefined ? null : this.#spend(entry, this.#clock.monotonicMs());
   }
 
-  /** Like `spend`, but asks the daemon. Null if it refuses. */
+  /** Like `spend`, but requests a new grant from the daemon first. Resolves with null if the daemon refuses. */
   async renew(credentials: Credentials): Promise<string | null> {
     const key = keyOf(credentials);
     const fresh = { tenant: '', validUntilMs: 0, credits: 0, creditsUntilMs: 0, block: 0, renewal: null };
     const entry: Entry = this.#entries.get(key) ?? fresh;
     this.#entries.set(key, entry);
-    // A grant counts from when it was requested, so that a slow reply does not extend it. It still admits the calls
-    // that were waiting for it.
+    // A grant's lifetime starts when it is requested, so that a slow reply does not extend the lifetime. Calls that
+    // were already waiting for the grant are admitted even if the reply is late.
     const arrivedAtMs = this.#clock.monotonicMs();
     for (;;) {
       entry.renewal ??= this.#fetch(entry, credentials);
@@ -57,7 +59,7 @@ export class Grants {
     }
   }
 
-  /** Credits stay, because the daemon has counted them. */
+  /** Invalidates all grants. Unspent credits are retained, because the daemon has already counted them. */
   invalidate(): void {
     this.#invalidations += 1;
     for (const entry of this.#entries.values()) entry.validUntilMs = Number.NEGATIVE_INFINITY;

@@ -1,6 +1,6 @@
 /**
- * Sums what a borrowed process does between two reports, so that the daemon's cost does not grow with the call rate.
- * Pure.
+ * Sums the activity of a borrowed process between two reports, so that the daemon's work does not grow with the call
+ * rate. Pure.
  */
 import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { LogChunk } from '../../worker/functions/types.ts';
@@ -27,7 +27,7 @@ export class LoanTally {
     this.#accountedAtMs = nowMs;
   }
 
-  /** @param calls those that were in progress since the previous call of this method */
+  /** Adds the time since this method last ran. `calls` is the number of calls in progress during that time. */
   account(calls: number, nowMs: number): void {
     const elapsedMs = nowMs - this.#accountedAtMs;
     this.#use.busyMs += Math.min(1, calls) * elapsedMs;
@@ -45,7 +45,7 @@ export class LoanTally {
     this.#use.calls += 1;
   }
 
-  /** Returns the length of all text since the last report. */
+  /** Adds a log chunk, and returns the number of characters logged since the last report. */
   addLog(chunk: LogChunk): number {
     this.#logs.push(chunk);
     this.#logChars += chunk.text.length;

@@ -6,17 +6,20 @@ import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import type { BorrowedProcess } from './borrowed-process.ts';
 
-/** A call queues if it can expect a process within the first time, and is forwarded after the second. */
+/**
+ * A call queues in the gateway if its expected wait is within `expected`. A call that has waited for `longest` is
+ * forwarded to the daemon.
+ */
 export const WAIT_MS = { expected: 5, longest: 25 };
-/** The time after a refusal or a recall in which it borrows nothing. */
+/** After the daemon refuses or recalls a loan, the route borrows no process for this long. */
 export const BORROW_BACKOFF_MS = 250;
 
 export type Borrowed = Pick<BorrowedProcess, 'freeSlots' | 'slots' | 'isReturned' | 'usedAtMs' | 'execute'>;
 
 interface RouteDependencies {
-  /** @param onChange called when the process stops taking calls */
+  /** Borrows a process from the daemon. `onChange` is called when that process stops taking calls. */
   readonly borrow: (onChange: () => void) => Promise<Borrowed | null>;
-  /** It has no process and no call, and must not be used again. */
+  /** Called when the route has no processes and no calls left. The route must not be used again. */
   readonly onUnused: () => void;
   readonly clock: Pick<Clock, 'monotonicMs' | 'every'>;
 }
@@ -41,7 +44,7 @@ export class LocalRoute {
     this.#cancelSweep = dependencies.clock.every(WAIT_MS.longest / 2, () => this.#sweep());
   }
 
-  /** Resolves with null if the call has not started and must be forwarded. */
+  /** Executes a call on a borrowed process. Resolves with null if the call has not started and must be forwarded. */
   invoke(call: Call): Promise<ExecutedCall | null> {
     return new Promise((resolve) => {
       const sinceMs = this.#deps.clock.monotonicMs();
@@ -50,7 +53,8 @@ export class LocalRoute {
       if (this.#queue.length === 0) return;
       if (!this.#isBorrowing && sinceMs >= this.#borrowAtMs) void this.#borrow();
       const slots = this.#slots();
-      // Forwarded calls would queue at the daemon behind the first loan, and have it recalled at once.
+      // Calls wait here for the first loan. If they were forwarded, they would queue at the daemon, which would then
+      // recall the loan immediately.
       const mayWait =
         slots === 0
           ? this.#isBorrowing
@@ -63,7 +67,10 @@ export class LocalRoute {
     return this.#processes.reduce((sum, { slots }) => sum + slots, 0);
   }
 
-  /** Prefers the least busy process, and among equals the most recently used, so that surplus ones go back. */
+  /**
+   * Assigns queued calls to processes. Prefers the least busy process, and then the most recently used, so that
+   * surplus processes stay unused and are returned to the daemon.
+   */
   #pump(): void {
     while (this.#queue.length > 0) {
       let best: Borrowed | undefined;

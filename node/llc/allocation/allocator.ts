@@ -1,6 +1,7 @@
 /**
  * Allocates LLC ways. Each function is pure: it maps a state and a request to a new state and the mask writes that
- * lead there. Fragmentation never causes a refusal if compaction would help, unless no safe order of moves exists.
+ * produce that state. A fragmented domain is compacted rather than refusing a request, unless no safe order of moves
+ * exists.
  */
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { popCount } from '../masks.ts';
@@ -28,12 +29,18 @@ export function openWays(
   return { closids, limits, nextTicket: 1, domains };
 }
 
-/** How many more partitions the domain has CLOSIDs for. Each CLOSID has a mask in every domain; one is the pool's. */
+/**
+ * Returns how many more partitions the domain has CLOSIDs for. Each CLOSID has a mask in every domain, and one CLOSID
+ * is reserved for the pool.
+ */
 export function partitionsLeft(state: WayState, domainId: number): number {
   return state.closids - 1 - (state.domains.find(({ id }) => id === domainId)?.partitions.length ?? 0);
 }
 
-/** Makes all best-effort partitions of a domain share its unreserved ways, because guests have joined them. */
+/**
+ * Makes all best-effort partitions of a domain share the unreserved ways. This is needed once additional runs (guests)
+ * have joined those partitions.
+ */
 export function shareAll(state: WayState, domainId: number): Plan {
   const before = state.domains.find(({ id }) => id === domainId);
   if (before === undefined) return { state, steps: [] };
@@ -106,7 +113,10 @@ export function release(state: WayState, id: string): Plan {
   return { state: withDomain(state, fitted?.domain ?? left), steps };
 }
 
-/** Gives a partition to the longest-waiting pool member that can have one and is not in `except`; null if none. */
+/**
+ * Gives a partition to the longest-waiting pool member that can have a partition and is not in `except`. Returns null
+ * if there is no such member.
+ */
 export function promote(state: WayState, except: ReadonlySet<string> = new Set()): Allocation | null {
   const waiting = state.domains
     .filter(({ id }) => partitionsLeft(state, id) > 0)
@@ -124,8 +134,9 @@ export function promote(state: WayState, except: ReadonlySet<string> = new Set()
 }
 
 /**
- * The most ways that one more cache-sensitive run could get now. Without a CLOSID it would wait in the pool, which may
- * be able to grow where no partition fits. If there is no pool either, its ways are only counted.
+ * Returns the most ways that one more cache-sensitive run could get now. Without a free CLOSID the run would wait in
+ * the pool, and the pool may be able to grow even if no partition fits. If a pool is impossible too, the run's ways
+ * are counted but not enforced.
  */
 export function largestAllocation(state: WayState, domainId: number): number {
   const domain = state.domains.find(({ id }) => id === domainId);

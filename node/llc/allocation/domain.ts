@@ -15,7 +15,10 @@ export interface DomainShape {
   readonly reserveWays: number;
 }
 
-/** Places the reserve preferably on ways that I/O shares, and so that partitions get the longest possible span. */
+/**
+ * Creates a domain's initial state. The reserve goes on ways shared with I/O if possible, and is positioned to leave
+ * the longest span for partitions.
+ */
 export function openDomain(shape: DomainShape): DomainState {
   const { id, ways } = shape;
   const full = fullMask(ways);
@@ -51,14 +54,17 @@ export function allocatableMask(domain: DomainState): number {
   return without(fullMask(domain.ways), unite(spanMask(domain.reserve), domain.foreignMask));
 }
 
-/** Ways in no partition and not in the pool. */
+/** Returns the allocatable ways that belong neither to a partition nor to the pool. */
 export function freeMask(domain: DomainState): number {
   let free = allocatableMask(domain);
   for (const { span } of domain.partitions) free = without(free, spanMask(span));
   return domain.pool === null ? free : without(free, spanMask(domain.pool));
 }
 
-/** Allocatable ways minus those of partitions and pool members. Negative if other programs took allocated ways. */
+/**
+ * Returns the number of allocatable ways minus the ways that partitions and pool members need. The result is negative
+ * if other programs have taken allocated ways.
+ */
 export function unreservedWays(domain: DomainState, limits: PoolLimits): number {
   const allocated = domain.partitions.reduce((sum, { span }: { span: Span }) => sum + span.count, 0);
   return popCount(allocatableMask(domain)) - allocated - poolDemand(domain, limits);

@@ -10,7 +10,7 @@ export interface Problem {
   readonly partitions: readonly Partition[];
   /** Partitions that must leave their current ways. */
   readonly mustMove: ReadonlySet<string>;
-  /** The new partition's size in ways; 0 if there is none. */
+  /** The new partition's size in ways, or 0 if no partition is being added. */
   readonly newcomer: number;
   /** Mask of the ways that partitions may occupy. */
   readonly usable: number;
@@ -25,14 +25,14 @@ export interface Arrangement {
   readonly newcomer: Span | null;
 }
 
-/** How many subsets of partitions to try moving before moving them all. Bounds the time of a failing search. */
+/** How many subsets of partitions to try moving before moving all partitions. This bounds a failing search. */
 const MAX_SETS = 4096;
 
 export function* arrangements(problem: Problem): Generator<Arrangement> {
   const free = problem.partitions.filter(({ id }) => !problem.mustMove.has(id));
   const forced = problem.partitions.filter(({ id }) => problem.mustMove.has(id));
   const all = arrange(problem, [], problem.partitions);
-  // If moving everything fails, a solution can exist only by leaving partitions in place outside `usable`.
+  // If moving all partitions fails, a solution must leave some partition in place outside `usable`.
   const clean = problem.partitions.every(({ span }) => without(spanMask(span), problem.usable) === 0);
   if (all === null && clean) return;
   const failed = new Set<string>();
@@ -75,7 +75,7 @@ function arrange(
   return null;
 }
 
-/** Moved partitions keep their order within a gap, so that they can slide into place without a detour. */
+/** Builds an arrangement. Moved partitions keep their order within a gap, so that each can move there directly. */
 function assemble(
   problem: Problem,
   staying: readonly Partition[],
@@ -141,7 +141,7 @@ function* exactly(
 }
 
 /**
- * Bin packing: returns the gap index for each size, or null if they do not all fit. Prefers the tightest gap. The
+ * Bin packing: returns the gap index for each size, or null if the sizes do not all fit. Prefers the tightest gap. The
  * search is exact, because the inputs are small enough for memoized backtracking.
  * @param sizes in descending order
  */

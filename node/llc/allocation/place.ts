@@ -13,7 +13,7 @@ export interface Placement {
   readonly span: Span | null;
 }
 
-/** The partition to add, if any. `mustMove` names the partitions that must leave their current ways. */
+/** A change to a domain: an optional new partition, and the partitions that must leave their current ways. */
 export interface Change {
   readonly newcomer: Pick<PoolMember, 'id' | 'ways' | 'wanted'> | null;
   readonly mustMove?: ReadonlySet<string>;
@@ -48,7 +48,7 @@ export function place(after: DomainState, limits: PoolLimits, change: Change): P
   return null;
 }
 
-/** Resizes the pool for its members without moving any partition; null if that is impossible. */
+/** Resizes the pool for its members without moving any partition. Returns null if that is impossible. */
 export function settle(after: DomainState, limits: PoolLimits): Placement | null {
   return buildPlan(after, limits, { newcomer: null }, after.partitions, null);
 }
@@ -117,7 +117,9 @@ export function positions(partitions: readonly Partition[], pool: Span | null): 
   return all;
 }
 
-/** The ways that moves may pass through: allocatable ones, plus those that our partitions still occupy. */
+/**
+ * Returns the ways that a move may use temporarily: the allocatable ways, plus any that our partitions still occupy.
+ */
 function room(domain: DomainState): number {
   return domain.partitions.reduce((mask, { span }) => unite(mask, spanMask(span)), allocatableMask(domain));
 }

@@ -8,7 +8,7 @@ export function poolFloor({ minBits }: DomainState, { minWays }: PoolLimits): nu
   return Math.max(minBits, minWays);
 }
 
-/** The ways that this many cache-insensitive runs share. The node and the master both use this formula. */
+/** Returns how many ways `runs` cache-insensitive runs share. The node and the master both use this formula. */
 export function sharedWays(runs: number, floor: number, { membersPerWay }: PoolLimits): number {
   return runs === 0 ? 0 : Math.max(floor, Math.ceil(runs / membersPerWay));
 }
@@ -16,7 +16,10 @@ export function sharedWays(runs: number, floor: number, { membersPerWay }: PoolL
 /** The most cache-insensitive runs that one pool can take. */
 export const poolCapacity = ({ maxWays, membersPerWay }: PoolLimits): number => maxWays * membersPerWay;
 
-/** The ways that the pool needs: the insensitive members' shared ways plus each waiting member's own; 0 if empty. */
+/**
+ * Returns the number of ways that the pool needs: the ways shared by cache-insensitive members, plus the ways that
+ * each waiting member requested. An empty pool needs 0.
+ */
 export function poolDemand(
   domain: DomainState,
   limits: PoolLimits,
@@ -30,8 +33,9 @@ export function poolDemand(
 }
 
 /**
- * The best span of `floor` to `demand` ways in `free`. Prefers the longest, then the most overlap with `now`, then the
- * most ways that I/O shares (which partitions avoid), then the highest. Null if no `floor` ways are contiguous.
+ * Chooses a span of `floor` to `demand` ways in `free` for the pool. Prefers the longest span, then the most overlap
+ * with `now`, then the most ways shared with I/O (which partitions avoid), then the highest position. Returns null if
+ * `free` does not have `floor` contiguous ways.
  */
 export function choosePool(
   free: number,

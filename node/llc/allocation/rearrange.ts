@@ -7,7 +7,7 @@ import { placesIn, type Span, spanMask } from './spans.ts';
 import { type Holder, orderMoves } from './transition.ts';
 import type { DomainState, Plan, WayState } from './types.ts';
 
-/** Gives an exclusive partition another number of ways. Null if they are not available. */
+/** Plans a new size for an exclusive partition. Returns null if the ways are not available. */
 export function resize(state: WayState, domain: number, id: string, ways: number): Plan | null {
   const allocated = allocate(release(state, id).state, { id, domain, ways, sensitive: true });
   if (!allocated.ok || allocated.value.span === null) return null;
@@ -16,8 +16,8 @@ export function resize(state: WayState, domain: number, id: string, ways: number
 }
 
 /**
- * Packs the exclusive partitions at the end that is far from the reserve, so that all other ways adjoin the reserve
- * and fit into one mask. Null if no order of safe moves leads there.
+ * Packs the exclusive partitions at the end farthest from the reserve, so that all other ways adjoin the reserve and
+ * fit into one mask. Returns null if no order of safe moves reaches that layout.
  */
 export function compact(state: WayState, domain: DomainState): Plan | null {
   const distance = ({ start }: Span): number => Math.abs(start - domain.reserve.start);
@@ -41,7 +41,7 @@ export function compact(state: WayState, domain: DomainState): Plan | null {
   const after = { ...domain, partitions, pool: packed.get(null) ?? null };
   const direct = planTo(state, after);
   if (direct !== null) return direct;
-  // A full domain has no room to swap two minimal masks, so best-effort holders step aside into the reserve.
+  // A full domain has no room to swap two minimal masks, so best-effort holders move into the reserve temporarily.
   const { id, reserve, minBits } = domain;
   const aside = holders.filter(([holder]) => !isExclusive(holder));
   const exclusive = new Map(holders.filter(([holder]) => isExclusive(holder)));

@@ -10,9 +10,9 @@ export interface Rebase extends Plan {
 }
 
 /**
- * Moves partitions and pools off ways that other programs now hold. Those that fit nowhere are lost, as are those in a
- * domain that has gone offline. When a domain comes online, all masks are rewritten, because the kernel has given
- * every group the whole of it.
+ * Moves partitions and pools off ways that other programs now hold. A run loses its ways if they fit nowhere else, or
+ * if its domain has gone offline. When a domain comes online, all masks are rewritten, because the kernel has given
+ * every group all ways of that domain.
  * @param seen the machine's current state, as if this node had allocated nothing
  */
 export function rebase(state: WayState, seen: WayState): Rebase {

@@ -1,6 +1,6 @@
 /**
- * Spare ways are unallocated ways that adjacent partitions may fill until they are needed. The rest of the allocator
- * still treats them as free.
+ * Spare ways are unallocated ways that adjacent partitions may fill until another run needs the ways. The rest of the
+ * allocator still treats spare ways as free.
  */
 import { intersect, unite, without } from '../masks.ts';
 import { freeMask } from './domain.ts';
@@ -15,8 +15,9 @@ export type Slowdowns = readonly number[];
 export const MIN_GAIN = 0.005;
 
 /**
- * The widened span of each partition that gains from spare ways, by id. Each gap, largest first, is divided between
- * its two neighbours to minimize their total slowdown. No partition is moved, because a move costs warm lines.
+ * Returns the widened span of each partition that gains from spare ways, by id. Each gap, largest first, is divided
+ * between its two neighbours to minimize their total slowdown. No partition is moved, because a moved partition loses
+ * its warm cache lines.
  */
 export function spareSpans(
   domain: DomainState,
@@ -37,7 +38,7 @@ export function spareSpans(
     for (let up = 0; up <= gap.count; up++) {
       for (let down = 0; up + down <= gap.count; down++) {
         const cost = costOf(below, up) + costOf(above, down);
-        // On a tie the earlier split wins, which uses fewer ways.
+        // On a tie, keep the earlier split, because it uses fewer ways.
         if (cost < best.cost) best = { up, down, cost };
       }
     }

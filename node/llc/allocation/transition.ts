@@ -16,10 +16,12 @@ export interface Move {
 }
 
 /**
+ * Orders the moves from one layout to another.
  * @param from the holders' current spans
- * @param to their targets; a holder without one is removed afterwards, and moves only to make room until then
+ * @param to the holders' target spans. A holder without a target is removed afterwards, and until then moves only to
+ * make room.
  * @param room mask of the ways that intermediate steps may use
- * @returns null if there is no safe order
+ * @returns the moves, or null if there is no safe order
  */
 export function orderMoves(from: Positions, to: Positions, room: number, minBits: number): Move[] | null {
   const now = new Map(from);
@@ -56,7 +58,9 @@ export function orderMoves(from: Positions, to: Positions, room: number, minBits
     now.set(holder, span);
   }
 
-  /** Moves `holder` after clearing its target. If that fails at its current size, narrows it to the minimum first. */
+  /**
+   * Moves `holder` after moving other holders off its target. If that fails, first narrows `holder` to the minimum.
+   */
   function detour(holder: Holder): boolean {
     const here = now.get(holder);
     if (here === undefined) return false;

@@ -13,8 +13,8 @@ export interface Partition {
   readonly id: string;
   readonly span: Span;
   /**
-   * The ways that a best-effort partition would like. It *yields*: it shrinks to the minimum mask when others need its
-   * ways (see `yielding.ts`). Absent for a guaranteed partition.
+   * The number of ways that a best-effort partition wants. Such a partition *yields*, which means that it shrinks to
+   * the minimum mask when other runs need its ways (see `yielding.ts`). Absent for a guaranteed partition.
    */
   readonly wanted?: number;
 }
@@ -48,11 +48,17 @@ export interface DomainState {
 export interface PoolLimits {
   /** The minimum size of a non-empty pool, in ways. @default 1 */
   readonly minWays: number;
-  /** The most ways that insensitive members can grow it to. @default 4 */
+  /**
+   * The most ways that the pool can grow to for cache-insensitive members.
+   * @default 4
+   */
   readonly maxWays: number;
   /** Insensitive members that share one way. @default 4 */
   readonly membersPerWay: number;
-  /** Memory bandwidth limit for the whole pool, in percent; null for none. It uses no ways. @default null */
+  /**
+   * The memory bandwidth limit for the whole pool in percent, or null for no limit. The limit costs no ways.
+   * @default null
+   */
   readonly bandwidthPercent: number | null;
 }
 
@@ -65,7 +71,8 @@ export const DEFAULT_POOL_LIMITS: PoolLimits = {
 
 export interface WayState {
   /**
-   * The CLOSIDs available to this node: all but the root group's and other programs'. One is reserved for the pool.
+   * The number of CLOSIDs available to this node, which excludes those of the root group and of other programs. One
+   * available CLOSID is reserved for the pool.
    */
   readonly closids: number;
   readonly limits: PoolLimits;
@@ -77,9 +84,9 @@ export interface WayRequest {
   readonly id: string;
   readonly domain: number;
   readonly ways: number;
-  /** Whether the run benefits from dedicated cache. If not, it joins the pool. */
+  /** Whether the run benefits from dedicated cache. If not, the run joins the pool. */
   readonly sensitive: boolean;
-  /** See `Partition.wanted`. It exceeds `ways` if the caller already knows that ways are scarce. */
+  /** See `Partition.wanted`. Greater than `ways` if the caller already knows that ways are scarce. */
   readonly wanted?: number;
   /** Wait in the pool even if a CLOSID appears to be free, because the kernel refused to create a group. */
   readonly wait?: boolean;
@@ -104,7 +111,7 @@ export interface Plan {
 
 export interface Allocation extends Plan {
   readonly id: string;
-  /** Null if the run joined the pool. */
+  /** The run's partition, or null if the run joined the pool. */
   readonly span: Span | null;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Best-effort runs have no guarantee, so they yield their ways when there are too few for all. Each keeps a minimal
- * mask. Those that have yielded then divide the unowned ways according to their predicted curves, using masks that may
- * overlap.
+ * Best-effort runs have no guarantee, so they yield their ways when there are too few ways for all runs. Each run
+ * keeps a minimal mask. The runs that have yielded then divide the unowned ways according to their predicted slowdown
+ * curves, using masks that may overlap.
  */
 import { type Demand, divideWays } from '../../../predictor/sharing/divide-ways.ts';
 import { unite, without } from '../masks.ts';
@@ -13,8 +13,8 @@ import type { DomainState, Partition, Step, WayRequest } from './types.ts';
 const MAX_BEST_EFFORT_PARTITIONS = 3;
 
 /**
- * The most partitions that best-effort runs hold in one domain; further runs share them. Each ties up a CLOSID and a
- * minimal mask that a guaranteed run cannot reclaim.
+ * Returns the most partitions that best-effort runs may hold in one domain. Further runs share these partitions. The
+ * number is limited because each partition ties up a CLOSID and a minimal mask that a guaranteed run cannot reclaim.
  * @param partitions how many partitions the domain has CLOSIDs for
  */
 export const bestEffortPartitions = (partitions = Number.POSITIVE_INFINITY): number =>
@@ -24,7 +24,8 @@ export const bestEffortPartitions = (partitions = Number.POSITIVE_INFINITY): num
 export const hasYielded = ({ span, wanted = 0 }: Partition): boolean => span.count < wanted;
 
 /**
- * Whether a best-effort request cannot get the ways it wants. It then shares with the existing ones from the start.
+ * Whether a best-effort request cannot get the ways that it wants. The run then shares ways with the existing
+ * best-effort runs from the start.
  */
 export function isOvercommitted(domain: DomainState, { ways, wanted }: WayRequest): boolean {
   if (wanted === undefined) return false;
@@ -65,7 +66,7 @@ export function shrinkBestEffort(domain: DomainState): {
 /** A span shared by partitions that have yielded. */
 export interface SharedSpan {
   readonly span: Span;
-  /** The ids of those partitions. */
+  /** The ids of the partitions that share the span. */
   readonly members: readonly string[];
 }
 
@@ -100,7 +101,7 @@ export function sharedSpans(
   return found;
 }
 
-/** The ways that yielded partitions may share: the free ones and their own. */
+/** Returns the ways that yielded partitions may share: the free ways and the partitions' own ways. */
 function sharedMask(domain: DomainState): number {
   const kept = domain.partitions.filter(hasYielded).map(({ span }) => spanMask(span));
   return kept.reduce(unite, without(freeMask(domain), domain.ioMask));

@@ -1,8 +1,8 @@
 /**
- * The cache classes of a node with resctrl. `#settle` brings one function from wherever it is to the class that it
- * should have. Joining, updates, retries and repairs all go through it.
- *
- * A guarantee is an exclusive lease like that of a run, so the allocator moves, verifies, reports and recovers it.
+ * Manages the cache classes of a node with resctrl. `#settle` moves one function from its current class to the class
+ * that it should have. Joining, updates, retries and repairs all use `#settle`.
+ * A function's guarantee is an exclusive lease, like the lease of a run, so the allocator moves, verifies, reports and
+ * recovers guarantees too.
  */
 import type { CallCache } from '../../../protocols/schema/invocation.ts';
 import { pause } from '../../lib/pause.ts';
@@ -35,7 +35,7 @@ export interface CacheClassesDependencies extends PlacementParts {
   readonly onChange?: () => void;
 }
 
-/** Another program may hold the lock of resctrl. After this long, a call starts with the cache that it has. */
+/** Another program may hold the resctrl lock. After waiting this long, a call starts with its current cache ways. */
 const MAX_CALL_DELAY_MS = 2000;
 /** The threads of idle functions are verified only once in this many rounds. */
 const IDLE_VERIFY_ROUNDS = 10;
@@ -45,7 +45,10 @@ export class CacheClasses implements Functions, MemberHost {
   readonly #deps: CacheClassesDependencies;
   readonly #guarantees: Guarantees;
   readonly #members = new Set<Member>();
-  /** By domain: the mask writes for the first call after a pause, which the calls of other functions also wait for. */
+  /**
+   * By domain, the pending mask writes for the first call after an idle period. Calls of other functions also wait for
+   * these writes.
+   */
   readonly #waking = new Map<number, Promise<void>>();
   #rounds = 0;
 
@@ -68,7 +71,7 @@ export class CacheClasses implements Functions, MemberHost {
     return this.#deps.monitor().alone(
       (mount) => this.#settle(mount, member),
       () => {
-        // With a mount, the next round tries again.
+        // If resctrl is mounted, the next maintenance round tries again.
         if (this.#deps.monitor().mount !== null) return;
         this.#guarantees.count(member, this.#deps.monitor().reason);
         if (member.isClosed) this.#members.delete(member);
@@ -93,7 +96,7 @@ export class CacheClasses implements Functions, MemberHost {
     member.show(this.#cacheOf(member));
   }
 
-  /** A run takes this process into its own partition. */
+  /** Removes a process from its cache class, because a run is moving the process into the run's own partition. */
   forget(pid: number): void {
     for (const member of this.#members) member.leave(pid);
   }
@@ -126,7 +129,8 @@ export class CacheClasses implements Functions, MemberHost {
   demandOf(domain: number): CallDemand {
     const here = [...this.#members].filter(({ request }) => request.domain === domain);
     const called = here.filter(({ isActive, home }) => isActive && !(home instanceof HeldLease));
-    // Ways are also lent while processes move in or out, so that none of them waits in the reserve.
+    // A guarantee's ways are also shared while its processes move in or out, so that no process is confined to the
+    // reserve meanwhile.
     const idlePartitions = here.flatMap(({ lease, isActive, home, leaving }) =>
       lease !== null && (!isActive || home !== lease || leaving !== null) ? [lease.id] : [],
     );
@@ -136,7 +140,7 @@ export class CacheClasses implements Functions, MemberHost {
 
   onMasks(steps: readonly Step[] = []): void {
     for (const member of this.#members) {
-      // A partition that is moved may be narrower on the way.
+      // A partition may be temporarily narrower while it is moved.
       for (const { holder, to } of steps) {
         if (to !== null && holder === member.lease?.id)
           member.lower(enforcedCache('guaranteed', spanMask(to), this.#isEmulated));
@@ -147,7 +151,7 @@ export class CacheClasses implements Functions, MemberHost {
     }
   }
 
-  /** Retries guarantees, repairs what the previous round found, and verifies. */
+  /** Retries missing guarantees, repairs the faults found in the previous round, and verifies the classes. */
   async maintain(mount: Mount): Promise<void> {
     const nowMs = this.#deps.clock.monotonicMs();
     for (const member of [...this.#members]) {
@@ -174,7 +178,7 @@ export class CacheClasses implements Functions, MemberHost {
     const lease = await this.#guarantees.hold(mount, member);
     const home = lease ?? (member.isClosed ? null : await mount.classGroup(classOf(curve)));
     if (home === member.home && member.lease === lease && !member.hasStrays && !member.isClosed) return;
-    // The group of a lease may outlive it, because it also serves another domain.
+    // Move the threads out of an old lease, because its group may outlive the lease to serve another domain.
     const mustMove =
       member.hasStrays || member.home instanceof HeldLease || groupOf(home) !== groupOf(member.home);
     member.leaving = { home: member.home };

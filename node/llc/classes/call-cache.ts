@@ -1,4 +1,4 @@
-/** What the calls of a function really get, by the masks that were last written or read. */
+/** Derives the cache that a function's calls actually get from the masks that were last written or read. */
 import type { CacheClass, CallCache } from '../../../protocols/schema/invocation.ts';
 import { intersect, popCount } from '../masks.ts';
 import { HeldLease } from '../partitions/held-lease.ts';
@@ -10,7 +10,10 @@ export function enforcedCache(which: CacheClass, mask: number, isEmulated: boole
   return { class: which, ways: popCount(mask), mask, enforcement };
 }
 
-/** Null if unknown, because another program has changed its group or moved its threads. */
+/**
+ * Returns the cache that the member's calls get. Returns null if that is unknown because another program has changed
+ * the member's group or moved its threads.
+ */
 export function cacheOf(member: Member, unowned: UnownedWays, isEmulated: boolean): CallCache | null {
   const { request, home, leaving, hasStrays, isActive } = member;
   const cacheIn = (place: Home): CallCache | null => {
@@ -18,7 +21,7 @@ export function cacheOf(member: Member, unowned: UnownedWays, isEmulated: boolea
       mask === null || mask === 0 ? null : enforcedCache(which, mask, isEmulated);
     if (place instanceof HeldLease) {
       if (place.enforcement === 'unenforced') return null;
-      // An idle guarantee takes its ways back before a call starts.
+      // A guarantee that is idle does not count as shared, because it takes its ways back before a call starts.
       const isShared = isActive && intersect(place.mask ?? 0, unowned.filledIn(request.domain)) !== 0;
       return held(isShared ? 'shared' : 'guaranteed', place.mask);
     }

@@ -1,8 +1,8 @@
 /**
- * The resctrl groups of the best-effort classes. Each serves all domains.
- *
+ * The resctrl groups of the best-effort cache classes. Each group serves all domains.
  * The shared class is the root group, so it needs no CLOSID and always exists. The other groups use CLOSIDs that no
- * partition needs. When one is removed, the kernel returns its threads to the root group, and so to the shared class.
+ * partition needs. When a group is removed, the kernel returns its threads to the root group, and so to the shared
+ * class.
  */
 import type { Logger } from '../../lib/ports.ts';
 import type { GroupNames } from '../partitions/group-names.ts';
@@ -14,9 +14,9 @@ import type { BestEffortClass } from './plan.ts';
 export interface ClassGroup {
   readonly class: BestEffortClass;
   readonly name: string;
-  /** As last written. */
+  /** The masks that were last written to the group. */
   masks: Masks;
-  /** `tampered`: another program has changed or removed it. */
+  /** `tampered` means that another program has changed or removed the group. */
   state: 'intact' | 'tampered' | 'removed';
 }
 
@@ -27,9 +27,12 @@ export interface ClassGroupsParts {
   readonly names: GroupNames;
 }
 
-/** Maintenance rounds without a new group after a shortage, so that processes do not move back and forth. */
+/**
+ * After a CLOSID shortage, no group is created for this many maintenance rounds, so that processes do not move back
+ * and forth.
+ */
 const BACKOFF_ROUNDS = 30;
-/** The group that is missed least goes first. */
+/** The order in which class groups are removed, least useful first. */
 const REMOVAL_ORDER = ['sensitive', 'streaming', 'shared'] as const;
 
 export class ClassGroups {
@@ -49,7 +52,10 @@ export class ClassGroups {
     return this.#groups.get(which) ?? null;
   }
 
-  /** Does nothing during a shortage. Until `write`, the group has the kernel's default masks and must stay empty. */
+  /**
+   * Creates the group of a class, except during the backoff after a shortage. Until `write` is called, the group has
+   * the kernel's default masks and must stay empty.
+   */
   async create(which: BestEffortClass): Promise<void> {
     if (this.#backoff > 0) return;
     const name = this.#parts.names.ofClass(which);
@@ -58,7 +64,7 @@ export class ClassGroups {
     else this.#groups.set(which, { class: which, name, masks: new Map(), state: 'intact' });
   }
 
-  /** A group whose masks cannot be written is removed, because it might overlap a partition. */
+  /** Writes a group's masks. If the write fails, the group is removed, because it might overlap a partition. */
   async write(group: ClassGroup, masks: Masks): Promise<void> {
     if ([...masks].every(([domain, mask]) => group.masks.get(domain) === mask)) return;
     const { fs, topology, logger } = this.#parts;
@@ -79,7 +85,7 @@ export class ClassGroups {
     if (group.state === 'intact') group.state = 'removed';
   }
 
-  /** Frees a CLOSID and a monitoring id. False if no class has any. */
+  /** Removes one class group to free its CLOSID and monitoring id. Returns false if there is no group to remove. */
   async releaseOne(): Promise<boolean> {
     const [group] = REMOVAL_ORDER.flatMap((which) => this.get(which) ?? []);
     if (group === undefined) return false;
@@ -88,7 +94,7 @@ export class ClassGroups {
     return true;
   }
 
-  /** Removes the groups that differ from what was written. Call it once per maintenance round. */
+  /** Removes each group whose masks differ from those last written. Call this once per maintenance round. */
   async verify(): Promise<void> {
     this.#backoff = Math.max(0, this.#backoff - 1);
     for (const group of this.all) {

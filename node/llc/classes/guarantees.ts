@@ -1,4 +1,4 @@
-/** The exclusive leases behind the guarantees of functions. */
+/** Manages the exclusive leases that provide the cache guarantees of functions. */
 import type { Accounts } from '../partitions/accounts.ts';
 import type { HeldLease } from '../partitions/held-lease.ts';
 import type { Mount } from '../partitions/mount.ts';
@@ -25,8 +25,8 @@ export class Guarantees {
   }
 
   /**
-   * Acquires, repairs or resizes its partition. Returns null if it wants none or cannot have one now. A partition that
-   * is no longer wanted stays until `release`, so that its processes can leave first.
+   * Acquires, repairs or resizes the holder's partition. Returns null if the holder wants no partition or cannot have
+   * one now. A partition that is no longer wanted stays until `release`, so that its processes can leave first.
    */
   async hold(mount: Mount, holder: GuaranteeHolder): Promise<HeldLease | null> {
     const request = requestOf(holder);
@@ -51,13 +51,13 @@ export class Guarantees {
     try {
       await mount.release(lease);
     } finally {
-      // After a failure, maintenance releases it like the lease of a run.
+      // If the release failed, a maintenance round retries it, as for the lease of a run.
       holder.lease = null;
       this.#deps.onChange?.();
     }
   }
 
-  /** Accounts for its ways where nothing can be enforced. */
+  /** Counts the holder's guaranteed ways as allocated, for use when nothing can be enforced. */
   count(holder: GuaranteeHolder, reason: string): void {
     const { accounts, newLease, onChange } = this.#deps;
     const request = requestOf(holder);
@@ -79,9 +79,9 @@ export class Guarantees {
     const { accounts, newLease, onChange } = this.#deps;
     const lease = newLease(request);
     await mount.refresh();
-    // The allocator knows nothing of leases that are only counted.
+    // The allocator does not know about unenforced leases, so check the capacity here as well.
     if (accounts.counted(mount).length > 0 && accounts.refuseFull(lease, [], mount) !== null) return null;
-    // Set first, so that the root group keeps these ways until the processes have moved.
+    // Set the lease before allocating, so that the root group keeps these ways until the processes have moved.
     holder.lease = lease;
     try {
       await mount.allocate(lease, null);

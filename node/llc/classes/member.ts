@@ -1,4 +1,6 @@
-/** One function version in its cache class: its processes, its calls in progress, and the cache that they have. */
+/**
+ * One function version in its cache class: its processes, its calls in progress, and the cache that those calls get.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { CallCache, CallEnforcement } from '../../../protocols/schema/invocation.ts';
 import type { HeldLease } from '../partitions/held-lease.ts';
@@ -9,12 +11,12 @@ import type { CallSpan, ClassMember, ClassRequest } from './types.ts';
 /** Where processes are: in the partition of a guarantee, in the group of a class, or in the root group (null). */
 export type Home = HeldLease | ClassGroup | null;
 
-/** No method rejects. */
+/** The operations that a `Member` needs from the owner of the cache classes. No method rejects. */
 export interface MemberHost {
   enter(member: Member, pid: number): Promise<void>;
-  /** Applies its request, or its end. */
+  /** Applies the member's current request, or removes the member if it has been closed. */
   apply(member: Member): Promise<void>;
-  /** Makes an idle member active. Returns a promise if masks must be written before its call. */
+  /** Makes an idle member active. Returns a promise if masks must be written before the member's call starts. */
   wake(member: Member): Promise<void> | null;
   /** Resolves after `work`, or when a call has waited for too long. */
   bounded(work: Promise<void>): Promise<void>;
@@ -27,7 +29,9 @@ const STRENGTH: Readonly<Record<CallEnforcement, number>> = {
   enforced: 3,
 };
 
-/** Returns the fewer ways with the weaker enforcement. The result is guaranteed only if both are. */
+/**
+ * Combines the smaller number of ways with the weaker enforcement. The result is guaranteed only if both inputs are.
+ */
 export function least(a: CallCache, b: CallCache): CallCache {
   const fewer = b.ways < a.ways ? b : a;
   const { enforcement } = STRENGTH[b.enforcement] < STRENGTH[a.enforcement] ? b : a;
@@ -38,23 +42,26 @@ export function least(a: CallCache, b: CallCache): CallCache {
 export class Member implements ClassMember {
   request: ClassRequest;
   readonly pids = new Set<number>();
-  /** The ways of its guarantee. Null without one, or while they cannot be had. */
+  /** The lease of the function's guarantee. Null if there is no guarantee, or while its ways are unavailable. */
   lease: HeldLease | null = null;
   home: Home = null;
-  /** Where some of its threads still are during a change of class. */
+  /** During a change of class, the previous home, where some of the function's threads still are. */
   leaving: { readonly home: Home } | null = null;
-  /** Whether some of its threads may be outside its home. */
+  /** Whether some of the function's threads may be outside `home`. */
   hasStrays = false;
   /** Whether a process entered or left since the last verification. Its children may not have been moved yet. */
   isInTransit = false;
-  /** Whether it has had a call within `IDLE_MS`. */
+  /** Whether the function has been called within the last `IDLE_MS`. */
   isActive = false;
   isClosed = false;
   readonly #host: MemberHost;
   readonly #calls = new Set<{ cache: CallCache }>();
   #cache: CallCache;
   #pending: Promise<void> | null = null;
-  /** Null if it was called since the last `age`. This keeps the clock off the path of a call. */
+  /**
+   * When the function was first seen idle, or null if it was called since `age` last ran. Only `age` sets the time, so
+   * that a call need not read the clock.
+   */
   #idleSinceMs: number | null = null;
 
   constructor(request: ClassRequest, cache: CallCache, host: MemberHost) {
@@ -102,7 +109,7 @@ export class Member implements ClassMember {
     this.#pending = pending;
   }
 
-  /** Sets what calls get from now on. */
+  /** Sets the cache allocation that calls get from now on. */
   show(cache: CallCache): void {
     const now = this.#cache;
     if (now.class === cache.class && now.mask === cache.mask && now.enforcement === cache.enforcement) return;
@@ -110,12 +117,12 @@ export class Member implements ClassMember {
     this.lower(cache);
   }
 
-  /** Records that the calls in progress had no more than this. */
+  /** Records that the calls in progress had at most `cache` for part of their time. */
   lower(cache: CallCache): void {
     for (const call of this.#calls) call.cache = least(call.cache, cache);
   }
 
-  /** Call it once per maintenance round. */
+  /** Marks the member as idle after `IDLE_MS` without a call. Call this once per maintenance round. */
   age(nowMs: number): void {
     if (this.#calls.size > 0 || this.#pending !== null) return;
     this.#idleSinceMs ??= nowMs;

@@ -1,4 +1,4 @@
-/** Puts the processes of a function into its class, and checks that they stay. Runs under the lock of resctrl. */
+/** Moves a function's processes into its cache class, and checks that they stay there. Runs under the resctrl lock. */
 import { HeldLease } from '../partitions/held-lease.ts';
 import { unlessVanished } from '../partitions/survey.ts';
 import { type ListFamilies, moveProcess, strayThreads, type ThreadsOf } from '../partitions/tasks.ts';
@@ -14,13 +14,13 @@ export interface PlacementParts {
 /** Processes that fork faster than they are moved count as strays after this many passes. */
 const MAX_PASSES = 4;
 
-/** The empty name is the root group. */
+/** Returns the name of the resctrl group of `home`. The root group has the empty name. */
 export function groupOf(home: Home): string {
   if (home instanceof HeldLease) return home.group ?? '';
   return home?.state === 'intact' ? home.name : '';
 }
 
-/** False if a thread is still outside the group. */
+/** Moves the processes into the group of `home`. Returns false if a thread is still outside the group. */
 export async function moveInto(home: Home, pids: readonly number[], parts: PlacementParts): Promise<boolean> {
   const group = groupOf(home);
   let strays = 0;
@@ -30,7 +30,10 @@ export async function moveInto(home: Home, pids: readonly number[], parts: Place
   return exists && strays === 0;
 }
 
-/** Moves its processes and their descendants straight to its home. False if a thread is still outside. */
+/**
+ * Moves the member's processes and their descendants directly to the member's home. Returns false if a thread is still
+ * outside.
+ */
 export async function moveFamilies(member: Member, parts: PlacementParts): Promise<boolean> {
   if (member.pids.size === 0) return true;
   const { fs, threadsOf, listFamilies } = parts;

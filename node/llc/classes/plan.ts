@@ -1,4 +1,4 @@
-/** The class of a function, and the ways of each class. Pure. */
+/** Decides the cache class of a function, and the ways of each class. Pure. */
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
 import { bestShares } from '../../../predictor/sharing/best-shares.ts';
 import { DEFAULT_VIOLATION_COST } from '../../../predictor/sharing/divide-ways.ts';
@@ -19,7 +19,10 @@ const STREAMING_WAYS = 2;
 /** A streaming function waits for memory for at least this share of its time, even with the whole cache. */
 const STREAMING_WAITING = 0.1;
 
-/** The class depends on no other function, so a process moves only when its own prediction changes. */
+/**
+ * Returns a function's class. The class does not depend on other functions, so a process changes class only when its
+ * own function's prediction changes.
+ */
 export function classOf(curve: Curve | null): BestEffortClass {
   if (curve === null) return 'shared';
   const suffices = (ways: number): boolean => (curve.slowdowns[ways - 1] ?? 1) <= DEFAULT_MAX_SLOWDOWN;
@@ -27,15 +30,18 @@ export function classOf(curve: Curve | null): BestEffortClass {
   return suffices(1) ? 'shared' : 'sensitive';
 }
 
-/** Which holders of a domain let the root group and the best-effort classes fill their ways. */
+/** Describes which holders in a domain share their ways with the root group and the best-effort classes. */
 export interface Sharing {
-  /** Whether best-effort functions are being called there. They share the ways of best-effort runs and of the pool. */
+  /**
+   * Whether best-effort functions are being called in the domain. They share the ways of best-effort runs and of the
+   * pool.
+   */
   readonly hasCalls: boolean;
   /** The partitions of idle guarantees. */
   readonly idlePartitions: ReadonlySet<string>;
 }
 
-/** Returns the ways that their holders have alone, including those that `steps` pass through. */
+/** Returns the ways that are exclusive to their holders, including the ways that `steps` use temporarily. */
 export function ownedMask(domain: DomainState, sharing: Sharing, steps: readonly Step[] = []): number {
   const open = new Set<string | null>(sharing.idlePartitions);
   if (sharing.hasCalls) {
@@ -49,7 +55,10 @@ export function ownedMask(domain: DomainState, sharing: Sharing, steps: readonly
   ].reduce((mask, { holder, to }) => (to === null || open.has(holder) ? mask : unite(mask, spanMask(to))), 0);
 }
 
-/** A mask is contiguous, so this is the longest run of `allowed` ways that nobody owns, or else the reserve. */
+/**
+ * Returns the longest span of `allowed` ways that have no owner, or the reserve if there is no such span. Only one
+ * span is usable, because a mask must be contiguous.
+ */
 export function unownedSpan({ reserve, foreignMask }: DomainState, allowed: number, owned: number): Span {
   const [longest] = spansOf(without(allowed, unite(owned, foreignMask))).sort(
     (a, b) => b.count - a.count || Number(overlap(b, reserve)) - Number(overlap(a, reserve)),
@@ -58,9 +67,9 @@ export function unownedSpan({ reserve, foreignMask }: DomainState, allowed: numb
 }
 
 /**
- * Divides the unowned ways. The streaming class gets the end that is far from the reserve, and the sensitive class
- * gets the rest while a streaming function is active.
- * @param curves of the best-effort functions that are being called
+ * Divides the unowned ways among the classes. The streaming class gets the end farthest from the reserve. While a
+ * streaming function is active, the sensitive class gets only the remaining ways.
+ * @param curves the curves of the best-effort functions that are being called
  */
 export function divideClasses(
   unowned: Span,
@@ -79,7 +88,7 @@ export function divideClasses(
     count,
   });
   const rest = unowned.count - few;
-  // Separation must not leave the sensitive class with no more than the reserve.
+  // Separate the classes only if the sensitive class would still have more ways than the reserve.
   const isSeparated = streaming.length > 0 && rest > reserve.count;
   return {
     shared: unowned,

@@ -1,6 +1,6 @@
 /**
- * Cache classes for direct calls. A class belongs to a function, not to a call or a process: a process enters it once,
- * and a change of allocation rewrites a mask.
+ * Cache classes for direct calls. A class belongs to a function, not to a call or a process. A process enters its
+ * class once, and a change of allocation only rewrites the class's mask.
  */
 import type { CallCache } from '../../../protocols/schema/invocation.ts';
 import type { Slowdowns } from '../allocation/spare.ts';
@@ -16,25 +16,25 @@ export interface ClassRequest {
 }
 
 export interface CallSpan {
-  /** Call it once. Returns the least that the call had. */
+  /** Ends the call, and returns the smallest cache allocation that the call had. Call this only once. */
   end(): CallCache;
 }
 
 /** One function version on one LLC domain. No method rejects. */
 export interface ClassMember {
   /**
-   * Moves all threads of a process into the class. Its later children follow. Idempotent. Null on a node that never
-   * enforces anything, so that a start need not pause.
+   * Moves all threads of a process into the class. Children forked later inherit the class. Idempotent. Null on a node
+   * that never enforces anything, so that a starting process need not pause.
    */
   readonly enter: ((pid: number) => Promise<void>) | null;
   /** Forgets a process that has ended, or that a durable run is about to move into its own partition. */
   leave(pid: number): void;
-  /** What a call would get now. */
+  /** The cache allocation that a call would get now. */
   readonly cache: CallCache;
-  /** Returns a promise only if a mask must be written before the call starts. This is on the path of every call. */
+  /** Starts tracking a call. Every call uses this, so it returns a promise only if a mask must be written first. */
   beginCall(): CallSpan | Promise<CallSpan>;
   /** Applies a new prediction or guarantee. The domain never changes. */
   update(request: ClassRequest): Promise<void>;
-  /** Returns its ways. Call it after its processes have ended or left. Idempotent. */
+  /** Releases the function's ways. Call this after its processes have ended or left the class. Idempotent. */
   close(): Promise<void>;
 }

@@ -1,4 +1,6 @@
-/** The cache class of a function on a node without resctrl: it shares the whole cache with everything else. */
+/**
+ * The cache class of a function on a node without resctrl. The function shares the whole cache with everything else.
+ */
 import type { CallCache } from '../../../protocols/schema/invocation.ts';
 import type { Topology } from '../types.ts';
 import type { GuaranteeHolder } from './guarantees.ts';
@@ -9,7 +11,7 @@ export function unenforcedCache({ domain }: ClassRequest, topology: Pick<Topolog
   return { class: 'shared', ways, mask: null, enforcement: 'unenforced' };
 }
 
-/** @param count accounts for the ways of its guarantee, if it has one */
+/** Creates a class member that enforces nothing. `count` accounts for the ways of the function's guarantee, if any. */
 export function unenforcedMember(
   request: ClassRequest,
   topology: Pick<Topology, 'domains'>,

@@ -14,7 +14,7 @@ export interface Schema {
 
 const FULL_BANDWIDTH = 100;
 
-/** In the order of the schemata file. */
+/** Returns the machine's resources, in the order of the schemata file. */
 export function schemasOf(machine: CompleteMachine, cdp: boolean): Schema[] {
   const closids = cdp ? machine.closids / 2 : machine.closids;
   const cache = (name: string, peer: string | null): Schema => ({ name, kind: 'cache', closids, peer });
@@ -46,7 +46,7 @@ export class Controls {
     this.#values.set(`${schema.name}:${domain}:${closid}`, value);
   }
 
-  /** Everything that was ever written. */
+  /** Returns every value that has been written, with its key. */
   written(): [string, number][] {
     return [...this.#values];
   }
@@ -65,8 +65,9 @@ export class Controls {
   }
 
   /**
-   * Whether `mask` overlaps another group's ways or those of I/O. With `exclusive`, only groups in exclusive mode
-   * count. With CDP, other groups' peer masks count too, but never the group's own.
+   * Whether `mask` overlaps another group's ways or the ways shared with I/O. With `exclusive`, only groups in
+   * exclusive mode count. With CDP, the other groups' code and data masks both count, but the group's own masks never
+   * do.
    */
   overlaps(
     schema: Schema,

@@ -1,12 +1,15 @@
 /**
  * Emulates `cpus` and `cpus_list`: the kernel's formats for CPU sets (lib/bitmap-str.c) and the effect of a write.
- * Each CPU belongs to one control group, and to at most one of its monitor groups.
+ * Each CPU belongs to one control group, and to at most one monitor group of that control group.
  */
 import type { Errno } from '../resctrl/port.ts';
 import type { ControlGroup, Group, MonitorGroup } from './groups.ts';
 import type { MountedKernel } from './kernel.ts';
 
-/** Older kernels do not clear the status here, on success or failure, so earlier messages remain at its start. */
+/**
+ * Applies a write to `cpus` or `cpus_list`. Older kernels never clear `last_cmd_status` for this write, so earlier
+ * messages remain at the start of the status.
+ */
 export function writeCpus(kernel: MountedKernel, group: Group, parsed: ParsedCpus): Errno | null {
   kernel.clearStatus();
   if ('errno' in parsed) {
@@ -70,7 +73,7 @@ export function parseCpuListAsKernel(text: string, possible: number): ParsedCpus
   return { cpus };
 }
 
-/** Hexadecimal groups of 32 bits, the highest first: `ff,00000000`. */
+/** Parses a CPU mask in hexadecimal groups of 32 bits, highest group first, such as `ff,00000000`. */
 export function parseCpuMaskAsKernel(text: string, possible: number): ParsedCpus {
   const groups = text.trim().split(',');
   if (!groups.every((group) => /^[0-9a-f]{1,8}$/i.test(group))) return { errno: 'EINVAL' };

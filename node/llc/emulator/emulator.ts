@@ -1,6 +1,7 @@
 /**
- * Emulates the kernel's resctrl without the hardware. It responds as Linux 6.1, 6.12 or 7.3 does, including errnos,
- * `last_cmd_status` and the padding in schemata, which tests check against recorded transcripts. It enforces nothing.
+ * Emulates the kernel's resctrl without the hardware, and enforces nothing. The emulator responds as Linux 6.1, 6.12
+ * or 7.3 does, including errnos, `last_cmd_status` and the padding in schemata. Tests check this against transcripts
+ * recorded from those kernels.
  */
 
 import { Mutex } from '../../lib/mutex.ts';
@@ -16,7 +17,10 @@ import { type Directory, isDirectory, type Node, resolve, rootDirectory } from '
 
 export interface EmulatorOptions {
   readonly machine: EmulatedMachine;
-  /** Whether it is mounted with `-o cdp`. @default false */
+  /**
+   * Whether resctrl is mounted with `-o cdp`.
+   * @default false
+   */
   readonly cdp?: boolean;
   /** How long a freed RMID stays unavailable; Infinity means until `cleanLimbo()`. @default 0 */
   readonly limboMs?: number;
@@ -31,10 +35,10 @@ export interface EmulatorDependencies {
   readonly memory?: EmulatorMemory;
 }
 
-/** Keeps nothing. */
+/** The default memory, which persists nothing. */
 const NO_MEMORY: EmulatorMemory = { load: async () => null, save: async () => {} };
 
-/** One write(2) to a kernfs file takes a page at most. */
+/** One write(2) to a kernfs file accepts at most one page. */
 const MAX_WRITE_BYTES = 4096;
 
 interface Done<T> {
@@ -103,7 +107,7 @@ export class EmulatedResctrl implements ResctrlFs {
     });
   }
 
-  /** Only newer kernels support this, and only for monitor groups. */
+  /** Renames a monitor group. Only newer kernels support this, and control groups cannot be renamed. */
   rename(from: string, to: string): Promise<void> {
     return this.#at('changes', `rename ${from} ${to}`, from, async () => {
       await this.#kernel?.tasks.settle();
@@ -126,12 +130,12 @@ export class EmulatedResctrl implements ResctrlFs {
     return this.#rmids.inLimbo;
   }
 
-  /** As if the lines of all freed RMIDs had left the cache. */
+  /** Makes all freed RMIDs reusable, as if their cache lines had been evicted. */
   cleanLimbo(): void {
     this.#rmids.cleanAll();
   }
 
-  /** Does nothing if it is already mounted. */
+  /** Mounts the emulated resctrl, unless it is already mounted. */
   mount(options: { readonly cdp?: boolean } = {}): void {
     if (this.#kernel !== null) return;
     const cdp = options.cdp ?? false;

@@ -52,8 +52,8 @@ export class Closids {
 }
 
 /**
- * A freed RMID is in limbo, and cannot be reused, until its lines are evicted from the cache. Here that takes
- * `limboMs`, or until `cleanAll` is called.
+ * Allocates RMIDs. A freed RMID is in limbo, and cannot be reused, until its cache lines are evicted. In the emulator,
+ * limbo lasts for `limboMs` or until `cleanAll` is called.
  */
 export class Rmids {
   readonly #free: number[];
@@ -73,7 +73,7 @@ export class Rmids {
     this.#clock = clock;
   }
 
-  /** Fails with EBUSY if some RMIDs are in limbo, and with ENOSPC if all are in use. */
+  /** Allocates an RMID. If none is free, returns EBUSY when some are in limbo, and ENOSPC when all are in use. */
   take(): number | 'EBUSY' | 'ENOSPC' {
     this.#clean(this.#clock.monotonicMs());
     return this.#free.shift() ?? (this.#limbo.length > 0 ? 'EBUSY' : 'ENOSPC');
@@ -118,8 +118,8 @@ export function pathOf(group: Group): string {
 }
 
 /**
- * `info/last_cmd_status`: a buffer of 512 bytes that some commands clear and others only add to. A line that no
- * longer fits is dropped, and everything after it, until the buffer is cleared.
+ * `info/last_cmd_status`: a buffer of 512 bytes that some commands clear and other commands only append to. Once a
+ * line does not fit, that line and all later lines are dropped until the buffer is cleared.
  */
 export class LastCommandStatus {
   #text = '';

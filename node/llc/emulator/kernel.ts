@@ -54,14 +54,15 @@ export class MountedKernel {
     parts.status.clear();
   }
 
-  /** The domains with an online CPU. The others are invisible. */
+  /** The domains that have an online CPU. The kernel does not show any other domain. */
   get domains(): readonly EmulatedDomain[] {
     const { machine, online } = this.parts;
     return machine.domains.filter(({ cpus }) => cpus.some((cpu) => online.has(cpu)));
   }
 
   /**
-   * A CPU that comes online joins the root group. If its domain was offline, every group's controls there are reset.
+   * Takes a CPU online or offline. A CPU that comes online joins the root group. If its domain was offline, every
+   * group's controls in that domain are reset.
    */
   switchCpu(cpu: number, isOn: boolean): void {
     if (this.parts.online.has(cpu) === isOn) return;
@@ -78,7 +79,7 @@ export class MountedKernel {
     return this.parts.machine.rmids !== null;
   }
 
-  /** The root group first. */
+  /** Returns all control groups, with the root group first. */
   groups(): ControlGroup[] {
     return [this.root, ...this.#groups.values()];
   }
@@ -134,7 +135,7 @@ export class MountedKernel {
     return null;
   }
 
-  /** Can also move the group, with its threads, to another control group. Call `tasks.settle()` first. */
+  /** Renames a monitor group, or moves it with its threads to another control group. Call `tasks.settle()` first. */
   renameMonitorGroup(from: readonly string[], to: readonly string[]): Errno | null {
     if (!KERNEL_BEHAVIOURS[this.parts.machine.kernel].renamesMonitors) return 'EPERM';
     this.parts.status.clear();
@@ -161,7 +162,7 @@ export class MountedKernel {
     return directory === 'mon_groups' ? this.groups().find(({ name }) => name === control) : undefined;
   }
 
-  /** Call `tasks.settle()` first. */
+  /** Removes a control group, and moves its threads to the root group. Call `tasks.settle()` first. */
   removeControlGroup(group: ControlGroup): void {
     this.clearStatus();
     this.tasks.moveAll(group, this.root);
@@ -172,7 +173,7 @@ export class MountedKernel {
     this.#groups.delete(group.name);
   }
 
-  /** Call `tasks.settle()` first. */
+  /** Removes a monitor group, and moves its threads to the parent group. Call `tasks.settle()` first. */
   removeMonitorGroup(group: MonitorGroup): void {
     this.clearStatus();
     this.tasks.moveAll(group, group.parent);
@@ -202,7 +203,10 @@ export class MountedKernel {
     return !overlaps;
   }
 
-  /** A control group's count includes its monitor groups. It is `Unavailable` only if none of them has a value. */
+  /**
+   * Reads a counter. A control group's value includes its monitor groups, and is `Unavailable` only if none of these
+   * groups has a value.
+   */
   async readCounter(group: Group, domain: number, counter: CounterName): Promise<string> {
     const members = group.kind === 'control' ? [group, ...group.monitors.values()] : [group];
     const cache = this.controls.schemas.find(({ kind }) => kind === 'cache');

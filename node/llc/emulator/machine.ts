@@ -16,7 +16,7 @@ export interface EmulatedMachine {
   /** AMD allows sparse and empty masks, and has no minimum length. @default intel */
   readonly vendor?: 'intel' | 'amd';
   readonly domains: readonly EmulatedDomain[];
-  /** 1 to 32. */
+  /** The number of cache ways, from 1 to 32. */
   readonly ways: number;
   readonly wayBytes: number;
   /** The hardware's number of CLOSIDs. Mounting with CDP halves it. @default 16 */
@@ -27,11 +27,20 @@ export interface EmulatedMachine {
   readonly shareableBits?: number;
   /** @default 1 on Intel (Haswell: 2), 0 on AMD */
   readonly minCbmBits?: number;
-  /** Masks with gaps. @default on AMD only */
+  /**
+   * Whether masks may have gaps.
+   * @default true on AMD only
+   */
   readonly sparseMasks?: boolean;
-  /** Whether it could be mounted with CDP, which also widens the names in schemata. @default true */
+  /**
+   * Whether resctrl can be mounted with CDP. CDP support also widens the names in schemata.
+   * @default true
+   */
   readonly cdpCapable?: boolean;
-  /** Memory bandwidth allocation in percent, null without. @default null */
+  /**
+   * Memory bandwidth allocation in percent, or null for a machine without that feature.
+   * @default null
+   */
   readonly mba?: EmulatedMba | null;
   /** Number of possible CPUs, online or not. @default the highest online CPU plus one */
   readonly possibleCpus?: number;
@@ -48,7 +57,10 @@ export interface EmulatedMba {
 
 export type CompleteMachine = Required<EmulatedMachine>;
 
-/** @throws RangeError for an impossible machine */
+/**
+ * Fills in the defaults of a machine description.
+ * @throws RangeError for an impossible machine
+ */
 export function completeMachine(machine: EmulatedMachine): CompleteMachine {
   const amd = machine.vendor === 'amd';
   const highestCpu = Math.max(-1, ...machine.domains.flatMap((domain) => domain.cpus));

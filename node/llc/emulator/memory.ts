@@ -1,6 +1,6 @@
 /**
  * Persists the emulated kernel's state. As on hardware, groups outlive the daemon that created them, so a killed
- * daemon finds them when it restarts. They do not survive a reboot.
+ * daemon finds its groups after a restart. Groups do not survive a reboot.
  */
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { readBootId } from '../../os/procfs.ts';
@@ -25,7 +25,7 @@ interface SavedKernel {
   readonly groups: readonly (SavedGroup &
     Pick<ControlGroup, 'closid' | 'mode'> & { readonly monitors: readonly SavedGroup[] })[];
   readonly controls: readonly (readonly [string, number])[];
-  /** Thread, process, path of its group. */
+  /** Each entry is a thread id, its process id and the path of its group. */
   readonly tasks: readonly (readonly [number, number, string])[];
 }
 
@@ -72,7 +72,7 @@ export function deserialize(kernel: MountedKernel, text: string): void {
   }
 }
 
-/** Stores the state in one file, without fsync, because it need not survive a reboot. */
+/** Stores the state in one file. There is no fsync, because the state need not survive a reboot. */
 export function fileMemory(path: string): EmulatorMemory {
   return {
     async load() {

@@ -5,7 +5,7 @@ const MAX_INT = 0x7fff_ffffn;
 
 /**
  * Parses a number with an optional leading plus sign and one trailing newline. Base 0 accepts the prefixes 0x and 0.
- * Null where the kernel returns EINVAL or ERANGE. Results above 2^53 are rounded, which affects no caller.
+ * Returns null where the kernel returns EINVAL or ERANGE. Results above 2^53 are rounded, which affects no caller.
  */
 export function parseUnsigned(text: string, base: 0 | 10 | 16): number | null {
   const value = parseDigits(text.replace(/^\+/, ''), base);

@@ -6,16 +6,16 @@ import { listProcesses, readMemoryBytes, readProcess, readSmallFile } from '../.
 
 export interface ThreadInfo {
   readonly tid: number;
-  /** The process that it belongs to. */
+  /** The process that the thread belongs to. */
   readonly pid: number;
-  /** Its known ancestors, nearest first, including those that have exited. */
+  /** The thread's known ancestors, nearest first, including ancestors that have exited. */
   readonly lineage: readonly number[];
 }
 
 export interface ProcessTable {
   /** Living threads in the order in which the kernel lists them: by process, oldest first. */
   threads(): Promise<readonly ThreadInfo[]>;
-  /** The writing thread, which an id of 0 refers to in a write to `tasks`. */
+  /** Returns the id of the thread that is writing. An id of 0 in a write to `tasks` refers to this thread. */
   writer(): number;
 }
 
@@ -28,13 +28,13 @@ export interface CounterQuery {
   readonly rmid: number;
   readonly domain: number;
   readonly counter: CounterName;
-  /** The size of the ways that the group may fill in this domain. */
+  /** The total size in bytes of the ways that the group may fill in this domain. */
   readonly bytes: number;
-  /** Its processes, without those of its monitor groups. */
+  /** The group's processes, excluding the processes of its monitor groups. */
   readonly pids: ReadonlySet<number>;
 }
 
-/** Bytes, or null where the hardware has no value (`Unavailable`). */
+/** Returns a counter's value in bytes, or null if the hardware has no value (`Unavailable`). */
 export type CounterSource = (query: CounterQuery) => number | null | Promise<number | null>;
 
 /** Procfs is read synchronously, because on contended CPUs each trip through the thread pool takes milliseconds. */
@@ -44,7 +44,7 @@ const MAX_CACHED = 1024;
 
 /** Reads this machine's real processes from procfs, for running whole nodes on the emulator. */
 export class ProcProcesses implements ProcessTable {
-  /** Each process's first observed parent, which forked it. A later parent has only adopted it. */
+  /** Each process's first observed parent, which is the process that forked it. Any later parent only adopted it. */
   #parents = new Map<number, number | null>();
   #last: { version: string | null; threads: readonly ThreadInfo[] } = { version: null, threads: [] };
 
@@ -52,7 +52,10 @@ export class ProcProcesses implements ProcessTable {
     return process.pid;
   }
 
-  /** Skips processes that exit meanwhile. Procfs does not name a thread's creator, so its process stands in for it. */
+  /**
+   * Lists all threads, skipping processes that exit during the scan. Procfs does not name a thread's creator, so the
+   * thread's process is used as its creator.
+   */
   async threads(): Promise<readonly ThreadInfo[]> {
     const version = readThreadsVersion();
     if (version !== null && version === this.#last.version) return this.#last.threads;
@@ -84,8 +87,8 @@ export class ProcProcesses implements ProcessTable {
 }
 
 /**
- * The number of threads and the newest id, one of which changes whenever a thread starts or ends (proc_loadavg(5)).
- * Null if a container substitutes the file.
+ * Returns the number of threads and the newest thread id (proc_loadavg(5)). The result changes whenever a thread
+ * starts or ends. Returns null if a container has replaced /proc/loadavg.
  */
 function readThreadsVersion(): string | null {
   if (orNull(() => statfsSync('/proc/loadavg').type) !== PROC_SUPER_MAGIC) return null;
@@ -95,14 +98,14 @@ function readThreadsVersion(): string | null {
 const listThreads = (pid: number): number[] =>
   (orNull(() => readdirSync(`/proc/${pid}/task`)) ?? []).map(Number);
 
-/** Empty when the process is gone. */
+/** Returns the thread ids of a process, or an empty list if the process is gone. */
 export async function threadsOf(pid: number): Promise<readonly number[]> {
   return listThreads(pid);
 }
 
 /**
- * Returns a lookup of a process's family: itself first, then its descendants by parent, process group or session.
- * Zombies are omitted, because they no longer run and are never moved.
+ * Returns a function that lists a process's family: the process itself, then its descendants by parent, process group
+ * or session. Zombies are omitted, because they no longer run and are never moved.
  */
 export async function listFamilies(): Promise<(pid: number) => readonly number[]> {
   const processes = (await listProcesses(0))?.entries ?? [];
@@ -119,8 +122,8 @@ export async function listFamilies(): Promise<(pid: number) => readonly number[]
 }
 
 /**
- * Emulates cache occupancy as the resident memory of a group's processes, capped at the size of its ways. This
- * measures no cache. It only gives nodes on the emulator a counter that moves like the real one.
+ * Emulates cache occupancy as the resident memory of a group's processes, capped at the size of the group's ways. This
+ * is not a cache measurement. It only gives nodes on the emulator a counter that changes like the real counter.
  */
 export function residentMemory(): CounterSource {
   /** The last occupancy of each group, because cache lines remain after their process exits. */

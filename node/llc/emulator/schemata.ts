@@ -1,4 +1,4 @@
-/** A write to `schemata` in the emulator: every line is checked before any is applied. */
+/** Emulates a write to `schemata`. All lines are validated before any line is applied. */
 import { formatMask, fullMask, isContiguous, lowestRun, popCount } from '../masks.ts';
 import type { Errno } from '../resctrl/port.ts';
 import type { Schema } from './controls.ts';
@@ -10,7 +10,7 @@ import { KERNEL_BEHAVIOURS } from './versions.ts';
 /** Validated values that are not yet applied. The key detects a second value for the same domain. */
 type Staged = Map<string, { readonly schema: Schema; readonly domain: number; readonly value: number }>;
 
-/** Returns the kernel's errno, or null on success. */
+/** Applies a write to `schemata`. Returns the kernel's errno, or null on success. */
 export function writeSchemata(kernel: MountedKernel, group: ControlGroup, text: string): Errno | null {
   if (!text.endsWith('\n')) return refuseUnended(kernel, 'schemata');
   kernel.parts.status.clear();

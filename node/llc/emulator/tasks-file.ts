@@ -1,4 +1,4 @@
-/** A write to `tasks` in the emulator: one thread, or with newer kernels a list of them. */
+/** Emulates a write to `tasks`, which names one thread or, on newer kernels, a list of threads. */
 import type { Errno } from '../resctrl/port.ts';
 import { controlOf, type Group } from './groups.ts';
 import type { MountedKernel } from './kernel.ts';
@@ -25,7 +25,7 @@ export async function writeTasks(kernel: MountedKernel, group: Group, text: stri
   return null;
 }
 
-/** If one thread is rejected, those before it in the list stay moved. */
+/** Moves one thread of a list. If the thread is rejected, the threads before it in the list stay moved. */
 function moveListed(kernel: MountedKernel, group: Group, word: string): Errno | null {
   const { status } = kernel.parts;
   const asked = parseInteger(word);

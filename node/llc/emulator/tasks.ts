@@ -1,6 +1,6 @@
 /**
- * Tracks each thread's group. A new thread inherits the group that its creator had *at creation*, so unknown threads
- * are assigned (`settle`) before any thread moves.
+ * Tracks each thread's group. A new thread inherits the group that its creator had *at creation*, so `settle` must
+ * assign groups to new threads before any thread moves.
  */
 import type { ControlGroup, Group } from './groups.ts';
 import type { ProcessTable, ThreadInfo } from './processes.ts';
@@ -30,7 +30,7 @@ export class TaskAssignments {
       const group = before?.pid === thread.pid ? before.group : this.#inherited(thread);
       settled.set(thread.tid, { pid: thread.pid, group });
     }
-    // Keep exited threads for one more scan, which may be the first to see their children.
+    // Keep exited threads for one more scan, because their children may first appear in that scan.
     for (const tid of this.#living.keys()) {
       const assignment = this.#assignments.get(tid);
       if (!settled.has(tid) && assignment !== undefined) settled.set(tid, assignment);
@@ -39,7 +39,10 @@ export class TaskAssignments {
     this.#living = living;
   }
 
-  /** The group of the nearest known ancestor. Nothing has moved since it was settled, so the ones between share it. */
+  /**
+   * Returns the group of the thread's nearest known ancestor. No thread has moved since the last `settle`, so any
+   * unknown ancestors in between are in the same group.
+   */
   #inherited(thread: ThreadInfo): Group {
     for (const tid of thread.lineage) {
       const known = this.#assignments.get(tid);
@@ -48,7 +51,7 @@ export class TaskAssignments {
     return this.#root;
   }
 
-  /** Null when no such thread lives. */
+  /** Returns the group of a thread, or null if no such thread is alive. */
   groupOf(tid: number): Group | null {
     if (!this.#living.has(tid)) return null;
     return this.#assignments.get(tid)?.group ?? this.#root;
@@ -83,7 +86,7 @@ export class TaskAssignments {
     return new Set(inside.map(({ pid }) => pid));
   }
 
-  /** A control group lists the threads of its monitor groups too. */
+  /** Returns the threads of a group. For a control group, this includes the threads of its monitor groups. */
   list(group: Group): number[] {
     return [...this.#living.keys()].filter((tid) => isIn(this.groupOf(tid), group));
   }

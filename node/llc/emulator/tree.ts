@@ -20,20 +20,20 @@ import { KERNEL_BEHAVIOURS } from './versions.ts';
 
 export interface FileNode {
   read(): string | Promise<string>;
-  /** The error that write(2) gives, or null. Absent where the file may only be read. */
+  /** Handles write(2), and returns the errno or null on success. Absent for a read-only file. */
   readonly write?: (text: string) => Errno | null | Promise<Errno | null>;
 }
 
 export interface Directory {
   entries(): Entries;
-  /** What mkdir(2) in it does; absent where it is not permitted. */
+  /** Handles mkdir(2) in this directory. Absent if mkdir is not permitted. */
   readonly make?: (name: string) => Errno | null;
-  /** What rmdir(2) of it does; absent where it is not permitted. */
+  /** Handles rmdir(2) of this directory. Absent if rmdir is not permitted. */
   readonly remove?: () => Promise<Errno | null>;
 }
 
 export type Node = FileNode | Directory;
-/** Nodes are created lazily. */
+/** A directory's entries by name. Each file or subdirectory is created lazily. */
 export type Entries = Map<string, () => Node>;
 
 export const isDirectory = (node: Node): node is Directory => 'entries' in node;
@@ -158,14 +158,14 @@ function writeMode(kernel: MountedKernel, group: ControlGroup, text: string): Er
   return null;
 }
 
-/** Few CPUs support pseudo-locking, and the emulated one does not. */
+/** Returns the error message for an unsupported mode. Like most real CPUs, the emulated CPU lacks pseudo-locking. */
 function whyNotMode(kernel: MountedKernel, group: ControlGroup, mode: string): string {
   if (mode !== 'pseudo-locksetup') return 'Unknown or unsupported mode';
   if (group === kernel.root) return 'Cannot pseudo-lock default group';
   return kernel.parts.cdp ? 'CDP enabled' : 'Pseudo-locking not supported';
 }
 
-/** What the hardware can do, and the status of the last command. */
+/** Builds the `info` directory, which shows the hardware's capabilities and the status of the last command. */
 function infoDirectory(kernel: MountedKernel): Directory {
   const entries: Entries = new Map([['last_cmd_status', () => ({ read: () => kernel.parts.status.read() })]]);
   for (const schema of kernel.controls.schemas) {
@@ -224,7 +224,7 @@ function monitoringFiles(kernel: MountedKernel): Entries {
     : files;
 }
 
-/** The threshold is in bytes, up to the size of one cache. A write neither sets nor clears the status. */
+/** Writes `max_threshold_occupancy` in bytes, up to the size of one cache. `last_cmd_status` is left unchanged. */
 function writeThreshold(kernel: MountedKernel, written: string): Errno | null {
   const { machine, rmids } = kernel.parts;
   const bytes = parseUnsigned(written, 0);

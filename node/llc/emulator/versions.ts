@@ -5,14 +5,14 @@ export type KernelVersion = '6.1' | '6.12' | '7.3';
 interface KernelBehaviour {
   /** Whether `info/L3/sparse_masks` exists. */
   readonly reportsSparseMasks: boolean;
-  /** A write to `tasks` takes several ids, separated by commas, or none. */
+  /** Whether a write to `tasks` accepts a comma-separated list of ids, which may be empty. */
   readonly acceptsTaskLists: boolean;
   readonly renamesMonitors: boolean;
   /** Whether values in `schemata` are padded to equal width. */
   readonly padsValues: boolean;
   /** Whether a new group's mask is contiguous even if sparse masks are allowed. */
   readonly cutsNewMasks: boolean;
-  /** Whether every group operation first clears `last_cmd_status`, and a missing newline is reported there. */
+  /** Whether every group operation first clears `last_cmd_status`, and that file reports a missing newline. */
   readonly clearsStatus: boolean;
   readonly takesRmidFirst: boolean;
   /** Whether `info/L3_MON/mbm_assign_mode` exists. */

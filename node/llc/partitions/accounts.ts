@@ -1,6 +1,7 @@
 /**
- * Accounts for a node's leases. Unenforced leases are counted by the allocator's rules: a cache-insensitive run takes
- * its share of a pool, and any other run its ways. They must consume capacity, or their number would be unbounded.
+ * Accounts for a node's leases. Unenforced leases are counted by the allocator's rules: a cache-insensitive run uses
+ * its share of a pool, and any other run uses the ways that it requested. Unenforced leases must consume capacity, or
+ * their number would be unbounded.
  */
 import { largestAllocation } from '../allocation/allocator.ts';
 import { unreservedWays } from '../allocation/domain.ts';
@@ -23,7 +24,7 @@ export interface AccountsOptions {
 /** The fields of a lease that accounting reads. */
 type Share = Pick<HeldLease, 'domain' | 'ways' | 'sensitive'>;
 
-/** Memoizes `largestLoan` by domain, which is safe because states are immutable. */
+/** Memoizes `largestAllocation` by domain, which is safe because states are immutable. */
 const known = new WeakMap<WayState, Map<number, number>>();
 
 /** In every method, `mount` is the resctrl mount, or null if there is none. */
@@ -52,7 +53,7 @@ export class Accounts {
     return Math.max(0, Math.min(largestIn(mount.state, domainId), left));
   }
 
-  /** Leases that are only counted, and unknown to the allocator. */
+  /** Returns the leases that are counted without enforcement. The allocator does not know about these leases. */
   counted(mount: Mount | null): HeldLease[] {
     const held = heldBy(mount);
     return [...this.leases].filter(({ id, overcommitted }) => !held.has(id) && !overcommitted);
@@ -78,8 +79,8 @@ export class Accounts {
   }
 
   /**
-   * Why the lease does not fit beside the existing ones; null if it fits.
-   * @param beside the leases that it would share a pool with
+   * Returns why the lease does not fit beside the existing leases, or null if it fits.
+   * @param beside the leases that would share a pool with this lease
    */
   refuseFull(lease: HeldLease, beside: readonly Share[], mount: Mount | null): PartitionRefusal | null {
     const { domain, ways, sensitive } = lease;
@@ -93,7 +94,8 @@ export class Accounts {
   }
 
   /**
-   * Grants a lease without enforcement. A best-effort lease is never refused; if it does not fit, it counts no ways.
+   * Grants a lease without enforcement, or returns the refusal. A best-effort lease is never refused. If it does not
+   * fit, it is counted as using no ways.
    */
   count(lease: HeldLease, reason: string, mount: Mount | null): PartitionRefusal | null {
     const refusal = this.refuseFull(lease, this.counted(mount), mount);
@@ -107,12 +109,12 @@ export class Accounts {
     return null;
   }
 
-  /** Whether it can get its ways only if other leases yield theirs. */
+  /** Whether the lease can get its ways only if other leases yield ways. */
   #isShort({ domain, ways, sensitive, yields }: HeldLease, mount: Mount | null): boolean {
     return sensitive && (ways < (yields?.wanted ?? 0) || ways > this.freeWays(domain, mount));
   }
 
-  /** The ways that best-effort leases would yield to it. */
+  /** Returns the number of ways that best-effort leases would yield to `lease`. */
   #yieldedTo(lease: HeldLease, mount: Mount | null): number {
     if (!this.#isShort(lease, mount)) return 0;
     const others = this.#yielding(lease.domain, [...this.leases, ...(mount?.leases ?? [])]);
@@ -182,7 +184,7 @@ function largestIn(state: WayState, domainId: number): number {
   return largest;
 }
 
-/** A lease's share when ways are scarce: one way if it is best-effort. */
+/** Returns what a lease needs when ways are scarce. A best-effort lease then needs only one way. */
 const leastOf = ({ domain, ways, sensitive, yields }: HeldLease): Share => ({
   domain,
   ways: yields === null ? ways : 1,

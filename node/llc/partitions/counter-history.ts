@@ -1,4 +1,4 @@
-/** Peak and mean of a group's counters over the samples of a lease's life. */
+/** Tracks the peak and mean of a group's counters over the lifetime of a lease. */
 import type { CacheUse, CounterSummary } from '../../../protocols/schema/run.ts';
 import type { DomainCounters } from '../resctrl/occupancy.ts';
 
@@ -17,7 +17,7 @@ export class CounterHistory {
     this.#local.add(atMs, counters.mbmLocal);
   }
 
-  /** @param atMs monotonic */
+  /** Adds a sample that was taken at the monotonic time `atMs`. */
   add(atMs: number, counters: DomainCounters): void {
     this.#samples++;
     if (counters.llcOccupancy !== null) this.#occupancy.add(counters.llcOccupancy, 1);

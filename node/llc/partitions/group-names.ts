@@ -13,13 +13,15 @@ export class GroupNames {
     this.pool = `${this.prefix}pool`;
   }
 
-  /** `fsched-1a2b3c4d-RUN-ATTEMPT`. A run id that is unsuitable as a file name is hashed. */
+  /** Returns a name such as `fsched-1a2b3c4d-RUN-ATTEMPT`. A run id that is unsuitable as a file name is hashed. */
   of(runId: string, attempt: number): string {
     const name = /^[\w-]{1,64}$/.test(runId) ? runId : digest(runId, 32);
     return `${this.prefix}${name}-${attempt}`;
   }
 
-  /** `fsched-1a2b3c4d-class-streaming`. No partition has such a name, because those end in a number. */
+  /**
+   * Returns a name such as `fsched-1a2b3c4d-class-streaming`. A partition's name ends in a number, so cannot clash.
+   */
   ofClass(name: string): string {
     return `${this.prefix}class-${name}`;
   }
@@ -34,7 +36,7 @@ export class GroupNames {
   }
 }
 
-/** Whether it is a best-effort cache class of any node. Those own no ways. */
+/** Whether the group is a best-effort cache class of any fsched node. Such groups own no ways. */
 export const isClassGroup = (group: string): boolean => /^fsched-\w{8}-class-[a-z]+$/.test(group);
 
 function digest(text: string, length: number): string {

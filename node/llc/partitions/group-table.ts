@@ -40,7 +40,7 @@ export class GroupTable {
     if (entry !== undefined) entry.span = span;
   }
 
-  /** Whether its group also serves a partition in another domain. */
+  /** Whether the partition's group also serves a partition in another domain. */
   isReused(partition: string): boolean {
     const group = this.groupOf(partition);
     return [...this.#entries].some(([id, entry]) => id !== partition && entry.group === group);

@@ -28,9 +28,12 @@ export interface OwnGroupsParts {
   /** The name of the pool's group. */
   readonly pool: string;
   readonly limits: PoolLimits;
-  /** Removes the group of a best-effort cache class. False if there is none. */
+  /** Removes the group of a best-effort cache class. Resolves with false if there is no such group. */
   readonly freeGroup: () => Promise<boolean>;
-  /** Returns a partitioned run's memory bandwidth limit in percent, or null for none. Null if limits are disabled. */
+  /**
+   * Returns the memory bandwidth limit of a run with a partition, in percent, or null for no limit. The function
+   * itself is null if limits are disabled.
+   */
   readonly percentFor: ((lease: HeldLease) => number | null) | null;
 }
 
@@ -39,14 +42,14 @@ export class OwnGroups {
   /** Whether the pool's group may exist. */
   hasPool = false;
   readonly table = new GroupTable();
-  /** By domain: the mask of a pool that also fills idle ways. */
+  /** By domain, the widened span of a pool that also fills idle ways. */
   readonly widePools = new Map<number, Span>();
 
   constructor(parts: OwnGroupsParts) {
     this.#parts = parts;
   }
 
-  /** Creates a group. Returns `there` if it already exists, which is normal for the pool. */
+  /** Creates a group. Returns `'there'` if the group already exists, which is normal for the pool. */
   async make(group: string): Promise<'made' | 'there' | Shortage> {
     const { fs, pool, freeGroup } = this.#parts;
     try {
@@ -66,8 +69,8 @@ export class OwnGroups {
   }
 
   /**
-   * Finds a group for a new partition. A group is reused across domains only when no CLOSID is left, because a program
-   * that leaves its own domain's CPUs could fill the other partition.
+   * Finds a group for a new partition. A group is reused across domains only when no CLOSID is left. Reuse is a last
+   * resort, because a program that leaves its own domain's CPUs could fill the group's other partition.
    */
   async claim({ id, domain }: HeldLease, { closids }: WayState): Promise<'made' | 'there' | Shortage> {
     const reused = this.table.groups.size < closids - 1 ? undefined : this.table.unusedIn(domain);
@@ -76,7 +79,9 @@ export class OwnGroups {
     return made;
   }
 
-  /** Gives up a partition. Its group is removed, unless it serves another domain. May be repeated after an error. */
+  /**
+   * Gives up a partition, and removes its group unless the group serves another domain. Safe to retry after an error.
+   */
   async vacate(partition: string, domain: number, domains: readonly DomainState[]): Promise<void> {
     const group = this.table.groupOf(partition);
     if (group === undefined) return;
@@ -85,7 +90,7 @@ export class OwnGroups {
     this.table.delete(partition);
   }
 
-  /** Lets the pool fill `wide` in a domain; null restores its own ways. */
+  /** Lets the pool fill the span `wide` in a domain. Passing null restores the pool's own ways. */
   async widenPool({ domains }: WayState, domain: number, wide: Span | null): Promise<void> {
     if (sameSpan(this.widePools.get(domain) ?? null, wide)) return;
     const { fs, pool, topology } = this.#parts;
@@ -108,7 +113,7 @@ export class OwnGroups {
     });
   }
 
-  /** Creates a monitor group that identifies and measures a lease's threads in the pool; null if that fails. */
+  /** Creates a monitor group that identifies and measures a lease's threads in the pool. Returns null on failure. */
   async makeMonitor(leaseId: string): Promise<string | null> {
     const group = `${this.#parts.pool}/mon_groups/${leaseId}`;
     try {
@@ -127,9 +132,9 @@ export class OwnGroups {
   }
 
   /**
-   * Writes a plan's masks in order, and rolls all of them back if one fails.
+   * Writes a plan's masks in order, and rolls back all writes if one fails.
    * @param before the state that the steps start from
-   * @param domains the online domains; a group gets the reserve in each one where it has no ways
+   * @param domains the online domains. In each domain where a group has no ways, the group gets the reserve.
    */
   async applyPlan(
     before: WayState,
@@ -147,7 +152,7 @@ export class OwnGroups {
     } catch (cause) {
       const broken: (string | null)[] = [];
       for (const { holder, domain, from } of done.reverse()) {
-        // The caller removes the partitions that it has just created.
+        // New partitions need no rollback, because the caller removes them.
         if (from === null && holder !== null) continue;
         await this.#rewrite(domains, pools, holder, domain, from).catch(() => broken.push(holder));
       }
@@ -203,8 +208,9 @@ export class OwnGroups {
   }
 
   /**
-   * Returns false if the limit cannot be set, which is no reason to refuse a run. A limit ends with its group: the
-   * kernel gives each new group full bandwidth, even if it reuses a CLOSID (`rdtgroup_init_mba`).
+   * Sets a group's memory bandwidth limit. Returns false on failure, which is no reason to refuse a run. A limit ends
+   * with its group, because the kernel gives each new group full bandwidth even if a CLOSID is reused
+   * (`rdtgroup_init_mba`).
    */
   async #limit(group: string, percent: number, isMeant: (domain: number) => boolean): Promise<boolean> {
     const { fs, logger } = this.#parts;
@@ -221,7 +227,10 @@ export class OwnGroups {
   }
 }
 
-/** Verifies a lease's masks, and that the threads of `pids` are in its group. A mismatch marks it as unenforced. */
+/**
+ * Verifies a lease's masks, and that the threads of `pids` are in the lease's group. A mismatch marks the lease as
+ * unenforced.
+ */
 export async function compare(
   lease: HeldLease,
   group: string,
@@ -238,12 +247,13 @@ export async function compare(
     const found = `domain ${domain} has mask ${formatMask(actual)}, not ${formatMask(wanted)}`;
     lease.setStatus(unenforced(`another program changed ${group}: ${found}`));
   }
-  // Check the control group only: runs that share a process each have a monitor group, but a thread is in just one.
+  // Check only the control group. Runs that share a process each have a monitor group, but a thread can be in only one
+  // monitor group.
   const strays = await strayThreads(fs, group, pids, threadsOf);
   if (strays.length > 0) lease.setStatus(outside(strays));
 }
 
-/** A group gets the reserve in each domain where it has no ways. */
+/** Returns a group's mask for each domain. In a domain where the group has no ways, the mask is the reserve. */
 function masksBy(
   domains: readonly DomainState[],
   spanIn: (domain: DomainState) => Span | null | undefined,
@@ -275,8 +285,8 @@ export async function enforceableLimits(
 }
 
 /**
- * Raises a limit in percent to the hardware's minimum, and rounds it up to its granularity. Fails with a message if
- * the machine has no percentage-based memory bandwidth allocation (MBA).
+ * Raises a bandwidth limit in percent to the hardware's minimum, and rounds it up to the hardware's granularity. Fails
+ * with a message if the machine has no percentage-based memory bandwidth allocation (MBA).
  */
 async function enforceableBandwidth(
   wanted: number,
@@ -285,7 +295,7 @@ async function enforceableBandwidth(
 ): Promise<Outcome<number, string>> {
   const root = await readBandwidth(fs, '');
   if (mba === null || root === undefined) return fail('this machine has no memory bandwidth allocation');
-  // AMD uses units of 1/8 GB/s, and a mount with mba_MBps uses MB/s.
+  // Values above 100 are not percentages: AMD uses units of 1/8 GB/s, and a mount with mba_MBps uses MB/s.
   if ([...root.values.values()].some((value) => value > UNLIMITED_PERCENT))
     return fail('memory bandwidth is not allocated in percent here');
   const step = Math.max(1, mba.granularity);

@@ -15,49 +15,52 @@ import {
   type PartitionRequest,
 } from './types.ts';
 
-/** A run's time is attributed to a width only if the lease had that width for at least this share of the samples. */
+/** A run's time is attributed to a number of ways only if at least this share of the samples had that number. */
 const USUAL_WIDTH_SHARE = 0.8;
 
 const STRENGTH: Readonly<Record<Enforcement, number>> = { unenforced: 0, shared: 1, enforced: 2 };
 
 export class HeldLease implements Lease {
-  /** Key in the allocator, and its group's name in resctrl. */
+  /** The lease's key in the allocator, and the name of its resctrl group. */
   readonly id: string;
-  /** A guarantee keeps its lease when its record is replaced. */
+  /** Mutable, because a function's guarantee keeps its lease when its instance record is replaced. */
   runId: string;
   readonly attempt: number;
   readonly domain: number;
   readonly sensitive: boolean;
   /** Memory bandwidth in bytes per second; null if unknown. */
   readonly neededBandwidth: number | null;
-  /** Its predicted curve. Null if it gets no spare ways. */
+  /** The run's predicted slowdown curve. Null if the run gets no spare ways. */
   readonly slowdowns: Slowdowns | null;
   /** False once the kernel has refused a wider mask. */
   mayWiden = true;
-  /** Null unless it is a best-effort lease that yields its ways. */
+  /** The best-effort request of a lease that yields its ways. Null for any other lease. */
   readonly yields: BestEffortRequest | null;
   readonly exclusive: boolean;
   readonly counters = new CounterHistory();
-  /** Processes that entered. */
+  /** The processes that have entered the lease. */
   readonly pids = new Set<number>();
   /** Whether a process entered since the last verification. Its children may not have been moved yet. */
   isEntering = false;
-  /** Whether another run has taken one of its processes into another group. */
+  /** Whether another run has moved one of this lease's processes into a different group. */
   sharesProcess = false;
   ways: number;
-  /** Its monitor group, or its control group if it is the only user; null if it has neither. */
+  /**
+   * The group whose counters measure this lease: its monitor group, or its control group if no other lease uses that
+   * group. Null if there is no such group.
+   */
   monitor: string | null = null;
   released = false;
-  /** Whether it counts for no ways: it is a guest, or runs in the reserve. */
+  /** Whether the lease is counted as using no ways, because it is a guest or runs in the reserve. */
   overcommitted = false;
-  /** The lease whose partition or pool slot it shares; see `guests.ts`. */
+  /** The lease whose partition or pool slot this lease shares. See `guests.ts`. */
   host: HeldLease | null = null;
-  /** The ways that it may fill in its domain. */
+  /** The ways that the lease may fill in its domain. */
   mask: number | null = null;
   bandwidthPercent: number | null = null;
-  /** Its partition widened by spare ways; null if it has no spare ways. */
+  /** The lease's partition including its spare ways, or null if the lease has no spare ways. */
   wide: Span | null = null;
-  /** The number of samples at each width, in ways. */
+  /** For each partition width in ways, the number of samples that had that width. */
   readonly #widths = new Map<number, number>();
   readonly #emulated: boolean;
   /** The ways originally requested, before any were yielded. */
@@ -102,7 +105,10 @@ export class HeldLease implements Lease {
     return this.yields !== null || !this.sensitive;
   }
 
-  /** Whether it can be promoted from the pool. Without a monitor group, its threads cannot be identified there. */
+  /**
+   * Whether the lease can be promoted from the pool. Its threads can be told apart in the pool only by a monitor
+   * group.
+   */
   get canMoveUp(): boolean {
     return this.monitor !== null || this.pids.size === 0;
   }
@@ -123,7 +129,7 @@ export class HeldLease implements Lease {
     return this.#reported(this.#recorded ?? this.#status);
   }
 
-  /** Records a process. From the first one on, the weakest enforcement is tracked. */
+  /** Records that a process has entered. The weakest enforcement is tracked from the first process onwards. */
   entered(pid: number): void {
     this.pids.add(pid);
     this.#recorded ??= this.#status;
@@ -135,7 +141,7 @@ export class HeldLease implements Lease {
     this.ways = 1;
   }
 
-  /** Takes the place of its host, which has ended. */
+  /** Makes this guest take over the place of its host, which has ended. */
   succeed(host: HeldLease): void {
     this.overcommitted = false;
     this.host = null;
@@ -156,20 +162,20 @@ export class HeldLease implements Lease {
     if (weaker) this.#recorded = status;
   }
 
-  /** Marks a partition as shared for the given reason, or with null as exclusive. */
+  /** Marks a partition as shared for the given reason, or as exclusive if `reason` is null. */
   share(reason: string | null): void {
     if (this.hold !== 'partition' || this.#status.enforcement === 'unenforced') return;
     this.setStatus(reason === null ? ENFORCED : { enforcement: 'shared', reason });
     if (reason !== null) this.#hasShared = true;
   }
 
-  /** Detaches it from its group and marks it as unenforced. */
+  /** Detaches the lease from its group and marks the lease as unenforced. */
   lose(reason: string): void {
     this.leave();
     this.setStatus({ enforcement: 'unenforced', reason });
   }
 
-  /** Detaches it from its group without changing its enforcement status. */
+  /** Detaches the lease from its group without changing its enforcement status. */
   leave(): void {
     this.#group = null;
     this.#hold = 'counted';
@@ -179,7 +185,7 @@ export class HeldLease implements Lease {
     this.wide = null;
   }
 
-  /** Samples its current width for `usualWays`. Call periodically. */
+  /** Samples the partition's current width for `usualWays`. Call this periodically. */
   noteWidth(): void {
     if (this.hold !== 'partition') return;
     const width = this.wide?.count ?? this.ways;
@@ -187,7 +193,7 @@ export class HeldLease implements Lease {
   }
 
   get usualWays(): number | null {
-    // Its effective share of ways that others also filled is unknown.
+    // If other runs also filled these ways, this run's effective share is unknown.
     if (this.#hasShared) return null;
     const all = [...this.#widths];
     if (all.every(([width]) => width === this.#requestedWays)) return null;

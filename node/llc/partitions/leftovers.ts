@@ -1,4 +1,4 @@
-/** Finds what a node that did not stop properly has left in resctrl. Changes nothing. */
+/** Finds the groups and masks that a node left in resctrl when it did not stop cleanly. Read-only. */
 import { formatMask, popCount } from '../masks.ts';
 import { type ResctrlFs, readIfThere } from '../resctrl/port.ts';
 import { parseSchemata } from '../resctrl/schemata.ts';
@@ -8,7 +8,7 @@ import { listGroups, type Masks, readMasks } from './survey.ts';
 
 export interface Leftovers {
   readonly groups: readonly string[];
-  /** The masks of the root group that are still as the node narrowed them. */
+  /** The root group's masks that the node narrowed and that have not changed since. */
   readonly narrowed: Masks;
 }
 
@@ -21,7 +21,7 @@ export async function findLeftovers(
 ): Promise<Leftovers> {
   const all = await listGroups(fs);
   const groups = all.filter((name) => names.isOurs(name));
-  // Beside the groups of others, the root group may have to stay narrow.
+  // If only other programs have groups, the root group may have to stay narrow for them.
   if (groups.length === 0 && all.length > 0) return { groups, narrowed: new Map() };
   const [original, ...left] = parseSchemata((await note.load()) ?? '').map(({ values }) => values);
   const narrowed = [...((await readMasks(fs, '')) ?? [])].filter(
@@ -30,7 +30,10 @@ export async function findLeftovers(
   return { groups, narrowed: new Map(narrowed) };
 }
 
-/** Names a root group that is narrow although no group has the other ways, whoever left it so. Otherwise null. */
+/**
+ * Returns a message if the root group lacks some ways although no other group exists, regardless of which program
+ * narrowed the root group. Otherwise returns null.
+ */
 export async function describeUnusedWays(fs: ResctrlFs, root: string): Promise<string | null> {
   if ((await listGroups(fs)).length > 0) return null;
   for (const { resource, values } of parseSchemata(await fs.read('schemata'))) {

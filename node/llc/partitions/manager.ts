@@ -36,17 +36,24 @@ export interface PartitionManagerOptions {
   readonly reserveWays?: number;
   /** @default DEFAULT_POOL_LIMITS */
   readonly pool?: PoolLimits;
-  /** Whether a run in a partition is limited to the memory bandwidth that it may need. @default false */
+  /**
+   * Whether a run in a partition is limited to the memory bandwidth that the run is expected to need.
+   * @default false
+   */
   readonly runBandwidth?: boolean;
   /** Attempts to create a group while monitoring ids are in limbo. @default 5 */
   readonly limboTries?: number;
-  /** Delay before the second attempt, which doubles with each further one. @default 50 */
+  /**
+   * The delay before the second attempt to create a group. The delay doubles with each further attempt.
+   * @default 50
+   */
   readonly limboBackoffMs?: number;
   /** Interval for sampling counters, promoting waiting runs and polling for a lost mount. @default 1000 */
   readonly maintenanceMs?: number;
   /**
-   * An emulated resctrl performs every operation but enforces nothing. So that a demo is not mistaken for real
-   * isolation, leases then report `unenforced`, along with the status that they would have on hardware.
+   * Whether resctrl is emulated. The emulator performs every operation but enforces nothing. Leases then report
+   * `unenforced`, together with the status that they would have on hardware, so that a demo is not mistaken for real
+   * isolation.
    * @default false
    */
   readonly emulated?: boolean;
@@ -67,7 +74,7 @@ const DEFAULTS = {
   maintenanceMs: 1000,
   emulated: false,
 };
-/** A run's peak bandwidth exceeds its mean. */
+/** The factor by which a bandwidth limit exceeds a run's need, because peak bandwidth exceeds the mean. */
 const BANDWIDTH_HEADROOM = 1.5;
 const SHORTAGE: Readonly<Record<Shortage, string>> = {
   CLOSID: 'other programs hold all classes of service (CLOSIDs)',
@@ -108,7 +115,7 @@ export class PartitionManager implements Partitions {
     );
   }
 
-  /** Succeeds without resctrl too, and then polls until it is mounted. */
+  /** Starts the manager. If resctrl is not mounted, this still succeeds, and the manager polls for the mount. */
   async start(): Promise<void> {
     if (this.#monitor.state !== 'new') return;
     await this.#once(() => this.#monitor.open());
@@ -201,7 +208,7 @@ export class PartitionManager implements Partitions {
     });
   }
 
-  /** Callers join the round in progress, so that rounds do not queue up behind a slow kernel. */
+  /** Runs `work` as a round, or joins the round in progress, so that rounds do not pile up when the kernel is slow. */
   #once(work: () => Promise<void>): Promise<void> {
     const { logger } = this.#dependencies;
     this.#round ??= work()
@@ -257,7 +264,7 @@ export class PartitionManager implements Partitions {
     lease: HeldLease,
     wait: string | null,
   ): Promise<PartitionRefusal | 'limbo' | null> {
-    // The allocator knows nothing of leases that are only counted.
+    // The allocator does not know about unenforced leases, so check the capacity here as well.
     const full = this.#accounts.refuseFull(
       lease,
       mount.leases.filter(({ host }) => host === null),
@@ -322,10 +329,10 @@ export class PartitionManager implements Partitions {
   }
 
   /**
-   * Estimates one CPU's bandwidth, because the hardware throttles each CPU separately (kernel documentation,
-   * filesystems/resctrl.rst: four threads at 10 % get four times the bandwidth of one). The number of CPUs that a run
-   * kept busy is unknown, so its traffic is divided by all CPUs of the domain. That is a lower bound, so limits err
-   * high.
+   * Estimates one CPU's memory bandwidth, because the hardware throttles each CPU separately (kernel documentation,
+   * filesystems/resctrl.rst: four threads at 10 % get four times the bandwidth of one thread). The number of CPUs that
+   * a run kept busy is unknown, so the run's traffic is divided by all CPUs of the domain. The estimate is thus a
+   * lower bound, and the resulting limits are too generous rather than too strict.
    */
   #learn({ domain, bandwidthPercent, counters }: HeldLease): void {
     const cpus = this.#dependencies.topology.domains.find(({ id }) => id === domain)?.cpus.length ?? 0;
@@ -347,7 +354,10 @@ export class PartitionManager implements Partitions {
     await this.#dependencies.fs[Symbol.asyncDispose]();
   }
 
-  /** Adds a suffix if necessary, because two leases can briefly have the same run id and attempt number. */
+  /**
+   * Returns a unique lease id. A suffix is added if needed, because two leases can briefly have the same run id and
+   * attempt number.
+   */
   #newId({ runId, attempt }: PartitionRequest): string {
     const name = this.#names.of(runId, attempt);
     const taken = new Set([...this.#accounts.known(this.#monitor.mount)].map(({ id }) => id));

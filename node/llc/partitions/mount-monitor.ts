@@ -1,8 +1,7 @@
 /**
- * Finds the resctrl mount, owns this node's state in it, and reports when it is lost.
- *
- * The only lock is the filesystem's (`ResctrlLock`), and operations take it through `alone`, so each sees the mount as
- * the previous one left it. Unenforced accounting is synchronous and needs no lock.
+ * Finds the resctrl mount, owns this node's state in the mount, and reports when the mount is lost.
+ * The only lock is the filesystem's `ResctrlLock`. Operations take the lock through `alone`, so each operation sees
+ * the mount as the previous operation left it. Unenforced accounting is synchronous and needs no lock.
  */
 import { readIfThere } from '../resctrl/port.ts';
 import { readResctrlTopology } from '../resctrl/resctrl-topology.ts';
@@ -39,7 +38,7 @@ export class MountMonitor {
     return this.#phase.name;
   }
 
-  /** Null while resctrl is not in use. */
+  /** The resctrl mount, or null while resctrl is not in use. */
   get mount(): Mount | null {
     return this.#phase.name === 'holding' ? this.#phase.mount : null;
   }
@@ -49,7 +48,7 @@ export class MountMonitor {
     return this.#phase.name === 'holding' ? '' : this.#phase.reason;
   }
 
-  /** Stops allocating. Call it after everything has been released. */
+  /** Stops allocating. Call this after all leases have been released. */
   stop(): void {
     this.#phase = { name: 'stopped', reason: 'the node stopped' };
     this.#dependencies.functions.onMasks();
@@ -113,12 +112,12 @@ export class MountMonitor {
     return reason;
   }
 
-  /** Tries to open the mount. Its absence is not an error, because it may be mounted later. */
+  /** Tries to open the mount. A missing mount is not an error, because resctrl may be mounted later. */
   async open(): Promise<void> {
     const { fs, logger, topology, names, threadsOf, listFamilies, note, functions } = this.#dependencies;
     const { reserveWays, limits, percentFor, emulated } = this.#options;
     try {
-      // Check before taking the more expensive lock, because this may be polled for the node's whole life.
+      // Check for the mount before taking the lock, which is more expensive. A node may poll here indefinitely.
       if ((await readIfThere(fs, 'schemata')) === null)
         return this.#markUnavailable('resctrl is not mounted');
       await fs.locked(async () => {

@@ -112,7 +112,7 @@ export class Mount {
     return [...this.#leases.values()];
   }
 
-  /** Names of the groups of partitions. A group may outlive the lease that it is named after. */
+  /** The names of the partitions' groups. A group may outlive the lease that it is named after. */
   get groups(): ReadonlySet<string> {
     return this.#groups.table.groups;
   }
@@ -128,12 +128,12 @@ export class Mount {
     this.#root.seen(seen.root);
     this.unowned.hasSiblingNode = names.hasSiblingNode(seen.foreign);
     const { classes, hasSiblingNode } = this.unowned;
-    // Another node cannot narrow a class before it allocates ways.
+    // Remove the class groups, because another node on this machine could not narrow them before it allocates ways.
     if (hasSiblingNode) for (const group of classes.all) await classes.remove(group);
     this.#parts.functions.onMasks();
     this.#groups.hasPool = seen.ours.has(names.pool);
     const known = new Set([names.pool, ...this.groups, ...classes.all.map(({ name }) => name)]);
-    // Left by a removal that failed.
+    // Remove groups that an earlier, failed removal left behind.
     for (const group of seen.ours) if (!known.has(group)) await removeGroup(fs, group);
     if (this.#leases.size === 0) {
       await this.#groups.removePool();
@@ -148,7 +148,9 @@ export class Mount {
     await this.#fit();
   }
 
-  /** Returns the group of a best-effort class, and creates it if a CLOSID is spare. Null stands for the root group. */
+  /**
+   * Returns the group of a best-effort class, and creates the group if a CLOSID is spare. Null means the root group.
+   */
   async classGroup(which: BestEffortClass): Promise<ClassGroup | null> {
     const { classes, hasSiblingNode } = this.unowned;
     if (which === 'shared' && !this.unowned.isRootRestricted(this.#state.domains)) return null;
@@ -167,9 +169,7 @@ export class Mount {
     return isFreed;
   }
 
-  /**
-   * Changes the size of an exclusive partition by mask writes alone. It keeps its size if the ways are not available.
-   */
+  /** Resizes an exclusive partition using only mask writes. The size is unchanged if the ways are not available. */
   async resize(lease: HeldLease, wanted: number): Promise<void> {
     const ways = Math.max(wanted, this.topology.minWays);
     const plan = ways === lease.ways ? null : resize(this.#state, lease.domain, lease.id, ways);
@@ -178,7 +178,7 @@ export class Mount {
     await this.rebalance(lease.domain);
   }
 
-  /** @param wait why the lease must wait in the pool even if a CLOSID appears to be free */
+  /** Allocates ways to a lease. `wait`, if set, is why the lease must wait in the pool even if a CLOSID seems free. */
   async allocate(lease: HeldLease, wait: string | null): Promise<AllocationOutcome> {
     const { id, domain, ways, sensitive, yields } = lease;
     const asked = { id, domain, ways, sensitive, wait: wait !== null };
@@ -231,7 +231,9 @@ export class Mount {
     return failure;
   }
 
-  /** Adds a best-effort lease to the partition or pool slot of another one. False if there is no host. */
+  /**
+   * Adds a best-effort lease to the partition or pool slot of another lease. Returns false if no lease can host it.
+   */
   async addGuest(lease: HeldLease): Promise<boolean> {
     const host = chooseHost(lease, this.leases);
     if (!host?.group) return false;
@@ -252,7 +254,7 @@ export class Mount {
     return true;
   }
 
-  /** May be repeated after an error. */
+  /** Releases a lease. Safe to retry after an error. */
   async release(lease: HeldLease): Promise<void> {
     if (!this.has(lease)) return;
     await this.#leaveGroup(lease);
@@ -275,7 +277,10 @@ export class Mount {
     await this.#tidy();
   }
 
-  /** A resident process outlives its lease, and must not stay in a group that other leases go on using. */
+  /**
+   * Moves a lease's processes out of its group. A resident process outlives its lease, and must not stay in a group
+   * that other leases still use.
+   */
   async #leaveGroup(lease: HeldLease): Promise<void> {
     const { hold, group, monitor } = lease;
     if (hold === 'pool' && monitor !== null) await removeGroup(this.#parts.fs, monitor);
@@ -329,13 +334,16 @@ export class Mount {
 
   /** Divides a domain's unowned ways among the root group, the cache classes and adjacent partitions. */
   async rebalance(domain: number): Promise<void> {
-    // The root group is left to the node that has partitions.
+    // Leave the root group to the other node on this machine, because this node has no partitions.
     if (this.unowned.hasSiblingNode && this.#leases.size === 0) return;
     await this.#unconfine(domain);
     await this.#distributeSpare(domain);
   }
 
-  /** Moves partitions only if calls would otherwise be left with the reserve, because a move costs warm lines. */
+  /**
+   * Moves partitions if direct calls would otherwise have only the reserve. Partitions are not moved in any other case
+   * here, because a moved partition loses its warm cache lines.
+   */
   async #unconfine(id: number): Promise<void> {
     const domain = this.#state.domains.find((each) => each.id === id);
     const plan =
@@ -363,7 +371,9 @@ export class Mount {
       lease.share(whyShared(lease, beside.get(lease.id) ?? 0) ?? this.unowned.whyShared(lease));
   }
 
-  /** Does not retry after the kernel refuses a wider mask, because the run still has its allocated ways. */
+  /**
+   * Gives a lease spare ways. If the kernel refuses, there is no retry, because the run still has its allocated ways.
+   */
   async #widen(lease: HeldLease, wide: Span | null): Promise<void> {
     try {
       await this.#setWide(lease, wide);
@@ -374,7 +384,10 @@ export class Mount {
     }
   }
 
-  /** @throws the kernel's error, in which case the lease's mask is unchanged */
+  /**
+   * Writes the lease's mask as `wide`, or as its own partition if `wide` is null.
+   * @throws the kernel's error, in which case the lease's mask is unchanged
+   */
   async #setWide(lease: HeldLease, wide: Span | null): Promise<void> {
     const { domains } = this.#state;
     const own = domains.flatMap(({ partitions }) => partitions).find(({ id }) => id === lease.id)?.span;
@@ -388,7 +401,8 @@ export class Mount {
   async enter(lease: HeldLease, pid: number): Promise<void> {
     const { fs, threadsOf } = this.#parts;
     const { group, monitor } = lease;
-    // Record this under the lock, so that no other operation sees an unmoved process or promotes the lease without it.
+    // Record the process under the lock, so that no other operation sees the process before it has been moved, or
+    // promotes the lease without moving the process.
     lease.entered(pid);
     lease.isEntering = true;
     if (group === null) return;
@@ -402,7 +416,7 @@ export class Mount {
     await this.#verify(lease, [pid]);
   }
 
-  /** A cache class takes this process, whose run has ended. */
+  /** Removes a process from all leases, because its run has ended and the process is joining a cache class. */
   forget(pid: number): void {
     for (const { pids } of this.leases) pids.delete(pid);
   }
@@ -417,13 +431,13 @@ export class Mount {
       const { pids, isEntering, sharesProcess } = lease;
       lease.isEntering = false;
       if (sharesProcess) lease.share(SHARED_PROCESS);
-      // The processes of a warm handler enter one by one, so those that have not entered are judged in the next round.
+      // The processes of a warm handler enter one by one, so those that have not entered are checked next round.
       await this.#verify(lease, isEntering || sharesProcess ? [...pids] : [...pids].flatMap(familyOf));
     }
     this.#parts.functions.onMasks();
   }
 
-  /** A mismatch marks the lease as unenforced. */
+  /** Verifies one lease against the kernel's state. A mismatch marks the lease as unenforced. */
   async #verify(lease: HeldLease, pids: readonly number[]): Promise<void> {
     const { group } = lease;
     if (group === null) return;
@@ -435,8 +449,8 @@ export class Mount {
   }
 
   /**
-   * Writes a plan's masks. Returns null on success, or the error message. On failure nothing changes, except that
-   * `anyway` adopts the next state regardless.
+   * Writes a plan's masks. Returns null on success, or the error message. After a failure the state is unchanged,
+   * unless `anyway` is set, in which case `next` is adopted regardless.
    */
   async #applyPlan(next: WayState, steps: readonly Step[], anyway = false): Promise<string | null> {
     const before = this.#state;
@@ -523,8 +537,8 @@ export class Mount {
   }
 
   /**
-   * Moves the root group and the cache classes to the ways that are neither owned now nor `incomingWays` a domain of
-   * `next`.
+   * Moves the root group and the cache classes to unowned ways. `incomingWays` gives, for each domain of `next`, the
+   * ways that are about to be owned. Those ways are avoided too.
    */
   async #fit(
     incomingWays: (domain: DomainState) => number = () => 0,

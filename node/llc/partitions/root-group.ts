@@ -1,8 +1,8 @@
 /**
- * Manages the root group, which contains everything without a partition, including the shared cache class. It gives up
- * owned ways and later gets its original mask back, minus ways that other programs hold by then. The original mask and
- * the one that we wrote are saved in a note that survives a crash. A mask that differs from what we wrote is treated
- * as the operator's choice, even after a remount.
+ * Manages the root group, which contains every thread without a partition, including the shared cache class. The root
+ * group gives up ways that leases own. Later it gets its original mask back, minus any ways that other programs hold
+ * by then. The original mask and the mask that this node wrote are saved in a note, a file that survives a crash. A
+ * mask that differs from the written mask is treated as the operator's choice, even after a remount.
  */
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { readBootId } from '../../os/procfs.ts';
@@ -18,7 +18,7 @@ import { type Masks, schemataOf } from './survey.ts';
 /** Stores text that survives a crash of the node but not a reboot. */
 export interface RootMaskStore {
   load(): Promise<string | null>;
-  /** Atomic. Null deletes the note. */
+  /** Replaces the stored text atomically. Passing null deletes the text. */
   save(text: string | null): Promise<void>;
 }
 
@@ -37,12 +37,12 @@ export interface ExistingGroups {
 
 export class RootGroup {
   readonly #parts: RootGroupParts;
-  /** The masks that the operator intends it to have. */
+  /** The masks that the operator intends the root group to have. */
   #original: Masks;
-  /** The masks as we last left them. */
+  /** The root group's masks as this node last left them. */
   #left: Masks;
   #now: Masks;
-  /** The note's current text. */
+  /** The text that is currently saved in the `RootMaskStore`. */
   #noted: string | null;
 
   private constructor(parts: RootGroupParts, original: Masks, now: Masks, noted: string | null) {
@@ -73,7 +73,7 @@ export class RootGroup {
     return this.#original.get(domain) ?? fullMask(this.#parts.topology.ways);
   }
 
-  /** As last read or written; 0 for a domain that is offline. */
+  /** Returns the root group's mask as last read or written, or 0 for an offline domain. */
   mask(domain: number): number {
     return this.#now.get(domain) ?? 0;
   }
@@ -83,7 +83,7 @@ export class RootGroup {
     this.#now = now;
   }
 
-  /** Adopts outside changes to the masks as the operator's choice. Call it only while nothing is allocated. */
+  /** Adopts outside changes to the masks as the operator's choice. Call this only while nothing is allocated. */
   adopt(): void {
     const wanted = [...this.#now].filter(([id, mask]) => this.#left.get(id) !== mask);
     this.#original = new Map([...this.#original, ...wanted]);
@@ -91,7 +91,8 @@ export class RootGroup {
   }
 
   /**
-   * Sets its masks to exclude the owned ways. Other programs' ways are excluded too, unless it has always shared them.
+   * Sets the root group's masks to exclude the owned ways. Other programs' ways are excluded too, unless the root
+   * group has always shared those ways.
    */
   async fit(owned: ReadonlyMap<DomainState, number>): Promise<void> {
     const masks = [...owned]
@@ -101,7 +102,7 @@ export class RootGroup {
           [domain.id, spanMask(unownedSpan(domain, this.original(domain.id), mask))] as const,
       );
     const changed = this.#changedBy(masks);
-    // Save the note first, with both the old and the new masks, because a crash may leave either in place.
+    // Save both the old and the new masks before writing, because a crash may leave either in place.
     if (changed.size > 0) await this.#saveMasks(new Map([...this.#now, ...changed]), this.#now);
     await this.#write(changed);
     if (this.#isWhole(this.#now) || this.#noted === null) await this.#saveMasks(this.#now);
@@ -122,7 +123,7 @@ export class RootGroup {
     this.#left = new Map([...this.#left, ...changed]);
   }
 
-  /** Saves the original masks and `left` in schemata format. The note is deleted if they are all equal. */
+  /** Saves the original masks and `left` in schemata format. If `left` equals the original masks, deletes the note. */
   async #saveMasks(...left: readonly Masks[]): Promise<void> {
     const isWhole = left.every((masks) => this.#isWhole(masks));
     const text = isWhole
@@ -134,7 +135,7 @@ export class RootGroup {
   }
 }
 
-/** @param path of a file in the data directory of the node */
+/** Creates a store that uses the file `path`, which is in the node's data directory. */
 export function fileMaskStore(path: string): RootMaskStore {
   const boot = `${readBootId()}\n`;
   return {
@@ -149,7 +150,7 @@ export function fileMaskStore(path: string): RootMaskStore {
     },
     async save(text) {
       if (text === null) return rm(path, { force: true });
-      // No fsync, which a call would wait for: the note is void after a reboot anyway.
+      // Skip fsync, because it would delay a call and the file is invalid after a reboot anyway.
       await writeFile(`${path}.new`, boot + text, { mode: 0o600 });
       await rename(`${path}.new`, path);
     },

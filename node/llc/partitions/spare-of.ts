@@ -1,4 +1,4 @@
-/** Computes the ways that a domain's leases may fill beyond their own, and who shares them. Pure. */
+/** Computes the ways that a domain's leases may fill beyond their own, and which leases share those ways. Pure. */
 
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
 import type { Demand } from '../../../predictor/sharing/divide-ways.ts';
@@ -12,24 +12,28 @@ import { popCount, unite, without } from '../masks.ts';
 import type { HeldLease } from './held-lease.ts';
 
 export interface Spare {
-  /** By lease id. Leases that have only their own ways are omitted. */
+  /** The widened span of each lease, by lease id. Leases that have only their own ways are omitted. */
   readonly spans: ReadonlyMap<string, Span>;
   /** By lease id: how many other leases fill the same ways. */
   readonly beside: ReadonlyMap<string, number>;
-  /** An overfull pool together with the idle ways beside it; null if the pool keeps its size. */
+  /** The span of an overfull pool together with the adjacent idle ways, or null if the pool keeps its size. */
   readonly pool: Span | null;
 }
 
-/** Assumed for a function without a curve: moderately sensitive, so that it is never confined as a streaming run. */
+/**
+ * The curve assumed for a function without a prediction. It is moderately sensitive, so that the function is never
+ * confined to the ways for streaming runs.
+ */
 const UNKNOWN_CURVE: Slowdowns = Array.from({ length: MASK_BITS }, (_, i) => 1 + 0.3 / Math.sqrt(i + 1));
 
-/** The slowdown with one way. */
+/** Returns a lease's cache sensitivity, measured as its slowdown with a single way. */
 export const sensitivityOf = ({ slowdowns }: HeldLease): number =>
   Math.max(1, (slowdowns ?? UNKNOWN_CURVE)[0] ?? 1);
 
 /**
- * Partitions that have yielded divide the unowned ways first. The rest go to adjacent partitions as spare ways.
- * @param hasCalls whether direct calls use the unowned ways, so that no exclusive partition may extend into them
+ * Distributes a domain's unowned ways. Partitions that have yielded divide these ways first. The remaining ways go to
+ * adjacent partitions as spare ways.
+ * @param hasCalls whether direct calls use the unowned ways, in which case no exclusive partition may extend into them
  */
 export function spareOf(domain: DomainState, leases: readonly HeldLease[], hasCalls: boolean): Spare {
   const demands = new Map<string, Demand>();
@@ -37,7 +41,7 @@ export function spareOf(domain: DomainState, leases: readonly HeldLease[], hasCa
   const active = leases.filter(({ released }) => !released);
   const occupants = Map.groupBy(active, (lease) => (lease.host ?? lease).id);
   for (const [id, all] of occupants) {
-    // One mask serves a host and its guests, so the most sensitive of them decides.
+    // A host and its guests share one mask, so use the curve of the most sensitive lease among them.
     const lease = all.reduce((a, b) => (sensitivityOf(b) > sensitivityOf(a) ? b : a));
     if (all.some(({ mayWiden }) => !mayWiden)) continue;
     if (lease.slowdowns !== null && (lease.isBestEffort || !hasCalls)) slowdowns.set(id, lease.slowdowns);

@@ -14,7 +14,7 @@ export type Masks = ReadonlyMap<number, number>;
 export interface Survey {
   readonly root: Masks;
   readonly ours: ReadonlySet<string>;
-  /** Other programs' groups. Those that hold no ways can fill all common ways, including ours. */
+  /** Other programs' groups. A group that has claimed no ways can fill all common ways, including this node's. */
   readonly foreign: readonly string[];
   /** Ways that other programs hold. */
   readonly foreignMasks: Masks;
@@ -29,7 +29,7 @@ export async function listGroups(fs: ResctrlFs): Promise<string[]> {
   return (await fs.list('')).filter((name) => !CONTROL_FILES.has(name));
 }
 
-/** Null when there is no such group. */
+/** Reads a group's masks by domain. Returns null if the group does not exist. */
 export async function readMasks(fs: ResctrlFs, group: string): Promise<Map<number, number> | null> {
   const text = await readIfThere(fs, inGroup(group, 'schemata'));
   if (text === null) return null;
@@ -41,7 +41,10 @@ export async function readMasks(fs: ResctrlFs, group: string): Promise<Map<numbe
   return masks;
 }
 
-/** One line for each cache resource: with CDP data and code get the same ways. Bandwidth is left as it is. */
+/**
+ * Formats masks with one line per cache resource. With CDP, data and code get the same ways. No bandwidth line is
+ * written, so bandwidth limits stay unchanged.
+ */
 export function schemataOf(caches: ResctrlTopology['caches'], masks: Masks): string {
   return formatSchemata(caches.map((resource) => ({ resource, values: masks })));
 }
@@ -75,13 +78,13 @@ export async function survey(fs: ResctrlFs, topology: ResctrlTopology, names: Gr
   return { root, ours, foreign: groups.map(({ name }) => name), foreignMasks: held };
 }
 
-/** A group whose mask covers the root group's mask or the default mask claims no ways for itself. */
+/** Whether a group claims no ways for itself, because its mask covers the root group's mask or the default mask. */
 function isOpen(mask: number, unchosen: number | undefined, root: number | undefined): boolean {
   const covers = (other: number | undefined) => other !== undefined && intersect(mask, other) === other;
   return covers(unchosen) || covers(root);
 }
 
-/** Does nothing if the group is already gone. */
+/** Removes a group. Does nothing if the group is already gone. */
 export async function removeGroup(fs: ResctrlFs, group: string): Promise<void> {
   await nullIf(['ENOENT', 'ENODEV'], fs.rmdir(group));
 }
@@ -122,6 +125,6 @@ export function openState(
     const [foreignMask, rootMask] = [foreignMasks.get(id) ?? 0, root.original(id)];
     return openDomain({ id, ways, minBits, ioMask, foreignMask, rootMask, reserveWays });
   });
-  // Our CLOSIDs are all but the root group's and other programs'.
+  // This node may use all CLOSIDs except those of the root group and of other programs.
   return openWays(Math.max(0, topology.closids - 1 - foreign.length), domains, limits);
 }

@@ -2,13 +2,13 @@
 import { inGroup, nullIf, type ResctrlFs } from '../resctrl/port.ts';
 import { type EnforcementStatus, unenforced } from './types.ts';
 
-/** Ids of the living threads of a process; none when it is gone. */
+/** Returns the ids of a process's living threads, or an empty list if the process is gone. */
 export type ThreadsOf = (pid: number) => Promise<readonly number[]>;
 
 /** Scans all processes once, and returns a lookup from a pid to that process and its descendants. */
 export type ListFamilies = () => Promise<(pid: number) => readonly number[]>;
 
-/** Give up after this many passes on a process that creates threads faster than they are moved. */
+/** The maximum number of passes over a process, which may create threads faster than they are moved. */
 const MAX_ROUNDS = 16;
 
 export async function readTasks(fs: ResctrlFs, group: string): Promise<Set<number>> {
@@ -16,14 +16,14 @@ export async function readTasks(fs: ResctrlFs, group: string): Promise<Set<numbe
   return new Set(text.split('\n').filter(Boolean).map(Number));
 }
 
-/** Does nothing if the thread has exited. */
+/** Moves a thread into a group. Does nothing if the thread has exited. */
 async function moveThread(fs: ResctrlFs, group: string, tid: number): Promise<void> {
   await nullIf(['ESRCH'], fs.write(inGroup(group, 'tasks'), `${tid}\n`));
 }
 
 /**
- * The threads of these processes that are outside the group. Threads that start or exit during the check are ignored:
- * a new one is in its creator's group, and an exited one is in none.
+ * Returns the threads of these processes that are outside the group. Threads that start or exit during the check are
+ * ignored, because a new thread is in its creator's group and an exited thread is in no group.
  */
 export async function strayThreads(
   fs: ResctrlFs,
@@ -56,7 +56,7 @@ export async function moveProcess(
   return strays;
 }
 
-/** Returns the surviving threads of these processes and their descendants from a group to the root group. */
+/** Moves the surviving threads of these processes and their descendants from `group` back to the root group. */
 export async function evict(
   group: string,
   pids: readonly number[],

@@ -15,9 +15,9 @@ import type { ClassMember, ClassRequest } from '../classes/types.ts';
 
 /** Describes a best-effort run, which gives up its ways when there are too few for all. */
 export interface BestEffortRequest {
-  /** Ways that it would have if there were enough. */
+  /** The number of ways that the run would get if ways were not scarce. */
   readonly wanted: number;
-  /** The share of its time spent waiting for memory even with the whole cache. */
+  /** The share of the run's time that is spent waiting for memory, even with the whole cache. */
   readonly waiting: number;
 }
 
@@ -27,19 +27,22 @@ export interface PartitionRequest {
   /** Id of the LLC domain. */
   readonly domain: number;
   readonly ways: number;
-  /** Whether it benefits from dedicated cache. If not, it shares the pool. */
+  /** Whether the run benefits from dedicated cache. If not, the run shares the pool. */
   readonly sensitive: boolean;
-  /** The memory bandwidth that it may need. @default unknown */
+  /**
+   * The memory bandwidth that the run may need.
+   * @default unknown
+   */
   readonly bandwidthBytesPerSecond?: number | undefined;
-  /** Predicted slowdown with 1, 2, … ways, relative to the whole cache. Without it, the run gets no spare ways. */
+  /** The predicted slowdown with 1, 2, … ways, relative to the whole cache. If absent, the run gets no spare ways. */
   readonly slowdowns?: Slowdowns | undefined;
-  /** Present for a best-effort run. Without it, the ways are guaranteed. */
+  /** Present for a best-effort run. If absent, the ways are guaranteed. */
   readonly yields?: BestEffortRequest | undefined;
   /** Refuse the request instead of putting it in the pool when no CLOSID or RMID is free. @default false */
   readonly exclusive?: boolean | undefined;
 }
 
-/** Why a run cannot be accepted; the master then requeues it. Lack of enforcement is not a reason to refuse. */
+/** Why a run cannot be accepted. The master then requeues the run. Lack of enforcement is not a reason to refuse. */
 export interface PartitionRefusal {
   readonly code: 'UNKNOWN_DOMAIN' | 'BAD_WAYS' | 'FULL' | 'STOPPING';
   readonly message: string;
@@ -65,20 +68,23 @@ export interface Lease extends EnforcementStatus {
   readonly runId: string;
   readonly attempt: number;
   readonly domain: number;
-  /** The ways that it counts for: at least those requested, unless it is best-effort. */
+  /** The number of ways counted as allocated to the lease. Only a best-effort lease can have fewer than requested. */
   readonly ways: number;
   readonly hold: Hold;
-  /** Path of its group in resctrl; null when it has none. */
+  /** The path of the lease's resctrl group, or null if the lease has no group. */
   readonly group: string | null;
-  /** The ways that it may fill now; null if it has no group. */
+  /** The ways that the lease may fill now, or null if the lease has no group. */
   readonly mask: number | null;
-  /** Its partition's memory bandwidth limit; null if there is none. */
+  /** The memory bandwidth limit of the lease's partition, or null if there is no limit. */
   readonly bandwidthPercent: number | null;
-  /** The weakest enforcement since a process entered, to record with the run. Until then, the current enforcement. */
+  /**
+   * The enforcement to record with the run: the weakest since the first process entered. Before any process has
+   * entered, this is the current enforcement.
+   */
   readonly recorded: EnforcementStatus;
   /**
-   * If it had spare ways, its width for nearly all of its life, or 0 if that varied too much. Null if it always had
-   * `ways`, or if it shared them.
+   * For a lease that had spare ways, the number of ways that it had for nearly all of its lifetime, or 0 if the number
+   * varied too much. Null if the lease always had exactly `ways`, or if it shared its ways.
    */
   readonly usualWays: number | null;
 }
@@ -102,13 +108,17 @@ export interface Partitions extends AsyncDisposable {
   /** Releases everything. Idempotent. */
   stop(): Promise<void>;
   acquire(request: PartitionRequest): Promise<Outcome<Lease, PartitionRefusal>>;
-  /** Moves a process into the lease's group and verifies it. Best called before the process's first instruction. */
+  /**
+   * Moves a process into the lease's group and verifies the move. Ideally, call this before the process starts to run.
+   */
   enter(lease: Lease, pid: number): Promise<EnforcementStatus>;
-  /** Idempotent. The lease's enforcement status stays readable. */
+  /** Releases a lease. Idempotent. The lease's enforcement status stays readable. */
   release(lease: Lease): Promise<void>;
   /** Samples the counters and summarizes the lease's life so far. A released lease returns its earlier samples. */
   observe(lease: Lease): Promise<CacheUse>;
-  /** Gives a function a cache class on one domain. It never fails: `CallCache` says what calls really get. */
+  /**
+   * Gives a function a cache class on one domain. This never fails, but `CallCache` reports what calls actually get.
+   */
   joinClass(request: ClassRequest): ClassMember;
   view(): PartitionsView;
 }

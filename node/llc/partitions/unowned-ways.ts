@@ -1,4 +1,4 @@
-/** Keeps the root group and the best-effort cache classes on the ways that nobody owns. */
+/** Keeps the root group and the best-effort cache classes on the ways that no lease owns. */
 import { allocatableMask } from '../allocation/domain.ts';
 import { type Span, spanMask } from '../allocation/spans.ts';
 import type { DomainState, Step } from '../allocation/types.ts';
@@ -13,10 +13,10 @@ export interface CallDemand extends Sharing {
   readonly curves: readonly Curve[];
 }
 
-/** The functions of this node, as the mount sees them. */
+/** The interface through which the resctrl mount queries and notifies this node's functions. */
 export interface Functions {
   demandOf(domain: number): CallDemand;
-  /** Masks have been written or read. `steps` are those that led there. */
+  /** Called after masks have been written or read. `steps` are the mask writes that were made, if any. */
   onMasks(steps?: readonly Step[]): void;
 }
 
@@ -25,7 +25,10 @@ const NO_DEMAND: CallDemand = { hasCalls: false, idlePartitions: new Set(), curv
 export class UnownedWays {
   readonly root: RootGroup;
   readonly classes: ClassGroups;
-  /** Whether another node has groups here. It would take shared ways back from the root group, so none are shared. */
+  /**
+   * Whether another fsched node has groups on this machine. If so, no allocated ways are shared with the root group,
+   * because the other node would take those ways away from the root group again.
+   */
   hasSiblingNode = false;
   readonly #functions: Functions;
 
@@ -43,7 +46,7 @@ export class UnownedWays {
     return ownedMask(domain, this.demandOf(domain.id), steps);
   }
 
-  /** The spare ways of a domain that the root group and the classes stay out of. */
+  /** Returns the spare ways of a domain that the root group and the cache classes must not use. */
   ownedSpare(
     domain: number,
     leases: readonly HeldLease[],
@@ -56,7 +59,7 @@ export class UnownedWays {
     return spans.reduce((mask, span) => (span ? unite(mask, spanMask(span)) : mask), 0);
   }
 
-  /** Null unless calls can fill the ways of this best-effort lease. */
+  /** Returns the reason to report if direct calls can fill the ways of this best-effort lease, and null otherwise. */
   whyShared({ isBestEffort, mask, domain }: HeldLease): string | null {
     const isShared = isBestEffort && intersect(mask ?? 0, this.filledIn(domain)) !== 0;
     return isShared ? 'direct calls share its ways' : null;
@@ -68,7 +71,10 @@ export class UnownedWays {
     return masks.reduce(unite, this.root.mask(domain));
   }
 
-  /** Whether the operator keeps the root group off ways that functions may use, so that it cannot be their class. */
+  /**
+   * Whether the operator has excluded allocatable ways from the root group. The root group then cannot serve as the
+   * shared cache class.
+   */
   isRootRestricted(domains: readonly DomainState[]): boolean {
     return domains.some((domain) => without(allocatableMask(domain), this.root.original(domain.id)) !== 0);
   }
@@ -81,7 +87,10 @@ export class UnownedWays {
     return without(unowned, spanMask(domain.reserve)) === 0 && without(allocatableMask(domain), owned) !== 0;
   }
 
-  /** Writes the masks that differ. `ownedOf` must include ways that are about to be given to a partition. */
+  /**
+   * Fits the root group and the classes to the unowned ways, and writes only the masks that change. `ownedOf` must
+   * include ways that are about to be given to a partition.
+   */
   async fit(domains: readonly DomainState[], ownedOf: (domain: DomainState) => number): Promise<void> {
     const owned = new Map(domains.map((domain) => [domain, ownedOf(domain)]));
     try {

@@ -1,6 +1,7 @@
 /**
- * Detects whether cache partitions can be enforced and, if not, explains why and how to fix it. Read-only. The mount
- * decides; CPU flags serve only for diagnosis, because Haswell has the feature without the flag.
+ * Detects whether cache partitions can be enforced. If not, explains the cause and the remedy. Read-only. The result
+ * depends on the resctrl mount. CPU flags are used only for diagnosis, because Haswell has cache allocation without
+ * the flag.
  */
 import { access, constants, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,7 +9,10 @@ import { INTEL, parseCpuInfo, SKYLAKE_SERVER } from '../cpu-info.ts';
 import { DEFAULT_RESCTRL_ROOT } from './real.ts';
 
 export interface DetectOptions {
-  /** Where it should be mounted. @default /sys/fs/resctrl */
+  /**
+   * The expected mount point of resctrl.
+   * @default /sys/fs/resctrl
+   */
   readonly root?: string;
   /** Where procfs is mounted. @default /proc */
   readonly procRoot?: string;
@@ -72,7 +76,10 @@ export async function detectResctrl(options: DetectOptions = {}): Promise<Detect
   return checkUnmounted(wanted, known, cpu, parameters);
 }
 
-/** MPAM has no flag in cpuinfo. The kernel registers resctrl only after it has found usable MPAM controls. */
+/**
+ * Diagnoses Arm's cache partitioning (MPAM), which has no flag in cpuinfo. The kernel registers resctrl only after it
+ * has found usable MPAM controls.
+ */
 async function checkMpam(root: string, known: boolean, sysfsRoot: string): Promise<Detection> {
   if (known) return notMounted(root);
   const tables = await readdir(join(sysfsRoot, 'firmware/acpi/tables')).catch((): string[] => []);

@@ -1,14 +1,14 @@
 /**
- * The lock of a resctrl filesystem. A node reads the current allocation, decides, creates a group and writes masks,
- * which is correct only without concurrent changes. Operations in this process are serialized in FIFO order. Other
- * programs are excluded by flock(2) on the mount point, as the kernel documentation requires (filesystems/resctrl.rst,
- * "Locking between applications"). Holding this lock includes both.
+ * The lock of a resctrl filesystem. A node reads the current allocation, decides, creates a group and writes masks.
+ * That sequence is correct only without concurrent changes. Operations in this process are serialized in FIFO order.
+ * Other programs are excluded by flock(2) on the mount point, as the kernel documentation requires
+ * (filesystems/resctrl.rst, "Locking between applications"). This lock provides both kinds of exclusion.
  */
 import { Mutex } from '../../lib/mutex.ts';
 
-/** The lock between programs. */
+/** The lock that excludes other programs. */
 export interface OuterLock {
-  /** Not called again before `release`. */
+  /** Acquires the lock. This is never called twice without a `release` in between. */
   acquire(): Promise<void>;
   release(): Promise<void>;
 }

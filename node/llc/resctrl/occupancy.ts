@@ -7,12 +7,13 @@ export interface DomainCounters {
   readonly llcOccupancy: number | null;
   /** Cumulative bytes to and from all memory. Only differences are meaningful. */
   readonly mbmTotal: number | null;
-  /** The same, for the local NUMA node's memory only. */
+  /** Like `mbmTotal`, but only for the local NUMA node's memory. */
   readonly mbmLocal: number | null;
 }
 
 /**
- * Returns counters ordered by domain, with null for one that is missing or `Unavailable`. Empty without monitoring.
+ * Returns a group's counters, ordered by domain. A missing or `Unavailable` counter is null. The list is empty if the
+ * machine has no monitoring.
  * @throws ResctrlError ENOENT if the group does not exist
  */
 export async function readOccupancy(fs: ResctrlFs, group: string): Promise<DomainCounters[]> {
@@ -35,12 +36,15 @@ async function sample(fs: ResctrlFs, directory: string, domain: number): Promise
   return { domain, llcOccupancy, mbmTotal, mbmLocal };
 }
 
-/** Null if the file contains `Unavailable`, `Error` or, on newer kernels, `Unassigned`. */
+/** Reads one counter. Returns null if the file contains `Unavailable`, `Error` or, on newer kernels, `Unassigned`. */
 async function readCounter(fs: ResctrlFs, path: string): Promise<number | null> {
   const text = (await unlessGone(fs.read(path)))?.trim() ?? '';
   return /^\d+$/.test(text) ? Number(text) : null;
 }
 
-/** A domain's files go when its last CPU is taken offline, and the kernel may refuse to read a counter. */
+/**
+ * Turns expected read errors into null. A domain's files disappear when its last CPU goes offline, and the kernel may
+ * refuse to read a counter.
+ */
 const unlessGone = <T>(reading: Promise<T>): Promise<T | null> =>
   nullIf(['ENOENT', 'ENODEV', 'EIO', 'EINVAL'], reading);

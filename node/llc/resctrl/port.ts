@@ -29,19 +29,25 @@ export class ResctrlError extends Error {
 }
 
 export interface ResctrlFs extends AsyncDisposable {
-  /** Whole text, with its newlines. @throws ResctrlError */
+  /**
+   * Reads a whole file, including its newlines.
+   * @throws ResctrlError
+   */
   read(path: string): Promise<string>;
-  /** One write(2) of exactly these bytes. @throws ResctrlError */
+  /**
+   * Writes exactly this text in a single write(2).
+   * @throws ResctrlError
+   */
   write(path: string, text: string): Promise<void>;
   mkdir(path: string): Promise<void>;
   rmdir(path: string): Promise<void>;
   /** Names in a directory, without `.` and `..`. */
   list(path: string): Promise<string[]>;
-  /** Runs `work` under the one lock of this filesystem; see `ResctrlLock.hold`, also for `refused`. */
+  /** Runs `work` under this filesystem's lock. See `ResctrlLock.hold`, which also explains `refused`. */
   locked<T>(work: () => Promise<T>, refused?: (cause: unknown) => T): Promise<T>;
 }
 
-/** Null when the kernel refused it with one of `codes`. */
+/** Resolves with the result of `work`, or with null if the kernel fails with one of `codes`. */
 export async function nullIf<T>(codes: readonly Errno[], work: Promise<T>): Promise<T | null> {
   try {
     return await work;
@@ -54,5 +60,5 @@ export async function nullIf<T>(codes: readonly Errno[], work: Promise<T>): Prom
 export const readIfThere = (fs: ResctrlFs, path: string): Promise<string | null> =>
   nullIf(['ENOENT', 'ENOTDIR', 'ENODEV', 'EISDIR'], fs.read(path));
 
-/** @param group '' is the root group */
+/** Returns the path of a file in a group. The root group has the empty name. */
 export const inGroup = (group: string, name: string): string => (group === '' ? name : `${group}/${name}`);

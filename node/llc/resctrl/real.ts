@@ -8,7 +8,10 @@ import { ResctrlLock } from './lock.ts';
 import { ERRNOS, type Errno, ResctrlError, type ResctrlFs } from './port.ts';
 
 export interface RealResctrlOptions {
-  /** Where it is mounted. @default /sys/fs/resctrl */
+  /**
+   * The mount point of resctrl.
+   * @default /sys/fs/resctrl
+   */
   readonly root?: string;
   /** How long to wait for other programs that hold the lock. @default 10000 */
   readonly lockTimeoutMs?: number;
@@ -42,7 +45,7 @@ export class RealResctrl implements ResctrlFs {
 
   write(path: string, text: string): Promise<void> {
     return this.#attempt(`write ${path} <- ${JSON.stringify(text)}`, path, async (file) => {
-      // Neither create nor truncate, so that a missing file is an error. Shell redirection would hide that.
+      // Neither create nor truncate the file, so that a missing file is an error, unlike with shell redirection.
       const descriptor = await openFile(file, constants.O_WRONLY);
       try {
         await writeOnce(descriptor, Buffer.from(text));
@@ -86,14 +89,19 @@ export class RealResctrl implements ResctrlFs {
     }
   }
 
-  /** Reads `last_cmd_status` after an error; null if it has no message. Another program may have changed it since. */
+  /**
+   * Reads `last_cmd_status` after an error, or returns null if there is no message. Another program may have changed
+   * the status since the error.
+   */
   async #lastStatus(): Promise<string | null> {
     const status = await readFile(join(this.root, 'info/last_cmd_status'), 'utf8').catch(() => 'ok');
     return status.trim() === 'ok' ? null : status.trim();
   }
 }
 
-/** The kernel needs each command in exactly one write(2), even an empty one, which `FileHandle.write` would skip. */
+/**
+ * Writes a command in exactly one write(2), as the kernel requires. `FileHandle.write` would skip an empty command.
+ */
 function writeOnce(descriptor: number, bytes: Buffer): Promise<void> {
   return new Promise((resolve, reject) => {
     write(descriptor, bytes, 0, bytes.length, null, (error, written) => {

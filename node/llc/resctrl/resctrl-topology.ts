@@ -20,11 +20,11 @@ export interface ResctrlTopology {
   readonly ways: number;
   /** The minimum mask length. At least 1, although AMD accepts an empty mask. */
   readonly minWays: number;
-  /** Ways that I/O devices use too; groups that have them can't be exclusive. */
+  /** Ways that I/O devices also use. A group that has any of these ways cannot be exclusive. */
   readonly shareableBits: number;
   /** The most groups that can exist, including the root group: the minimum over all enabled resources. */
   readonly closids: number;
-  /** Percent; null without memory bandwidth allocation. */
+  /** The limits of memory bandwidth allocation in percent, or null if the machine lacks that feature. */
   readonly mba: { readonly minBandwidth: number; readonly granularity: number } | null;
 }
 
@@ -34,7 +34,8 @@ export interface TopologyFailure {
 }
 
 /**
- * `sysfs`, from `discoverTopology`, supplies each domain's CPUs, and its way size where `size` cannot.
+ * Reads the topology of a mounted resctrl. `sysfs`, from `discoverTopology`, supplies each domain's CPUs. It also
+ * supplies the way size if resctrl's `size` file does not.
  * @throws ResctrlError ENOENT if resctrl is not mounted
  */
 export async function readResctrlTopology(
@@ -66,8 +67,8 @@ export async function readResctrlTopology(
 }
 
 /**
- * Returns the topology with resctrl's geometry. Domains without a CPU that this process may use are left out, because
- * nothing can run there. Fails if that leaves none.
+ * Returns the topology with resctrl's geometry. A domain is omitted if this process may use none of its CPUs, because
+ * nothing can run in that domain. Fails if no domain remains.
  */
 export function allocatableTopology(
   sysfs: Topology,

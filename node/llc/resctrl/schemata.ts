@@ -11,12 +11,15 @@ export interface SchemataLine {
 /** Caches are written in hexadecimal, bandwidths (`MB`, `SMBA`) in decimal. */
 const isCache = (resource: string): boolean => /^L\d/.test(resource);
 
-/** Never fails. Skips non-numeric values, such as `L3:uninitialized` in a group being pseudo-locked. */
+/**
+ * Parses a `schemata` file, and never fails. Skips non-numeric values, such as `L3:uninitialized` in a group that is
+ * being pseudo-locked.
+ */
 export function parseSchemata(text: string): SchemataLine[] {
   return parseLines(text, (resource) => (isCache(resource) ? 16 : 10));
 }
 
-/** `size`: bytes of each domain's mask, in decimal throughout. */
+/** Parses a `size` file, which gives the size of each domain's mask in bytes. All values are decimal. */
 export function parseSizes(text: string): SchemataLine[] {
   return parseLines(text, () => 10);
 }

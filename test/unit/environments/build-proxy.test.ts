@@ -1,4 +1,4 @@
-/** The decisions of the build proxy. Nothing here opens a connection. */
+/** Tests which connections the build proxy allows. No test here opens a connection. */
 import assert from 'node:assert/strict';
 import { isIP } from 'node:net';
 import { describe, test } from 'node:test';

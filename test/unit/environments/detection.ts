@@ -11,7 +11,7 @@ export const bundleOf = (contents: FileContents): BundleFiles => ({
   },
 });
 
-/** Rejects with the refusal. */
+/** Detects the dependencies in `contents`. Rejects with the reason if the bundle is refused. */
 export async function detect(
   contents: FileContents,
   entry = 'package.json' in contents ? 'src/app.js' : 'src/app.py',

@@ -1,4 +1,4 @@
-/** The build proxy in front of stand-ins for an operator's proxy. They answer by themselves and connect to nothing. */
+/** Tests the build proxy against mocks of an operator's proxy. The mocks respond directly and connect to nothing. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer as createHttpServer, type IncomingMessage, request } from 'node:http';
@@ -12,7 +12,10 @@ import { BuildProxy } from '../../../node/environments/proxy/server.ts';
 import { DialRules } from '../../../node/net/dial-rules.ts';
 import { directoryWith } from '../../builders/directories.ts';
 
-/** Returns a client, whose result is the status and all that followed it. */
+/**
+ * Starts a build proxy that uses `upstream`, and returns a client function. The client returns the response status and
+ * everything received after the status.
+ */
 async function behind(t: TestContext, scheme: string, upstream: Server) {
   await once(upstream.listen(0, '127.0.0.1'), 'listening');
   const url = `${scheme}://user:p%40ss@127.0.0.1:${(upstream.address() as AddressInfo).port}`;

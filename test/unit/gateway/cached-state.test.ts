@@ -8,7 +8,7 @@ import { FakeClock, settled } from '../../support/fake-clock.ts';
 
 const TOKEN = { authorization: 'Bearer t', tenantHeader: undefined };
 
-/** Gateways in front of one real rate limit of 500 calls per window. */
+/** Creates `count` gateways that share one real rate limit of 500 calls per window. */
 function gateways(count: number) {
   const clock = new FakeClock();
   const rates = new RateLimits({ rateLimit: 1 }, { clock, senderOf: () => null });

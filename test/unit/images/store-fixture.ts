@@ -28,7 +28,7 @@ export function failure<E>(outcome: Outcome<unknown, E>): E {
   return outcome.error;
 }
 
-/** The files and links of a root. */
+/** Returns the files and symbolic links in an image root, by path. */
 export function contentOf(root: string, directory = root): Record<string, string> {
   const parts = readdirSync(directory, { withFileTypes: true }).map((entry) => {
     const path = join(directory, entry.name);
@@ -71,7 +71,7 @@ export async function storeFixture({ maxBytes = 2 ** 26, mountPoints, registries
     const parsed = value(parseImageReference(reference));
     return node.store.resolve(parsed, credentials, [OWN_ARCHITECTURE], signal);
   }
-  /** Builds the pull request that a node receives. */
+  /** Builds the description of an image pull, as a node would receive it. */
   async function pullOf(reference: string, credentials: RegistryCredentials | null = null) {
     const { variants, sha256 } = value(await resolve(reference, credentials));
     const source = value(parseImageReference(reference));
@@ -91,7 +91,7 @@ export async function storeFixture({ maxBytes = 2 ** 26, mountPoints, registries
       const variant = value(await found).variants[0] ?? assert.fail();
       return acquire({ owner: 'default', source: undefined, variant, sha256, credentials: null });
     },
-    /** `between` may change the cache's files. */
+    /** Restarts the store. `between` runs while the store is stopped, and may change the cache's files. */
     async restart(between: (cache: string) => void = () => {}) {
       await node.cache.stop();
       between(join(directory, 'cache'));

@@ -42,7 +42,7 @@ test('an untrusted layer writes nothing outside the root, and has no devices or 
 
   const climbing = await registry.image([{ 'aa/bb': 'z' }], { compress: (tar) => tar });
   const tar = await tarOf({ 'aa/bb': 'z' });
-  // The same checksum, since the library refuses to pack such a name.
+  // The tar library refuses to pack such a name, so patch in a name that leaves the header checksum unchanged.
   const renamed = Buffer.from(tar.toString('latin1').replace('aa/bb\0', '../bbf'), 'latin1');
   const pull = await bench.pullOf(registry.tag('v2', climbing));
   registry.blobs.set(digestOf(renamed), renamed);
@@ -73,7 +73,7 @@ test('zstd layers with several frames, and tar archives without an end marker, u
   assert.deepEqual(contentOf(value(await bench.load(await dockerSave([layer]))).directory), { c: '3' });
 });
 
-/** The format of `docker save` before version 25. A repeated layer is a link. */
+/** Builds an archive in the format of `docker save` before version 25, which stores a repeated layer as a link. */
 function dockerSave(layers: readonly Buffer[], stored = layers, count = 1): Promise<Buffer> {
   const config = { os: 'linux', architecture: OWN_ARCHITECTURE, rootfs: { diff_ids: layers.map(digestOf) } };
   const names = layers.map((_, index) => `${index}/layer.tar`);

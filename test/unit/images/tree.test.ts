@@ -16,7 +16,7 @@ function treeOf(...layers: string[][]): ImageTree {
   return tree;
 }
 
-/** A file is followed by the layer of its content. */
+/** Lists the entries of a tree. Each file name is followed by the layer that its content comes from. */
 const list = ({ children }: Directory, parent = ''): string[] =>
   [...children]
     .flatMap(([name, node]) => {

@@ -22,7 +22,7 @@ function setUp(records: Instance[], changes: Partial<Policy> = {}) {
   const balancer = new Balancer('s');
   const policy = { concurrency: 1, isLimited: false, isReserved: false, ...changes } as Policy;
   balancer.update(records, policy);
-  /** Takes every free slot, and returns their nodes. */
+  /** Acquires every free slot, and returns the nodes of those slots in order. */
   const fill = (atMs = 0) => {
     let nodes = '';
     for (let next = balancer.acquire(atMs); next; next = balancer.acquire(atMs)) nodes += next.node;

@@ -7,7 +7,7 @@ import { spec } from '../state/fixtures.ts';
 
 const EMPTY: Candidate = { cpus: 4, held: 0, useful: 4, guaranteeCost: 0, load: 0, isEntry: false };
 
-/** Expects the index of the candidate and the size of the block. */
+/** A block is a budget of processes on one node. Each case expects the chosen candidate's index and the block size. */
 for (const [title, need, changes, expected] of [
   ['the first block has a margin', { processes: 1 }, [{}], [0, 4]],
   ['under a limit it has none', { processes: 3, isExact: true }, [{}], [0, 1]],

@@ -1,6 +1,7 @@
 /**
- * Real routers, hosts, process pools, autoscaler and scheduler over one state and a fake clock. An event is its
- * duration in ms. A function whose name starts with "compute" is always on a CPU; any other only waits.
+ * A cluster of real routers, hosts, process pools, autoscaler and scheduler, with one shared state and a fake clock. A
+ * call's event is the duration of the call in ms. A function whose name starts with "compute" uses a CPU throughout
+ * the call. Any other function only waits.
  */
 import { Invocations } from '../../../node/invoke/invocations.ts';
 import { invokeByName } from '../../../node/invoke/invoke-by-name.ts';
@@ -145,7 +146,7 @@ export function cluster(tasks: Task[], { cpus = 2, ids = [NODE_A, NODE_B], level
   });
   for (const node of nodes) node.start();
 
-  /** `value`, `error`, or the code of a refusal. */
+  /** Makes a call, and resolves with `value`, `error`, or the error code if the call is refused. */
   const call = async (task: Task, ms = 10, via = 0, isAbandoned = () => false) => {
     const name = { name: task.name, tenant: tenantOf(task) };
     const answer = await invokeByName(
@@ -156,11 +157,11 @@ export function cluster(tasks: Task[], { cpus = 2, ids = [NODE_A, NODE_B], level
     );
     return answer.ok ? answer.value.result.type : answer.error.code;
   };
-  /** The distinct outcomes of simultaneous calls. */
+  /** Makes simultaneous calls, and returns their distinct outcomes. */
   const burst = async (task: Task, calls: number, ms: number) => [
     ...new Set(await Promise.all(Array.from({ length: calls }, () => call(task, ms)))),
   ];
-  /** Clients that call without pause, for the rest of the test. Returns the outcomes so far. */
+  /** Starts clients that call continuously for the rest of the test. Returns the growing list of outcomes. */
   const load = (task: Task, clients: number, ms = 100, entries = ids.length) => {
     const outcomes: string[] = [];
     const client = async (via: number) => {

@@ -1,4 +1,4 @@
-/** A node's lease, its record of calls, and how it drains and stops. */
+/** Tests a node's lease for serving calls, its call statistics, and how the node drains and stops. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Invocations, LEASE_MS } from '../../../node/invoke/invocations.ts';
@@ -14,7 +14,7 @@ import { cluster } from './fixture.ts';
 const f = handlerTask('f', { maxInstances: 1 });
 const CALL = { requestId: 'r', event: Buffer.from('10') };
 
-/** A node without instances. Calls go to another one, which takes 30 ms. */
+/** Creates a node without instances. Its calls go to another node, which takes 30 ms per call. */
 function entryNode(staleMs: number | null = 0) {
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'feature-level', level: 4, members: [] });

@@ -1,4 +1,4 @@
-/** The life of blocks that reserve no CPU, decision by decision. */
+/** Tests the master's decisions about blocks (budgets of processes on one node) that reserve no CPU. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fenceOf } from '../../../protocols/schema/instance.ts';

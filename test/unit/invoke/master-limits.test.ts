@@ -1,4 +1,7 @@
-/** How blocks that count against a limit or reserve CPU take turns with runs and with each other. */
+/**
+ * Tests how blocks (budgets of processes on one node) share capacity with runs and with each other. These blocks count
+ * against a concurrency limit or reserve CPUs.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { handlerTask } from '../../builders/handler-task.ts';

@@ -1,4 +1,7 @@
-/** The master's instance service over a real state. The test plays the nodes, and `world` scripts the scheduler. */
+/**
+ * The master's instance service with a real state store. The test acts as the nodes, and `world` controls a fake
+ * scheduler.
+ */
 import {
   InstanceService,
   type InstanceServiceDependencies,
@@ -34,9 +37,9 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     },
     ...{ limit: null as string | null, build: null as string | null, orderFault: null as string | null },
     prediction: { mode: 'INOP', ways: 2 } as Partial<RunSpec>,
-    /** What the scheduler has been told to hold, by instance. */
+    /** The resources that the scheduler has been told to hold, by instance id. */
     held: new Map<string, string>(),
-    /** The other calls to the scheduler. */
+    /** A log of all other calls to the scheduler. */
     events: [] as string[],
     commits: [] as Command[],
     beforeRuns: () => {},
@@ -104,7 +107,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
   const record = (id: string) => stateStore.instances.get(id) as Instance;
   return {
     ...{ stateStore, apply, clock, world, record, master: () => master },
-    /** Node `a` reports these concurrent calls by task, and repeats that. Returns the shortages. */
+    /** Makes node `a` report these concurrent calls per task, now and periodically. Returns the shortages. */
     async report(
       calls: Record<string, number>,
       more: Partial<LoadReport> = {},
@@ -125,7 +128,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
         await settled();
       }
     },
-    /** A message of the instance's node. Returns the type of the response. */
+    /** Sends the master a message from the instance's node. Returns the type of the response. */
     async tell(type: 'instance-released' | 'instance-unfit', id: string) {
       const answer = await master.handle(record(id).assignment.node, {
         type,
@@ -135,7 +138,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
       await settled();
       return answer.type;
     },
-    /** Each as task, node, state and size. `pre` is a preloaded process, and `cpu` a reservation. */
+    /** Lists each block as task, node, state and size. `pre` is a preloaded process, and `cpu` is a reservation. */
     blocks: () =>
       stateStore.instances
         .all()

@@ -1,4 +1,4 @@
-/** One router. The test plays the master and the node that executes calls. */
+/** Tests one router. The test acts as the master and as the node that executes calls. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { QUEUE_TIMEOUT_MS } from '../../../node/invoke/route.ts';

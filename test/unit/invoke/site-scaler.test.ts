@@ -59,7 +59,7 @@ function setUp(changes = {}) {
       restarts: { delayMs: () => site.delayMs },
     },
   } as never);
-  /** Returns the ready and the loading processes. */
+  /** Lets the scaler add processes, and returns the numbers of ready and loading processes. */
   const grow = (queued: number, oldestMs = 100, budget = {}, order = ORDER) => {
     scaler.grow(order, { busy: 20, concurrency: 1, ...budget } as Budget, queued, oldestMs);
     return [site.ready, site.loading];

@@ -1,4 +1,4 @@
-/** When the load of a version ends, by what its nodes answer. */
+/** Tests when loading a version finishes, depending on the nodes' responses. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { loadVersion } from '../../../node/master/instances/version-loader.ts';
@@ -7,7 +7,7 @@ import { FakeClock, settled } from '../../support/fake-clock.ts';
 
 const ERROR = { type: 'ImportError', message: 'm', stack: '' };
 
-/** The state that a node reports at a time. Null: it does not answer. */
+/** Returns the state that a node reports at a given time, or null if the node does not respond. */
 type Script = (atMs: number) => string | null;
 
 async function load(

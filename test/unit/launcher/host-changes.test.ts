@@ -27,7 +27,7 @@ async function outputOf(program: NativeProgram): Promise<string> {
   return Buffer.from(program.stdout.from(0)).toString();
 }
 
-/** A launcher and a sandbox. With `hasOwnEtc`, the launcher sees the directory `at('etc')` as /etc. */
+/** Creates a launcher and a sandbox. With `hasOwnEtc`, the launcher sees the directory `at('etc')` as /etc. */
 function createHost({ privileged = true, hasOwnEtc = false } = {}) {
   const stack = new AsyncDisposableStack();
   const { path: root } = stack.use(mkdtempDisposableSync(join(tmpdir(), 'fsched-host-')));
@@ -109,7 +109,7 @@ describe('changes to the files of the host', { skip }, () => {
     await using host = createHost({ privileged });
     for (const name of ['replaced', 'removed']) replace(host.at(name), 'old');
     symlinkSync(host.at('replaced'), host.at('link'));
-    // The launcher opens each mount point for writing, so a FIFO pauses it until this test reads from it.
+    // The launcher opens each mount point for writing, so a FIFO blocks the launcher until this test reads the FIFO.
     const gates = [host.at('etc/first'), host.at('etc/second')] as const;
     execFileSync('mkfifo', gates);
     const { shared } = host.view();

@@ -9,7 +9,7 @@ const wayList = ({ start, count }: Span) => Array.from({ length: count }, (_, in
 const wayBits = (mask: number) =>
   Array.from({ length: 32 }, (_, way) => way).filter((way) => (mask >>> way) & 1);
 
-/** @param wanted the requested ways, by id */
+/** Asserts the allocator's invariants. `wanted` has the requested ways, by id. */
 export function checkState(
   state: WayState,
   wanted: ReadonlyMap<string, { ways: number; domain: number }>,
@@ -54,7 +54,7 @@ export function checkState(
   assert.ok(groups <= Math.max(0, state.closids), `${groups} groups with ${state.closids} CLOSIDs`);
 }
 
-/** Replays the steps. They must lead from one state to the other without any overlap on the way. */
+/** Replays the steps, and asserts that they lead from `before` to `after` without masks ever overlapping. */
 export function checkSteps(before: WayState, after: WayState, steps: readonly Step[]): void {
   for (const domain of before.domains) {
     const now = positions(domain);
@@ -86,8 +86,8 @@ export function movedWays(before: DomainState, after: DomainState): number {
 }
 
 /**
- * Searches all sequences of safe moves for the fewest ways to move so that `ways` contiguous ways are free; null if
- * none works. Only for small domains. The pool may go anywhere at its minimum size.
+ * Returns the fewest ways that must move to free `ways` contiguous ways, or null if that is impossible. Searches all
+ * sequences of safe moves, so use this only for small domains. The pool may go anywhere at its minimum size.
  */
 export function bruteForce(domain: DomainState, limits: PoolLimits, ways: number): number | null {
   if (ways > unreservedWays(domain, limits)) return null;

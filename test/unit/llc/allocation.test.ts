@@ -51,7 +51,7 @@ const shapes = (maxWays: number, withForeign: boolean): fc.Arbitrary<Shape> =>
     domains: fc.constantFrom([0], [0], [0, 8]),
   });
 
-/** Small enough to try every sequence of moves. */
+/** Domain shapes that are small enough to try every sequence of moves. */
 const crowded: fc.Arbitrary<Shape> = fc.record({
   ways: fc.integer({ min: 9, max: 11 }),
   minBits: fc.constantFrom(1, 1, 2),
@@ -78,7 +78,7 @@ const rebases = fc.record({
   foreign: fc.constantFrom(0, 0x3, 0x18, 0x8),
 });
 
-/** Long enough to crowd a domain and to free it again. */
+/** Action sequences that are long enough to fill a domain and to free it again. */
 const scripts = (
   allocating: fc.Arbitrary<Action>,
   other: fc.Arbitrary<Action> = releases,
@@ -126,7 +126,7 @@ function play(
   const step = (next: WayState, steps: Parameters<typeof checkSteps>[2]) => {
     checkSteps(state, next, steps);
     state = next;
-    // Other programs may take CLOSIDs that are in use, which only leaves fewer to allocate.
+    // Other programs may take CLOSIDs that are in use. That only leaves fewer CLOSIDs for later allocations.
     if (state.domains.every(({ id }) => partitionsLeft(state, id) >= 0)) checkState(state, wanted);
   };
   for (const [index, action] of actions.entries()) {
@@ -204,7 +204,7 @@ describe('way allocation', () => {
           }
         });
       }),
-      // Fewer cases do not reliably reach the counts below.
+      // With fewer cases, the test does not reliably reach the counts asserted below.
       { numRuns: 500 },
     );
     assert.ok(compacted > 20 && refused > 20, `compacted ${compacted}, refused ${refused}`);

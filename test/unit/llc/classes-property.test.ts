@@ -1,4 +1,4 @@
-/** Random functions, runs and calls, judged by the `tasks` and `schemata` files of the emulated kernel. */
+/** Runs random functions, runs and calls, and checks the `tasks` and `schemata` files of the emulated kernel. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';

@@ -41,7 +41,7 @@ export async function host(rig: Rig, node: PartitionManager, request = asking())
 
 export const call = async ({ member }: Hosted): Promise<CallCache> => (await member.beginCall()).end();
 
-/** The empty name is the root group. */
+/** Returns the name of the group that contains the thread. The root group has the empty name. */
 export async function groupWith(rig: Rig, tid: number): Promise<string> {
   for (const group of await rig.groups())
     if ((await rig.fs.read(`${group}/tasks`)).split('\n').includes(`${tid}`)) return group;

@@ -33,7 +33,7 @@ export function drawWays(domain: DomainState, label: (id: string) => string): st
   ]);
 }
 
-/** `^` under every way that I/O devices fill too. */
+/** Draws a `^` under every way that I/O devices also fill. */
 export function drawIo(ways: number, ioMask: number): string {
   return drawLayers(ways, [{ mask: ioMask, letter: '^' }]).replaceAll('.', ' ');
 }

@@ -77,7 +77,7 @@ describe('the emulated resctrl: limits', () => {
     const error = await refusal(fs.mkdir('a'));
     assert.deepEqual([error?.code, error?.lastCmdStatus], ['ENOSPC', 'No space on L3:0']);
     assert.ok(!(await fs.list('')).includes('a'));
-    // The failed mkdir frees its CLOSID immediately, and its RMID through limbo.
+    // The failed mkdir frees its CLOSID immediately, but its RMID goes into limbo first.
     assert.equal(fs.rmidsInLimbo, 1);
     await fs.write('mode', 'shareable\n');
     await fs.mkdir('a');
@@ -114,7 +114,7 @@ describe('the emulated resctrl: exclusive groups with CDP', () => {
     await fs.mkdir('a');
     await fs.write('a/schemata', 'L3DATA:0=f;1=f\nL3CODE:0=f0;1=f0\n');
     await fs.write('schemata', 'L3DATA:0=fff0;1=ff00\nL3CODE:0=ff00;1=ff00\n');
-    // The root group's data mask and a's code mask share ways 4 to 7.
+    // The root group's data mask and the code mask of group `a` share ways 4 to 7.
     assert.equal((await refusal(fs.write('a/mode', 'exclusive\n')))?.lastCmdStatus, 'Schemata overlaps');
     await fs.write('schemata', 'L3DATA:0=ff00\n');
     await fs.write('a/mode', 'exclusive\n');
@@ -246,7 +246,7 @@ describe('the emulated resctrl: persistence', () => {
     assert.deepEqual(after[5], `${inside}\n${watched}\n${child}\n`);
     assert.deepEqual(after[6], before[6]);
     assert.ok(!(await second.read('a/tasks')).includes(`${outside}\n`));
-    // Root, a and m hold three of the six monitoring ids.
+    // The root group and the groups `a` and `m` hold three of the six monitoring ids.
     for (const name of ['b', 'c', 'd']) await second.mkdir(name);
     await assert.rejects(() => second.mkdir('e'), { code: 'ENOSPC' });
     await second.rmdir('a');

@@ -1,4 +1,4 @@
-/** An LLC domain disappears while all of its CPUs are offline, without affecting the others. */
+/** An LLC domain disappears while all of its CPUs are offline, without affecting the other domains. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { freeWaysOf, Rig, take } from './partitions-rig.ts';

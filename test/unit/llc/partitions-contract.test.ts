@@ -16,7 +16,7 @@ interface Implementation {
   /** The expected status of a cache-sensitive run (`own`) and of an insensitive one (`shared`). */
   readonly own: Pick<Lease, 'hold' | 'enforcement'>;
   readonly shared: Pick<Lease, 'hold' | 'enforcement'>;
-  /** The expected reason why it is not enforced. */
+  /** The expected reason why a lease is not enforced. */
   readonly why: RegExp | null;
 }
 
@@ -280,7 +280,8 @@ describe('PartitionManager', () => {
         }
       },
     );
-    // A past counterexample: the root group left a domain's reserve for a longer span while two groups still used it.
+    // A past counterexample: the root group moved from a domain's reserve to a longer span while two groups still used
+    // the reserve.
     const idleDomain: Action[] = [
       { foreign: 0x18 },
       { take: 1, domain: 0, sensitive: false },

@@ -101,7 +101,7 @@ describe('after a crash', () => {
     await rig.fs.mkdir('theirs');
     await rig.fs.write('theirs/schemata', 'L3:0=1\n');
     await rig.fs.write('schemata', 'L3:0=fe0\n');
-    // This one is never stopped: it crashed.
+    // This node is never stopped, which simulates a crash.
     const crashed = await rig.node();
     const lease = await take(rig, crashed, { ways: 3 });
     await crashed.enter(lease, rig.processes.fork());

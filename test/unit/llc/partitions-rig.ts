@@ -34,7 +34,7 @@ const MACHINE: EmulatedMachine = {
   wayBytes: 1024 * 1024,
 };
 
-/** A note that is stored only in memory. */
+/** Creates a store that keeps the root group's saved mask only in memory. */
 function memoryMaskStore(): RootMaskStore {
   let kept: string | null = null;
   return {
@@ -120,7 +120,7 @@ export class Rig implements AsyncDisposable {
     return this.#topology;
   }
 
-  /** Each node's reserve mask, which its groups get in a domain where they have no ways. */
+  /** Returns each node's reserve mask. A node's groups get that mask in a domain where they have no ways. */
   reserves(domain: number): number[] {
     return this.#managers.flatMap((manager) =>
       manager.view().domains.flatMap(({ id, masks }) => (id === domain ? [masks.reserve] : [])),

@@ -1,4 +1,4 @@
-/** The conformance suite of test/resctrl on the emulator, as machines of several kinds. */
+/** Runs the conformance suite in test/resctrl on several kinds of emulated machine. */
 import type { EmulatorOptions } from '../../../node/llc/emulator/emulator.ts';
 import { ProcProcesses } from '../../../node/llc/emulator/processes.ts';
 import { describeResctrl } from '../../resctrl/conformance.ts';
@@ -80,7 +80,7 @@ async function openEmulator(options: EmulatorOptions): Promise<Subject> {
 
 for (const [name, options] of Object.entries(MACHINES)) describeResctrl(name, () => openEmulator(options));
 
-/** The emulator as a whole node uses it: an emulated machine with real processes. */
+/** Opens the emulator as a complete node does, with an emulated machine and real processes. */
 async function openWithRealProcesses(): Promise<Subject> {
   const options: EmulatorOptions = { machine: { domains: twoSockets, ways: 16, wayBytes: 1024 * KIB } };
   const fs = emulate(options, { processes: new ProcProcesses() });

@@ -25,7 +25,7 @@ class Directory implements AsyncDisposable {
     return new Directory(await mkdtemp(join(tmpdir(), 'fsched-resctrl-')));
   }
 
-  /** Whether another program could lock it now, in the given mode. */
+  /** Whether another program could lock the directory now, in the given mode. */
   isFree(mode: 'x' | 's' = 'x'): boolean {
     return spawnSync('flock', [`-${mode}`, '-n', this.path, 'true']).status === 0;
   }
@@ -114,7 +114,7 @@ describe('the lock of the real directory', () => {
       fs.locked(async () => {}),
       (error) => error instanceof FlockError && error.code === 'FLOCK_FAILED',
     );
-    // Four processes have it open: the holder's flock and its child, and the waiting helper and its flock.
+    // Four processes have the directory open: the holder's flock and its child, and the waiting helper and its flock.
     await eventually('two who wait', async () => (await holdersOf(directory.path)).length >= 4);
     await fs[Symbol.asyncDispose]();
     await work;
@@ -167,7 +167,7 @@ describe('the lock of the real directory', () => {
     await once(daemon.stdout, 'data');
     assert.ok(!directory.isFree());
     daemon.kill('SIGKILL');
-    // Waits until it is free; the limit only bounds a failure.
+    // Wait until the lock is free. The time limit only keeps a failing test from hanging.
     assert.equal(spawnSync('flock', ['-x', '-w', '20', directory.path, 'true']).status, 0);
 
     await using fs = new RealResctrl({ root: directory.path });
@@ -197,7 +197,7 @@ describe('the lock of the real directory', () => {
   });
 });
 
-/** Processes that have it open. */
+/** Returns the processes that have `path` open. */
 async function holdersOf(path: string): Promise<number[]> {
   const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name));
   const holds = async (pid: string) => {

@@ -1,4 +1,7 @@
-/** The root group's original mask is distinguished from nodes' changes and restored, despite other programs. */
+/**
+ * Tests that nodes tell the root group's original mask from their own changes, and restore that mask even when other
+ * programs use resctrl.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

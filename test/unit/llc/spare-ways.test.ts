@@ -150,7 +150,7 @@ describe('a partition', () => {
     });
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
-        // The rig checks all masks after each write and when it is disposed.
+        // The rig checks all masks after each write, and again when the rig is disposed of.
         await using rig = new Rig();
         const node = await rig.node();
         const leases: Lease[] = [];

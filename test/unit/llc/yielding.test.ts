@@ -161,7 +161,7 @@ describe('best-effort runs with too few ways', () => {
     });
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 20 }), async (steps) => {
-        // The rig checks all masks after each write and when it is disposed.
+        // The rig checks all masks after each write, and again when the rig is disposed of.
         await using rig = new Rig();
         const node = await rig.node();
         const leases: Lease[] = [];

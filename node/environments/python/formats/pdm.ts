@@ -17,7 +17,7 @@ export function fromPdm(source: string, pyproject: Table, isLocked: boolean): Tr
     if (!isPypi(index.url)) result.options.push(`--${option} ${index.url}`);
   }
   const resolution = tableAt(pdm, 'resolution');
-  // The other settings only affect resolution, whose result is already in the lock file.
+  // With a lock file, more settings are accepted. They affect only resolution, and the lock file has its result.
   refuseOthers(source, '[tool.pdm.resolution]', resolution, [
     'overrides',
     ...(isLocked ? ['allow-prereleases', 'respect-source-order', 'exclude-newer'] : []),

@@ -18,8 +18,8 @@ const PIPENV_KEYS = [
 const MARKER = /^(?:os_name|(?:sys|platform|python|implementation)_\w+)$/;
 
 /**
- * `packages` and `indexes` are from a Pipfile or its lock. Only the first index is searched unless a package names
- * one.
+ * Translates the `packages` and `indexes` of a Pipfile or Pipfile.lock. Only the first index is searched, unless a
+ * package names its own index.
  */
 export function fromPipenv(source: string, packages: Table, indexes: unknown): Translation {
   const result = emptyTranslation();

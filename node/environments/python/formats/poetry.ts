@@ -57,7 +57,10 @@ const POETRY_KEYS = [
   'source',
 ];
 
-/** If `[project]` lists the dependencies, Poetry's table only adds their sources and narrows their versions. */
+/**
+ * Translates `[tool.poetry]`. If `[project]` lists the dependencies, `[tool.poetry]` only adds their sources and
+ * narrows their versions.
+ */
 export function fromPoetry(source: string, pyproject: Table, isLocked: boolean): Translation {
   const result = emptyTranslation();
   const poetry = tableAt(pyproject, 'tool', 'poetry');

@@ -2,7 +2,10 @@
 import { DependencyError, listOf, pick, type Table, tableAt } from '../../inputs.ts';
 import { emptyTranslation, isPypi, ORIGIN_KEYS, requirement, type Translation } from './translation.ts';
 
-/** The requirements in a pylock.toml (PEP 751). Files are found by their hashes, so that any mirror can serve them. */
+/**
+ * Translates a pylock.toml (PEP 751) to requirements. Package files are identified by hash, so that any mirror can
+ * serve them.
+ */
 export function fromPylock(source: string, lock: Table): Translation {
   if (!/^1\./.test(String(lock['lock-version'])))
     throw new DependencyError(
@@ -38,7 +41,10 @@ export const pylockHashes = (entry: Table): string[] =>
     listOf(tableAt(file, 'hashes').sha256).map((hash) => `sha256:${hash}`),
   );
 
-/** Decides the conditions on extras and groups, which installers do not accept in a requirement. */
+/**
+ * Returns a package's marker, with each condition on extras or dependency groups replaced by a constant condition.
+ * Installers do not accept conditions on extras or groups in a requirement.
+ */
 export function pylockMarker(lock: Table, { marker }: Table): string | undefined {
   if (typeof marker !== 'string') return undefined;
   return marker.replace(

@@ -1,18 +1,18 @@
-/** The declarations of other tools are translated to standard requirements and uv's settings. */
+/** Another tool's dependency declaration, translated to standard requirements and uv settings. */
 import { DependencyError, listOf, type Table } from '../../inputs.ts';
 
 export interface Translation {
   readonly dependencies: string[];
-  /** Lines of a requirements file that are options. */
+  /** Option lines for the requirements file. */
   readonly options: string[];
-  /** As in `[tool.uv]`. */
+  /** Settings in the format of `[tool.uv]`. */
   readonly uv: { sources: Table; index?: Table[]; [key: string]: unknown };
   requiresPython?: string;
 }
 
 export const emptyTranslation = (): Translation => ({ dependencies: [], options: [], uv: { sources: {} } });
 
-/** Projects often name PyPI explicitly. The nodes' mirror replaces it. */
+/** Whether a URL is absent or points to PyPI. Projects often name PyPI explicitly, but the nodes' mirror is used. */
 export const isPypi = (url: unknown): boolean =>
   url == null || /^https?:\/\/pypi\.(?:python\.)?org(?:[/:]|$)/.test(String(url));
 
@@ -35,5 +35,5 @@ export function requirement(
   return `${name}${list && `[${list}]`}${specifier}${conditions.length > 0 ? ` ; ${conditions.join(' and ')}` : ''}`;
 }
 
-/** The keys of a source that uv, Poetry and pylock.toml share. */
+/** The keys that describe a package source in uv, Poetry and pylock.toml alike. */
 export const ORIGIN_KEYS = ['path', 'url', 'git', 'rev', 'tag', 'branch', 'subdirectory'];
