@@ -32,7 +32,7 @@ async function routeOf(url: string, { registries = [''], allowed = [''], proxy =
 }
 
 describe('the route of a build', () => {
-  test('has only permitted addresses', async () => {
+  test('the build proxy routes a build only to permitted addresses', async () => {
     assert.equal(await routeOf('https://mixed.test'), '192.0.2.1');
     assert.equal(await routeOf('https://private.test'), '--allow-registry private.test:443');
     assert.equal(await routeOf('http://0xa000001:81'), '--allow-registry 10.0.0.1:81');
@@ -43,14 +43,14 @@ describe('the route of a build', () => {
       assert.equal(await routeOf(`http://${host}`, { registries: ['metadata.test'] }), '--allow-dial', host);
   });
 
-  test("leads to the node's own machine only for a listed port", async () => {
+  test("the build proxy routes to the node's own machine only for a listed port", async () => {
     const options = { allowed: ['0.0.0.0/0', '::/0'], registries: ['127.0.0.1:5000'] };
     for (const host of ['self.test', '127.0.0.1', '[::1]', '[::ffff:7f00:1]', '0.0.0.0', '[::]'])
       assert.match(await routeOf(`http://${host}:8200`, options), /^--allow-registry/, host);
     assert.equal(await routeOf('http://127.0.0.1:5000', options), '127.0.0.1');
   });
 
-  test("takes the operator's proxy, unless the node knows the target to be private", async () => {
+  test("the build proxy uses the operator's proxy, unless the target is known to be private", async () => {
     const options = { proxy: 'proxy.test:3128', registries: ['private.test:8443'] };
     for (const host of ['public.test', 'unknown.test', 'private.test:8443'])
       assert.equal(await routeOf(`https://${host}`, options), 'proxy.test:3128', host);
@@ -58,7 +58,7 @@ describe('the route of a build', () => {
       assert.match(await routeOf(`https://${host}`, options), /^--allow/, host);
   });
 
-  test('follows NO_PROXY', () => {
+  test("the build proxy bypasses the operator's proxy for hosts in NO_PROXY", () => {
     const noProxy = '.a.test, b.test:8080,10.0.0.0/8 *.c.test|172.16.*,::1';
     const settings = { http: 'plain.test:1', https: 'socks5h://secure.test', noProxy };
     const proxyOf = (url: string) => upstreamFor(settings, new URL(url))?.hostname;
@@ -70,7 +70,7 @@ describe('the route of a build', () => {
   });
 });
 
-test('builds use the proxy in new clusters, and health warns where they do not', () => {
+test('builds use the proxy in new clusters, and a node whose builds bypass it has a health warning', () => {
   for (const [buildNetwork, predatesProxy, sandboxed, use, advice] of [
     ['auto', false, true, 'preferred', undefined],
     ['auto', true, true, 'off', '--build-network proxy'],

@@ -39,7 +39,7 @@ async function commandFor(
 }
 
 describe('a build command', () => {
-  test("passes pip's registry, proxy and CA settings to uv, and nothing else", async (t) => {
+  test("the builder passes only pip's registry, proxy and CA settings to uv", async (t) => {
     const files = {
       '.pip/pip.conf':
         '[install]\nindex_url: https://u:secret@index.test\ntarget = withheld\n[global]\nindex-url = withheld\ncert = ~/ca.pem\nfind-links =\n  ~/wheels\n  /absent',
@@ -70,7 +70,7 @@ describe('a build command', () => {
     assert.doesNotMatch(command.words.join(), /secret/);
   });
 
-  test("prefers uv's own index", async (t) => {
+  test("the builder prefers uv's index setting to pip's", async (t) => {
     const files = {
       '.config/uv/uv.toml': 'cache-dir = "withheld"\n[[index]]\nurl = "https://uv.test"\ndefault = true',
     };
@@ -79,7 +79,7 @@ describe('a build command', () => {
     assert.doesNotMatch(JSON.stringify(uv), /withheld/);
   });
 
-  test("merges npm's settings in order of precedence", async (t) => {
+  test("the builder merges npm's settings in order of precedence", async (t) => {
     const files = {
       'etc/npmrc': 'registry = global',
       '.npmrc': `prefix=withheld\r\n//a.test/:_authToken=\${TOKEN}\r\n`,
@@ -97,11 +97,11 @@ describe('a build command', () => {
     assert.doesNotMatch(JSON.stringify(command), /withheld|TOKEN/);
   });
 
-  test('uses pip if uv is only a shim', async (t) => {
+  test('the builder uses pip if uv is only a shim', async (t) => {
     assert.match((await commandFor(t, 'python', { 'bin/uv': '#!/bin/sh' })).words.join(), /"name":"pip"/);
   });
 
-  test('is refused for another platform or a damaged configuration file', async (t) => {
+  test('the builder refuses a build for another platform or with a damaged configuration file', async (t) => {
     await assert.rejects(commandFor(t, 'node', {}, {}, 'there'), /\bthere\b.*node.*\bhere\b/);
     await assert.rejects(commandFor(t, 'python', { '.config/uv/uv.toml': '[' }), /cannot parse .*uv\.toml/);
   });
@@ -115,7 +115,7 @@ describe('a proxied build', () => {
     return { ...given, ...routes.upstream, hosts: hosts.sort() };
   };
 
-  test("may reach pip's and uv's indexes, and does not learn the operator's proxy", async (t) => {
+  test("a proxied build may reach pip's and uv's indexes, and is not told the operator's proxy", async (t) => {
     const files = {
       '.pip/pip.conf': '[global]\nindex-url = https://u:p@a.test/simple\nproxy = http://pip.upstream',
       '.config/uv/uv.toml': 'https-proxy = "http://uv.upstream"\n[[index]]\nurl = "http://b.test:81"',
@@ -126,14 +126,14 @@ describe('a proxied build', () => {
     assert.deepEqual([http, https, noProxy], ['http://pip.upstream', 'http://uv.upstream', 'no.upstream']);
   });
 
-  test("may reach npm's registries", async (t) => {
+  test("a proxied build may reach npm's registries", async (t) => {
     const npmrc =
       '@s:registry="http://a.test:81/"\n//b.test:82/:_authToken=x\nproxy=http://npm.upstream ; own';
     const { hosts, https } = await proxied(t, 'node', { '.npmrc': npmrc });
     assert.deepEqual([hosts, https], [['a.test:81', 'b.test:82'], 'http://npm.upstream']);
   });
 
-  test("may reach Maven's mirrors", async (t) => {
+  test("a proxied build may reach Maven's mirrors", async (t) => {
     const xml = `<settings><!-- <url>http://comment.test</url> -->
       <mirrors><mirror><url> http://a.test:81/m2 </url></mirror></mirrors>
       <proxies>

@@ -8,7 +8,7 @@ const PROJECT = { 'pyproject.toml': '[project]\ndependencies = ["a"]' };
 const SCRIPT = '# /// script\r\n# dependencies = [\r\n#  "a"]\r\n#\r\n# ///';
 
 describe('detecting dependencies', () => {
-  test('finds none if nothing is declared or everything is vendored', async () => {
+  test('detection finds no dependencies if nothing is declared or everything is vendored', async () => {
     for (const files of [
       {},
       pip('# none\n--no-index\n'),
@@ -24,7 +24,7 @@ describe('detecting dependencies', () => {
       assert.equal(await detect(files), null);
   });
 
-  test('chooses the source', async () => {
+  test('detection chooses the file that declares the dependencies', async () => {
     for (const [files, source] of [
       [{ ...pip('a'), 'src/app.py': SCRIPT }, 'src/app.py'],
       [{ ...pip('a'), 'src/requirements.txt': 'b' }, 'src/requirements.txt'],
@@ -45,7 +45,7 @@ describe('detecting dependencies', () => {
       assert.equal((await detect(files))?.source, source);
   });
 
-  test('leaves code, comments, order and encoding out of the manifest', async () => {
+  test('the dependency manifest does not depend on code, comments, line order or encoding', async () => {
     for (const [before, after] of [
       [pip('a\nb'), { ...pip(Buffer.from('\ufeffb # why\r\na\r\n', 'utf16le')), 'src/app.py': 'new' }],
       [pip('a'), pip('\ufeff-r requirements.txt\na')],
@@ -58,7 +58,7 @@ describe('detecting dependencies', () => {
       assert.equal((await detect(before))?.manifest, (await detect(after))?.manifest ?? 'none');
   });
 
-  test('covers every file that the installer reads', async () => {
+  test('the dependency manifest covers every file that the installer reads', async () => {
     for (const [files, path, prefix = ''] of [
       [pip('-rmore.txt'), 'more.txt'],
       [pip('a\n--constraint=more.txt'), 'more.txt'],
@@ -87,11 +87,11 @@ describe('detecting dependencies', () => {
       );
   });
 
-  test('reads UTF-16 without a byte order mark', async () => {
+  test('detection reads UTF-16 files that have no byte order mark', async () => {
     assert.deepEqual(await detect(pip(Buffer.from('a', 'utf16le'))), await detect(pip('a')));
   });
 
-  test('names the cause of a refusal', async () => {
+  test('detection names the cause when it refuses a bundle', async () => {
     for (const [files, reason] of [
       [pip('-r ../base.txt'), /"..\/base.txt", which is outside/],
       [pip('a @ file:///build/a'), /outside the bundle/],

@@ -21,7 +21,7 @@ test('a commit in a lock file applies only to the reference that it was resolved
   assert.equal(pinCommit('git+https://git.test/c@v2', commits), 'git+https://git.test/c@v2');
 });
 
-test('versions from uv.lock and poetry.lock keep their markers', () => {
+test('versions pinned in uv.lock and poetry.lock keep their environment markers', () => {
   const entries = [
     { name: 'app', version: '1', source: { virtual: '.' } },
     { name: 'a', version: '1', source: { registry: '' }, 'resolution-markers': ['x', 'y'] },

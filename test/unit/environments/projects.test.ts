@@ -22,7 +22,7 @@ const packagesOf = async (files: FileContents, entry?: string) =>
   (await python(files, entry))?.variants['']?.packages;
 
 describe('lock and configuration files', () => {
-  test('are refused by name if they cannot be honoured', async () => {
+  test('an unsupported lock or configuration file is refused with an error that names the file', async () => {
     for (const [files, name, entry] of [
       [{ ...NODE, 'bun.lock': '' }, 'bun.lock'],
       [{ ...NODE, 'bun.lockb': '' }, 'bun.lockb'],
@@ -46,7 +46,7 @@ describe('lock and configuration files', () => {
       await assert.rejects(detect(files, entry), (error: Error) => error.message.includes(name), name);
   });
 
-  test('are named in a warning if another takes precedence', async () => {
+  test('a warning names a lock or configuration file if another file takes precedence', async () => {
     for (const [files, name] of [
       [{ ...NODE, 'package-lock.json': '', 'bun.lock': '' }, 'bun.lock'],
       [{ ...NODE, 'package-lock.json': '', 'pnpm-lock.yaml': '' }, 'pnpm-lock.yaml'],
@@ -71,7 +71,7 @@ describe('lock and configuration files', () => {
     }
   });
 
-  test('choose the version of pnpm, which earlier releases lack', async () => {
+  test("a project's files select the pnpm version, and earlier fsched releases cannot build with pnpm", async () => {
     const files = { ...NODE, 'pnpm-lock.yaml': "lockfileVersion: '6.0'" };
     assert.deepEqual((await node(files))?.manager, { name: 'pnpm', version: '8.15.9' });
     const named = {
@@ -85,7 +85,7 @@ describe('lock and configuration files', () => {
     );
   });
 
-  test("translate Poetry's constraints as its documentation lists them", () => {
+  test("Poetry constraints are translated as Poetry's documentation specifies", () => {
     const cases = {
       '^1.2.3': '>=1.2.3,<2',
       '^0.2.3': '>=0.2.3,<0.3',
@@ -105,7 +105,7 @@ describe('lock and configuration files', () => {
     );
   });
 
-  test('translate a Pipfile and the groups of a pylock.toml', async () => {
+  test('a Pipfile and the groups of a pylock.toml are translated to requirements', async () => {
     const Pipfile =
       '[packages]\na = "*"\nb = { version = ">=1", extras = ["x"], os_name = "== \'nt\'" }\nc = { git = "https://h/c", ref = "v1" }\n[dev-packages]\nd = "*"';
     assert.deepEqual(await packagesOf({ Pipfile }), [
@@ -134,27 +134,27 @@ describe('workspaces', () => {
   };
   const npm = { ...members, 'package.json': json({ workspaces: ['p/*'] }) };
 
-  test('match patterns, also hostile ones', () => {
+  test('workspace patterns match the right directories, even if a pattern is malicious', () => {
     const isMember = memberTest('', ['./p/*/', 'deep/**', '{a,b}-?', '!**/test', `${'*a'.repeat(100)}b`]);
     const directories = ['p/x', 'p/x/y', 'deep/x/y', 'deep/x/test', 'b-1', 'c-1', 'a'.repeat(250)];
     assert.deepEqual(directories.filter(isMember), ['p/x', 'deep/x/y', 'b-1']);
   });
 
-  test('install all members with npm, and those that are needed with pnpm', async () => {
+  test('npm installs all workspace members, and pnpm installs only the needed members', async () => {
     assert.deepEqual((await node(npm, 'p/api/app.js'))?.importers, ['p/api', '.', 'p/lib', 'p/web']);
     const declaration = await node({ ...members, 'pnpm-workspace.yaml': 'packages: [p/*]' }, 'p/api/app.js');
     assert.deepEqual(declaration?.importers, ['p/api', '.', 'p/lib']);
     assert.deepEqual(declaration?.packages['p/lib'], { name: 'lib', main: 'x.js' });
   });
 
-  test("rebuild for a change in a member, but not in the handler's code", async () => {
+  test("a workspace is rebuilt when a member changes, but not when the handler's code changes", async () => {
     const manifest = async (change: FileContents) =>
       (await detect({ ...npm, ...change }, 'p/api/app.js'))?.manifest;
     assert.equal(await manifest({ 'p/api/app.js': 'new' }), await manifest({}));
     assert.notEqual(await manifest({ 'p/lib/x.js': 'new' }), await manifest({}));
   });
 
-  test('keep the members of a uv workspace away from the index', async () => {
+  test('members of a uv workspace are never fetched from the package index', async () => {
     const member = (name: string, needs: string[]) => ({
       [`p/${name}/pyproject.toml`]: `[project]\nname = "${name}"\ndependencies = ${json(needs)}`,
     });
@@ -176,7 +176,7 @@ describe('workspaces', () => {
     });
   });
 
-  test('are noticed by the client if only a member is deployed', (t) => {
+  test('the client notices the surrounding workspace when only one member is deployed', (t) => {
     const root = directoryWith(t, { ...npm, 'p/web/package.json': json({ dependencies: { other: '1' } }) });
     const [api, web, lib] = ['api', 'web', 'lib'].map((name) =>
       checkEnclosingWorkspace(join(root, 'p', name)),
@@ -188,7 +188,7 @@ describe('workspaces', () => {
 });
 
 describe('the AWS SDK', () => {
-  test('is added for Python unless it is declared or vendored', async () => {
+  test('the AWS SDK is added to a Python function unless the SDK is declared or vendored', async () => {
     for (const [files, sdk] of [
       [{ 'app.py': 'import os, boto3' }, 'boto3'],
       [{ ...PIP, 'lib/a.py': 'def f():\n    from botocore.config import Config' }, 'botocore'],
@@ -200,7 +200,7 @@ describe('the AWS SDK', () => {
       assert.equal((await python(files))?.sdk, sdk);
   });
 
-  test('is added for Node, at the version of a development dependency', async () => {
+  test('the AWS SDK is added to a Node function in the version that devDependencies specifies', async () => {
     const source = `import { A } from "@aws-sdk/a"; require('@aws-sdk/b/sub'); await import('@aws-sdk/c');
       import type { D } from '@aws-sdk/d';
       // require('@aws-sdk/e')
@@ -217,7 +217,7 @@ describe('the AWS SDK', () => {
     });
   });
 
-  test('is announced, and is all that is installed beside vendored packages', async () => {
+  test('an added AWS SDK is announced, and is installed alone if all other packages are vendored', async () => {
     const files = { ...NODE, 'node_modules/a/package.json': '', 'app.js': 'require("@aws-sdk/b")' };
     const { isOnlySdk, warnings = [] } = (await detect(files, 'app.js')) ?? {};
     assert.equal(isOnlySdk, true);
@@ -226,7 +226,7 @@ describe('the AWS SDK', () => {
   });
 });
 
-test("a build's warnings are picked from its log, its own first", () => {
+test("warnings are extracted from a build's log, with fsched's own warnings first", () => {
   const log = [
     'Resolving',
     'npm warn a',

@@ -38,7 +38,7 @@ async function behind(t: TestContext, scheme: string, upstream: Server) {
   };
 }
 
-test("a build's requests and tunnels pass an HTTP proxy with the operator's credentials", async (t) => {
+test("a build's requests and tunnels go through an HTTP proxy with the operator's credentials", async (t) => {
   const seen = ({ url, headers }: IncomingMessage) =>
     `${url} ${atob(headers['proxy-authorization']?.slice(6) ?? '')}`;
   const upstream = createHttpServer((incoming, response) => response.end(seen(incoming)));
@@ -55,7 +55,7 @@ test("a build's requests and tunnels pass an HTTP proxy with the operator's cred
   assert.match(await ask('GET', PROBLEMS_PATH), /^200 \["[^"]*b\.test:443[^"]*407"\]$/);
 });
 
-test("a build's tunnels pass a SOCKS proxy", async (t) => {
+test("a build's tunnels go through a SOCKS proxy", async (t) => {
   // RFC 1928: no authentication, then success.
   const upstream = createServer(async (socket) => {
     await once(socket, 'data');

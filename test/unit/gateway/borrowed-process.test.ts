@@ -39,7 +39,7 @@ function borrow({ clock = new FakeClock(), slots = 1, onChange = () => {} } = {}
   };
 }
 
-test('calls, their time and their logs are reported, and an unused process goes back', async () => {
+test('a gateway reports calls, their times and their logs, and returns an unused process to the daemon', async () => {
   const { clock, call, respond, pipes, reports, logs, returned } = borrow();
   for (const id of ['a', 'b']) {
     const result = call(id);
@@ -61,7 +61,7 @@ test('calls, their time and their logs are reported, and an unused process goes 
   assert.deepEqual(returned(), ['usable']);
 });
 
-test('a recalled process takes no new call, and goes back after the one in progress', async () => {
+test('a recalled process takes no new call, and is returned after the call in progress', async () => {
   const { process, call, respond, returned } = borrow({ slots: 2 });
   const result = call('a');
   process.recall(null);
@@ -81,7 +81,7 @@ test('a call that exceeds its time limit fails, is logged, and makes the process
   assert.deepEqual([logs(), returned()], [[['a', 'error']], ['unusable']]);
 });
 
-test('when the process ends, a call that it had read fails, and one that it had not may be forwarded', async () => {
+test('when a borrowed process ends, a call that it has read fails, and an unread call may be forwarded', async () => {
   const { process, pipes, call, returned } = borrow({ slots: 2 });
   const results = Promise.all([call('a'), call('b')]);
   pipes.unread = 1;
@@ -112,7 +112,7 @@ test('a process that is in the middle of a frame is not used again', async () =>
   assert.deepEqual(returned(), ['unusable']);
 });
 
-test('a process goes back if it logs much, or if the daemon does not read the reports', async () => {
+test('a gateway returns a process that logs too much, or whose reports the daemon does not read', async () => {
   const chatty = borrow();
   for (let chars = 0; chars <= MAX_LOG_CHARS; chars += 200_000) {
     const result = chatty.call(`c${chars}`);
@@ -128,7 +128,7 @@ test('a process goes back if it logs much, or if the daemon does not read the re
   assert.equal(unread.process.slots, 0);
 });
 
-test('a response is delivered after the output of the next poll, and on close', () => {
+test('a gateway holds a response until the next poll has delivered the output, or until the pipes close', () => {
   const [events, turns]: [string[], (() => void)[]] = [[], []];
   const turn = () => turns.splice(0).map((task) => task());
   let own: ProcessListener | undefined;
@@ -182,7 +182,7 @@ function route() {
   return { clock, requests, state, call, grant, outcomes: () => Object.fromEntries(outcomes) };
 }
 
-test('calls wait for the first loan, and then take turns on it', async () => {
+test('calls wait for the first borrowed process, and then take turns on that process', async () => {
   const { call, grant, outcomes } = route();
   await call('a', 'b');
   const lent = await grant();
@@ -192,7 +192,7 @@ test('calls wait for the first loan, and then take turns on it', async () => {
   assert.deepEqual([lent.pipes.sent, outcomes()], [['a', 'b'], { a: 'value' }]);
 });
 
-test('after a refusal, calls are forwarded at once until the backoff ends', async () => {
+test('after the daemon refuses a loan, a gateway forwards calls immediately until the backoff ends', async () => {
   const { clock, call, requests, outcomes, state } = route();
   await call('a');
   requests.shift()?.(false);
@@ -203,7 +203,7 @@ test('after a refusal, calls are forwarded at once until the backoff ends', asyn
   assert.equal(state.isUnused, true);
 });
 
-test('a call behind a stuck one is forwarded, so that the daemon can start a process for it', async () => {
+test('a call that waits behind a stuck call is forwarded, so that the daemon can start another process', async () => {
   const { clock, call, grant, outcomes, state } = route();
   await call('stuck', 'nested');
   await grant();

@@ -38,7 +38,7 @@ test('gateways together admit exactly the rate limit in each window, with few qu
   assert.ok(daemon.queries < 250, `${daemon.queries} queries`);
 });
 
-test('credits of one window cannot be spent in the next', async () => {
+test('a gateway cannot spend the credits of one rate limit window in the next window', async () => {
   const { clock, admit, first } = gateways(1);
   await admit();
   clock.advance(4900);
@@ -47,7 +47,7 @@ test('credits of one window cannot be spent in the next', async () => {
   assert.equal(first.spend(TOKEN), null);
 });
 
-test('a revoked token is refused after the invalidation, or without one when its grant expires', async () => {
+test('a gateway refuses a revoked token after an invalidation, or at the latest when the grant expires', async () => {
   for (const isPushed of [true, false]) {
     const { clock, daemon, admit, first } = gateways(1);
     for (let call = 0; call < 4; call++) assert.equal(await admit(), 'own');
@@ -58,7 +58,7 @@ test('a revoked token is refused after the invalidation, or without one when its
   }
 });
 
-test('a grant that an invalidation has overtaken admits no call', async () => {
+test('a gateway discards a grant if an invalidation arrives while the grant is in flight', async () => {
   const { daemon, admit, first } = gateways(1);
   daemon.onQuery = () => {
     daemon.isValid = false;
@@ -67,7 +67,7 @@ test('a grant that an invalidation has overtaken admits no call', async () => {
   assert.equal(await admit(), null);
 });
 
-test('a grant for one tenant header does not cover another', async () => {
+test('a grant for one tenant header does not cover a different tenant header', async () => {
   const { admit } = gateways(1);
   for (let call = 0; call < 4; call++) await admit();
   assert.equal(await admit(0, { ...TOKEN, tenantHeader: 'acme' }), 'acme');
@@ -90,7 +90,7 @@ function directory() {
   return { clock, daemon, names, draw, burst };
 }
 
-test('only a busy name is resolved in the gateway, and only in its own tenant', async () => {
+test('a gateway resolves only frequently called names, and separately for each tenant', async () => {
   const { clock, draw, burst } = directory();
   assert.equal(await burst(BUSY.calls - 2), undefined);
   assert.equal(await burst(), 'v1');
@@ -99,7 +99,7 @@ test('only a busy name is resolved in the gateway, and only in its own tenant', 
   assert.equal(draw(), undefined);
 });
 
-test('the gateway draws the canary of an alias for each call', async () => {
+test('a gateway chooses between the main and canary versions of an alias for each call', async () => {
   const { daemon, draw, burst } = directory();
   await burst();
   daemon.draw = 0.01;
@@ -118,7 +118,7 @@ test('no call goes to the old version after an invalidation, even if a reply was
   assert.equal(await burst(), 'v2');
 });
 
-test('a route expires if the daemon stops replying', async () => {
+test("a gateway's cached route expires if the daemon stops replying", async () => {
   const { clock, daemon, burst } = directory();
   await burst();
   daemon.isSilent = true;

@@ -12,7 +12,7 @@ const request = (headers = HEADERS, line = LINE, body = '{"n":1}') =>
   Buffer.from(`${[line, ...headers].join('\r\n')}\r\n\r\n${body}`, 'latin1');
 const read = (bytes: Buffer) => new CallReader().read(bytes);
 
-test('a call is read with its name, credentials, trace and event, and no byte of the next request', () => {
+test('the call reader returns the name, credentials, trace and event, and leaves the next request unread', () => {
   const traceparent = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
   const bytes = request([...HEADERS, 'fsched-TENANT:acme ', `traceparent: ${traceparent}`]);
   assert.deepEqual(read(Buffer.concat([bytes, request()])), {
@@ -22,13 +22,13 @@ test('a call is read with its name, credentials, trace and event, and no byte of
   });
 });
 
-test('every proper prefix of a call is incomplete', () => {
+test('the call reader reports every truncated call as incomplete', () => {
   const bytes = request();
   for (let length = 0; length < bytes.length; length++)
     assert.equal(read(bytes.subarray(0, length)), 'incomplete');
 });
 
-test('a different head on the same connection is read again', () => {
+test('the call reader parses a head again if it differs from the previous head', () => {
   const reader = new CallReader();
   reader.read(request());
   const next = reader.read(request(HEADERS.with(1, 'Authorization: Bearer u')));

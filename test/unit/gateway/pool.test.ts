@@ -85,7 +85,7 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1) {
   return { pool, processes, closedLoans, invoked, shares, connect, ask, seconds };
 }
 
-test('the number of gateways follows the machine under load, and is zero when it is quiet', () => {
+test('the number of gateways depends on the CPU count under load, and is zero on a quiet node', () => {
   const wanted = [1, 2, 8, 64, 256].map((cpus) => {
     const demand = new GatewayDemand('auto', cpus);
     const after = (calls: number, seconds: number) => {
@@ -103,7 +103,7 @@ test('the number of gateways follows the machine under load, and is zero when it
   assert.deepEqual(wanted, [1, 1, 2, 16, 16]);
 });
 
-test('only connections whose calls a gateway can serve start gateways and move to them', async () => {
+test('a connection starts a gateway and moves there only if a gateway can serve its calls', async () => {
   const { pool, processes, seconds, connect } = await setUp('auto');
   const moves = (url: string, calls: number) => {
     const rawHeaders = ['Host', 'n', 'Authorization', 'Bearer t', 'Content-Length', '2'];
@@ -118,7 +118,7 @@ test('only connections whose calls a gateway can serve start gateways and move t
   assert.equal(moves('/functions/f/invoke?logs=true', 100), 0);
 });
 
-test('connections go to the gateway that has the fewest', async () => {
+test('a connection goes to the gateway with the fewest connections', async () => {
   const { processes, connect } = await setUp(2);
   for (let count = 0; count < 4; count++) connect();
   const counts = processes.map(({ inbox }) => inbox.filter(({ type }) => type === 'connection').length);
@@ -150,7 +150,7 @@ test('a gateway that stops responding is killed', async () => {
   assert.deepEqual([processes[0]?.isKilled, pool.status.failures], [true, 1]);
 });
 
-test('a stop waits for the connections and loans of a gateway, and counts no failure', async () => {
+test("stopping the pool waits for each gateway's connections and loans, and does not count as a failure", async () => {
   const { pool, processes, connect, ask } = await setUp();
   const [gateway = assert.fail()] = processes;
   connect();
@@ -173,7 +173,7 @@ test('a grant needs a valid token, its scope and its tenant, and ends when the t
     assert.equal(await authorize(...refused), null);
 });
 
-test("a forwarded call keeps the gateway's draw, and needs a share of the connections", async () => {
+test('a forwarded call uses the version the gateway picked, and counts against the connection share', async () => {
   const { connect, ask, invoked, shares } = await setUp();
   connect();
   const forward = {
@@ -189,7 +189,7 @@ test("a forwarded call keeps the gateway's draw, and needs a share of the connec
   assert.partialDeepStrictEqual(await ask(forward), { status: 429 });
 });
 
-test("a process with more slots than the function's share of the connections is not lent", async () => {
+test("the daemon does not lend a process whose slots exceed the function's share of connections", async () => {
   const { ask, closedLoans, shares } = await setUp(1, 12);
   assert.deepEqual([await ask({ type: 'borrow', loan: 1, taskId: 'main' }), closedLoans], [null, ['usable']]);
   assert.notEqual(shares.take({ tenant: 'default', subject: 'function main' }, null), null);

@@ -7,7 +7,7 @@ import { contentOf, failure, storeFixture, value } from './store-fixture.ts';
 
 const ME = { username: 'me', password: 'p:w' };
 
-test("references follow Docker's rules", () => {
+test("image references are parsed by Docker's rules", () => {
   const digest = 'ab'.repeat(32);
   const parsed = (text: string): string =>
     Object.values(value(parseImageReference(text)))
@@ -30,7 +30,7 @@ test("references follow Docker's rules", () => {
     assert.equal(parseImageReference(text).ok, false, text);
 });
 
-test('a token is fetched with the credentials, and again when it has expired', async () => {
+test('the registry client fetches a token with the credentials, and fetches a new token after expiry', async () => {
   await using bench = await storeFixture();
   const { registry } = bench;
   registry.login = 'me:p:w';
@@ -46,7 +46,7 @@ test('a token is fetched with the credentials, and again when it has expired', a
   });
 });
 
-test('an index gives the wanted architecture, and names the others', async () => {
+test('resolving an image index selects the wanted architecture and lists the other platforms', async () => {
   await using bench = await storeFixture();
   const { registry } = bench;
   const config = { Cmd: ['run'], WorkingDir: 'app/', ExposedPorts: { '90/tcp': {}, '53/udp': {}, 80: {} } };
@@ -80,7 +80,7 @@ test('manifests and layers must match their digests', async () => {
   );
 });
 
-test('a broken download is repeated', async () => {
+test('an interrupted layer download is retried', async () => {
   await using bench = await storeFixture();
   const { registry } = bench;
   const pull = await bench.pullOf(registry.tag('v1', await registry.image([{ a: '1' }])));

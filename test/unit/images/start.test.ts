@@ -10,7 +10,7 @@ const variant = (fields: Partial<ImageVariant> = {}): ImageVariant => ({
   ...{ environment: [], workingDirectory: '/', ports: [], ...fields },
 });
 
-test('an exposed port makes a server, unless a setting selects another mode', () => {
+test('an image that exposes a port runs as a server, unless a setting selects another mode', () => {
   const modeOf = (ports: number[], config: FunctionConfig = {}) => {
     const mode = chooseMode(variant({ ports }), config);
     return mode.ok && mode.value;
@@ -29,7 +29,7 @@ test('an exposed port makes a server, unless a setting selects another mode', ()
   for (const config of clashes) assert.equal(modeOf([], config), false);
 });
 
-test("the port is the image's PORT if it is exposed, or the likeliest for HTTP", () => {
+test("an image's port is its PORT variable if that port is exposed, or else the likeliest HTTP port", () => {
   const portOf = (ports: number[], ...environment: string[]) => choosePort(variant({ ports, environment }));
   assert.deepEqual(
     [
@@ -56,7 +56,7 @@ test("an image cannot set fsched's own variables", () => {
   assert.deepEqual(variablesOfImage(variant({ environment })), { PATH: '/x', A: 'b=c' });
 });
 
-test('only a node with a sandbox and the architecture runs an image', () => {
+test('an image runs only on a node that has a sandbox and a matching architecture', () => {
   const deployment = { handler: null, dependencies: null, image: { sha256: '', variants: [variant()] } };
   const nodes = [{ imageArchitecture: 'arm64' }, { imageArchitecture: 'amd64' }, {}];
   assert.deepEqual(

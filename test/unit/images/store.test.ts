@@ -53,7 +53,7 @@ test('an untrusted layer writes nothing outside the root, and has no devices or 
   assert.match(refused.message, /"\.\.\/bbf"/);
 });
 
-test('zstd layers with several frames, and tar archives without an end marker, unpack', async () => {
+test('the image store unpacks zstd layers with several frames, and tar archives without an end marker', async () => {
   await using bench = await storeFixture();
   const skippable = Buffer.from('502a4d1804000000aabbccdd', 'hex');
   const compress = (tar: Buffer) =>
@@ -88,7 +88,7 @@ function dockerSave(layers: readonly Buffer[], stored = layers, count = 1): Prom
   });
 }
 
-test('archives of both formats load, and broken ones are refused', async () => {
+test('the image store loads OCI and Docker archives, and refuses broken archives', async () => {
   await using bench = await storeFixture();
   const content = new ImageContent();
   const [own, other] = [await content.image([{ a: 'oci' }]), await content.image([{ a: 'other' }])];
@@ -111,7 +111,7 @@ test('archives of both formats load, and broken ones are refused', async () => {
     assert.match(failure(await bench.load(await dockerSave([claimed], [stored]))).message, /wrong digest/);
 });
 
-test('images of one tenant share layers, and another tenant gains nothing from their digests', async () => {
+test('images of one tenant share layers, but another tenant cannot get those layers by digest', async () => {
   await using bench = await storeFixture();
   const { registry } = bench;
   registry.login = 'me:pw';
@@ -163,7 +163,7 @@ test('a cached image needs no registry after a restart or a reboot, and a damage
   assert.deepEqual(contentOf(value(await bench.acquire(pull)).directory), { a: '1' });
 });
 
-test('the cache evicts whole idle images, and refuses what is too large or meets a full disk', async () => {
+test('the image cache evicts whole idle images, and refuses images that exceed the size limit or disk', async () => {
   await using bench = await storeFixture({ maxBytes: 2 ** 20 });
   const { registry } = bench;
   const pull = async (data: Buffer) => bench.pull(registry.tag('v', await registry.image([{ data }])));

@@ -33,7 +33,7 @@ test('a later layer replaces files, links and directories, and merges into direc
   ]);
 });
 
-test('a whiteout removes only what lower layers have, wherever it stands in its layer', () => {
+test('a whiteout removes only entries of lower layers, regardless of its position in its own layer', () => {
   assert.deepEqual(merged(['a', 'b/x', 'c'], ['.wh.a', '.wh.b', 'c', '.wh.c', '.wh.missing']), ['c 1']);
   const lower = ['d/old', 'd/sub/old', 'e/kept'];
   for (const upper of [
@@ -51,13 +51,13 @@ test('links of earlier layers are followed inside the root', () => {
   assert.throws(() => merged(['a -> b', 'b -> a'], ['a/x']), ArchiveError);
 });
 
-test('a hard link keeps the content that its target had, and must name a file of the image', () => {
+test("a hard link keeps its target's original content, and must point to a file in the image", () => {
   assert.deepEqual(merged(['a'], ['b = a'], ['a']), ['a 2', 'b 0']);
   for (const target of ['missing', 'd', '/etc/hostname', 'out/hostname'])
     assert.throws(() => merged(['d/', 'out -> /etc', `x = ${target}`]), ArchiveError);
 });
 
-test('no link is left on the way to a mount point, and what it led to stays reachable', () => {
+test('links in the path of a mount point are replaced, and the files behind those links stay reachable', () => {
   const tree = treeOf([
     'run -> /.fsched/outside/x',
     'var -> data',

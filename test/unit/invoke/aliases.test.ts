@@ -28,7 +28,7 @@ function resolverWith(alias: Alias) {
   };
 }
 
-test('every call draws the weight, also from the cache', () => {
+test("the resolver picks an alias's version by weight on every call, even for a cached name", () => {
   for (const weight of [0, 0.25, 1]) {
     const resolve = resolverWith(aliasOf('f', 'f1', { canary: { taskId: 'f2', weight } }));
     const drawn = Array.from({ length: 100 }, (_, n) => resolve('f@live', n / 100)?.version);
@@ -39,7 +39,7 @@ test('every call draws the weight, also from the cache', () => {
   }
 });
 
-test('only a version or an alias is a qualifier', () => {
+test('the resolver accepts only a version or an alias as the qualifier of a name', () => {
   const resolve = resolverWith(aliasOf('f', null));
   assert.deepEqual(
     ['f', 'f1', 'f@2', 'f@live', 'f@other'].map((name) => [
@@ -56,7 +56,7 @@ test('only a version or an alias is a qualifier', () => {
   );
 });
 
-test("a canary's own URL setting never opens the URL of its alias", () => {
+test("the URL setting of a canary version never makes its alias's URL accessible", () => {
   const canary = { taskId: 'f2', weight: 1 };
   const accessOf = (changes: Partial<Alias>, reference = 'f@live') =>
     resolverWith(aliasOf('f', 'f1', { canary, ...changes }))(reference)?.selection?.url;
@@ -66,7 +66,7 @@ test("a canary's own URL setting never opens the URL of its alias", () => {
   );
 });
 
-test('minimum instances and calls follow an alias when it moves', async () => {
+test('minimum instances and calls move to the new version when an alias is changed', async () => {
   const versions = versionsOf(handlerTask('f', { minInstances: 1, idleTimeoutMs: 0 }));
   const { apply, pass, within, launched, nodes } = cluster(versions);
   const loaded = () =>

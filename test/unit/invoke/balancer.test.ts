@@ -32,7 +32,7 @@ function setUp(records: Instance[], changes: Partial<Policy> = {}) {
   return { balancer, policy, fill, take };
 }
 
-test('calls fill this node, then the least busy one, and use an unreserved process only without any slot', () => {
+test('the balancer fills the local node, then the least busy node, and uses unreserved processes last', () => {
   const idle = { state: 'idle' };
   for (const [records, policy, expected] of [
     [[block('a', 2), block('b', 4), block('s', 2)], {}, 'ssabbabb'],
@@ -51,7 +51,7 @@ test("a node's reported capacity sends calls elsewhere first, but does not block
   assert.equal(fill(), 'saass');
 });
 
-test('a fast handler gets up to eight calls a slot in advance, and a slow one gets one', () => {
+test('the balancer sends up to eight calls per slot to a fast handler, and one to a slow handler', () => {
   for (const [records, policy] of [
     [[block('a', 2)], {}],
     [[block('a', 1, { state: 'idle' })], { isReserved: true, concurrency: 2 }],
@@ -67,7 +67,7 @@ test('a fast handler gets up to eight calls a slot in advance, and a slow one ge
     }
 });
 
-test('a refusing node is skipped for a doubling time, and its slots stop counting after seven refusals', () => {
+test('the balancer backs off exponentially from a refusing node, and discounts its slots after seven refusals', () => {
   const { balancer, take } = setUp([block('a', 3)]);
   let nowMs = 0;
   const refuse = (result = REFUSED) => {
@@ -87,7 +87,7 @@ test('a refusing node is skipped for a doubling time, and its slots stop countin
   assert.equal(refuse(), '1/0');
 });
 
-test('calls in progress still count when their node leaves and returns, and are charged unless a record is', () => {
+test('calls still count after their node leaves and returns, and are not charged for ways that are reserved', () => {
   const { balancer, take, policy, fill } = setUp([block('a', 1)], { concurrency: 2 });
   const target = take();
   assert.equal(target.chargedWays, 2);
@@ -97,7 +97,7 @@ test('calls in progress still count when their node leaves and returns, and are 
   assert.deepEqual([fill(), target.chargedWays], ['a', 0]);
 });
 
-test('a policy combines the limits of the function, its tenant and the parent', () => {
+test("a function's policy combines its own limits with those of its tenant and the parent tenant", () => {
   const task = { ...handlerTask('f', { minInstances: 5, concurrency: 3 }), tenant: 'red.web' };
   const policyWith = (limits: object, maxRunning: number | null = null, featureLevel = 4) => {
     const get = (name: string) => (name === 'red' ? { limits: { ...NO_LIMITS, ...limits } } : undefined);

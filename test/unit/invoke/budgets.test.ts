@@ -9,28 +9,43 @@ const EMPTY: Candidate = { cpus: 4, held: 0, useful: 4, guaranteeCost: 0, load: 
 
 /** A block is a budget of processes on one node. Each case expects the chosen candidate's index and the block size. */
 for (const [title, need, changes, expected] of [
-  ['the first block has a margin', { processes: 1 }, [{}], [0, 4]],
-  ['under a limit it has none', { processes: 3, isExact: true }, [{}], [0, 1]],
+  ["a function's first block has spare processes", { processes: 1 }, [{}], [0, 4]],
+  ['under a concurrency limit a block has no spare processes', { processes: 3, isExact: true }, [{}], [0, 1]],
   ['a sufficient budget does not grow', { processes: 2 }, [{ held: 3 }, {}], null],
-  ['the entry node wins among equals', { processes: 1 }, [{}, { isEntry: true }], [1, 4]],
+  [
+    'the node that receives the calls wins a tie for a new block',
+    { processes: 1 },
+    [{}, { isEntry: true }],
+    [1, 4],
+  ],
   ['a less busy domain wins over the entry node', { processes: 1 }, [{}, { isEntry: true, load: 1 }], [0, 4]],
   [
-    'a domain where the guarantee fits wins over all',
+    'a domain where the guarantee fits is preferred to any other',
     { processes: 1 },
     [{ guaranteeCost: 1 }, { load: 9 }],
     [1, 4],
   ],
   [
-    'a waiting function stays where its code is',
+    'an I/O-bound function grows on the node that has its code',
     { processes: 20 },
     [{}, { held: 2, useful: 400, load: 3 }],
     [1, 78],
   ],
-  ['a computing function takes a new domain', { processes: 6 }, [{ held: 4 }, {}], [1, 4]],
-  ['even if it has a large budget that its node cannot use', { processes: 6 }, [{ held: 50 }, {}], [1, 4]],
-  ['but not once every domain is full', { processes: 20 }, [{ held: 50 }, { held: 4 }], null],
-  ['more budget is spread evenly', { processes: 20 }, [{ held: 8 }, { held: 4 }], [1, 14]],
-  ['the maximum of instances bounds a block', { processes: 20, room: 3 }, [{ useful: 400 }], [0, 3]],
+  ['a CPU-bound function grows into a new domain', { processes: 6 }, [{ held: 4 }, {}], [1, 4]],
+  [
+    'a function grows into a new domain if its node cannot use its large budget',
+    { processes: 6 },
+    [{ held: 50 }, {}],
+    [1, 4],
+  ],
+  [
+    'a function gets no new block once every domain is full',
+    { processes: 20 },
+    [{ held: 50 }, { held: 4 }],
+    null,
+  ],
+  ['additional budget is spread evenly over domains', { processes: 20 }, [{ held: 8 }, { held: 4 }], [1, 14]],
+  ['the instance limit bounds the size of a block', { processes: 20, room: 3 }, [{ useful: 400 }], [0, 3]],
 ] as const)
   test(title, () => {
     const candidates = changes.map((change) => ({ ...EMPTY, ...change }));
@@ -50,7 +65,7 @@ const record = (id: string, state: Instance['state'], processes?: number): Insta
 });
 const FREE = { concurrency: 1, isLimited: false, isReserved: false };
 
-test('only active blocks take calls under a limit, and a single process needs no reservation', () => {
+test('under a limit only active blocks take calls, but without a limit one call needs no reservation', () => {
   const records = [record('a', 'idle'), record('b', 'releasing', 2), record('c', 'draining', 8)];
   const rules = [FREE, { ...FREE, isReserved: true }, { ...FREE, isLimited: true }];
   assert.deepEqual(
@@ -65,7 +80,7 @@ test('only active blocks take calls under a limit, and a single process needs no
   );
 });
 
-test('a block is returned only once the others cover what still runs', () => {
+test('a node returns a block only when its other blocks cover the calls that are still running', () => {
   const back = [record('a', 'releasing', 1), record('b', 'draining', 2), record('c', 'draining', 2)];
   const returned = (processes: number, busy: number) =>
     returnable(back, budgetOf(back, FREE), { processes, busy, hasOldWays: false })
@@ -77,7 +92,7 @@ test('a block is returned only once the others cover what still runs', () => {
   );
 });
 
-test('the last calls on a domain keep their guarantee, which is returned after its ways', () => {
+test('a guarantee lasts through the last calls on a domain, and is returned once its ways are released', () => {
   const records = [record('block', 'draining', 2), record('g', 'draining', 0)];
   const isReturned = (hasCalls: boolean, hasOldWays: boolean) =>
     returnable(records.slice(1), budgetOf(records, FREE, hasCalls), { processes: 0, busy: 0, hasOldWays })

@@ -48,7 +48,7 @@ function entryNode(staleMs: number | null = 0) {
   return { node, stateStore, apply, clock, world, place, resolve };
 }
 
-test('a new node waits two seconds for its first lease, which counts from when its state was current', async () => {
+test('a new node waits two seconds for its first lease, and the lease starts when its state was current', async () => {
   for (const [staleMs, expected] of [
     [LEASE_MS - 100, 'f'],
     [null, 'UNAVAILABLE'],
@@ -73,7 +73,7 @@ test('a new node waits two seconds for its first lease, which counts from when i
   assert.partialDeepStrictEqual(await Promise.race([queued, settled()]), { error: { code: 'UNAVAILABLE' } });
 });
 
-test('a name resolves anew after a deployment or a snapshot, and never to a program or a staged version', async () => {
+test('a name is resolved again after a deployment or snapshot, and never to a program or staged version', async () => {
   const { apply, resolve, stateStore } = entryNode();
   const snapshot = [...stateStore.snapshot()];
   assert.equal(await resolve(), 'f');
@@ -127,7 +127,7 @@ test('a stopped node refuses its queued calls and leaves no timer', async () => 
   assert.deepEqual([clock.pending(), world.stored.length], [[], 1]);
 });
 
-test('a drain waits for hosted and routed calls, and two seconds for the master to move its instances', async () => {
+test('a draining node waits for hosted and routed calls, and two seconds for its instances to be moved', async () => {
   for (const [via, drained, callMs, hasMaster, waitMs] of [
     [0, 0, 0, true, 2000],
     [0, 0, 0, false, 0],
@@ -150,7 +150,7 @@ test('a drain waits for hosted and routed calls, and two seconds for the master 
   }
 });
 
-test('a node reports the calls that entered there, and ends its processes when it stops', async () => {
+test('a node reports the calls that it received, and ends its processes when it stops', async () => {
   const { call, within, nodes, alive } = cluster([f], { ids: [NODE_A] });
   const node = nodes[0] ?? assert.fail();
   await within(100, call(f));
@@ -165,7 +165,7 @@ test('a node reports the calls that entered there, and ends its processes when i
   assert.equal(alive(), 0);
 });
 
-test('a gateway may use a resolution until the lease ends', () => {
+test("a gateway may use a resolved name until the node's lease ends", () => {
   const { node, clock, world } = entryNode(LEASE_MS - 100);
   assert.partialDeepStrictEqual(node.resolution('f', 'default'), { main: { id: 'f' }, validMs: 100 });
   assert.equal(node.resolution('f', 'red'), null);

@@ -49,7 +49,7 @@ test('under load, the new version has its processes before it gets a call', asyn
   assert.deepEqual([[...new Set(outcomes)], stateStore.taskNamed('f')?.id], [['value'], 'next']);
 });
 
-test('a quiet function is loaded once, and that process takes the first call', async () => {
+test('a new version of an idle function loads in one process, which then takes the first call', async () => {
   for (const f of [
     handlerTask('f'),
     handlerTask('f', { minInstances: 1, maxInstances: 1 }),
@@ -66,7 +66,7 @@ test('a quiet function is loaded once, and that process takes the first call', a
   }
 });
 
-test('loading takes no place under a limit that the live version uses up', async () => {
+test('a new version loads even when the live version uses up the concurrency limit', async () => {
   const f = { ...handlerTask('f'), maxRunning: 1 };
   const { load, pass, within, stage, commit, state, tenant } = setUp(f);
   tenant('default', { runs: 1 });
@@ -78,7 +78,7 @@ test('loading takes no place under a limit that the live version uses up', async
   assert.deepEqual([[...new Set(outcomes)], state.peak], [['value'], 1]);
 });
 
-test('a node that cannot start the version or does not answer is replaced by another', async () => {
+test('loading moves to another node if a node cannot start the version or does not respond', async () => {
   for (const fault of ['broken', 'mute']) {
     const { within, stage, faults, mute, processesOfNext } = setUp(handlerTask('f', { maxInstances: 1 }));
     if (fault === 'broken') faults.set(NODE_A, 'broken');
@@ -88,7 +88,7 @@ test('a node that cannot start the version or does not answer is replaced by ano
   }
 });
 
-test('without a node that can start it, the load ends with the reason', async () => {
+test('loading a version fails with the reason if no node can start the version', async () => {
   const { within, stage, faults } = setUp(handlerTask('f'));
   for (const node of [NODE_A, NODE_B]) faults.set(node, 'broken');
   assert.deepEqual(await within(5_000, stage()), { type: 'no-node', reason: 'no interpreter' });

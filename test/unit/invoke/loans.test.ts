@@ -25,7 +25,7 @@ async function warm(scaling = {}) {
   return { ...world, task, node, lend, process: world.launched[0]?.process ?? assert.fail() };
 }
 
-test('a lent process counts against the instance limit, and a queued call has it recalled', async () => {
+test('a lent process counts against the instance limit, and is recalled when a call queues', async () => {
   const { task, lend, call, within, alive, process } = await warm({ maxInstances: 1 });
   const loan = (await lend()) ?? assert.fail();
   assert.deepEqual([process.isLent, await lend()], [true, null]);
@@ -47,7 +47,7 @@ test('after a recall, the process stays with the daemon for a while', async () =
   assert.notEqual(await lend(), null);
 });
 
-test('a request for a loan waits behind earlier calls, but not for long', async () => {
+test("a gateway's request to borrow a process waits behind earlier calls, but only briefly", async () => {
   const { task, node, lend, call, state } = await warm({ maxInstances: 1 });
   for (const requestId of ['a', 'b']) void node.serve(task.id, { requestId, event: Buffer.from('20') });
   await new Promise(setImmediate);
@@ -59,7 +59,7 @@ test('a request for a loan waits behind earlier calls, but not for long', async 
   assert.equal(await lend(LOAN_WAIT_MS + 20), null);
 });
 
-test('a request for a loan starts a process where that is useful', async () => {
+test("a gateway's request to borrow a process starts a new process if that is useful", async () => {
   const { lend, alive } = await warm();
   await lend();
   assert.notEqual(await lend(LOAN_WAIT_MS), null);
@@ -101,13 +101,13 @@ test('a drain waits until a lent process is back', async () => {
   assert.equal(await within(100, drained), undefined);
 });
 
-test('nothing is lent for a tenant with a quota of queued calls', async () => {
+test('no process is lent to a gateway if the tenant has a quota of queued calls', async () => {
   const { lend, tenant } = await warm();
   tenant('default', { queued: 4 });
   assert.equal(await lend(), null);
 });
 
-test("a gateway's calls count in statistics and usage, and keep the function placed", async () => {
+test("a gateway's calls count in statistics and usage, and keep the function's instances alive", async () => {
   const { task, node, lend, pass, states, stateStore } = await warm({ idleTimeoutMs: 0 });
   const loan = await lend();
   let counted = 0;

@@ -21,24 +21,40 @@ const NOW: Situation = {
 const SHORT = { ...WAITS, callMs: 10 };
 
 for (const [title, change, expected] of [
-  ['a waiting function starts two processes per CPU at a time', {}, 4],
-  ['processes that load count against that', { loading: 3 }, 1],
+  ['an I/O-bound function starts two processes per CPU at a time', {}, 4],
+  ['loading processes count against the limit on simultaneous starts', { loading: 3 }, 1],
   ['the first process starts alone', { ready: 0 }, 1],
-  ['nothing starts until the first has loaded', { ready: 0, loading: 1 }, 0],
+  ['no other process starts until the first process has loaded', { ready: 0, loading: 1 }, 0],
   ['nothing starts for calls that a loading process will take', { queued: 2, loading: 2 }, 0],
-  ['simultaneous calls per process need fewer processes', { queued: 10, concurrency: 5 }, 2],
-  ['the budget bounds growth', { budget: 3 }, 1],
-  ['a computing function stops at one process per CPU', { estimate: { ...WAITS, cpuShare: 0.9 } }, 0],
+  ['fewer processes start if each serves several calls at once', { queued: 10, concurrency: 5 }, 2],
+  ['the budget limits the number of processes', { budget: 3 }, 1],
+  ['a CPU-bound function stops at one process per CPU', { estimate: { ...WAITS, cpuShare: 0.9 } }, 0],
   [
     'a function that computes half of the time gets two per CPU',
     { estimate: { ...WAITS, cpuShare: 0.5 } },
     2,
   ],
-  ['an unmeasured function is taken to compute', { ready: 1, estimate: { ...WAITS, cpuShare: null } }, 1],
-  ['a queue that drains before a start ends starts nothing', { queued: 3, estimate: SHORT }, 0],
-  ['a short queue that persists does', { queued: 3, waitedMs: 50, estimate: SHORT }, 3],
-  ['starts that wait overlap, up to doubling', { ready: 12, estimate: { ...WAITS, startShare: 0.1 } }, 12],
-  ['reserved CPUs leave only the budget', { cpus: null, budget: 9, estimate: { ...WAITS, cpuShare: 1 } }, 7],
+  [
+    'an unmeasured function is assumed to be CPU-bound',
+    { ready: 1, estimate: { ...WAITS, cpuShare: null } },
+    1,
+  ],
+  [
+    'no process starts if the queue will drain before the process is ready',
+    { queued: 3, estimate: SHORT },
+    0,
+  ],
+  ['a short queue that persists starts processes', { queued: 3, waitedMs: 50, estimate: SHORT }, 3],
+  [
+    'processes with an I/O-bound startup start together, up to double the current number',
+    { ready: 12, estimate: { ...WAITS, startShare: 0.1 } },
+    12,
+  ],
+  [
+    'with reserved CPUs, only the budget limits the number of processes',
+    { cpus: null, budget: 9, estimate: { ...WAITS, cpuShare: 1 } },
+    7,
+  ],
 ] as const)
   test(title, () => assert.equal(processesToStart({ ...NOW, ...change }), expected));
 
@@ -50,7 +66,7 @@ test('100 calls that each wait 1 s are served at once on two CPUs, each by a pro
   assert.ok(state.commits < 10, `${state.commits} commits`);
 });
 
-test('a computing function gets one process per CPU on every node, wherever its calls enter', async () => {
+test('a CPU-bound function gets one process per CPU on every node, whichever node receives its calls', async () => {
   const f = handlerTask('compute');
   const { load, pass, alive, state } = cluster([f]);
   load(f, 16, 100, 1);
@@ -67,7 +83,7 @@ test('a chain of nested calls completes on one CPU', async () => {
   assert.equal(await within(300, call(a)), 'value');
 });
 
-test('a function that was measured to compute can still call itself deeper than there are CPUs', async () => {
+test('a function measured as CPU-bound can still call itself to a depth greater than the CPU count', async () => {
   const f = handlerTask('compute');
   const { call, burst, within, bodies, state } = cluster([f], ONE_NODE);
   await within(3000, burst(f, 40, 100));
@@ -75,7 +91,7 @@ test('a function that was measured to compute can still call itself deeper than 
   assert.deepEqual([await within(5000, call(f, 5)), state.peak], ['value', 5]);
 });
 
-test('growth stops before memory runs out, and every call is still served', async () => {
+test('a node stops adding processes before memory runs out, and still serves every call', async () => {
   const f = handlerTask('f');
   const { burst, within, launched, machine } = cluster([f], ONE_NODE);
   Object.assign(machine, { memoryBytes: 1024 * MIB, processBytes: 100 * MIB, loadMs: 200 });
@@ -83,7 +99,7 @@ test('growth stops before memory runs out, and every call is still served', asyn
   assert.ok(launched.length >= 8 && launched.length <= 9, `${launched.length} processes`);
 });
 
-test('the idle processes of one function give way to the calls of another', async () => {
+test('idle processes of one function are stopped to make room for the calls of another function', async () => {
   const [f, g] = [handlerTask('f'), handlerTask('g')];
   const { burst, within, machine, state } = cluster([f, g], ONE_NODE);
   Object.assign(machine, { memoryBytes: 1024 * MIB, processBytes: 100 * MIB });
@@ -92,7 +108,7 @@ test('the idle processes of one function give way to the calls of another', asyn
   assert.deepEqual([await within(1500, burst(g, 6, 1000)), state.peak], [['value'], 6]);
 });
 
-test('time spent fetching code is not queue time', async () => {
+test('time spent fetching code does not count as queue time', async () => {
   for (const maxInstances of [1, 100]) {
     const f = handlerTask('f', { maxInstances });
     const { burst, within, machine } = cluster([f], ONE_NODE);
@@ -101,7 +117,7 @@ test('time spent fetching code is not queue time', async () => {
   }
 });
 
-test('surplus processes expire while one keeps serving', async () => {
+test('surplus processes expire while one process keeps serving calls', async () => {
   const f = handlerTask('f', { idleTimeoutMs: 3000 });
   const { burst, load, within, pass, alive, budget } = cluster([f], ONE_NODE);
   await within(1500, burst(f, 20, 1000));

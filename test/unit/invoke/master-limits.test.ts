@@ -10,7 +10,7 @@ import { masterRig } from './master-rig.ts';
 const reserving = (name: string, more = {}) => ({ ...handlerTask(name), needs: { cpus: 1 }, ...more });
 const limited = (name: string, more = {}) => ({ ...handlerTask(name), maxRunning: 9, ...more });
 
-test('a reservation is held from its proposal until its node has released it, and is taken up again', async () => {
+test('a CPU reservation is held from its proposal until its node releases it, and is renewed under load', async () => {
   const { report, blocks, pass, tell, world, elect } = masterRig([reserving('f')]);
   const reported = report({ f: 2 });
   assert.deepEqual([...world.held.values()], ['pending', 'pending']);
@@ -34,7 +34,7 @@ test('a reservation is held from its proposal until its node has released it, an
   assert.deepEqual(blocks(), Array(2).fill('f a active cpu'));
 });
 
-test('a full cluster serves a reserving function from one process, unless a limit applies', async () => {
+test('a full cluster serves a function that reserves CPUs from one process, unless a limit applies', async () => {
   for (const [task, expected] of [
     [reserving('f'), ['f a idle pre']],
     [reserving('f', { maxRunning: 9 }), []],
@@ -65,7 +65,7 @@ test('scarce CPUs go to the first tenant by fair share, and then to the function
   }
 });
 
-test("within a tenant only a function's first block comes before the runs, and not just after a release", async () => {
+test("within a tenant, only a function's first block outranks runs, except just after a release", async () => {
   for (const task of [reserving('f'), limited('f')])
     for (const [order, before] of [
       [-1, 2],
@@ -89,7 +89,7 @@ test("within a tenant only a function's first block comes before the runs, and n
   assert.deepEqual([world.events.at(-1), blocks()], ['runs after 0', ['f a active cpu']]);
 });
 
-test('a block is released after its time slice only for work that waits for what it holds', async () => {
+test("a block is released after its time slice only if other work is waiting for the block's resources", async () => {
   for (const [f, g, change, expected] of [
     [reserving('f'), reserving('g'), { free: 0 }, 'releasing'],
     [reserving('f'), limited('g'), { limit: 'l', sharesLimit: true, blocksRuns: true }, 'active'],
@@ -113,7 +113,7 @@ test('a block is released after its time slice only for work that waits for what
   }
 });
 
-test('a new quota counts the existing blocks, drains the large ones, and reactivates idle ones first', async () => {
+test('a new quota counts existing blocks and drains large blocks, and idle blocks are reactivated first', async () => {
   const { report, world, quota, pass, blocks, tell } = masterRig([handlerTask('f')]);
   await report({ f: 1 });
   quota('default', 1);

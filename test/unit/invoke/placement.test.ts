@@ -18,7 +18,7 @@ const use = (changes: Partial<FunctionUse>): FunctionUse => ({
   ...changes,
 });
 
-test('domains rank by guarantee, then by room beside existing processes, then by load, then by entry', () => {
+test('domains rank by guarantee cost, then capacity near existing processes, then load, then call origin', () => {
   const ranked = [
     { held: 1, load: 9 },
     { load: 1, isEntry: true },
@@ -36,7 +36,7 @@ test('domains rank by guarantee, then by room beside existing processes, then by
   assert.equal(bestCandidate(twins), twins[0]);
 });
 
-test('a block covers four times the need where that is useful, and else an even share of twice the need', () => {
+test('a new block covers four times the needed processes if useful, or else an even share of twice the need', () => {
   for (const [need, candidates, size] of [
     [{ processes: 1 }, [], undefined],
     [{ processes: 1 }, [{}], 4],
@@ -56,7 +56,7 @@ test('a block covers four times the need where that is useful, and else an even 
     assert.equal(nextBlock({ room: 100, isExact: false, ...need }, candidates.map(candidate))?.size, size);
 });
 
-test('a block is removed, drained or released at exactly its limits', () => {
+test('a block is removed, drained or released exactly when its time limit is reached', () => {
   const busy: Situation = {
     ...{ state: 'active', mustLeave: false, silentMs: 0, unusedMs: 0, activeMs: 0, idleTimeoutMs: 9000 },
     ...{ isAllocated: false, isExcess: false, isContended: false },
@@ -78,7 +78,7 @@ test('a block is removed, drained or released at exactly its limits', () => {
     assert.equal(scaleDown({ ...busy, ...changes }), action, JSON.stringify(changes));
 });
 
-test("loads add up over nodes, and a node's report lasts until its next one or for six ticks", () => {
+test("loads are summed over nodes, and a node's report is valid until its next report or for six ticks", () => {
   const loads = new Loads();
   const load = (concurrency: number, inputSize: number | null) => [{ taskId: 'f', concurrency, inputSize }];
   const seen = () => [
@@ -99,7 +99,7 @@ test("loads add up over nodes, and a node's report lasts until its next one or f
   assert.deepEqual(seen(), [0, null, false, 0]);
 });
 
-test("a domain's rating follows its node's measurements, its runs and the guarantee", () => {
+test("a candidate domain is rated by its node's measurements, its runs and the function's guarantee", () => {
   const loads = new Loads();
   const offers = ['a', 'b', 'c', 'd'].map((node) => ({ node, domain: 0, cpus: 4, freeCpus: 2 }));
   const candidates = new Candidates(TASK, {

@@ -69,7 +69,7 @@ function setUp(processes = 1) {
   return { router, clock, master, reports, sent, outcomes, messages, call, tick, answer, loads };
 }
 
-test('a rise is reported at once, one report at a time, and a peak for two periods', async () => {
+test('a router reports rising load at once, one report at a time, and reports a peak for two periods', async () => {
   const { call, tick, answer, loads, master } = setUp(9);
   for (const bytes of [5, 6, 7]) call(bytes);
   await settled();
@@ -90,7 +90,7 @@ test('a rise is reported at once, one report at a time, and a peak for two perio
   assert.deepEqual(loads(), []);
 });
 
-test('usage is reported again only if it was certainly not counted, and measurements once', async () => {
+test('a router resends usage only if it was certainly not counted, and never resends measurements', async () => {
   const { call, tick, answer, reports, master } = setUp(2);
   for (const step of [call, call, answer, answer]) await step();
   master.leads = false;
@@ -114,7 +114,7 @@ test('usage is reported again only if it was certainly not counted, and measurem
   assert.deepEqual([batch.take().length, batch.take().length, batch.isEmpty], [MAX_REPORTED, 1, true]);
 });
 
-test("how long a call waits, and how it fails, follows the master's reason", async () => {
+test("the master's reason for a shortage decides how long a call waits and how the call fails", async () => {
   for (const [kind, processes, limitMs, code] of [
     [null, 0, QUEUE_TIMEOUT_MS, 'UNAVAILABLE'],
     [null, 1, QUEUE_TIMEOUT_MS, 'QUEUE_FULL'],
@@ -138,7 +138,7 @@ test("how long a call waits, and how it fails, follows the master's reason", asy
   assert.deepEqual(outcomes, ['QUEUE_FULL 60']);
 });
 
-test('a refused call is sent again after a pause, until it has waited too long for anything but a start', async () => {
+test('a router retries a refused call until the queue timeout, which excludes process startup time', async () => {
   const { call, answer, clock, sent, outcomes, messages, tick, loads } = setUp();
   call();
   clock.advance(QUEUE_TIMEOUT_MS + 1);
@@ -169,7 +169,7 @@ test('an abandoned call leaves the queue at its turn or at the next tick', async
   assert.deepEqual([outcomes, sent.length], [['QUEUE_FULL', 'UNAVAILABLE'], 1]);
 });
 
-test('a reply waits while other calls keep the node busy, and a drain only for earlier calls', async () => {
+test('a router delays replies while the node is busy, and a drain waits only for earlier calls', async () => {
   for (const [processes, calls, capacity, isDelayed] of [
     [1, 2, 9, true],
     [3, 3, 1, true],
@@ -189,7 +189,7 @@ test('a reply waits while other calls keep the node busy, and a drain only for e
   assert.equal(isBusy(), false);
 });
 
-test('work in gateways counts as load for two periods, and as usage of the local ways', async () => {
+test("calls served by gateways count as load for two periods, and as usage of the local node's ways", async () => {
   const { router, tick, reports } = setUp();
   for (const demandMs of [500, 501]) router.countLent(f, { calls: 2, callMs: 10, demandMs });
   await tick();

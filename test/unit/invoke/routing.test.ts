@@ -15,7 +15,7 @@ import { cluster } from './fixture.ts';
 
 const f = handlerTask('f', { maxInstances: 1 });
 
-test('calls continue without a master until the lease ends, and resume with one', async () => {
+test('calls continue without a master until the lease ends, and resume when a master returns', async () => {
   const { call, within, pass, state, master, alive } = cluster([f]);
   await within(100, call(f));
   master.stop();
@@ -34,7 +34,7 @@ test('a call that may have started is not repeated', async () => {
   assert.deepEqual([await within(2000, call(f)), state.started], ['error', 1]);
 });
 
-test('a call that a node cannot start moves, and fails soon if no node can', async () => {
+test('a call moves to another node if one node cannot start it, and fails quickly if no node can', async () => {
   for (const broken of [[NODE_A], [NODE_B], [NODE_A, NODE_B]]) {
     const { call, within, faults } = cluster([f]);
     for (const node of broken) faults.set(node, 'broken');
@@ -42,7 +42,7 @@ test('a call that a node cannot start moves, and fails soon if no node can', asy
   }
 });
 
-test('the queue is bounded in length and time, and refused or abandoned calls never start', async () => {
+test('the call queue is bounded in length and waiting time, and refused or abandoned calls never start', async () => {
   const { call, within, pass, state } = cluster([f]);
   await within(100, call(f, QUEUE_TIMEOUT_MS + 2000));
   const queued = Promise.all(Array.from({ length: MAX_QUEUED_CALLS }, () => call(f)));
@@ -58,7 +58,7 @@ test('the queue is bounded in length and time, and refused or abandoned calls ne
   assert.equal(state.started, 1);
 });
 
-test('a queue counts the bytes of the calls that it holds now, and keeps their order', () => {
+test('the call queue counts only the bytes of currently queued calls, and keeps the calls in order', () => {
   const queue = new CallQueue();
   const event = new Uint8Array(MAX_QUEUED_BYTES / 2);
   const offer = (sinceMs: number) => queue.offer({ call: { requestId: 'r', event }, sinceMs });
@@ -85,7 +85,7 @@ test("a task id does not reach another tenant's function", async () => {
   );
 });
 
-test('a stuck call outlasts a plain deletion, and ends with a forced one, its tenant or its instance', async () => {
+test('a stuck call survives a normal deletion, but not a forced deletion or a tenant or process removal', async () => {
   const own = { ...f, tenant: 'red' };
   for (const how of ['force', 'tenant', 'instance']) {
     const { call, within, apply, master, nodes, tenant, alive, states } = cluster([own], { ids: [NODE_A] });
@@ -104,7 +104,7 @@ test('a stuck call outlasts a plain deletion, and ends with a forced one, its te
   }
 });
 
-test('calls that wait for a deleted version go to the previous one', async () => {
+test('calls that wait for a deleted version go to the previous version', async () => {
   const { call, within, pass, apply, stateStore } = cluster([f, { ...f, id: 'f2' }]);
   const calls = Promise.all([call(f, 500), call(f, 500), call(f, 500, 1)]);
   await pass(100);
@@ -116,7 +116,7 @@ test('calls that wait for a deleted version go to the previous one', async () =>
   );
 });
 
-test('percentiles over several intervals are within 5 %', () => {
+test('latency percentiles over several intervals are accurate to within 5 %', () => {
   const stats = new CallStats();
   for (let ms = 1; ms <= 1000; ms++)
     stats.record({ task: f, answer: succeed(NODE_LOST), latencyMs: ms }, ms * 100);

@@ -29,7 +29,7 @@ test('a function scales from zero and back, and reserves no CPU and no ways', as
   assert.deepEqual([states(), alive()], [[], 0]);
 });
 
-test('quiet functions commit once each', async () => {
+test('each rarely called function causes only one Raft commit', async () => {
   const tasks = Array.from({ length: 10 }, (_, at) => handlerTask(`f${at}`));
   const { call, within, state, launched } = cluster(tasks);
   for (let round = 0; round < 3; round++)
@@ -37,7 +37,7 @@ test('quiet functions commit once each', async () => {
   assert.deepEqual([state.commits, launched.length], [10, 10]);
 });
 
-test('explicit CPUs stay a reservation: it bounds the processes, and is returned after a pause', async () => {
+test("a function's explicit CPUs are a reservation that bounds its processes and is released when idle", async () => {
   const f = reserving(handlerTask('f', { idleTimeoutMs: 10_000 }));
   const { burst, call, within, pass, states, state, alive, scheduler } = cluster([f]);
   const free = () => scheduler.domains().reduce((sum, { freeCpus }) => sum + freeCpus, 0);
@@ -48,7 +48,7 @@ test('explicit CPUs stay a reservation: it bounds the processes, and is returned
   assert.equal(await within(15, call(f)), 'value');
 });
 
-test('the minimum is loaded in advance on different nodes, and outlasts the idle timeout', async () => {
+test('minimum instances are loaded in advance on different nodes, and outlast the idle timeout', async () => {
   const f = handlerTask('f', { minInstances: 2, idleTimeoutMs: 0 });
   const { burst, within, pass, alive, budget } = cluster([f]);
   await pass(1000);
@@ -58,7 +58,7 @@ test('the minimum is loaded in advance on different nodes, and outlasts the idle
   assert.deepEqual([alive(NODE_A), alive(NODE_B), budget()], [1, 1, 2]);
 });
 
-test("a lost node's budget moves to another node", async () => {
+test('the process budget of a lost node moves to another node', async () => {
   const f = handlerTask('f', { maxInstances: 1 });
   const { call, within, pass, silent, stateStore } = cluster([f]);
   const nodes = () => stateStore.instances.all().map(({ assignment }) => assignment.node);
@@ -70,7 +70,7 @@ test("a lost node's budget moves to another node", async () => {
   assert.deepEqual([await within(100, call(f)), nodes()], ['value', [NODE_B]]);
 });
 
-test('a quota that is not reached changes nothing', async () => {
+test("a quota that is not reached does not affect a function's calls", async () => {
   const tasks = Array.from({ length: 14 }, (_, at) => handlerTask(`f${at}`));
   const { call, within, tenant, state, launched } = cluster(tasks, ONE_CPU);
   const round = async (ms: number) => [
@@ -83,7 +83,7 @@ test('a quota that is not reached changes nothing', async () => {
   assert.deepEqual([await round(15), state.commits, launched.length], [['value'], commits, 14]);
 });
 
-test('unused budget gives way under a quota: to more functions than it allows, and to runs', async () => {
+test('under a quota, an unused process budget is released for other functions and for runs', async () => {
   const tasks = Array.from({ length: 6 }, (_, at) => handlerTask(`f${at}`));
   const { call, within, pass, tenant, scheduler, stateStore, launched } = cluster(tasks, ONE_CPU);
   tenant('default', { runs: 2 });
@@ -124,7 +124,7 @@ test('before every member is upgraded, the log gets only records that an older n
   assert.deepEqual([await within(100, burst(g, 1, 10)), shapes().at(-1)], [['value'], 'g undefined false']);
 });
 
-test('steady calls commit nothing, and stay within the maximum', async () => {
+test('steady calls cause no Raft commits, and stay within the maximum number of instances', async () => {
   const f = handlerTask('f', { maxInstances: 2 });
   const { load, pass, state } = cluster([f]);
   const outcomes = load(f, 8);
@@ -195,7 +195,7 @@ test('calls stop once the daily quota is used, and each is counted once', async 
   assert.ok(wayMs >= 24_000 && wayMs <= 24_000 + 2 * 5500, `${wayMs}`);
 });
 
-test('stale generations and other nodes are refused, and a snapshot restores the allocation', async () => {
+test('the master refuses stale generations and wrong nodes, and a snapshot restores allocations', async () => {
   const f = reserving(handlerTask('f'));
   const { call, within, stateStore, apply, master } = cluster([f], ONE_CPU);
   await within(100, call(f));

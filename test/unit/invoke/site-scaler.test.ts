@@ -10,7 +10,7 @@ import { FakeClock } from '../../support/fake-clock.ts';
 const WAITING = { cpuShare: 0.01, callMs: 100, startMs: 100, startShare: 1 };
 const ORDER = dispatchOf();
 
-test('starts are bounded by the queue, the budget, the CPUs and their own cost', () => {
+test('process starts are limited by the queue length, the budget, the CPUs and the cost of starting', () => {
   const base: Situation = {
     queued: 100,
     waitedMs: 0,
@@ -67,7 +67,7 @@ function setUp(changes = {}) {
   return { clock, site, estimate, scaler, grow };
 }
 
-test('idle processes are adopted before new ones start, up to what is needed, allowed and useful', () => {
+test('the scaler adopts idle processes before starting new ones, up to the needed, allowed and useful number', () => {
   assert.deepEqual(setUp({ spare: 20, loading: 1 }).grow(5, 100, { concurrency: 2 }), [3, 1]);
   assert.deepEqual(setUp({ spare: 20, loading: 1 }).grow(50, 100, { busy: 5 }), [4, 1]);
   assert.deepEqual(setUp({ spare: 20 }).grow(50), [8, 0]);
@@ -76,7 +76,7 @@ test('idle processes are adopted before new ones start, up to what is needed, al
   assert.deepEqual(setUp({ delayMs: 1 }).grow(50), [1, 0]);
 });
 
-test('earlier waiting counts towards a start, fades, and is forgotten when a process is ready', () => {
+test('earlier queue waits count towards starting a process, but fade and are reset when a process is ready', () => {
   for (const [afterMs, forgets, started] of [
     [0, false, 1],
     [1800, false, 1],
@@ -91,7 +91,7 @@ test('earlier waiting counts towards a start, fades, and is forgotten when a pro
   }
 });
 
-test('processes are measured only while more could start: every 10 ms until there is an estimate, then every 100 ms', () => {
+test('while growth is possible, the scaler measures every 10 ms, or every 100 ms once it has an estimate', () => {
   for (const [cpuShare, periodMs] of [
     [null, 10],
     [0.25, 100],
@@ -110,7 +110,7 @@ test('processes are measured only while more could start: every 10 ms until ther
   }
 });
 
-test('for a second after memory was short, only the existing processes count as useful', () => {
+test('for a second after a memory shortage, the scaler counts only the existing processes as useful', () => {
   const { scaler, clock, grow, site } = setUp({ room: 2 });
   assert.deepEqual([scaler.useful, grow(50), scaler.useful], [2, [1, 2], 3]);
   clock.advance(999);
@@ -121,7 +121,7 @@ test('for a second after memory was short, only the existing processes count as 
   assert.deepEqual([scaler.isShortOfMemory, scaler.useful], [false, 8]);
 });
 
-test('a preload fills up to its count, and reports whether it has to be repeated', () => {
+test('a preload starts processes up to the requested number, and reports whether it must be repeated', () => {
   for (const [changes, expected] of [
     [{ spare: 9 }, [true, 4, 1]],
     [{ spare: 1 }, [true, 2, 3]],

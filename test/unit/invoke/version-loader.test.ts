@@ -51,7 +51,7 @@ const from =
   (atMs) =>
     atMs < startMs ? 'loading' : state;
 
-test('a first version needs one process, and a replacement all of them or the end of its warm-up', async () => {
+test('a first version needs one ready process, and a replacement needs all or a warm-up timeout', async () => {
   const first = await load({ a: from(100, 'partial'), b: from(900, 'loaded') });
   assert.deepEqual([first.end, first.models, first.holds], ['loaded 100', [[]], 0]);
   const replaces = 'old';
@@ -62,7 +62,7 @@ test('a first version needs one process, and a replacement all of them or the en
   assert.equal((await load({ a: from(4000, 'partial') }, { replaces })).end, 'loaded 16000');
 });
 
-test('a load ends with the error of a handler, a deletion or an abort', async () => {
+test('loading a version ends on a handler error, a deletion or an abort', async () => {
   const { result } = await load({ a: from(900, 'loaded'), b: from(100, 'failed') });
   assert.deepEqual(result, { type: 'failed', error: ERROR, output: 'out' });
   for (const [options, end] of [
@@ -73,7 +73,7 @@ test('a load ends with the error of a handler, a deletion or an abort', async ()
     assert.equal((await load({ a: from(900, 'loaded') }, options)).end, end);
 });
 
-test('a node is left after two misses in a row, and a second without any node ends the load', async () => {
+test('loading abandons a node after two timeouts in a row, and ends after one second without any node', async () => {
   const flaky = await load({ a: (atMs) => (atMs % 100 === 0 ? null : from(900, 'loaded')(atMs)) });
   assert.deepEqual([flaky.end, [...flaky.left]], ['loaded 950', []]);
   const silent = await load({ a: () => null });

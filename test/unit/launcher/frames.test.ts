@@ -12,7 +12,7 @@ function frameOf(id: number, kind: string, body: Uint8Array): Buffer {
   return Buffer.concat([head, body]);
 }
 
-test('messages are parsed identically however the stream is split into chunks', () => {
+test('launcher messages are parsed identically however the stream is split into chunks', () => {
   const output = fc.record({ id: fc.nat(), bytes: fc.uint8Array({ maxLength: 40 }) });
   fc.assert(
     fc.property(

@@ -62,7 +62,7 @@ const skip = (IS_EMULATED || !HAS_NAMESPACES) && 'the launcher cannot build a sa
 const privileged = NEEDS_ROOT === false;
 
 describe('changes to the files of the host', { skip }, () => {
-  test('a failed start names the missing source or mount point', async () => {
+  test('a failed sandbox start names the missing mount source or mount point', async () => {
     await using host = createHost({ privileged });
     const { shared, own } = host.view();
     for (const [path, words] of [
@@ -77,7 +77,7 @@ describe('changes to the files of the host', { skip }, () => {
     }
   });
 
-  test("programs have their own passwd file before and after the host's is replaced", {
+  test("programs have their own passwd file both before and after the host's passwd file is replaced", {
     skip: NEEDS_ROOT,
   }, async () => {
     await using host = createHost({ hasOwnEtc: true });
@@ -92,7 +92,7 @@ describe('changes to the files of the host', { skip }, () => {
     assert.equal(await outputOf(earlier), 'own');
   });
 
-  test('the next program sees a replaced file and a reinstalled directory', async () => {
+  test('the next sandbox sees a host file that was replaced and a host directory that was reinstalled', async () => {
     await using host = createHost({ privileged });
     const view = host.view({ readOnly: [host.at('file'), host.at('modules')] });
     const script = `cat ${host.at('file')} ${host.at('modules/a')}`;
@@ -105,7 +105,7 @@ describe('changes to the files of the host', { skip }, () => {
     }
   });
 
-  test('a source may be replaced or removed while the sandbox is being built', async () => {
+  test('a mount source may be replaced or removed while the sandbox is being built', async () => {
     await using host = createHost({ privileged });
     for (const name of ['replaced', 'removed']) replace(host.at(name), 'old');
     symlinkSync(host.at('replaced'), host.at('link'));

@@ -38,7 +38,7 @@ const written = (program: NativeProgram): string => Buffer.from(program.stdout.f
 const isAlive = (pid: number): boolean => readProcess(pid)?.alive === true;
 
 describe('the launcher', () => {
-  test('holds a program before its first instruction until it is released', async () => {
+  test('the launcher holds a program before its first instruction until the program is released', async () => {
     await using launcher = new LauncherClient(path, silentLogger);
     const program = await start(launcher, { ...shell('echo $$'), isHeld: true });
     const ready = await program.ready;
@@ -50,7 +50,7 @@ describe('the launcher', () => {
     assert.equal(written(program), `${ready.value}\n`);
   });
 
-  test('reports the step at which a start failed, including a kill while the program is held', {
+  test('the launcher reports the step at which a start failed, even if a held program is killed', {
     skip: NEEDS_VFORK,
   }, async () => {
     await using launcher = new LauncherClient(path, silentLogger);
@@ -76,7 +76,7 @@ describe('the launcher', () => {
     }
   });
 
-  test('applies the requested CPUs and limits, and passes no extra descriptors or privileges', async () => {
+  test('the launcher applies CPUs and limits, and passes no extra descriptors or privileges', async () => {
     await using launcher = new LauncherClient(path, silentLogger);
     const script = 'ulimit -n; grep -E "^(Cpus_allowed_list|NoNewPrivs)" /proc/self/status; ls /proc/self/fd';
     const status = await readFile('/proc/self/status', 'latin1');
@@ -88,7 +88,7 @@ describe('the launcher', () => {
     assert.equal(written(program), `77\nNoNewPrivs:\t1\nCpus_allowed_list:\t${cpu}\n0\n1\n2\n3\n`);
   });
 
-  test('reports the resource usage of the program only', { skip: NEEDS_OWN_MEMORY }, async () => {
+  test("the launcher reports only the program's own resource usage", { skip: NEEDS_OWN_MEMORY }, async () => {
     await using launcher = new LauncherClient(path, silentLogger);
     const program = await start(launcher, {
       ...shell('read go; i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done'),
@@ -102,7 +102,9 @@ describe('the launcher', () => {
     assert.ok(peakMemoryBytes > 500_000 && peakMemoryBytes < 8_000_000, `${peakMemoryBytes}`);
   });
 
-  test('kills all descendants of a program, even detached ones', { skip: NEEDS_REAPER }, async () => {
+  test('the launcher kills all descendants of a program, even if detached', {
+    skip: NEEDS_REAPER,
+  }, async () => {
     await using launcher = new LauncherClient(path, silentLogger);
     const script =
       '(setsid setsid sleep 1000 & echo $!) ; (cd /; env -i /bin/sleep 1000 >/dev/null 2>&1 & echo $!)';
@@ -113,7 +115,7 @@ describe('the launcher', () => {
     assert.deepEqual(pids.filter(isAlive), []);
   });
 
-  test('fills the run directory, transfers its ownership, and removes it if it has few files', async () => {
+  test('the launcher fills the run directory, changes its owner, and removes it if it has few files', async () => {
     const root = await realpath(await mkdtemp(join(tmpdir(), 'fsched-launcher-')));
     await using launcher = new LauncherClient(path, silentLogger);
     const source = join(root, 'source');
@@ -145,7 +147,7 @@ describe('the launcher', () => {
     await rm(root, { recursive: true });
   });
 
-  test('warms up a program, and counts its usage only from when it gets its request', async () => {
+  test('the launcher warms up a program, and counts resource usage only from the request onwards', async () => {
     await using launcher = new LauncherClient(path, silentLogger);
     const script =
       'i=0; while [ $i -lt 200000 ]; do i=$((i+1)); done; times; kill -STOP $$; cat <&4; cat; cat /dev/stdin';
@@ -168,7 +170,7 @@ describe('the launcher', () => {
     );
   });
 
-  test('ignores a SIGTERM sent to the whole service, which programs still receive', async () => {
+  test('the launcher ignores a SIGTERM sent to the whole service, but programs still receive the signal', async () => {
     await using launcher = new LauncherClient(path, silentLogger);
     const program = await start(
       launcher,
@@ -183,7 +185,7 @@ describe('the launcher', () => {
     assert.equal(written(program), 'up\ntold\n');
   });
 
-  test('kills its programs when its connection to the daemon closes', { skip: NEEDS_REAPER }, async () => {
+  test('the launcher kills its programs when the daemon disconnects', { skip: NEEDS_REAPER }, async () => {
     const launcher = new LauncherClient(path, silentLogger);
     const program = await start(launcher, shell('setsid sleep 1000 & echo $!; exec sleep 1000'));
     const pid = Number(await eventually('its pid', () => /^\d+\n/.exec(written(program))?.[0]));
@@ -193,7 +195,7 @@ describe('the launcher', () => {
     assert.equal(await program.ended, null);
   });
 
-  test('is restarted after it is killed, and its programs die with an unknown outcome', async () => {
+  test('a killed launcher is restarted, and its programs die with an unknown outcome', async () => {
     await using launcher = new LauncherClient(path, silentLogger);
     const program = await start(launcher, shell('exec sleep 1000'));
     const ready = await program.ready;

@@ -34,7 +34,7 @@ async function failureOf(given: LauncherPaths): Promise<string> {
 }
 
 describe('the launcher of a node', () => {
-  test('is the packaged one if that runs', async () => {
+  test('a node uses the packaged launcher if that binary runs', async () => {
     await using given = await places();
     await copyFile(LAUNCHER_PATH ?? '', join(given.shipped, NAME));
     const opened = await openLauncher(given, silentLogger);
@@ -43,7 +43,7 @@ describe('the launcher of a node', () => {
     assert.equal(launcher.path, join(given.shipped, NAME));
   });
 
-  test('is compiled once if the packaged one does not run or has another version', {
+  test('a node compiles the launcher once if the packaged binary fails or has another version', {
     skip: NO_COMPILER,
   }, async () => {
     await using given = await places();
@@ -59,7 +59,7 @@ describe('the launcher of a node', () => {
     }
   });
 
-  test('fails with the reason if it has no working binary, compiler or output directory', async () => {
+  test('opening the launcher fails with the reason if there is no working binary, compiler or directory', async () => {
     await using given = await places();
     assert.match(await failureOf(given), /no launcher.*gcc/);
     const broken = join(given.shipped, NAME);
@@ -75,7 +75,7 @@ describe('the launcher of a node', () => {
     }
   });
 
-  test('raises a health warning while it cannot be restarted', async () => {
+  test('a node raises a health warning while its launcher cannot be restarted', async () => {
     await using given = await places();
     const path = join(given.shipped, NAME);
     await copyFile(LAUNCHER_PATH ?? '', path);

@@ -11,7 +11,7 @@ import { runTranscript } from './allocation-transcript.ts';
 const DIRECTORY = join(import.meta.dirname, 'allocation-transcripts');
 
 for (const name of readdirSync(DIRECTORY).sort()) {
-  test(`way allocation: ${name}`, () => {
+  test(`the way allocator reproduces the transcript ${name}`, () => {
     const path = join(DIRECTORY, name);
     const text = readFileSync(path, 'utf8');
     const actual = runTranscript(text);

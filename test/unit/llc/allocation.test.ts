@@ -159,14 +159,14 @@ function play(
 }
 
 describe('way allocation', () => {
-  test('allocates no way twice, loses none, and never overlaps masks between steps', () => {
+  test('the allocator never allocates a way twice, loses a way or overlaps masks between steps', () => {
     fc.assert(
       fc.property(shapes(20, true), scripts(allocations(8)), (shape, actions) => void play(shape, actions)),
       { numRuns: cases(400) },
     );
   });
 
-  test('moves off ways that other programs take, and never overlaps them', () => {
+  test('the allocator moves partitions off ways that other programs take, and never overlaps those ways', () => {
     fc.assert(
       fc.property(shapes(16, false), scripts(allocations(6), rebases), (shape, actions) => {
         const state = play({ ...shape, io: 0 }, actions);
@@ -182,7 +182,7 @@ describe('way allocation', () => {
     );
   });
 
-  test('grants every request that some sequence of moves could satisfy, moving the fewest ways', () => {
+  test('the allocator grants every request that some sequence of moves can satisfy, moving the fewest ways', () => {
     let compacted = 0;
     let refused = 0;
     fc.assert(
@@ -210,7 +210,7 @@ describe('way allocation', () => {
     assert.ok(compacted > 20 && refused > 20, `compacted ${compacted}, refused ${refused}`);
   });
 
-  test('promotes every waiting member that fits', () => {
+  test('the allocator promotes every waiting pool member that fits', () => {
     fc.assert(
       fc.property(shapes(16, false), scripts(allocations(4)), (shape, actions) => {
         const last = play({ ...shape, closids: 4 }, [...actions, { kind: 'give', which: 0 }]);
@@ -225,7 +225,7 @@ describe('way allocation', () => {
     );
   });
 
-  test('grants largestLoan ways and no more', () => {
+  test('the allocator grants as many ways as largestAllocation reports, and no more', () => {
     fc.assert(
       fc.property(shapes(16, true), scripts(allocations(4)), (shape, actions) => {
         const state = play({ ...shape, closids: 40 }, actions);
@@ -241,7 +241,7 @@ describe('way allocation', () => {
     );
   });
 
-  test('is deterministic', () => {
+  test('the allocator is deterministic', () => {
     fc.assert(
       fc.property(shapes(16, true), scripts(allocations(5)), (shape, actions) => {
         assert.deepEqual(play(shape, actions), play(shape, actions));
@@ -250,7 +250,7 @@ describe('way allocation', () => {
     );
   });
 
-  test('refuses a request that does not fit a fragmented domain, and grants one that does', () => {
+  test('the allocator grants a request in a fragmented domain only if the request fits', () => {
     let state = openWays(40, [
       openDomain({
         id: 0,
@@ -271,7 +271,7 @@ describe('way allocation', () => {
     assert.ok(allocate(state, { id: 'fits', domain: 0, ways: 3, sensitive: true }).ok);
   });
 
-  test('refuses invalid requests', () => {
+  test('the allocator refuses invalid requests', () => {
     const state = openWays(3, [
       openDomain({ id: 0, ways: 8, minBits: 1, ioMask: 0, foreignMask: 0, rootMask: 0xff, reserveWays: 1 }),
     ]);
@@ -288,7 +288,7 @@ describe('way allocation', () => {
 });
 
 describe('packing', () => {
-  test('finds what greedy packing misses', () => {
+  test('bin packing finds a solution that greedy packing misses', () => {
     // The first 3 goes into the tightest gap, and the rest fit only after backtracking.
     assert.deepEqual(pack([3, 3, 2, 2], [4, 6]), [1, 1, 0, 0]);
     assert.equal(pack([3, 3], [5, 1]), null);
@@ -296,7 +296,7 @@ describe('packing', () => {
 });
 
 describe('order of moves', () => {
-  test('swaps two neighbours without an overlap, narrowing one for an instant when nothing is free', () => {
+  test('two adjacent partitions swap without overlapping, and one is briefly narrowed if no way is free', () => {
     const from = new Map([
       ['a', { start: 0, count: 3 }],
       ['b', { start: 3, count: 3 }],

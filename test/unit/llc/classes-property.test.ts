@@ -55,7 +55,7 @@ interface Called {
   wasOverlapped: boolean;
 }
 
-test('exclusive ways overlap nothing, no class sits in the reserve, and calls report the truth', async () => {
+test('exclusive ways are never shared, no class has only the reserve, and calls report their real cache', async () => {
   const seen = new Set<string>();
   const property = fc.asyncProperty(
     machine,

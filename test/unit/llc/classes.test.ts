@@ -24,12 +24,12 @@ const OWN_FOUR = { class: 'guaranteed', ways: 4, mask: 0xf, enforcement: 'enforc
 const bestEffort = (ways: number) => ({ ways, yields: { wanted: ways, waiting: 0 } });
 
 describe('class decisions', () => {
-  test('the class follows from the curve alone', () => {
+  test("a function's cache class depends only on its own curve", () => {
     const curves = [null, FLAT, STREAMING, SENSITIVE, { ...SENSITIVE, waiting: 0.8 }];
     assert.deepEqual(curves.map(classOf), ['shared', 'shared', 'streaming', 'sensitive', 'sensitive']);
   });
 
-  test('streaming functions get the end that is far from the reserve', () => {
+  test('streaming functions get the ways farthest from the reserve', () => {
     const all = { start: 0, count: 12 };
     const divide = (start: number, minBits = 1) =>
       divideClasses(all, { minBits, reserve: { start, count: 2 } }, [STREAMING, SENSITIVE]);
@@ -48,7 +48,7 @@ describe('class decisions', () => {
 
 describe('best-effort classes', () => {
   for (const closids of [16, 4]) {
-    test(`serve 60 functions with ${closids} CLOSIDs, count for no ways, and need no I/O for a call`, async () => {
+    test(`classes serve 60 functions with ${closids} CLOSIDs, with no allocated ways or I/O per call`, async () => {
       await using rig = new Rig({ machine: { closids } });
       const node = await rig.node('node-a', rig.fs);
       const before = node.view();
@@ -74,7 +74,7 @@ describe('best-effort classes', () => {
     });
   }
 
-  test('give their CLOSIDs to partitions, and get them back later', async () => {
+  test('best-effort classes give their CLOSIDs to partitions, and get the CLOSIDs back later', async () => {
     await using rig = new Rig({ machine: { closids: 4 } });
     const node = await rig.node('node-a', rig.fs);
     const streaming = await host(rig, node, asking({ curve: STREAMING }));
@@ -99,7 +99,7 @@ describe('best-effort classes', () => {
     assert.equal(await maskOf(rig, streaming.pid), 0x3);
   });
 
-  test('adapt to a run by mask writes alone, and a call reports the fewest ways that it had', async () => {
+  test('best-effort classes adapt to a run with only mask writes, and a call reports its fewest ways', async () => {
     await using rig = new Rig();
     const moves: string[] = [];
     const node = await rig.node(
@@ -117,7 +117,7 @@ describe('best-effort classes', () => {
     assert.deepEqual(moves, []);
   });
 
-  test('share the ways of best-effort runs only while they are called', async () => {
+  test('best-effort classes share the ways of best-effort runs only while their functions are called', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const shared = await host(rig, node);
@@ -134,7 +134,7 @@ describe('best-effort classes', () => {
     );
   });
 
-  test('make all simultaneous first calls wait for the mask write', async () => {
+  test('simultaneous first calls to best-effort classes all wait for the mask write', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const functions = [await host(rig, node), await host(rig, node)];
@@ -142,7 +142,7 @@ describe('best-effort classes', () => {
     assert.deepEqual(await Promise.all(functions.map(call)), [ALL, ALL]);
   });
 
-  test('take spare ways back from a guaranteed run, but never its own', async () => {
+  test("best-effort classes take a guaranteed run's spare ways, but never its guaranteed ways", async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const shared = await host(rig, node);
@@ -153,7 +153,7 @@ describe('best-effort classes', () => {
     assert.deepEqual([run.mask, run.enforcement], [0x3, 'enforced']);
   });
 
-  test('have partitions moved rather than stay in the reserve', async () => {
+  test('partitions are moved so that best-effort classes are not confined to the reserve', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const shared = await host(rig, node);
@@ -163,7 +163,7 @@ describe('best-effort classes', () => {
     assert.deepEqual([second.mask, (await call(shared)).mask], [0xff, 0xf00]);
   });
 
-  test('get a shared group where the operator has narrowed the root group', async () => {
+  test('the shared class gets its own group if the operator has narrowed the root group', async () => {
     await using rig = new Rig();
     await rig.fs.write('schemata', 'L3:0=c00\n');
     const node = await rig.node('node-a', rig.fs);
@@ -172,7 +172,7 @@ describe('best-effort classes', () => {
     assert.deepEqual([await maskOf(rig, shared.pid), await rig.mask('')], [0xfff, 0xc00]);
   });
 
-  test('are not narrowed by another node that has no partitions', async () => {
+  test('best-effort classes are not narrowed by another node that has no partitions', async () => {
     await using rig = new Rig();
     const [a, b] = [await rig.node('node-a', rig.fs), await rig.node('node-b', rig.fs)];
     await take(rig, a, { ways: 2 });
@@ -182,7 +182,7 @@ describe('best-effort classes', () => {
     assert.equal(await rig.mask(''), 0xffc);
   });
 
-  test('take no ways from another node on the machine, and leave its partitions alone', async () => {
+  test('best-effort classes leave the ways and partitions of another node on the machine alone', async () => {
     await using rig = new Rig();
     const [a, b] = [await rig.node('node-a', rig.fs), await rig.node('node-b', rig.fs)];
     const sensitive = await host(rig, a, asking({ curve: SENSITIVE }));
@@ -196,7 +196,7 @@ describe('a guarantee', () => {
   const leasesOf = (node: Pick<UnenforcedPartitions, 'view'>) =>
     node.view().domains[0]?.leases.map(({ runId, ways, sensitive }) => [runId, ways, sensitive]);
 
-  test('lends its ways when it is idle, and takes them back before its next call', async () => {
+  test('an idle guarantee shares its ways, and takes them back before the next call', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const [own, shared] = [await host(rig, node, guaranteed(4)), await host(rig, node)];
@@ -217,7 +217,7 @@ describe('a guarantee', () => {
     assert.deepEqual([leasesOf(node), await rig.groups(), await rig.mask('')], [[], [], 0xfff]);
   });
 
-  test('says so if its ways cannot be taken back in time', async () => {
+  test('a call reports when its guaranteed ways cannot be taken back in time', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const own = await host(rig, node, guaranteed(4));
@@ -230,7 +230,7 @@ describe('a guarantee', () => {
     assert.deepEqual(await call(own), OWN_FOUR);
   });
 
-  test('is resized beside another partition without a move', async () => {
+  test('a guarantee is resized next to another partition without moving any thread', async () => {
     await using rig = new Rig();
     const moves: string[] = [];
     const node = await rig.node(
@@ -254,7 +254,7 @@ describe('a guarantee', () => {
     assert.deepEqual(moves, []);
   });
 
-  test('is best effort until its ways are free, and no process passes through the reserve', async () => {
+  test('a guarantee is best-effort until its ways are free, and no process is confined to the reserve', async () => {
     await using rig = new Rig();
     const watchedPids: number[] = [];
     const masks = new Set<number>();
@@ -277,7 +277,7 @@ describe('a guarantee', () => {
     assert.deepEqual(leasesOf(node), []);
   });
 
-  test('leaves a process alone while a run has it', async () => {
+  test('a guarantee does not move a process while a run is using that process', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const own = await host(rig, node);
@@ -290,7 +290,7 @@ describe('a guarantee', () => {
     assert.deepEqual([run.recorded.enforcement, (await call(own)).enforcement], ['enforced', 'enforced']);
   });
 
-  test('is only counted without resctrl', async () => {
+  test('without resctrl, a guarantee is counted but not enforced', async () => {
     const topology = { domains: [{ id: 0, cpus: [0], ways: 12, wayBytes: 1 }] };
     await using node = new UnenforcedPartitions({ reason: 'a test' }, { topology });
     const member = node.joinClass(guaranteed(4));
@@ -302,7 +302,7 @@ describe('a guarantee', () => {
     assert.deepEqual([leasesOf(node), freeWaysOf(node, 0)], [[], 12]);
   });
 
-  test('reports emulated on the emulator', async () => {
+  test('on the emulator, a guarantee reports its enforcement as emulated', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs, { emulated: true });
     assert.deepEqual(await call(await host(rig, node, guaranteed(4))), {
@@ -321,7 +321,7 @@ describe('after interference', () => {
     'an unmount': async (rig) => rig.fs.unmount(),
   };
   for (const [fault, cause] of Object.entries(faults)) {
-    test(`calls report unenforced, and the class is repaired: ${fault}`, async () => {
+    test(`after outside interference, calls report unenforced and the class is repaired: ${fault}`, async () => {
       for (const request of [guaranteed(4), asking({ curve: STREAMING })]) {
         await using rig = new Rig();
         const node = await rig.node('node-a', rig.fs);
@@ -343,7 +343,7 @@ describe('after interference', () => {
     });
   }
 
-  test('a call is not enforced if the root group was widened over its ways', async () => {
+  test("a call is reported as not enforced if the root group was widened to cover the call's ways", async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const own = await host(rig, node, guaranteed(4));
@@ -353,7 +353,7 @@ describe('after interference', () => {
     assert.deepEqual([span.end().enforcement, await call(own)], ['shared', OWN_FOUR]);
   });
 
-  test('the next start of a crashed node removes its classes and restores the root group', async () => {
+  test('a node that restarts after a crash removes its classes and restores the root group', async () => {
     await using rig = new Rig();
     const crashed = await rig.node('node-a', rig.fs);
     for (const request of [guaranteed(4), asking({ curve: STREAMING }), asking({ curve: SENSITIVE })])

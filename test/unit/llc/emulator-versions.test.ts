@@ -35,7 +35,7 @@ test('kernel versions differ in mask padding, error reporting and support for th
   ]);
 });
 
-test('monitor groups are renamed by newer kernels, and take their threads to another control group', async () => {
+test('newer kernels can rename a monitor group, and move it with its threads to another control group', async () => {
   const processes = new SimulatedProcesses();
   const fs = open('6.12', processes);
   for (const path of ['a', 'b', 'a/mon_groups/m']) await fs.mkdir(path);

@@ -25,7 +25,7 @@ async function statusOf(fs: EmulatedResctrl): Promise<string> {
 }
 
 describe('the emulated resctrl: limits', () => {
-  test('keeps freed RMIDs in limbo for the configured time', async () => {
+  test('the emulator keeps freed RMIDs in limbo for the configured time', async () => {
     const clock = new FakeClock();
     const fs = emulate({ machine: { ...machine, rmids: 3 }, limboMs: 5000 }, { clock });
     await fs.mkdir('a');
@@ -42,7 +42,7 @@ describe('the emulated resctrl: limits', () => {
     assert.equal(fs.rmidsInLimbo, 0);
   });
 
-  test('is limited by the resource with the fewest CLOSIDs', async () => {
+  test('the emulator limits groups by the resource with the fewest CLOSIDs', async () => {
     const mba = { closids: 3, minBandwidth: 10, granularity: 10 };
     const fs = emulate({ machine: { ...machine, mba } });
     assert.equal(await fs.read('schemata'), '    MB:0= 100;1= 100\n    L3:0=ffff;1=ffff\n');
@@ -58,7 +58,7 @@ describe('the emulated resctrl: limits', () => {
     );
   });
 
-  test('accepts sparse masks only if it advertises them', async () => {
+  test('the emulator accepts sparse masks only if it advertises them', async () => {
     const fs = emulate({ machine: { ...machine, kernel: '6.12', sparseMasks: true } });
     assert.equal(await fs.read('info/L3/sparse_masks'), '1\n');
     await fs.write('schemata', 'L3:0=5\n');
@@ -68,7 +68,7 @@ describe('the emulated resctrl: limits', () => {
     assert.ok(!(await emulate({ machine }).list('info/L3')).includes('sparse_masks'));
   });
 
-  test('refuses a group when an exclusive one has all ways', async () => {
+  test('the emulator refuses a new group when an exclusive group has all ways', async () => {
     const fs = emulate({
       machine: { ...machine, ways: 2, minCbmBits: 2, closids: 2, rmids: 8 },
       limboMs: 1e9,
@@ -83,20 +83,20 @@ describe('the emulated resctrl: limits', () => {
     await fs.mkdir('a');
   });
 
-  test('rejects writes that are larger than a page or empty', async () => {
+  test('the emulator rejects writes that are empty or larger than a page', async () => {
     const fs = emulate({ machine });
     assert.equal((await refusal(fs.write('schemata', `${'\n'.repeat(4097)}`)))?.code, 'E2BIG');
     assert.equal((await refusal(fs.write('schemata', '')))?.code, 'EINVAL');
   });
 
-  test('enforces a minimum mask length of two ways', async () => {
+  test('the emulator enforces a minimum mask length of two ways', async () => {
     const fs = emulate({ machine: { ...machine, minCbmBits: 2 } });
     const error = await refusal(fs.write('schemata', 'L3:0=8\n'));
     assert.equal(error?.lastCmdStatus, 'Need at least 2 bits in the mask');
     await fs.write('schemata', 'L3:0=18\n');
   });
 
-  test('drops messages that overflow the status buffer', async () => {
+  test('the emulator drops messages that overflow the status buffer', async () => {
     const fs = emulate({ machine: { ...machine, closids: 1, rmids: 3 } });
     for (let attempt = 0; attempt < 60; attempt++) await refusal(fs.mkdir('a'));
     const status = await fs.read('info/last_cmd_status');
@@ -129,7 +129,7 @@ describe('the emulated resctrl: exclusive groups with CDP', () => {
 });
 
 describe('the emulated resctrl: threads', () => {
-  test('gives children the group that their parent had when it forked', async () => {
+  test('the emulator puts a child in the group that its parent had at the fork', async () => {
     const processes = new SimulatedProcesses();
     const fs = emulate({ machine }, { processes });
     await fs.mkdir('a');
@@ -144,7 +144,7 @@ describe('the emulated resctrl: threads', () => {
     assert.deepEqual(await fs.read('b/tasks'), `${parent}\n${inB}\n`);
   });
 
-  test('tracks a process that daemonizes', async () => {
+  test('the emulator tracks a process that daemonizes', async () => {
     const processes = new SimulatedProcesses();
     const fs = emulate({ machine }, { processes });
     await fs.mkdir('a');
@@ -159,7 +159,7 @@ describe('the emulated resctrl: threads', () => {
     assert.deepEqual(await groupsOf(fs, daemon), { control: '/', monitor: '' });
   });
 
-  test('knows the children of a parent that ended before they were seen', async () => {
+  test("the emulator puts a child in its parent's group even if the parent exits before a scan", async () => {
     const parent: ThreadInfo = { tid: 50, pid: 50, lineage: [] };
     let threads = [parent];
     const fs = emulate({ machine }, { processes: { threads: async () => threads, writer: () => 50 } });
@@ -172,7 +172,7 @@ describe('the emulated resctrl: threads', () => {
     assert.equal(await fs.read('a/tasks'), '51\n');
   });
 
-  test('gives the threads of a monitor group back to its control group', async () => {
+  test('the emulator returns the threads of a monitor group to its control group', async () => {
     const processes = new SimulatedProcesses();
     const fs = emulate({ machine }, { processes });
     const tid = processes.fork();
@@ -186,7 +186,7 @@ describe('the emulated resctrl: threads', () => {
     assert.equal((await refusal(fs.mkdir('a/mon_groups/mon_groups')))?.code, 'EPERM');
   });
 
-  test('reads numbers as the kernel does', async () => {
+  test('the emulator parses numbers as the kernel does', async () => {
     const processes = new SimulatedProcesses();
     const fs = emulate({ machine }, { processes });
     await fs.mkdir('a');
@@ -260,7 +260,7 @@ describe('the emulated resctrl: persistence', () => {
     assert.ok(!(await other.list('')).includes('b'), 'another machine');
   });
 
-  test('the state file is valid only for the current boot', async () => {
+  test("the emulator's state file is valid only for the current boot", async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-emulator-'));
     const path = join(directory, 'state');
     const memory = fileMemory(path);
@@ -276,7 +276,7 @@ describe('the emulated resctrl: persistence', () => {
 });
 
 describe('the emulated resctrl: CPUs and counters', () => {
-  test('has every CPU in one control group', async () => {
+  test('the emulator keeps every CPU in exactly one control group', async () => {
     const fs = emulate({ machine: { ...machine, possibleCpus: 40 } });
     await fs.mkdir('a');
     assert.equal(await fs.read('cpus'), '00,0000000f\n');
@@ -306,7 +306,7 @@ describe('the emulated resctrl: CPUs and counters', () => {
     assert.equal(await fs.read('cpus_list'), '0-3\n');
   });
 
-  test('sums the available counters of a group and its monitor groups', async () => {
+  test('the emulator sums the available counters of a group and its monitor groups', async () => {
     const values: Record<string, number | null> = {
       a: null,
       'a/mon_groups/m': 5,
@@ -319,7 +319,7 @@ describe('the emulated resctrl: CPUs and counters', () => {
     assert.equal(await fs.read('b/mon_data/mon_L3_01/mbm_total_bytes'), 'Unavailable\n');
   });
 
-  test('is empty while unmounted, and reset after the next mount', async () => {
+  test('the emulated filesystem is empty while unmounted, and is reset by the next mount', async () => {
     const processes = new SimulatedProcesses();
     const options: EmulatorOptions = { machine, limboMs: 1e9 };
     const fs = emulate(options, { processes });
@@ -336,7 +336,7 @@ describe('the emulated resctrl: CPUs and counters', () => {
     assert.equal(fs.rmidsInLimbo, 1);
   });
 
-  test('leaks no ids over many groups', async () => {
+  test('the emulator leaks no ids when many groups are created and removed', async () => {
     const fs = emulate({ machine: { ...machine, rmids: 20 } });
     for (let run = 0; run < 1000; run++) {
       await fs.mkdir('a');
@@ -346,7 +346,7 @@ describe('the emulated resctrl: CPUs and counters', () => {
     for (let index = 1; index < 16; index++) await fs.mkdir(`g${index}`);
   });
 
-  test('copies the caches of a topology, and rejects impossible machines', () => {
+  test('an emulated machine copies the caches of a topology, and impossible machines are rejected', () => {
     const domains = [{ id: 3, cpus: [0], ways: 20, wayBytes: 4096 }];
     assert.deepEqual(machineLike({ domains }), { domains: [{ id: 3, cpus: [0] }], ways: 20, wayBytes: 4096 });
     assert.throws(() => emulate({ machine: { ...machine, ways: 33 } }), RangeError);
@@ -355,7 +355,7 @@ describe('the emulated resctrl: CPUs and counters', () => {
 });
 
 describe('masks', () => {
-  test('agree with a reference implementation on bit strings', () => {
+  test('mask operations agree with a reference implementation on bit strings', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 0xffff_ffff }), (mask) => {
         const bits = mask.toString(2);

@@ -9,7 +9,7 @@ import { listFamilies } from '../../../node/llc/emulator/processes.ts';
 import { readProcess } from '../../../node/os/procfs.ts';
 import { spawnProcess } from '../../resctrl/processes.ts';
 
-test('a family is a process and all that it started', async () => {
+test('a process family consists of a process and all its descendants', async () => {
   const [first, second] = [await spawnProcess(), await spawnProcess()];
   const children = [await first.fork(), await first.fork()];
   const stranger = await second.fork();
@@ -21,7 +21,7 @@ test('a family is a process and all that it started', async () => {
   assert.deepEqual((await listFamilies())(first.pid), [first.pid]);
 });
 
-test('a zombie is not in the family', async () => {
+test('a process family excludes zombies', async () => {
   // `sleep` never reaps the child that it inherits from the shell.
   using parent = spawn('sh', ['-c', 'sleep 600 & echo $!; exec sleep 600'], {
     stdio: ['ignore', 'pipe', 'ignore'],

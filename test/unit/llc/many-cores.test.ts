@@ -10,7 +10,7 @@ const POOLED = { ways: 1, sensitive: false };
 const GUARANTEED = { runId: 'guaranteed', attempt: 1, domain: 0, ways: 2, sensitive: true, exclusive: true };
 
 describe('CLOSIDs', () => {
-  test('a guaranteed run is refused when none is left, and accepted when one is free', async () => {
+  test('a guaranteed run is refused when no CLOSID is left, and accepted when a CLOSID is free', async () => {
     await using rig = new Rig({ machine: { closids: 3 } });
     const node = await rig.node();
     const first = await take(rig, node);
@@ -21,7 +21,7 @@ describe('CLOSIDs', () => {
     assert.equal((await take(rig, node, GUARANTEED)).enforcement, 'enforced');
   });
 
-  test('one serves a partition in each domain, and outlives the run that created it', async () => {
+  test('one CLOSID serves a partition in each domain, and its group outlives the creating run', async () => {
     await using rig = new Rig({ machine: { closids: 3 } });
     const node = await rig.node();
     const left = await take(rig, node, GUARANTEED);
@@ -58,7 +58,7 @@ describe('more best-effort runs than ways', () => {
     });
   }
 
-  test('in any order of arrivals and departures, no other process can fill guaranteed ways', async () => {
+  test("in any order of run arrivals and departures, no other process can fill a run's guaranteed ways", async () => {
     const step = fc.record({
       kind: fc.constantFrom<object>(BEST_EFFORT, BEST_EFFORT, POOLED, { exclusive: true }),
       ways: fc.integer({ min: 1, max: 10 }),

@@ -31,7 +31,7 @@ test('a domain that goes offline affects only its own runs', async () => {
   assert.equal(await rig.mask(''), 0xfff, 'root gets back the ways of the others');
 });
 
-test('a domain that has just gone offline allocates nothing', async () => {
+test('no ways are allocated in a domain that has just gone offline', async () => {
   await using rig = new Rig();
   const node = await rig.node();
   rig.fs.switchCpus(DOMAIN_8, 'off');

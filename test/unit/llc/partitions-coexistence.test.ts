@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { freeWaysOf, Rig, redetect, take } from './partitions-rig.ts';
 
 describe('other programs', () => {
-  test('keep their groups and their ways', async () => {
+  test("the partition manager leaves other programs' groups and ways alone", async () => {
     await using rig = new Rig();
     await rig.fs.mkdir('theirs');
     await rig.fs.write('theirs/schemata', 'L3:0=f\n');
@@ -24,7 +24,7 @@ describe('other programs', () => {
     assert.deepEqual(await rig.groups(), ['theirs', 'watcher']);
   });
 
-  test('may have exclusive groups', async () => {
+  test("the partition manager works alongside other programs' exclusive groups", async () => {
     await using rig = new Rig();
     await rig.fs.mkdir('theirs');
     await rig.fs.write('theirs/schemata', 'L3:0=f;8=f\n');
@@ -39,7 +39,7 @@ describe('other programs', () => {
     assert.equal(await rig.mask(''), 0xff0);
   });
 
-  test('cause a partition to move when they take its ways', async () => {
+  test('a partition moves when another program takes its ways', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node, { ways: 4 });
@@ -57,7 +57,7 @@ describe('other programs', () => {
     assert.deepEqual(await rig.groups(), ['theirs']);
   });
 
-  test('leave a run shared or unenforced when they hold the CLOSIDs', async () => {
+  test('a run is shared or unenforced when other programs hold the CLOSIDs', async () => {
     await using rig = new Rig({ machine: { closids: 3 } });
     await rig.fs.mkdir('one');
     const node = await rig.node();
@@ -73,7 +73,7 @@ describe('other programs', () => {
     assert.ok(rig.log.some(({ level }) => level === 'warn'));
   });
 
-  test('are detected when they remove one of our groups, on entry or in maintenance', async () => {
+  test('a group that another program removed is detected on process entry or during maintenance', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const [a, b, c] = [
@@ -96,7 +96,7 @@ describe('other programs', () => {
     assert.equal(freeWaysOf(node, 0), 10);
   });
 
-  test('are detected when they change a mask or move a thread out', async () => {
+  test('the partition manager detects when another program changes a mask or moves a thread out', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const [a, b] = [await take(rig, node), await take(rig, node)];
@@ -110,7 +110,7 @@ describe('other programs', () => {
     assert.match(b.recorded.reason ?? '', new RegExp(`threads ${pid} of the run are outside`));
   });
 
-  test("are detected by one process scan when they move a sandbox's descendants out", async () => {
+  test("one process scan detects that another program moved a sandbox's descendants out of their group", async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const [own, shared] = [await take(rig, node), await take(rig, node, { sensitive: false })];
@@ -132,7 +132,7 @@ describe('other programs', () => {
 });
 
 describe('two nodes on one machine', () => {
-  test('get partitions that do not overlap', async () => {
+  test('two nodes on one machine get partitions that do not overlap', async () => {
     await using rig = new Rig();
     const [a, b] = [await rig.node('node-a'), await rig.node('node-b')];
     const one = await take(rig, a, { ways: 4 });
@@ -146,7 +146,7 @@ describe('two nodes on one machine', () => {
     assert.equal(await rig.mask(''), 0xfff);
   });
 
-  test('restore the original root group mask once both have stopped', async () => {
+  test("the root group's original mask is restored once both nodes on a machine have stopped", async () => {
     await using rig = new Rig();
     const a = await rig.node('node-a');
     await take(rig, a, { ways: 4 });

@@ -87,7 +87,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
       return answer.value;
     };
 
-    check('allocate and count ways, and release them idempotently', async (partitions, rig) => {
+    check('partitions allocate and count ways, and release is idempotent', async (partitions, rig) => {
       assert.equal(freeWaysOf(partitions, 0), 10);
       const lease = await allocate(partitions);
       assert.deepEqual([lease.runId, lease.attempt, lease.domain, lease.ways], ['r', 1, 0, 4]);
@@ -109,7 +109,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
       assert.deepEqual(lease.recorded, standing, 'what was recorded stays');
     });
 
-    check('report how each lease is enforced', async (partitions) => {
+    check('partitions report how each lease is enforced', async (partitions) => {
       const leases = [
         await allocate(partitions),
         await allocate(partitions, { runId: 's', ways: 1, sensitive: false }),
@@ -132,7 +132,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
       for (const domain of [here, there]) assert.deepEqual([domain?.ways, domain?.wayBytes], [12, 1024 ** 2]);
     });
 
-    check('pool four insensitive runs per way, up to four ways', async (partitions) => {
+    check('the pool holds four cache-insensitive runs per way, up to four ways', async (partitions) => {
       const leases: Lease[] = [];
       const free: number[] = [];
       for (let run = 0; run < 16; run++) {
@@ -146,7 +146,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
       assert.equal(freeWaysOf(partitions, 0), 10);
     });
 
-    check('refuse invalid and oversized requests', async (partitions) => {
+    check('partitions refuse invalid and oversized requests', async (partitions) => {
       const code = async (change: object) => {
         const answer = await partitions.acquire({ ...request, ...change });
         return answer.ok ? null : answer.error.code;
@@ -162,7 +162,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
       assert.deepEqual([freeWaysOf(partitions, 0), partitions.view().state], [0, 'stopped']);
     });
 
-    check('accept two leases with the same attempt number', async (partitions) => {
+    check('two leases may have the same attempt number', async (partitions) => {
       const [a, b] = await Promise.all([allocate(partitions), allocate(partitions)]);
       assert.equal(freeWaysOf(partitions, 0), 2);
       await partitions.release(a);
@@ -171,7 +171,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
       assert.equal(freeWaysOf(partitions, 0), 10);
     });
 
-    check('allocate no way twice under concurrent requests and releases', async (partitions, rig) => {
+    check('concurrent requests and releases never allocate a way twice', async (partitions, rig) => {
       const leases: Lease[] = [];
       for (let round = 0; round < 3; round++) {
         const back = leases.splice(0, 3).map((lease) => partitions.release(lease));
@@ -191,7 +191,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
       assert.equal(freeWaysOf(partitions, 0), 10);
     });
 
-    check('report each change', async (partitions, rig) => {
+    check('partitions report each change of allocation', async (partitions, rig) => {
       const before = rig.changes;
       const lease = await allocate(partitions);
       assert.equal(rig.changes, before + 1);
@@ -201,7 +201,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
       assert.equal(rig.changes, before + 2);
     });
 
-    check('stop with active leases and pending requests', async (partitions, rig) => {
+    check('partitions stop despite active leases and pending requests', async (partitions, rig) => {
       const lease = await allocate(partitions);
       await partitions.enter(lease, rig.processes.fork());
       const late = partitions.acquire({ ...request, runId: 'late', ways: 2 });
@@ -224,7 +224,7 @@ type Action =
   | { readonly maintain: true };
 
 describe('PartitionManager', () => {
-  test('agrees with the kernel after any sequence of events', async () => {
+  test('the partition manager agrees with the kernel after any sequence of events', async () => {
     const action = fc.oneof<fc.MaybeWeightedArbitrary<Action>[]>(
       {
         weight: 5,
@@ -292,7 +292,7 @@ describe('PartitionManager', () => {
     await fc.assert(property, { numRuns: cases(60), examples: [[idleDomain, 5]] });
   });
 
-  test('rolls back its writes when the kernel rejects one of them', async () => {
+  test('the partition manager rolls back its writes when the kernel rejects one write', async () => {
     await using rig = new Rig();
     let refuse = false;
     const node = await rig.node(
@@ -313,7 +313,7 @@ describe('PartitionManager', () => {
     assert.equal((await rig.groups()).length, 2);
   });
 
-  test('reports that another program removed its group, during a write or a read', async () => {
+  test('the partition manager reports a group that another program removed during a write or a read', async () => {
     for (const step of ['write', 'read'] as const) {
       await using rig = new Rig();
       const fs = watched(rig);
@@ -343,7 +343,7 @@ describe('PartitionManager', () => {
     }
   });
 
-  test('retries a release that the kernel rejected', async () => {
+  test('the partition manager retries a release that the kernel rejected', async () => {
     await using rig = new Rig();
     let refuse = true;
     const fs = watched(rig);
@@ -360,7 +360,7 @@ describe('PartitionManager', () => {
     assert.equal(freeWaysOf(node, 0), 10);
   });
 
-  test('grants an unenforced lease, with the reason, while another program holds the lock', async () => {
+  test('the partition manager grants an unenforced lease with a reason if the lock is held elsewhere', async () => {
     await using rig = new Rig();
     let isHeldElsewhere = false;
     const fs = watched(rig);
@@ -385,7 +385,7 @@ describe('PartitionManager', () => {
     assert.deepEqual([await rig.groups(), freeWaysOf(node, 0)], [[], 7]);
   });
 
-  test('keeps completed work when the lock turns out to have been lost', async () => {
+  test('the partition manager keeps completed work when the lock turns out to have been lost', async () => {
     await using rig = new Rig();
     let isLost = false;
     const fs = watched(rig);
@@ -405,7 +405,7 @@ describe('PartitionManager', () => {
     assert.deepEqual(await rig.groups(), []);
   });
 
-  test('restores a root group mask that was changed while nothing was allocated', async () => {
+  test('the partition manager restores a root group mask that was set while nothing was allocated', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     await rig.fs.write('schemata', 'L3:0=ff0\n');

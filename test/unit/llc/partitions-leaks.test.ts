@@ -7,7 +7,7 @@ import { freeWaysOf, Rig } from './partitions-rig.ts';
 
 const RUNS = IS_THOROUGH ? 3000 : 600;
 
-test(`${RUNS} runs of all kinds leave the machine as it was`, async () => {
+test(`${RUNS} runs of all kinds leave resctrl in its original state`, async () => {
   await using rig = new Rig({ machine: { closids: 6, rmids: 10 }, limboMs: 40 });
   const before = await Promise.all(['schemata', 'info/L3/bit_usage'].map((path) => rig.fs.read(path)));
   // Use the emulator directly, because `watched` would scan all groups after each write.

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { freeWaysOf, Rig, take } from './partitions-rig.ts';
 
 describe('a shortage of monitoring ids', () => {
-  test('is waited out if an RMID is in limbo', async () => {
+  test('the partition manager waits for a monitoring id that is in limbo', async () => {
     await using rig = new Rig({ machine: { rmids: 2 }, limboMs: 300 });
     const node = await rig.node();
     await node.release(await take(rig, node));
@@ -11,7 +11,7 @@ describe('a shortage of monitoring ids', () => {
     assert.equal(lease.enforcement, 'enforced');
   });
 
-  test('puts a run in the pool, from which it is promoted when the shortage ends', async () => {
+  test('a run waits in the pool while monitoring ids are short, and is promoted afterwards', async () => {
     await using rig = new Rig({ machine: { rmids: 4 }, limboMs: Number.POSITIVE_INFINITY });
     const node = await rig.node();
     const pooled = await take(rig, node, { sensitive: false });
@@ -27,7 +27,7 @@ describe('a shortage of monitoring ids', () => {
     assert.equal(pooled.enforcement, 'shared');
   });
 
-  test('leaves a run unenforced when there is no pool either', async () => {
+  test('a run is unenforced if there is no monitoring id for either a partition or the pool', async () => {
     await using rig = new Rig({ machine: { rmids: 1 } });
     const node = await rig.node();
     const lease = await take(rig, node);
@@ -38,7 +38,7 @@ describe('a shortage of monitoring ids', () => {
 });
 
 describe('the loss of resctrl', () => {
-  test('is logged as an error, is recorded with runs, and ends with a remount', async () => {
+  test('the loss of resctrl is logged as an error and recorded with runs, until resctrl is remounted', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node);
@@ -63,7 +63,7 @@ describe('the loss of resctrl', () => {
     assert.deepEqual(await rig.groups(), []);
   });
 
-  test('is noticed by a request, and does not fail it', async () => {
+  test('a request that discovers the loss of resctrl still succeeds', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const held = await take(rig, node);
@@ -74,7 +74,7 @@ describe('the loss of resctrl', () => {
     await node.release(lease);
   });
 
-  test('is detected by the missing groups if resctrl is remounted unnoticed', async () => {
+  test('a remount of resctrl between checks is detected from the missing groups', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node);
@@ -84,7 +84,7 @@ describe('the loss of resctrl', () => {
     assert.deepEqual([lease.enforcement, after.enforcement], ['unenforced', 'enforced']);
   });
 
-  test('is handled at startup', async () => {
+  test('the partition manager starts even if resctrl is not mounted', async () => {
     await using rig = new Rig();
     rig.fs.unmount();
     const node = await rig.node();
@@ -96,7 +96,7 @@ describe('the loss of resctrl', () => {
 });
 
 describe('after a crash', () => {
-  test("this node's groups are removed, the root group is restored, and other groups remain", async () => {
+  test('after a crash, a node removes its own groups, restores the root group, and leaves other groups', async () => {
     await using rig = new Rig();
     await rig.fs.mkdir('theirs');
     await rig.fs.write('theirs/schemata', 'L3:0=1\n');
@@ -113,7 +113,7 @@ describe('after a crash', () => {
     assert.equal((await take(rig, node, { ways: 3 })).enforcement, 'enforced');
   });
 
-  test('the root group is restored even if the note is lost', async () => {
+  test('after a crash, the root group is restored even if its saved mask is lost', async () => {
     await using rig = new Rig();
     await take(rig, await rig.node());
     await rig.note.save(null);

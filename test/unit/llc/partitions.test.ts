@@ -7,7 +7,7 @@ import { ResctrlError } from '../../../node/llc/resctrl/port.ts';
 import { freeWaysOf, inGroupOf, Rig, type RigOptions, redetect, take } from './partitions-rig.ts';
 
 describe('a dedicated partition', () => {
-  test('is a group with a mask, narrowed in all domains before a task enters, and leaves nothing behind', async () => {
+  test("a partition's group is narrowed in all domains before a thread enters, and removed on release", async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node, { runId: 'r1', attempt: 3, ways: 3 });
@@ -27,7 +27,7 @@ describe('a dedicated partition', () => {
     await node.release(lease);
   });
 
-  test('includes every thread of a process, and its later children', async () => {
+  test('a partition includes every thread of a process, and children forked later', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node);
@@ -40,7 +40,7 @@ describe('a dedicated partition', () => {
     assert.equal((await redetect(node, lease)).enforcement, 'enforced');
   });
 
-  test('reports no stray threads when threads start and exit during verification', async () => {
+  test('verification reports no stray threads when threads start and exit meanwhile', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node);
@@ -58,7 +58,7 @@ describe('a dedicated partition', () => {
     assert.deepEqual(await redetect(node, lease), { enforcement: 'enforced', reason: null });
   });
 
-  test('does not verify a process that has not entered yet', async () => {
+  test('verification skips a process that has not entered its partition yet', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node);
@@ -69,7 +69,7 @@ describe('a dedicated partition', () => {
     assert.deepEqual(lease.recorded, { enforcement: 'enforced', reason: null });
   });
 
-  test('is moved when that makes room, and its processes never share a way', async () => {
+  test('a partition is moved to make room, and its processes never share a way during the move', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const leases = [];
@@ -92,7 +92,7 @@ describe('a dedicated partition', () => {
     assert.equal((await redetect(node, leases[1] ?? large)).enforcement, 'enforced');
   });
 
-  test('has the same ways for data and code with CDP, and leaves memory bandwidth alone', async () => {
+  test('a partition has the same ways for data and code with CDP, and leaves memory bandwidth alone', async () => {
     await using rig = new Rig({
       cdp: true,
       machine: { mba: { closids: 8, minBandwidth: 10, granularity: 10 } },
@@ -105,7 +105,7 @@ describe('a dedicated partition', () => {
     assert.match(schemata, /MB:0=\s*100;8=\s*100/);
   });
 
-  test('respects the minimum mask length and avoids ways that I/O shares', async () => {
+  test('a partition respects the minimum mask length and avoids ways shared with I/O', async () => {
     await using rig = new Rig({ machine: { minCbmBits: 2, shareableBits: 0xc00 } });
     const node = await rig.node();
     const lease = await take(rig, node, { ways: 1 });
@@ -113,7 +113,7 @@ describe('a dedicated partition', () => {
     assert.equal(await rig.mask(''), 0xffc);
   });
 
-  test('is refused when there are no ways', async () => {
+  test('a partition is refused when no ways are free', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     await take(rig, node, { ways: 7 });
@@ -127,7 +127,7 @@ describe('a dedicated partition', () => {
 });
 
 describe('the pool', () => {
-  test('puts all cache-insensitive runs in one group', async () => {
+  test('the pool puts all cache-insensitive runs in one group', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const a = await take(rig, node, { sensitive: false });
@@ -145,7 +145,7 @@ describe('the pool', () => {
     assert.deepEqual(await rig.groups(), []);
   });
 
-  test('has its bandwidth limit rounded to what the hardware supports, and removed with its group', async () => {
+  test("the pool's bandwidth limit is rounded to a supported value, and ends with the pool's group", async () => {
     const mba = { closids: 8, minBandwidth: 20, granularity: 10 };
     for (const [wanted, held] of [
       [33, 40],
@@ -171,7 +171,7 @@ describe('the pool', () => {
     }
   });
 
-  test('works without a bandwidth limit on unsupported hardware, and logs a warning', async () => {
+  test('the pool works without a bandwidth limit on unsupported hardware, and a warning is logged', async () => {
     await using rig = new Rig({ manager: { pool: { ...DEFAULT_POOL_LIMITS, bandwidthPercent: 50 } } });
     const node = await rig.node();
     const shares = await take(rig, node, { sensitive: false });
@@ -183,7 +183,7 @@ describe('the pool', () => {
     ]);
   });
 
-  test('holds a run that waits for a CLOSID, and promotes it with its descendants', async () => {
+  test('a run waits for a CLOSID in the pool, and is then promoted together with its descendants', async () => {
     await using rig = new Rig({ machine: { closids: 4 } });
     const node = await rig.node();
     const a = await take(rig, node);
@@ -207,7 +207,7 @@ describe('the pool', () => {
     assert.equal((await redetect(node, other)).enforcement, 'shared');
   });
 
-  test('is replaced by a partition when its last member is promoted', async () => {
+  test('the pool is replaced by a partition when its last member is promoted', async () => {
     await using rig = new Rig({ machine: { closids: 3 } });
     const node = await rig.node();
     const a = await take(rig, node, { ways: 5 });
@@ -250,7 +250,7 @@ describe('the memory bandwidth of a run', () => {
       ?.slice(1)
       .map(Number);
 
-  test('is limited to 1.5 times its need, in its own domain and for its own lifetime', async () => {
+  test("a run's bandwidth is limited to 1.5 times its need, only in its domain and during its lifetime", async () => {
     const counter = { moved: 0 };
     await using rig = rigWith(counter);
     const node = await warmedUp(rig, counter);
@@ -274,7 +274,7 @@ describe('the memory bandwidth of a run', () => {
     assert.deepEqual([shares.bandwidthPercent, await bandwidth(rig, shares)], [null, [100, 100]]);
   });
 
-  test('is limited when it is promoted to a partition', async () => {
+  test("a run's bandwidth is limited when the run is promoted to a partition", async () => {
     const counter = { moved: 0 };
     await using rig = rigWith(counter, { machine: { closids: 3 } });
     const node = await warmedUp(rig, counter);
@@ -287,7 +287,7 @@ describe('the memory bandwidth of a run', () => {
     assert.deepEqual(await bandwidth(rig, waits), [30, 100]);
   });
 
-  test('is not estimated from very short runs or from limited ones', async () => {
+  test('very short runs and bandwidth-limited runs are not used to estimate bandwidth', async () => {
     const counter = { moved: 0 };
     await using rig = rigWith(counter);
     const node = await warmedUp(rig, counter);
@@ -307,7 +307,7 @@ describe('the memory bandwidth of a run', () => {
     assert.equal(next.bandwidthPercent, 30);
   });
 
-  test('is unlimited if limits are disabled or unavailable, and the run still gets its partition', async () => {
+  test('a run gets its partition with unlimited bandwidth if limits are disabled or unavailable', async () => {
     const nothing = 'runs have no bandwidth limit: this machine has no memory bandwidth allocation';
     for (const [options, warnings] of [
       [{ manager: {} }, []],
@@ -332,7 +332,7 @@ describe('the memory bandwidth of a run', () => {
 });
 
 describe('counters', () => {
-  test('are sampled, with peak and mean, and survive being unavailable', async () => {
+  test('counter samples give a peak and a mean, even if a counter is sometimes unavailable', async () => {
     const readings: (number | null)[] = [4096, null, 8192, 6144];
     let reading: number | null = 0;
     await using rig = new Rig({
@@ -362,7 +362,7 @@ describe('counters', () => {
     assert.deepEqual(await node.observe(lease), before, 'what was seen stays');
   });
 
-  test('cover a run that ends before the first maintenance round', async () => {
+  test('counters are sampled for a run that ends before the first maintenance round', async () => {
     let moved = 1_000_000;
     await using rig = new Rig({
       counters: ({ counter }) =>
@@ -382,7 +382,7 @@ describe('counters', () => {
     });
   });
 
-  test('are not required on a machine without monitoring', async () => {
+  test('partitions work without counters on a machine without monitoring', async () => {
     await using rig = new Rig({ machine: { rmids: null } });
     const node = await rig.node();
     const lease = await take(rig, node);

@@ -45,14 +45,14 @@ class Directory implements AsyncDisposable {
 }
 
 describe('the lock of the real directory', () => {
-  test('keeps other programs out while it is held, and not afterwards', async () => {
+  test('the resctrl lock excludes other programs only while it is held', async () => {
     await using directory = await Directory.create();
     await using fs = new RealResctrl({ root: directory.path });
     await fs.locked(async () => assert.ok(!directory.isFree('s')));
     assert.ok(directory.isFree());
   });
 
-  test('is released when the work fails, and the error propagates', async () => {
+  test('the resctrl lock is released when the work fails, and the error propagates', async () => {
     await using directory = await Directory.create();
     await using fs = new RealResctrl({ root: directory.path });
     await assert.rejects(
@@ -63,7 +63,7 @@ describe('the lock of the real directory', () => {
     assert.equal(await fs.locked(async () => 7), 7);
   });
 
-  test('waits for another program', async () => {
+  test('acquiring the resctrl lock waits while another program holds the lock', async () => {
     await using directory = await Directory.create();
     await using fs = new RealResctrl({ root: directory.path });
     const holder = await directory.holdElsewhere();
@@ -79,7 +79,7 @@ describe('the lock of the real directory', () => {
     assert.ok(held);
   });
 
-  test('serializes two adapters', async () => {
+  test('the resctrl lock serializes the work of two adapters', async () => {
     await using directory = await Directory.create();
     await using left = new RealResctrl({ root: directory.path });
     await using right = new RealResctrl({ root: directory.path });
@@ -92,7 +92,7 @@ describe('the lock of the real directory', () => {
     assert.equal(await readFile(file, 'utf8'), '40');
   });
 
-  test('times out on a program that holds it, and can be acquired later', async () => {
+  test('the resctrl lock times out while another program holds it, and can be acquired later', async () => {
     await using directory = await Directory.create();
     await using fs = new RealResctrl({ root: directory.path, lockTimeoutMs: 50 });
     const holder = await directory.holdElsewhere();
@@ -106,7 +106,7 @@ describe('the lock of the real directory', () => {
     await fs.locked(async () => {});
   });
 
-  test('stops waiting when it is disposed of', async () => {
+  test('the adapter stops waiting for the lock when the adapter is disposed of', async () => {
     await using directory = await Directory.create();
     const holder = await directory.holdElsewhere();
     const fs = new RealResctrl({ root: directory.path });
@@ -123,7 +123,7 @@ describe('the lock of the real directory', () => {
     assert.deepEqual(await holdersOf(directory.path), []);
   });
 
-  test('reports which programs are missing', async () => {
+  test('the resctrl lock reports which locking tools are missing', async () => {
     await using directory = await Directory.create();
     const bin = join(directory.path, 'bin');
     await mkdir(bin);
@@ -141,7 +141,7 @@ describe('the lock of the real directory', () => {
     }
   });
 
-  test('fails for a directory that is not there, and works once it is', async () => {
+  test('locking fails for a missing directory, and works once the directory exists', async () => {
     await using directory = await Directory.create();
     const root = join(directory.path, 'later');
     await using fs = new RealResctrl({ root });
@@ -153,7 +153,7 @@ describe('the lock of the real directory', () => {
     await fs.locked(async () => {});
   });
 
-  test('is freed when its holder is killed, and is reported as lost when its helper is', async () => {
+  test('the lock is freed when its holder is killed, and reported as lost when its helper is killed', async () => {
     await using directory = await Directory.create();
     const flock = new URL('../../../node/os/flock.ts', import.meta.url).href;
     const program = `
@@ -181,7 +181,7 @@ describe('the lock of the real directory', () => {
     await fs.locked(async () => assert.ok(!directory.isFree()));
   });
 
-  test('leaves no helper and no open directory behind', async () => {
+  test('the resctrl lock leaves no helper process and no open directory behind', async () => {
     await using directory = await Directory.create();
     const fs = new RealResctrl({ root: directory.path });
     let helpers: number[] = [];
@@ -210,7 +210,7 @@ async function holdersOf(path: string): Promise<number[]> {
 }
 
 describe('ResctrlLock', () => {
-  test('runs callers one at a time in FIFO order, also after a failure', async () => {
+  test('ResctrlLock runs callers one at a time in FIFO order, even after a failure', async () => {
     const lock = new ResctrlLock();
     const log: string[] = [];
     const turn = (name: string) =>
@@ -226,7 +226,7 @@ describe('ResctrlLock', () => {
     assert.deepEqual([a?.status, b?.status, c?.status], ['fulfilled', 'rejected', 'fulfilled']);
   });
 
-  test('includes the outer lock, and runs the fallback in order if that is refused', async () => {
+  test('ResctrlLock takes the outer lock, and runs the fallback in order if the outer lock is refused', async () => {
     const log: string[] = [];
     let refusals = 2;
     const lock = new ResctrlLock({
@@ -248,7 +248,7 @@ describe('ResctrlLock', () => {
 });
 
 describe('files of the real directory', () => {
-  test('writes with one call, neither creating nor truncating', async () => {
+  test('the resctrl adapter writes with one system call, and neither creates nor truncates the file', async () => {
     await using directory = await Directory.create();
     await using fs = new RealResctrl({ root: directory.path });
     await writeFile(join(directory.path, 'schemata'), 'L3:0=ffff\n');
@@ -262,13 +262,13 @@ describe('files of the real directory', () => {
     assert.equal((await refusal(fs.rmdir('group')))?.code, 'ENOENT');
   });
 
-  test('issues the system call for an empty write', async () => {
+  test('the resctrl adapter issues the system call even for an empty write', async () => {
     // /dev/full rejects every write(2), even an empty one.
     await using fs = new RealResctrl({ root: '/dev' });
     assert.equal((await refusal(fs.write('full', '')))?.code, 'ENOSPC');
   });
 
-  test("adds the last command's status to an error, unless it is ok", async () => {
+  test('the resctrl adapter adds last_cmd_status to an error, unless the status is ok', async () => {
     await using directory = await Directory.create();
     await using fs = new RealResctrl({ root: directory.path });
     await mkdir(join(directory.path, 'info'));
@@ -281,7 +281,7 @@ describe('files of the real directory', () => {
     assert.equal((await refusal(fs.rmdir('group')))?.lastCmdStatus, null);
   });
 
-  test('never leaves its root', async () => {
+  test('the resctrl adapter refuses paths outside its root directory', async () => {
     await using directory = await Directory.create();
     await using fs = new RealResctrl({ root: join(directory.path, 'root') });
     await writeFile(join(directory.path, 'outside'), 'secret');

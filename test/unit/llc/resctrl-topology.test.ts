@@ -20,7 +20,7 @@ const amd = {
 } as const;
 
 describe('schemata', () => {
-  test('parses padded lines, with bandwidths in decimal', () => {
+  test('the schemata parser reads padded lines, with bandwidths in decimal', () => {
     const lines = parseSchemata('    MB:0= 100;16=  50\n    L3:0=00ff;16=ffff\n');
     assert.deepEqual(lines, [
       {
@@ -42,11 +42,11 @@ describe('schemata', () => {
     assert.equal(parseSizes('L3:0=10\n')[0]?.values.get(0), 10);
   });
 
-  test('skips non-numeric values', () => {
+  test('the schemata parser skips non-numeric values', () => {
     assert.deepEqual(parseSchemata('L3:uninitialized\nnonsense\n'), [{ resource: 'L3', values: new Map() }]);
   });
 
-  test('round-trips', () => {
+  test('schemata are unchanged after formatting and parsing', () => {
     const values = fc.uniqueArray(fc.tuple(fc.nat(300), fc.integer({ min: 0, max: 0xffff_ffff })), {
       selector: ([id]) => id,
       minLength: 1,
@@ -62,7 +62,7 @@ describe('schemata', () => {
 });
 
 describe('the topology of a mounted resctrl', () => {
-  test('supports gaps in domain ids and AMD masks, and takes CPUs from sysfs', async () => {
+  test('the resctrl topology supports gaps in domain ids and AMD masks, and takes CPUs from sysfs', async () => {
     const fs = emulate({ machine: amd });
     const sysfs = { domains: [{ id: 16, cpus: [3], ways: 16, wayBytes: 2 * MIB }] };
     const read = await readResctrlTopology(fs, sysfs);
@@ -81,7 +81,7 @@ describe('the topology of a mounted resctrl', () => {
     });
   });
 
-  test('uses the smallest CLOSID count, which CDP halves', async () => {
+  test('the resctrl topology uses the smallest CLOSID count, and CDP halves that count', async () => {
     const mba = { closids: 6, minBandwidth: 10, granularity: 10 };
     const machine = { ...amd, vendor: 'intel', minCbmBits: 2, shareableBits: 0xc000, mba } as const;
     const whole = await readResctrlTopology(emulate({ machine }), { domains: [] });
@@ -94,7 +94,7 @@ describe('the topology of a mounted resctrl', () => {
     assert.deepEqual([read.value.closids, read.value.caches], [8, ['L3DATA', 'L3CODE']]);
   });
 
-  test('derives the way size even from a narrowed or empty root group mask', async () => {
+  test('the way size is derived correctly even from a narrowed or empty root group mask', async () => {
     const fs = emulate({ machine: amd });
     await fs.write('schemata', 'L3:7=f;16=0\n');
     const sysfs = { domains: [{ id: 16, cpus: [2, 3], ways: 8, wayBytes: 4 * MIB }] };
@@ -106,7 +106,7 @@ describe('the topology of a mounted resctrl', () => {
     );
   });
 
-  test('fails where nothing is mounted', async () => {
+  test('reading the resctrl topology fails if resctrl is not mounted', async () => {
     const fs = emulate({ machine: amd });
     fs.unmount();
     assert.equal((await refusal(readResctrlTopology(fs, { domains: [] })))?.code, 'ENOENT');
@@ -114,7 +114,7 @@ describe('the topology of a mounted resctrl', () => {
 });
 
 describe('occupancy', () => {
-  test('is read by domain, null where the counter is unavailable', async () => {
+  test('occupancy is read by domain, and is null if the counter is unavailable', async () => {
     const fs = emulate(
       { machine: amd },
       {
@@ -136,7 +136,7 @@ describe('occupancy', () => {
     ]);
   });
 
-  test('is empty without monitoring, and an error for a missing group', async () => {
+  test('reading occupancy returns nothing without monitoring, and fails for a missing group', async () => {
     const fs = emulate({ machine: { ...amd, rmids: null } });
     await fs.mkdir('g');
     assert.deepEqual(await readOccupancy(fs, 'g'), []);

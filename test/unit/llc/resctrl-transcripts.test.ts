@@ -19,7 +19,7 @@ const NAMES = [
 
 describe('transcripts of a real resctrl', () => {
   for (const name of NAMES) {
-    test(`reproduces every line of ${name}`, async () => {
+    test(`the emulator reproduces every line of ${name}`, async () => {
       const text = readFileSync(FACTS + name, 'utf8');
       const replay = new Replay(text);
       assert.equal(replay.steps.length, text.trimEnd().split('\n').length);
@@ -33,7 +33,7 @@ describe('transcripts of a real resctrl', () => {
     });
   }
 
-  test('refuses a line that it does not understand', () => {
+  test('transcript replay refuses a line that it does not understand', () => {
     assert.throws(() => parseTranscript('mkdir g1 => ok last=[ok]\nwhat is this?\n'), /line 2/);
   });
 });

@@ -16,7 +16,7 @@ const theirs = async (rig: Rig): Promise<void> => {
 };
 
 describe('the root group', () => {
-  test('regains all ways after another program leaves, in the next round or on stop', async () => {
+  test('the root group regains all ways after another program leaves, in the next round or on stop', async () => {
     for (const end of ['next round', 'stop'] as const) {
       await using rig = new Rig();
       await theirs(rig);
@@ -32,7 +32,7 @@ describe('the root group', () => {
     }
   });
 
-  test('regains all ways after another program came and went while ways were allocated', async () => {
+  test('the root group regains all ways after another program came and went while ways were allocated', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node);
@@ -46,7 +46,7 @@ describe('the root group', () => {
     assert.equal(await rig.mask(''), 0xfff);
   });
 
-  test('regains its ways when a node restarts after leaving it narrowed for another program', async () => {
+  test('a restarted node restores a root group that it had left narrowed for another program', async () => {
     await using rig = new Rig();
     await theirs(rig);
     const first = await rig.node();
@@ -57,7 +57,7 @@ describe('the root group', () => {
     assert.equal(await rig.mask(''), 0xfff);
   });
 
-  test('is unchanged while nothing is allocated, even if it overlaps other groups', async () => {
+  test('the root group is unchanged while nothing is allocated, even if it overlaps other groups', async () => {
     await using rig = new Rig();
     await theirs(rig);
     const node = await rig.node();
@@ -68,7 +68,7 @@ describe('the root group', () => {
     assert.equal(await rig.mask(''), 0x3f);
   });
 
-  test('keeps a mask that the operator set after a node crash, also after a remount', async () => {
+  test('the root group keeps a mask that the operator set after a node crash, even after a remount', async () => {
     for (const remounted of [true, false]) {
       await using rig = new Rig();
       const crashed = await rig.node();
@@ -84,7 +84,7 @@ describe('the root group', () => {
     }
   });
 
-  test('is restored only from a note written during the current boot', async () => {
+  test('the root group is restored only from a mask saved during the current boot', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-note-'));
     const path = join(directory, 'root-masks');
     const note = fileMaskStore(path);

@@ -33,7 +33,7 @@ describe('spare ways', () => {
     return { ...domain, partitions: domain.partitions.filter((each) => each.id !== id) };
   };
 
-  test('are divided to minimize the total slowdown of both neighbours', () => {
+  test('spare ways are divided to minimize the total slowdown of both neighbouring partitions', () => {
     const domain = without(domainWith(2, 6, 2), 'r1');
     const curves = { r0: falling(4, 0.1), r2: falling(12, 0.05) };
     const spans = spareSpans(domain, new Map(Object.entries(curves)));
@@ -41,19 +41,19 @@ describe('spare ways', () => {
     assert.deepEqual(spans.get('r2'), { start: 4, count: 6 }, 'what is left');
   });
 
-  test('go only to an adjacent partition with a curve that gains from them', () => {
+  test('spare ways go only to an adjacent partition whose curve gains from more ways', () => {
     const domain = domainWith(2, 2);
     assert.equal(spareSpans(domain, new Map([['r1', falling(2, 0.1)]])).size, 0);
     assert.equal(spareSpans(domain, new Map([['r0', falling(9, 0.1)]])).size, 0, 'it has no gap beside it');
   });
 
-  test('extend past a plateau in the curve to reach a cliff', () => {
+  test('spare ways extend past a flat part of the curve to reach a steep drop in slowdown', () => {
     const cliff = Array.from({ length: 12 }, (_, i) => (i < 7 ? 1.8 : 1));
     assert.deepEqual(spareSpans(domainWith(3), new Map([['r0', cliff]])).get('r0'), { start: 0, count: 8 });
   });
 });
 
-test('spare ways are withdrawn if an intermediate step touches them, even if they end up free', () => {
+test('spare ways are withdrawn if an intermediate move uses them, even if they end up free', () => {
   const domain = domainWith(2);
   const wide = { start: 0, count: 6 };
   const move = (holder: string, start: number) => ({
@@ -71,7 +71,7 @@ test('spare ways are withdrawn if an intermediate step touches them, even if the
 describe('a partition', () => {
   const slowdowns = falling(12, 0.1);
 
-  test('fills adjacent free ways until they are allocated', async () => {
+  test('a partition fills adjacent free ways until those ways are allocated', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const first = await take(rig, node, { ways: 2, slowdowns });
@@ -92,7 +92,7 @@ describe('a partition', () => {
     assert.equal(await rig.mask(''), 0xfff);
   });
 
-  test('gives up spare ways that another program takes', async () => {
+  test('a partition gives up spare ways that another program takes', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node, { ways: 2, slowdowns });
@@ -103,7 +103,7 @@ describe('a partition', () => {
     assert.equal(lease.mask, 0xf);
   });
 
-  test('is still verified while it has spare ways', async () => {
+  test('a partition is still verified while it has spare ways', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node, { ways: 2, slowdowns });
@@ -113,7 +113,7 @@ describe('a partition', () => {
     assert.match((await redetect(node, lease)).reason ?? '', /has mask 3, not 3ff/);
   });
 
-  test('keeps its mask and does not retry when the kernel rejects spare ways', async () => {
+  test('a partition keeps its mask and does not retry when the kernel rejects spare ways', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node, { ways: 2, slowdowns });
@@ -129,7 +129,7 @@ describe('a partition', () => {
     assert.deepEqual([refused, lease.mask, await rig.mask(lease.group ?? '')], [1, 0x3, 0x3]);
   });
 
-  test('reports the width that it had for nearly all of its life', async () => {
+  test('a partition reports the number of ways that it had for nearly all of its lifetime', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node, { ways: 2, slowdowns });
@@ -141,7 +141,7 @@ describe('a partition', () => {
     assert.equal(lease.usualWays, 10);
   });
 
-  test('never overlaps another, in any order of arrivals and departures', async () => {
+  test('partitions with spare ways never overlap, in any order of arrivals and departures', async () => {
     const step = fc.record({
       ways: fc.integer({ min: 1, max: 6 }),
       sensitive: fc.boolean(),

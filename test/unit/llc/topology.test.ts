@@ -84,7 +84,7 @@ const l1 = (cpu: number): FakeCache[] => [
 const MiB = 1024 * 1024;
 
 describe('discoverTopology', () => {
-  test('gives one domain per socket', async () => {
+  test('topology discovery finds one domain per socket', async () => {
     await using machine = await FakeMachine.create({
       allowed: '0-3',
       cpuinfo: 'processor\t: 0\nmodel name\t: Example 9000 @ 2 GHz\n',
@@ -104,7 +104,7 @@ describe('discoverTopology', () => {
     });
   });
 
-  test('preserves gaps in the ids of AMD core complexes, whose SMT siblings are numbered far apart', async () => {
+  test('topology discovery keeps gaps in AMD core complex ids, with SMT siblings numbered far apart', async () => {
     await using machine = await FakeMachine.create({ allowed: '0-7' });
     for (let cpu = 0; cpu < 8; cpu++) {
       const ccx = cpu % 4 < 2 ? 0 : 1;
@@ -121,7 +121,7 @@ describe('discoverTopology', () => {
     );
   });
 
-  test('leaves out CPUs that are offline or that this process may not use, and domains without any left', async () => {
+  test('topology discovery omits offline or disallowed CPUs, and domains that have no usable CPU', async () => {
     await using machine = await FakeMachine.create({ allowed: '0-2' });
     const l3 = (id: number, shared: string): FakeCache => ({ level: 3, id, size: '16M', ways: 16, shared });
     await machine.cpu(0, [l3(0, '0-2')], null);
@@ -131,7 +131,7 @@ describe('discoverTopology', () => {
     assert.deepEqual((await machine.discover()).domains, [{ id: 0, cpus: [0, 2], ways: 16, wayBytes: MiB }]);
   });
 
-  test('names a domain by its lowest CPU when the kernel has no ids, whatever CPUs it may use itself', async () => {
+  test('without kernel cache ids, a domain is named after its lowest CPU, even a disallowed CPU', async () => {
     await using machine = await FakeMachine.create({ allowed: '1,3' });
     for (let cpu = 0; cpu < 4; cpu++) {
       await machine.cpu(cpu, [{ level: 3, size: '8192K', ways: 16, shared: cpu < 2 ? '0-1' : '2-3' }]);
@@ -146,7 +146,7 @@ describe('discoverTopology', () => {
     );
   });
 
-  test('does not merge caches to which a hypervisor gave the same id', async () => {
+  test('topology discovery does not merge caches to which a hypervisor gave the same id', async () => {
     await using machine = await FakeMachine.create({ allowed: '0-1' });
     for (const cpu of [0, 1])
       await machine.cpu(cpu, [{ level: 3, id: 0, size: '1M', ways: 4, shared: `${cpu}` }]);
@@ -156,7 +156,7 @@ describe('discoverTopology', () => {
     );
   });
 
-  test('takes the highest data cache where there is no level 3, never an instruction cache', async () => {
+  test('without an L3, topology discovery uses the highest data cache and never an instruction cache', async () => {
     await using machine = await FakeMachine.create({ allowed: '0-1' });
     for (const cpu of [0, 1]) {
       await machine.cpu(cpu, [
@@ -170,19 +170,19 @@ describe('discoverTopology', () => {
     ]);
   });
 
-  test('divides a cache that reports more ways than a mask has into the assumed number', async () => {
+  test('a cache that reports more ways than fit in a mask is divided into the assumed number of ways', async () => {
     await using machine = await FakeMachine.create({ allowed: '0' });
     await machine.cpu(0, [{ level: 3, id: 0, size: '16384K', ways: 128, shared: '0' }]);
     assert.deepEqual((await machine.discover()).domains, [{ id: 0, cpus: [0], ways: 16, wayBytes: MiB }]);
   });
 
-  test('derives the size of a way from lines and sets where the kernel gives no size', async () => {
+  test('topology discovery derives the way size from lines and sets if the kernel gives no size', async () => {
     await using machine = await FakeMachine.create({ allowed: '0' });
     await machine.cpu(0, [{ level: 3, id: 0, ways: 12, line: 64, sets: 2048, shared: '0' }]);
     assert.deepEqual((await machine.discover()).domains, [{ id: 0, cpus: [0], ways: 12, wayBytes: 131072 }]);
   });
 
-  test('keeps the grouping and reports an assumed geometry if the kernel gives none', async () => {
+  test('topology discovery keeps the CPU grouping and assumes a geometry if the kernel gives none', async () => {
     await using machine = await FakeMachine.create({ allowed: '0' });
     await machine.cpu(0, [{ level: 3, id: 7, shared: '0' }]);
     const topology = await machine.discover();
@@ -190,7 +190,7 @@ describe('discoverTopology', () => {
     assert.deepEqual(topology.domains, [{ id: 7, cpus: [0], ways: 16, wayBytes: MiB }]);
   });
 
-  test('assumes one domain with all CPUs if the machine reports nothing', async () => {
+  test('topology discovery assumes one domain with all CPUs if the machine reports nothing', async () => {
     await using machine = await FakeMachine.create();
     const topology = await machine.discover();
     assert.equal(topology.source, 'assumed');
@@ -199,7 +199,7 @@ describe('discoverTopology', () => {
     assert.notEqual(topology.cpuModel, '');
   });
 
-  test('replaces the geometry of every domain by an override', async () => {
+  test('a geometry override replaces the geometry of every domain', async () => {
     await using machine = await FakeMachine.create({ allowed: '0-1' });
     for (const cpu of [0, 1])
       await machine.cpu(cpu, [{ level: 3, id: cpu, size: '1M', ways: 4, shared: `${cpu}` }]);
@@ -214,7 +214,7 @@ describe('discoverTopology', () => {
     );
   });
 
-  test('finds at least one domain with CPUs on the machine that it runs on', async () => {
+  test('topology discovery finds at least one domain with CPUs on the real machine', async () => {
     const { domains } = await discoverTopology();
     assert.ok(domains.length > 0);
     for (const domain of domains) assert.ok(domain.cpus.length > 0 && domain.ways > 0 && domain.wayBytes > 0);
@@ -241,7 +241,7 @@ describe('server topologies', () => {
     return machine;
   }
 
-  test('reports L2, inclusiveness and cores; memory-only and emulated NUMA nodes split nothing', async () => {
+  test('a server reports L2, inclusiveness and cores, and ignores memory-only or fake NUMA nodes', async () => {
     await using machine = await server(x86('GenuineIntel', 6, 143), ['0-7', '0-7', ''], '0-4');
     const domain = { id: 0, cpus: [0, 1, 2, 3, 4], cores: 4 };
     assert.deepEqual((await machine.discover()).domains, [
@@ -251,13 +251,13 @@ describe('server topologies', () => {
     assert.deepEqual((await machine.discover(override)).domains, [{ ...domain, ...override }]);
   });
 
-  test('halves the way size under two-way sub-NUMA clustering, even if only one node is allowed', async () => {
+  test('two-way sub-NUMA clustering halves the way size, even if only one NUMA node is allowed', async () => {
     await using machine = await server(x86('GenuineIntel', 6, 143), ['0-1,4-5', '2-3,6-7'], '0-1');
     const [domain] = (await machine.discover()).domains;
     assert.deepEqual([domain?.ways, domain?.wayBytes, domain?.subNumaNodes], [15, 3.5 * MiB, 2]);
   });
 
-  test('derives inclusiveness from the CPU model', () => {
+  test('L3 inclusiveness is derived from the CPU model', () => {
     const intel = [79, 85, 158, 207].map((model) => x86('GenuineIntel', 6, model));
     assert.deepEqual(
       [...intel, x86('AuthenticAMD', 25, 1), 'CPU implementer\t: 0x41\n'].map((text) =>
@@ -267,7 +267,7 @@ describe('server topologies', () => {
     );
   });
 
-  test('gives an Arm server without L3 one domain per NUMA node', async () => {
+  test('an Arm server without an L3 gets one domain per NUMA node', async () => {
     await using machine = await FakeMachine.create({ allowed: '0-79' });
     const cpus = Array.from({ length: 80 }, (_, cpu) => cpu);
     await Promise.all(
@@ -284,7 +284,7 @@ describe('server topologies', () => {
     );
   });
 
-  test('reads CPU masks where sysfs has no CPU lists', async () => {
+  test('topology discovery reads CPU masks if sysfs has no CPU lists', async () => {
     await using machine = await FakeMachine.create({ allowed: '0-33' });
     for (const cpu of [0, 1, 32, 33]) await machine.cpu(cpu, [], null);
     await machine.write('sys/devices/system/node/node0/cpumap', '00000002,00000001');
@@ -295,7 +295,7 @@ describe('server topologies', () => {
     );
   });
 
-  test('detects MPAM from the firmware table and from resctrl', async () => {
+  test('MPAM is detected from the firmware table and from resctrl', async () => {
     await using machine = await FakeMachine.create({ cpuinfo: 'CPU implementer\t: 0x41\n' });
     const roots = { procRoot: join(machine.root, 'proc'), sysfsRoot: join(machine.root, 'sys') };
     assert.equal((await detectResctrl(roots)).kind, 'cpu-lacks-cat');
@@ -305,7 +305,7 @@ describe('server topologies', () => {
     assert.equal((await detectResctrl(roots)).kind, 'not-mounted');
   });
 
-  test('resctrl keeps the halved way size, and offers no domain without allowed CPUs', async () => {
+  test('the resctrl topology keeps the halved sub-NUMA way size, and omits domains with no allowed CPU', async () => {
     await using machine = await server(x86('GenuineIntel', 6, 143), ['0-1,4-5', '2-3,6-7']);
     const files = {
       'info/L3/cbm_mask': '7fff',
@@ -326,7 +326,7 @@ describe('server topologies', () => {
 });
 
 describe('parseGeometry', () => {
-  test('reads ways and the size of a way', () => {
+  test('parseGeometry reads the number of ways and the way size', () => {
     const cases: [string, number, number][] = [
       ['16x2MiB', 16, 2 * MiB],
       ['12x256KiB', 12, 262144],
@@ -339,7 +339,7 @@ describe('parseGeometry', () => {
     }
   });
 
-  test('rejects invalid input with an example', () => {
+  test('parseGeometry rejects invalid input with a message that gives an example', () => {
     for (const text of [
       '',
       '16',
@@ -361,7 +361,7 @@ describe('parseGeometry', () => {
 });
 
 describe('CPU lists', () => {
-  test('round-trip', () => {
+  test('CPU lists are unchanged after formatting and parsing', () => {
     fc.assert(
       fc.property(fc.uniqueArray(fc.nat(300)), (cpus) => {
         const sorted = cpus.sort((a, b) => a - b);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Rig, take } from './partitions-rig.ts';
 
-test('a run stays enforced if verification falls between the moves of its processes', async () => {
+test('a run stays enforced if it is verified while only some of its processes have been moved', async () => {
   await using rig = new Rig();
   const node = await rig.node();
   const handler = rig.processes.fork();
@@ -16,7 +16,7 @@ test('a run stays enforced if verification falls between the moves of its proces
   assert.equal(lease.recorded.enforcement, 'enforced');
 });
 
-test('a child that never enters makes the run unenforced', async () => {
+test('a run becomes unenforced if one of its child processes never enters the partition', async () => {
   await using rig = new Rig();
   const node = await rig.node();
   const handler = rig.processes.fork();
