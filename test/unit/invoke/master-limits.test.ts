@@ -47,7 +47,7 @@ test('a full cluster serves a function that reserves CPUs from one process, unle
   }
 });
 
-test('scarce CPUs go to the first tenant by fair share, and then to the function with the fewest processes', async () => {
+test('scarce CPUs go to tenants by fair share, and then to the function with the fewest processes', async () => {
   for (const [tenant, expected] of [
     ['default', 'f,f,g,g'],
     ['acme', 'f,g,g,g'],
