@@ -14,6 +14,6 @@ if (isRoot && spawnSync(setpriv, [...args, 'true']).status === 0) {
   process.env.TEST_LAUNCHER = `${UNDER.join(' ')} "$native"`;
   await import('./isolation/view.test.ts');
 } else {
-  const skip = 'only the launcher of root has a stage, and setpriv (util-linux) keeps it from that';
+  const skip = 'needs root, whose launcher has a mount template, and setpriv (util-linux) to prevent that';
   test('the launcher builds sandboxes without a mount template', { skip }, () => undefined);
 }

@@ -80,7 +80,7 @@ function problemOf({ code, stderr, stdout }: Ending): string | null {
   if (code !== 0) {
     // Drop valgrind's own warnings about the machine's caches.
     const reason = stderr.replace(/^--\d+--.*\n/gm, '').trim();
-    return `ended with ${code}: ${reason.slice(-500) || 'it said nothing'}`;
+    return `ended with ${code}: ${reason.slice(-500) || 'no error output'}`;
   }
   if (/^[^\n]+\n$/.test(stdout)) return null;
   return `has to print one line, but printed "${stdout.slice(0, 80)}"`;

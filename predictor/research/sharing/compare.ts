@@ -101,7 +101,7 @@ function assertSound(
     const own = division.filter(({ cache = 0 }) => cache === i);
     const allocated = own.reduce((sum, each) => sum + each.ways, 0);
     if (allocated > ways || own.some((each) => each.ways < 1))
-      throw new Error(`${name} lends ${own.map((each) => each.ways).join(' + ')} of ${ways} ways`);
+      throw new Error(`${name} allocates ${own.map((each) => each.ways).join(' + ')} of ${ways} ways`);
   }
   const members = division.flatMap((each) => each.members);
   if (members.length !== functions || new Set(members).size !== functions)

@@ -21,20 +21,20 @@ const staticMasks =
           .partitions()
           .flatMap(({ domain, jobs }) => jobs.map((job) => [job, { domain, mask: others }] as const)),
       start: async ({ callee }, computing) => {
-        const isInNamespaces = callee.maxSlowdown !== null && guaranteed !== others;
+        const isGuaranteed = callee.maxSlowdown !== null && guaranteed !== others;
         const loads = computing.map(
-          (count, domain) => count + (isInNamespaces ? 1000 * (counts[domain] ?? 0) : 0),
+          (count, domain) => count + (isGuaranteed ? 1000 * (counts[domain] ?? 0) : 0),
         );
         const domain = loads.indexOf(Math.min(...loads));
         const count = (by: number): void => {
-          if (isInNamespaces) counts[domain] = (counts[domain] ?? 0) + by;
+          if (isGuaranteed) counts[domain] = (counts[domain] ?? 0) + by;
         };
         count(1);
         const end = (): boolean => {
           count(-1);
           return false;
         };
-        return { domain, mask: isInNamespaces ? guaranteed : others, end };
+        return { domain, mask: isGuaranteed ? guaranteed : others, end };
       },
     };
   };
