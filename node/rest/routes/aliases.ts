@@ -2,7 +2,7 @@
  * Routes for aliases. Changing an alias needs the `operate` scope and is audited, because aliases select the version
  * that runs in production.
  */
-import type { FastifyRequest } from 'fastify';
+import type { FastifyContextConfig, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { type AliasKey, hostLabelOf, referenceOf, urlAccessOf } from '../../../protocols/schema/alias.ts';
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
@@ -33,9 +33,9 @@ function keyOf(request: FastifyRequest): AliasKey {
 
 const changing = {
   scope: 'operate',
-  ofTenants: true,
+  isTenantScoped: true,
   subject: (request: FastifyRequest) => auditSubject(request, { name: referenceOf(keyOf(request)) }),
-} as const;
+} as const satisfies FastifyContextConfig;
 
 export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext): void {
   const present = (view: AliasView) => {

@@ -2,7 +2,7 @@
  * Routes for image registry credentials. Changing credentials needs the `operate` scope, because all of the tenant's
  * deployments use them.
  */
-import type { FastifyRequest } from 'fastify';
+import type { FastifyContextConfig, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { canonicalRegistry } from '../../../protocols/schema/oci-image.ts';
 import type { LoginKey } from '../../../protocols/schema/registry-login.ts';
@@ -22,9 +22,9 @@ const keyOf = (request: FastifyRequest): LoginKey => ({
 export function registryRoutes(app: App, { backend }: RouteContext): void {
   const config = {
     scope: 'operate',
-    ofTenants: true,
+    isTenantScoped: true,
     subject: (request: FastifyRequest) => `${keyOf(request).registry} of tenant ${keyOf(request).tenant}`,
-  } as const;
+  } as const satisfies FastifyContextConfig;
 
   app.route({
     method: 'GET',
