@@ -53,7 +53,9 @@ test('a canary gets its share of calls, has its own statistics and logs, and can
     ],
   );
   const { entries } = await api.ok('GET', '/functions/web@1/logs');
-  assert.deepEqual(new Set(entries.map(({ text }: { text: string }) => text.trim())), new Set(['code 1']));
+  // A line and its line feed can be read from the pipe separately.
+  const lines = entries.flatMap(({ text }: { text: string }) => text.match(/.+/g) ?? []);
+  assert.deepEqual(new Set(lines), new Set(['code 1']));
   await user.fails(EXIT.REFUSED, 'task', 'delete', 'web@2', '--force');
   const promoted = await user.json('alias', 'promote', 'web@live');
   assert.deepEqual([promoted.version, promoted.canary], [2, null]);
