@@ -1,4 +1,5 @@
 /** Decodes and bounds the log of one direct call, or the log between two calls. */
+import { isAscii } from 'node:buffer';
 import { StringDecoder } from 'node:string_decoder';
 import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import type { HandlerException } from '../../../protocols/schema/function.ts';
@@ -16,7 +17,8 @@ export function errorChunk(requestId: string, { type, message, stack }: HandlerE
 export class CallLog {
   readonly #requestId: string | null;
   readonly #onLog: (chunk: LogChunk) => void;
-  readonly #decoders = { stdout: new StringDecoder(), stderr: new StringDecoder() };
+  /** Created on demand, because only output that is not ASCII can end inside a character. */
+  readonly #decoders: Partial<Record<OutputStream, StringDecoder>> = {};
   #bytes = 0;
 
   constructor(requestId: string | null, onLog: (chunk: LogChunk) => void) {
@@ -28,10 +30,17 @@ export class CallLog {
   write(stream: OutputStream, bytes: Buffer): boolean {
     const room = RETAINED_BYTES - this.#bytes;
     this.#bytes += bytes.length;
-    if (room > 0) this.#emit(stream, this.#decoders[stream].write(bytes.subarray(0, room)));
+    if (room > 0)
+      this.#emit(stream, this.#decode(stream, bytes.length > room ? bytes.subarray(0, room) : bytes));
     if (room >= 0 && bytes.length > room)
       this.#emit('stderr', `\n[log truncated after ${formatBytes(RETAINED_BYTES)}]\n`);
     return this.#bytes <= MAX_LOG_BYTES;
+  }
+
+  #decode(stream: OutputStream, bytes: Buffer): string {
+    if (this.#decoders[stream] === undefined && isAscii(bytes)) return bytes.toString('latin1');
+    this.#decoders[stream] ??= new StringDecoder();
+    return this.#decoders[stream].write(bytes);
   }
 
   #emit(stream: OutputStream, text: string): void {
