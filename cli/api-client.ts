@@ -51,7 +51,10 @@ function exitCodeOf(status: number, code: unknown): ExitCode {
   return status < 500 ? EXIT.REFUSED : EXIT.NODE_FAILED;
 }
 
-/** Larger than any valid response, including run output. The limit stops a foreign server from sending forever. */
+/**
+ * The size limit of a response body. It exceeds any valid response, including run output, and stops a server that is
+ * not an fsched node from sending forever.
+ */
 const MAX_ANSWER_BYTES = 256 * 1024 ** 2;
 const MAX_REFUSAL_BYTES = 1024 ** 2;
 
@@ -241,7 +244,7 @@ export class ApiClient {
     }
     const untrusted = explainTls(code ?? '', message, this.#base);
     if (untrusted !== null) return new CliError(EXIT.UNREACHABLE, untrusted, { cause });
-    // An HTTPS server resets connections that do not start with a TLS handshake.
+    // Hint at HTTPS, because an HTTPS server resets connections that do not start with a TLS handshake.
     const hint =
       code === 'ECONNRESET' && this.#base.protocol === 'http:'
         ? '; it may need https://, or this may be the mesh port'

@@ -13,7 +13,7 @@ import { knownCluster } from './clusters.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';
 
-/** Long enough for a request that waits for an election. */
+/** The default request timeout. It is long enough for a request that has to wait for the election of a new master. */
 export const QUERY_TIMEOUT = '30s';
 
 export interface ApiFlags {
@@ -50,7 +50,7 @@ export function withApiOptions(command: Command, { patient = false } = {}): Comm
     .option('--json', 'print the API response as JSON');
 }
 
-/** Adds `--stale` to a read-only command, which lets any node respond from its local state. */
+/** Adds `--stale` to a read-only command. The flag lets any node respond from its local state. */
 export const withStaleOption = (command: Command): Command =>
   command.option('--stale', "read the node's local state, which may be stale; works without a master");
 

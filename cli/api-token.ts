@@ -56,8 +56,8 @@ async function localNodeToken(api: URL, environment: Environment): Promise<strin
   const token = found?.isFile() ? orNull(() => readToken('', file)) : null;
   if (!found || token === null) return null;
   const port = Number(api.port) || (api.protocol === 'https:' ? 443 : 80);
-  // The default data directory was not chosen by the user, so use its token only for its own node's port. Another
-  // local port may belong to a different cluster.
+  // The user did not choose the default data directory, so use that directory's token only if the directory's node
+  // listens on this port. Another local port may belong to a different cluster.
   if (!environment.FSCHED_DATA_DIR && !(await nodeListensOn(dataDir, port))) return null;
   const listeners = await new SocketOwners().listenersOn(port).catch(() => null);
   const otherUser = listeners?.find((user) => user !== 0 && user !== found.uid);

@@ -26,8 +26,8 @@ export class BenchmarkWatch implements AsyncDisposable {
   #followed: Promise<void> = Promise.resolve();
 
   /**
-   * Creates a watcher. Await this before starting the benchmark, or the first run is attributed to an earlier
-   * benchmark.
+   * Creates a watcher that ignores the runs that already exist. Await this before starting the benchmark, or the
+   * benchmark's first run may be ignored too.
    */
   static async begin(client: ApiClient, options: BenchmarkWatchOptions): Promise<BenchmarkWatch> {
     const watch = new BenchmarkWatch(client, options);

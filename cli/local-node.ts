@@ -31,7 +31,8 @@ export async function localNodeConfig(
     note(`using ${packagedFile}; --config or --data-dir selects another node`);
     return config;
   }
-  // This user cannot read the packaged node's data, so any flags are taken to describe the user's own node.
+  // This user cannot read the data of the node that the system package installed. If any flags were given, assume that
+  // they describe the user's own node.
   if (Object.keys(flags).length > 0) return configOf(flags, environment);
   throw new CliError(
     EXIT.FAILED,

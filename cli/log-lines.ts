@@ -10,7 +10,10 @@ const LEVELS: Readonly<Record<number, readonly [word: string, colour: 'red' | 'y
   20: ['debug', 'dim'],
 };
 
-/** Fields that have a fixed position in the line, or that are redundant at a node's own terminal. */
+/**
+ * Fields that are not printed as `name=value`. Each has a fixed position in the line, or is redundant at a node's own
+ * terminal.
+ */
 const PLACED = new Set(['level', 'time', 'room', 'msg', 'node', 'err', 'error']);
 
 /**
@@ -31,7 +34,7 @@ export function readableLine(line: string, stream: NodeJS.WritableStream = proce
   const stack = isRecord(error) && typeof error.stack === 'string' ? error.stack : null;
   const extraFields = Object.entries(fields).filter(([name]) => !PLACED.has(name));
   if (error !== undefined && stack === null) extraFields.push(['error', error]);
-  // Module names have at most ten letters.
+  // The module name (`room`) is padded to ten characters, the length of the longest name.
   const head = [
     paint('dim', timeOfDay(fields.time)),
     paint(colour, word),

@@ -7,7 +7,7 @@ import { drawExplanation } from './plot.ts';
 import { type Column, formatPairs, formatTable, type Pair } from './table.ts';
 
 type Version = Model['versions'][number];
-/** The fields that dropped models and versions have in common. */
+/** The fields that a dropped model has in common with a model version. */
 type Row = Model['dropped'][number];
 
 const percent = (share: number): string => `${(share * 100).toFixed(1)} %`;

@@ -1,4 +1,4 @@
-/** Plots measured and predicted slowdown against ways, as text. */
+/** Plots measured and predicted slowdown against the number of cache ways, as text. */
 import type { Explanation } from '../client/index.ts';
 import { quantileCurve } from '../predictor/choose-ways.ts';
 import { dotLabel, measuredDots, slowdownAt } from '../predictor/measured-dots.ts';
@@ -110,7 +110,7 @@ export function drawCurve(points: readonly PlottedPoint[], ways: number): readon
 /** The number of cache sizes that are plotted. They are spaced logarithmically. */
 const SIZES = MAX_COLUMNS - 1;
 
-/** Plots slowdown against cache size, and marks the ways of `cache`. */
+/** Plots slowdown against cache size, and marks the sizes that correspond to whole numbers of cache ways. */
 export function drawSizes(
   { curve, neededWays }: ProfileSummary,
   { ways, wayBytes }: CacheGeometry,

@@ -6,7 +6,7 @@ import type { OnePassTool } from '../predictor/onepass/tool.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { showProgress } from './output.ts';
 
-/** A terminal sends these to the whole process group. Forwarding them would deliver each key press twice. */
+/** A terminal sends these signals to the whole process group. Forwarding them would deliver each key press twice. */
 const KEYBOARD_SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGQUIT'];
 const SIGNALS: readonly NodeJS.Signals[] = [...KEYBOARD_SIGNALS, 'SIGTERM', 'SIGHUP'];
 
@@ -17,8 +17,8 @@ interface Options {
 }
 
 /**
- * Runs the command under the profiler. An attached command handles signals itself, and its profile is still reported.
- * A command that is not attached is killed by a signal.
+ * Runs the command under the profiler. An `attached` command (one that uses this process's standard streams) handles
+ * signals itself, and its profile is still reported. Any other command is killed when a signal arrives.
  */
 export async function execute(
   tool: OnePassTool,

@@ -64,7 +64,10 @@ async function commandInvocation(
   return { attached: true, title, subject: { command: title, argv: operands }, runs };
 }
 
-/** Locates a program. If valgrind can find it by name, the bare name is returned, so `argv[0]` is as usual. */
+/**
+ * Locates a program. If valgrind can find the program by name, the bare name is returned, so that the program's
+ * `argv[0]` is not a full path.
+ */
 async function findProgram(name: string, environment: Environment): Promise<string> {
   const directories = (environment.PATH ?? searchPathOf(environment))
     .split(delimiter)

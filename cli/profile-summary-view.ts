@@ -46,7 +46,10 @@ function pairsOf(summary: ProfileSummary, { ways, wayBytes, l2Bytes }: CacheGeom
   ];
 }
 
-/** Warns about wrappers: a pyenv or asdf shim starts about thirty programs before the intended one. */
+/**
+ * Describes the processes that a profiled command started, with a hint about wrappers. A pyenv or asdf shim starts
+ * about thirty programs before the intended program.
+ */
 const inWords = ({ count, mostly, share }: ProcessCensus): string =>
   `${count}, each simulated with its own cache; ${Math.round(share * 100)} % of the work is ${mostly}; to exclude a wrapper, run the interpreter directly`;
 

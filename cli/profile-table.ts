@@ -1,4 +1,6 @@
-/** Formats a task's profile for one input size: a plot, a table with a bar for each way count, and advice. */
+/**
+ * Formats a task's profile for one input size: a plot, a table with a bar for each number of cache ways, and advice.
+ */
 import type { Explanation, Profile } from '../client/index.ts';
 import { inOwnWords } from './endpoint-hints.ts';
 import { formatBytes, formatSeconds } from './format.ts';

@@ -10,13 +10,18 @@ import { firstTasks } from './lookup.ts';
 
 const timeOf = (text: string | null): number => (text === null ? Number.NaN : Date.parse(text));
 
-/** Returns how long a finished run waited before its last attempt, in ms. The list is empty for any other run. */
+/**
+ * Returns a one-item list with the time that a finished run waited before its last attempt, in ms. Returns an empty
+ * list for any other run.
+ */
 export const waitOf = (run: Run): readonly number[] => {
   const waitedMs = timeOf(run.assigned_at) - timeOf(run.created_at);
   return pastOf(run).length === 0 ? [] : [Math.max(0, waitedMs)];
 };
 
-/** Describes a finished run by its last attempt. Empty for any other run. */
+/**
+ * Returns a one-item list that describes a finished run by its last attempt. Returns an empty list for any other run.
+ */
 export function pastOf(run: Run): readonly PastRun[] {
   const tookMs = timeOf(run.finished_at) - timeOf(run.assigned_at);
   if (run.purpose !== 'run' || Number.isNaN(tookMs)) return [];
@@ -45,7 +50,7 @@ export function pastOf(run: Run): readonly PastRun[] {
   return [{ run: createRun(spec, null), tookMs: Math.max(0, tookMs) }];
 }
 
-/** The node's LLC domains as they would be with no runs on them. */
+/** Returns the node's last-level cache domains as they would be without any runs. A drained node has none. */
 export const domainsOf = ({ id: node, llc, labels, drained }: Worker): readonly DomainOffer[] =>
   drained
     ? []

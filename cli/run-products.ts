@@ -23,7 +23,7 @@ export async function deliverProducts(
 ): Promise<void> {
   const { id, value, files = [] } = result;
   if (value !== undefined && !json) {
-    // Parsing the result has rounded any integer above 2^53, so print the stored text.
+    // `value` was parsed from JSON, which rounds integers above 2^53, so fetch and print the stored text instead.
     const text = await client.text('/runs/{run_id}/value', { path: { run_id: id } });
     // Truncated logs end in the middle of a line.
     if (result.stdout !== '' && !result.stdout.endsWith('\n')) logs.write('\n');

@@ -62,7 +62,7 @@ export function noteBinary(stream: string, base64: string | null | undefined): v
     note(`${stream} is binary, not UTF-8: redirect it to a file or pipe for the exact bytes`);
 }
 
-/** Explains in one line why a run requested its number of ways. */
+/** Explains in one line why a run requested its number of cache ways. */
 export function describeChoice(choice: NonNullable<Result['choice']>): string {
   const { needed, ways, expected_slowdown, at_most, max_slowdown, model, model_version } = choice;
   const wanted = ways === needed ? plural(ways, 'way') : `${plural(ways, 'way')} (${needed} needed)`;

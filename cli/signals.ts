@@ -16,8 +16,8 @@ const exitCodeOf = (signal: NodeJS.Signals): ExitCode =>
 type OnSignal = (signal: NodeJS.Signals) => void;
 
 /**
- * Calls `first` on the first signal. A second signal exits immediately, unless `hurry` returns true to say that it
- * ended a wait instead. Returns a function that removes the handlers.
+ * Calls `first` on the first signal. A second signal calls `hurry`, which returns true if it cut a wait short. If it
+ * returns false, the process exits immediately. Returns a function that removes the handlers.
  */
 export function onInterrupt(
   first: OnSignal,

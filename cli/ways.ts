@@ -14,8 +14,8 @@ type DrawnRun = Domain['runs'][number];
 const domainsOf = ({ alive, llc }: DrawnNode): readonly Domain[] => (alive ? llc : []);
 
 /**
- * Letters that identify runs. The legend's own letters are omitted. A run is drawn in upper case if its ways are
- * enforced, and in lower case if they are only accounted for.
+ * Letters that identify runs. R and S are omitted, because the legend uses them. A run is drawn in upper case if its
+ * cache ways are enforced, and in lower case if they are allocated but not enforced.
  */
 const LETTERS = 'ABCDEFGHIJKLMNOPQTUVWXYZ';
 const FREE = '·';
@@ -36,7 +36,7 @@ const MEANINGS: readonly (readonly [string, string])[] = [
 /** ANSI colours that are readable on dark and light backgrounds. */
 const COLOURS = [36, 33, 35, 32, 34, 31, 96, 95];
 
-/** One way in a drawing. `run` is set if the way belongs to a single run. */
+/** One cache way in a drawing. `run` is set if the cache way belongs to a single run. */
 interface Cell {
   readonly glyph: string;
   readonly run?: number;
@@ -94,7 +94,10 @@ function drawDomain(
   return lines;
 }
 
-/** Draws one cache on one line, the highest way first. `numbers` assigns letters to runs and is updated. */
+/**
+ * Draws one cache on one line, the highest cache way first. `numbers` maps each run to the index of its letter, and
+ * new runs are added to it.
+ */
 export const drawBar = (domain: Domain, numbers: Map<string, number>, colour: boolean): string =>
   cellsOf(domain, numbers)
     .reverse()
@@ -105,7 +108,7 @@ export const letterOf = (number: number): string => LETTERS[number % LETTERS.len
 
 const GLYPHS = { free: FREE, reserve: RESERVE, pool: POOL, foreign: FOREIGN } as const;
 
-/** Returns the cells starting with way 0. */
+/** Returns one cell for each cache way, starting with way 0. */
 function cellsOf(domain: Domain, numbers: Map<string, number>): Cell[] {
   for (const { run_id: runId, hold } of domain.runs)
     if (hold !== 'pool' && !numbers.has(runId)) numbers.set(runId, numbers.size);
@@ -161,7 +164,7 @@ function countBits(mask: number): number {
   return Array.from({ length: 32 }, (_, way) => way).filter((way) => hasWay(mask, way)).length;
 }
 
-/** Lists the nodes whose partitions are not enforced. */
+/** Lists the nodes whose cache partitions are not enforced. */
 function unenforcedNotes(nodes: readonly DrawnNode[], width: number): readonly string[] {
   const reasons = [
     ['emulated', 'emulated, so ways are not enforced'],

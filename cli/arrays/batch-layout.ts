@@ -30,8 +30,8 @@ export function readTable(text: string, isDeclared: boolean): Outcome<CsvTable, 
   const below = widerTableBelow(lines);
   if (below === null) return plain;
   const { headerLine, columns, rows } = below.table;
-  // A single column of values with unquoted commas can look like a title above a table. A real table is set apart from
-  // its title, or has a numeric column.
+  // A single column of values with unquoted commas can look like a title above a table. In a real table, the line
+  // above the header is blank or ends in a separator, or one column is numeric.
   const isSetApart = /^$|[,;\t|]$/.test(lines[headerLine - 2] ?? '');
   const hasNumbers = columns.some((_, at) => rows.every(({ cells }) => looksNumeric(cells[at] ?? '')));
   if (below.titleWidth === 1 && (isSetApart || hasNumbers)) return succeed(below.table);

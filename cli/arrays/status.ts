@@ -5,7 +5,7 @@ import { onlyOne } from '../lookup.ts';
 import { drawProgress } from '../output.ts';
 import { hasExitCode, type Session } from './session.ts';
 
-/** Well below a proxy's timeout, and short enough to show progress. */
+/** The duration of one long poll: well below a proxy's timeout, and short enough to show progress. */
 const POLL_SECONDS = 2;
 
 /** Finds an array by its id, or a recent one by an id prefix. */

@@ -53,7 +53,10 @@ export async function submitArray(shared: Submission, source: Source, flags: Fla
   }
 }
 
-/** Notes that an array ignores its alias's canary. The array is already accepted, so a failed lookup is ignored. */
+/**
+ * Tells the user that an array runs only an alias's main version, and never the alias's canary version. The array is
+ * already accepted, so a failed alias lookup is ignored.
+ */
 async function noteCanary({ client }: Session, reference: string): Promise<void> {
   const key = parseAlias(reference);
   if (key === null) return;

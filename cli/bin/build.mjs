@@ -117,7 +117,7 @@ const result = await build({
   minifySyntax: true,
   legalComments: 'none',
   chunkNames: 'chunk-[hash]',
-  // Native code is found beside its own package at run time.
+  // Do not bundle this package, because it looks for its native code in its own directory at run time.
   external: ['classic-level'],
   banner: { js: banner },
   logLevel: 'warning',
@@ -183,7 +183,8 @@ const found = (process.env.PATH ?? '').split(delimiter).map((folder) => join(fol
 const cache = process.env.XDG_CACHE_HOME || join(homedir(), '.cache');
 for (const [architecture, compiler] of Object.entries(CROSS_COMPILERS)) {
   const isOurs = architecture === process.arch;
-  // Valgrind for another architecture cannot be installed, so `get-valgrind.sh` unpacks it into the cache.
+  // Valgrind for another architecture cannot be installed, so `get-valgrind.sh` unpacks it into the user's cache
+  // directory.
   const valgrind = isOurs
     ? found.find(existsSync)
     : join(cache, `fsched/valgrind-${architecture}/usr/bin/valgrind`);

@@ -22,7 +22,10 @@ const withLauncher = join(here, 'with-launcher.mjs');
 
 const major = (version) => Number(String(version).split('.')[0]);
 
-/** The names of the Node package: the first in a clone, the second in an installed package. */
+/**
+ * The names of the npm package that contains the Node executable. A clone of fsched has the first name, and an
+ * installed fsched has the second.
+ */
 const CARRIED = ['node', `node-${process.platform}-${process.arch}`];
 
 /** Path of the Node that came with the package (nested or hoisted), or null. */
@@ -41,8 +44,8 @@ export function findCarriedNode(from) {
 }
 
 /**
- * By default, glibc keeps one malloc arena per thread, and the free memory in them makes a node grow under load.
- * MALLOC_ARENA_MAX limits the arenas, but must be set before the process starts.
+ * Adds MALLOC_ARENA_MAX to an environment, because the variable must be set before the process starts. By default,
+ * glibc keeps one malloc arena per thread, and the free memory in those arenas makes the daemon grow under load.
  */
 const lean = (environment) => Object.assign({ MALLOC_ARENA_MAX: '2' }, environment);
 

@@ -1,5 +1,6 @@
 /**
- * Preloaded into the launcher's child. The launcher cannot forward SIGKILL, so the child exits when the launcher dies.
+ * `launch.mjs` preloads this file into its child process. The parent cannot forward SIGKILL, so the child kills itself
+ * when the parent dies.
  */
 process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 // The IPC channel must not keep the process alive.

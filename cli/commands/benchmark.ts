@@ -148,8 +148,8 @@ async function benchmark(wanted: string, size: string | undefined, flags: Benchm
 }
 
 /**
- * Rejects several events without an input size. A handler has only one profile for such events, so each benchmark
- * would overwrite the previous one.
+ * Rejects a benchmark of several events that have no input size. A handler has only one profile for all such events,
+ * so each event's result would overwrite the previous result.
  */
 function refuseUnsizedRepeats({ name, deployment, settings }: Task, events: readonly string[]): void {
   if (!deployment?.handler || settings?.size_from !== undefined) return;

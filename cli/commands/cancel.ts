@@ -76,7 +76,10 @@ async function cancelOne(session: Session, wanted: string): Promise<RunDetail | 
   }
 }
 
-/** Full run ids share one request. Prefixes, arrays, and all ids on an older cluster are cancelled one by one. */
+/**
+ * Cancels runs and arrays. All full run ids are cancelled in one request. Id prefixes and arrays take one request
+ * each, as does every id on a cluster of an older release.
+ */
 async function* cancelMany(session: Session, ids: readonly string[]): AsyncGenerator<Outcome> {
   const known = await cancelRuns(
     session,

@@ -17,7 +17,10 @@ To enable completion in new shells:
   fish  fsched completion fish > ~/.config/fish/completions/fsched.fish
 Names of functions, runs and nodes come from the node at $FSCHED_API or --api.`;
 
-/** The default timeout is short, because the user is waiting at the prompt. --timeout overrides it. */
+/**
+ * The default timeout for fetching suggestions. It is short, because the user is waiting at the prompt. --timeout
+ * overrides it.
+ */
 const COMPLETION_TIMEOUT_MS = 700;
 const MAX_RUNS = 50;
 

@@ -44,7 +44,7 @@ async function check({ config, json }: Flags, environment: Environment): Promise
   const flags = config === undefined ? {} : { config };
   const sources = { flags, environment, workingDirectory: process.cwd(), host: readHost() };
   const { faults, warnings } = await examineConfig(sources);
-  // Unknown variables do not stop a node, so they are not errors here either.
+  // Unknown FSCHED_ variables do not stop a node from starting, so they are not errors here either.
   for (const { variable, meant } of unknownVariables(environment))
     note(`unknown option ${variable}; did you mean ${meant}?`);
   for (const warning of warnings) note(`warning: ${warning}`);

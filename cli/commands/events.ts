@@ -57,7 +57,7 @@ type RunEvent = Extract<Event, { run_id: string }>;
 const runOf = ({ purpose, run_id: id, function_name: name }: RunEvent): string =>
   `${purpose === 'benchmark' ? 'measurement' : purpose} ${id} of ${name}`;
 
-/** A node without a known name is shown by the end of its id. */
+/** Returns the name of an event's node, or the end of the node's id if the name is unknown. */
 const nodeOf = ({
   node,
   node_name: name,

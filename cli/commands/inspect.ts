@@ -58,7 +58,10 @@ async function inspect(target: string, flags: InspectFlags): Promise<void> {
   show(flags, await withBackends(answer.value.view), (view) => describeView(view));
 }
 
-/** Adds the backends to the output. They are the same on every node, so the wire format does not include them. */
+/**
+ * Adds the predictor's backend (`modelBackend`) to an inspection result. The backend is the same on every node, so the
+ * wire format does not include it.
+ */
 async function withBackends(view: unknown): Promise<unknown> {
   const { isValid } = await import('../../protocols/schema/check.ts');
   const { Inspection } = await import('../../protocols/schema/views.ts');

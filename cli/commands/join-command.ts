@@ -62,7 +62,10 @@ async function printJoinCommand(flags: JoinCommandFlags): Promise<void> {
   note(`the token admits ${nodes} until ${until}; revoke it with "fsched token revoke ${id}"`);
 }
 
-/** More addresses would lengthen the command without making it more reliable. */
+/**
+ * The maximum number of member addresses in the join command. More would lengthen the command without making it more
+ * reliable.
+ */
 const MAX_MEMBERS = 3;
 
 const isHere = (target: string): boolean => isLoopback(target.replace(/:\d+$/, ''));
@@ -73,7 +76,7 @@ function addressesOf(members: readonly Worker[]): readonly string[] {
     .filter(({ alive }) => alive)
     .toSorted((left, right) => Number(right.role === 'master') - Number(left.role === 'master'));
   const all = up.flatMap(({ addresses }) => addresses);
-  // Container bridges have the same address on every machine.
+  // Several members can report the same address, because container bridges have the same address on every machine.
   const isShared = (address: string) => all.filter((each) => each === address).length > 1;
   const best = up.flatMap(
     ({ addresses }) => addresses.find((address) => !isShared(address)) ?? addresses[0] ?? [],

@@ -12,7 +12,10 @@ import { passOn } from '../output.ts';
 import { exitCodeOfRun, noteBinary, noteTruncated } from '../run-result.ts';
 import { type RangeFlags, withRangeOptions } from '../time-range.ts';
 
-/** Together, these retries last long enough for the next master to be elected. */
+/**
+ * The number of attempts to reconnect to a run's output. Together they last long enough for a new master to be
+ * elected.
+ */
 const REATTACH_TRIES = 20;
 const REATTACH_PAUSE_MS = 250;
 export const TRANSIENT_EXIT_CODES: ReadonlySet<number> = new Set([EXIT.UNREACHABLE, EXIT.NO_MASTER]);

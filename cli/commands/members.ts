@@ -39,7 +39,10 @@ async function listMembers(flags: ApiFlags): Promise<void> {
   show(flags, cluster, ({ members }) => formatTable(members, COLUMNS));
 }
 
-/** A failed transfer ends after one election timeout, and a new election takes at most a few more. */
+/**
+ * How long to wait for a leadership transfer. A failed transfer ends after one election timeout, and a new election
+ * takes at most a few more timeouts.
+ */
 const TRANSFER_MS = 10_000;
 
 async function transfer(wanted: string | undefined, flags: ApiFlags): Promise<void> {

@@ -52,7 +52,10 @@ async function onlyRunOf(client: ApiClient, body: RunRequest): Promise<string | 
   return alike.length === 1 ? (alike[0]?.run_id ?? null) : null;
 }
 
-/** A run that finishes within a second takes one request. Longer runs are followed. */
+/**
+ * The `Prefer` header of a run request. A run that finishes within a second needs only that request. For a longer run,
+ * the node responds early and the command then follows the run's progress.
+ */
 const PREFER = 'respond-async, wait=1';
 
 interface RunFlags extends ExecuteFlags, DeliveryFlags, SecretFlags {
@@ -84,7 +87,7 @@ async function run(wanted: string, size: string | undefined, flags: RunFlags): P
   );
   const isFollowed = 'run_id' in first;
   if (isFollowed) await followRun(first.run_id, flags);
-  // Repeating the request with the same key returns the finished run's result.
+  // Repeating the request with the same idempotency key returns the finished run's result.
   const answer = isFollowed ? await ask().catch((cause) => failWithRun(first.run_id, cause)) : first;
   show(flags, answer, () => []);
   if (!('result' in answer)) {
@@ -95,7 +98,7 @@ async function run(wanted: string, size: string | undefined, flags: RunFlags): P
     );
   }
   const { result, mode } = answer;
-  // The output of a followed run has already been printed.
+  // If the command followed the run's progress, the output has already been printed.
   const printResult = isFollowed ? noteEnd : showResult;
   if (!flags.json) printResult(result, mode, nameOf);
   process.exitCode = exitCodeOfRun(result.state);

@@ -30,7 +30,7 @@ export function registerStats(program: Command): void {
         for (const gap of gaps) note(describeGap(gap, 'statistics'));
       }
       for (const node of stats.unreachable) note(`node ${node} did not respond, so its calls are missing`);
-      // A node of an older version sends no versions, and has no aliases.
+      // A node of an older release does not report function versions, and does not support aliases.
       const { versions = [] }: Partial<FunctionStats> = stats;
       const query = { function_name: name };
       const isListed = versions.length > 0 && !flags.json;

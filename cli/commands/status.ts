@@ -66,7 +66,8 @@ function describeCluster(cluster: Cluster): readonly Pair[] {
 }
 
 /**
- * Describes the feature level, and which members hold back the next one. A level 1 build does not report its level.
+ * Describes the cluster's feature level, and names the members that must be upgraded or started before the level can
+ * rise. A release at level 1 does not report its level.
  */
 function describeLevel({ feature_level: level = BASE_LEVEL, members }: Cluster): string {
   const next = Math.max(level, ...members.map((member) => member.feature_level ?? level));

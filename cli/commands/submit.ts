@@ -107,7 +107,7 @@ async function submit(name: string, written: string | undefined, flags: SubmitFl
   const deadlineMs = performance.now() + 1000 * limitSeconds;
   const query = { wait: waitSeconds && Math.min(waitSeconds, FIRST_WAIT_SECONDS) };
   const asked = recoverable(client.post('/submit', { ...request, query }), request.headers);
-  // Repeating the request with the same key and no wait returns the run that it created.
+  // Repeating the request with the same idempotency key and no wait returns the run that the first request created.
   const findRun = async () => (await client.post('/submit', request)).run_id;
   let answer = await (waitSeconds === undefined ? asked : untilInterrupted(asked, findRun));
   if (!('result' in answer) && limitSeconds > FIRST_WAIT_SECONDS) {

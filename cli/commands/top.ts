@@ -23,7 +23,7 @@ interface TopFlags extends ApiFlags {
 async function top(flags: TopFlags, colour: boolean): Promise<void> {
   const masterClient = makeClient(flags);
   const staleClient = makeClient(flags, () => {});
-  // Imported on demand, because only this command needs it.
+  // The screen module is imported on demand, because only this command needs it.
   const { hasScreen } = await import('../top/screen.ts');
   if (!flags.once && !flags.json && hasScreen()) {
     const { showLive } = await import('../top/live.ts');

@@ -67,7 +67,7 @@ export class DemoNode {
     const own = ['start', '--name', this.name, '--data-dir', this.dataDir, ...flags, ...more];
     const program = process.argv[1];
     if (program === undefined) throw new Error('the demo cannot locate the fsched executable');
-    // The shell's FSCHED_ variables describe a single node, so they must not reach the demo's three.
+    // The shell's FSCHED_ variables describe a single node, so the demo's three nodes must not inherit them.
     const env = Object.fromEntries(
       Object.entries(environment).filter(([variable]) => !variable.startsWith('FSCHED_')),
     );

@@ -117,7 +117,7 @@ async function showBenchmark(cluster: DemoCluster, example: Example, taskId: str
   show(describeProfile(profile));
 }
 
-/** Starts several runs at once, so that the drawing shows several partitions. */
+/** Starts several runs at once, so that the drawing of the cache shows several partitions. */
 async function showRun(
   cluster: DemoCluster,
   example: Example,
@@ -184,7 +184,8 @@ async function showFailover(cluster: DemoCluster, example: Example): Promise<Dem
   const next = await cluster.agreedMaster();
   if (next.term <= term) throw new Error(`term ${next.term} does not follow term ${term}`);
   show([`${next.master.name} is master of term ${next.term}; the next write was accepted after ${outage}.`]);
-  // That write created a run. Wait for it, so that it does not appear in the next drawing.
+  // The write above created a run. Wait for that run to finish, so that it does not appear in the next drawing of the
+  // cache.
   await waitFor('the end of that run', async () => {
     return (await survivor.client().get('/runs/{run_id}', { path: { run_id } })).finished_at;
   });

@@ -1,4 +1,7 @@
-/** The demo's function. It scans one array repeatedly, so it is slow until the array fits into its ways. */
+/**
+ * The demo's function. It scans one array repeatedly, so it is slow unless the array fits into the function's cache
+ * ways.
+ */
 import { spawnSync } from 'node:child_process';
 
 export interface Example {
@@ -8,11 +11,14 @@ export interface Example {
   readonly inputSize: number;
 }
 
-/** The size of the scanned array: three and a half ways of the demo's caches. */
+/** The size of the scanned array, which fills three and a half cache ways on a demo node. */
 const ARRAY_BYTES = 450_000;
 const SCANS = 200;
 
-/** The program sleeps at the end, so that its ways can be drawn. The cache simulation does not count that time. */
+/**
+ * The Python source of the demo's function. The program sleeps at the end, so that the demo has time to draw its cache
+ * ways. The cache simulation does not count the sleep.
+ */
 const PYTHON = `"""Scans an array of N bytes ${SCANS} times: python3 scan.py N"""
 import sys, time
 

@@ -16,8 +16,8 @@ export const describeDropped = ({ name, replaces, dropped }: DeployPlan): string
   `this deploy drops settings of ${name}@${replaces}: ${dropped.join(', ')}`;
 
 /**
- * Requests a deployment plan. Returns null if the node or the master is too old to make plans, or if a proxy timed
- * out. If these errors have another cause, the deployment request reports it.
+ * Requests a deployment plan. Returns null if the contacted node or the master is too old to make plans, or if a proxy
+ * timed out. If the same error code had a different cause, the deployment request that follows reports that cause.
  */
 const tryPlan = (client: ApiClient, body: DeployRequest): Promise<DeployPlan | null> =>
   planDeployment(client, body)

@@ -62,7 +62,7 @@ export class SourceWatcher implements Disposable {
       const stats = orNull(() => read(path));
       files.push(`${path} ${stats?.ino} ${stats?.size} ${stats?.mtimeMs} ${stats?.mode}`);
     };
-    // A directory that was deleted and made again needs a new watcher.
+    // The key includes the inode, because a directory that was deleted and created again needs a new watcher.
     const enter = (path: string) => directories.set(`${path} ${orNull(() => statSync(path).ino)}`, path);
     const isIgnored = ignoreRules(this.#path);
     const walk = (parent: string): void => {

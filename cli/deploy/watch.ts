@@ -15,7 +15,7 @@ import { isScratch, SourceWatcher } from './source-watcher.ts';
 const KEPT_VERSIONS = 3;
 const RETRY_MS = 2_000;
 const LOG_POLL_MS = 250;
-/** After these failures, a retry with the same files may succeed. */
+/** The exit codes of failures after which a retry with the same files may succeed. */
 const TRANSIENT: readonly ExitCode[] = [EXIT.UNREACHABLE, EXIT.NO_MASTER, EXIT.TIMED_OUT];
 
 const codeOf = (error: unknown): unknown => (error as { readonly code?: unknown }).code;

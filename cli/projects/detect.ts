@@ -25,8 +25,8 @@ function isDirectory(path: string): boolean {
 }
 
 /**
- * Whether the file has a `functions` key. An unreadable file gives false, and the single-function deploy then reports
- * the error.
+ * Whether the file has a `functions` key. Returns false for an unreadable file. The path is then deployed as a single
+ * function, and that deployment reports the error.
  */
 function hasFunctions(file: string): boolean {
   try {

@@ -9,7 +9,7 @@ export class ProjectError extends Error {
 export class Spelling {
   readonly written: string;
   readonly value: number | boolean;
-  /** Null if the written form can be used as text. Otherwise, the scalar's location. */
+  /** The scalar's location in the file, if its written form cannot be used as text. Otherwise null. */
   readonly ambiguousAt: string | null;
 
   constructor(written: string, value: number | boolean, ambiguousAt: string | null) {
@@ -26,7 +26,7 @@ export class Spelling {
 
 export type Scalar = string | number | boolean | Spelling;
 export type Mapping = { readonly [key: string]: Data };
-/** Null is an empty value in the file, and undefined an absent one. */
+/** A value in a project file. Null stands for an empty value, and undefined for an absent value. */
 export type Data = Scalar | Mapping | readonly Data[] | null | undefined;
 
 export const isList = (data: Data): data is readonly Data[] => Array.isArray(data);

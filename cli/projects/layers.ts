@@ -19,7 +19,10 @@ import type { Finding } from './reading.ts';
 
 const PYTHON_MANIFEST = 'requirements.txt';
 const NODE_MANIFEST = 'package.json';
-/** Generated files need a fixed time, or each deploy would create a version. */
+/**
+ * The modification time of generated files. It is fixed, because otherwise each deploy would create a new function
+ * version.
+ */
 const GENERATED_AT = new Date('2000-01-01T00:00:00Z');
 
 /** The directories that Lambda's runtimes search under /opt, each with its destination in the bundle. */

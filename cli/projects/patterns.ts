@@ -9,8 +9,8 @@ const MANIFEST =
   /^(?:package(?:-lock)?\.json|npm-shrinkwrap\.json|yarn\.lock|\.npmrc|tsconfig.*\.json|requirements.*\.txt|pyproject\.toml|(?:uv|poetry)\.lock)$/;
 
 /**
- * Replaces leading dots with a look-alike character. The framework's wildcards match names that start with a dot, but
- * Node's do not.
+ * Replaces the leading dot of each path component with a look-alike character. The Serverless Framework's wildcards
+ * match names that start with a dot, but Node's wildcards do not.
  */
 const undotted = (path: string): string => path.replace(/^(?:\.\/)+/, '').replace(/(^|[/{,])\./g, '$1\u2024');
 

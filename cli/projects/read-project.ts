@@ -13,7 +13,7 @@ import { readServerless } from './serverless/read.ts';
 import { parseYaml } from './yaml.ts';
 
 export interface ProjectReading {
-  /** While `questions` is not empty, the plan has placeholders and may be incomplete or null. */
+  /** The plan. While `questions` is not empty, the plan has placeholders and may be incomplete or null. */
   readonly plan: Plan | null;
   readonly questions: readonly Question[];
   readonly findings: readonly Finding[];

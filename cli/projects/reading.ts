@@ -48,7 +48,7 @@ class Unanswered extends Error {}
 export class Reading {
   readonly inputs: Inputs;
   readonly questions = new Map<string, Question>();
-  /** The keys of all answers that the file could use. */
+  /** The names of all values that the user could supply for this file with `--param`. */
   readonly knownKeys = new Set<string>();
   readonly #findings = new Map<string, Finding>();
   #secretUses = 0;
@@ -107,7 +107,9 @@ export class Reading {
     }
   }
 
-  /** Like `attempt`, but drops any new questions, so the user is not asked for this value. */
+  /**
+   * Like `attempt`, but discards the questions that `read` adds, so that the user is not prompted for those values.
+   */
   unasked<T>(read: () => T): T | undefined {
     const before = new Set(this.questions.keys());
     const value = this.attempt(read);

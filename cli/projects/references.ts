@@ -8,7 +8,7 @@ export interface Stack {
   readonly template: () => Section;
   readonly name: () => string;
   readonly region: () => string | undefined;
-  /** Saved values of parameters, which replace their defaults. */
+  /** Template parameter values that `sam deploy` saved. They replace the parameters' defaults. */
   readonly saved?: ReadonlyMap<string, string>;
   /** Resolves references to the project's own functions. */
   readonly own: (id: string, attribute: string | undefined) => string | undefined;
@@ -64,7 +64,7 @@ function parameterValue(name: string, parameter: Section, saved: string | undefi
   const type = parameter.get('Type').text() ?? 'String';
   const secret = parameter.get('NoEcho').flag() ?? false;
   if (secret) reading.markSecret();
-  // The default of such a parameter is the name of an entry in Parameter Store, not its value.
+  // For a Parameter Store type, the parameter's default is the name of a stored entry, not the entry's value.
   const isStored = type.startsWith('AWS::SSM::Parameter::Value');
   const value =
     reading.given(name) ??

@@ -3,7 +3,10 @@ import * as YAML from 'yaml';
 import { readText } from '../../protocols/input/text.ts';
 import { type Data, isList, isMapping, type Mapping, ProjectError, Spelling } from './document.ts';
 
-/** The size is CloudFormation's own limit. Depth and values are counted after aliases are expanded. */
+/**
+ * Limits on a project file. The size limit is CloudFormation's own. Depth and values are counted after aliases are
+ * expanded.
+ */
 export const YAML_LIMITS = { bytes: 1024 ** 2, depth: 64, values: 100_000 } as const;
 
 /** SAM reads YAML 1.1, where `on` is a boolean and `12:30` a number. The Serverless Framework reads 1.2. */
@@ -16,7 +19,7 @@ export function parseYaml(bytes: Uint8Array, file: string, version: YamlVersion)
   const source = text.value.replace(/\r\n?/g, '\n');
   const lines = new YAML.LineCounter();
   const placeOf = (offset: number): string => `${file} line ${lines.linePos(offset).line}`;
-  // The library's check for duplicate keys takes quadratic time.
+  // Disable the library's check for duplicate keys, because it takes quadratic time.
   const composer = new YAML.Composer({ schema: 'failsafe', uniqueKeys: false });
   const documents = [...composer.compose(tokensOf(source, file, lines))];
   for (const { errors } of documents) {

@@ -4,7 +4,10 @@ import { readSmallBytes } from '../../node/os/small-file.ts';
 import { encodingOf } from '../../protocols/input/text.ts';
 
 const HIDDEN = '(hidden)';
-/** Shorter words in a secret file are assumed to be field names. */
+/**
+ * The minimum length of a word in a secret file that is redacted on its own. Shorter words are assumed to be field
+ * names.
+ */
 const MIN_WORD = 16;
 
 /** fsched tokens, PEM private keys, credentials in headers and URLs, and fields with secret-like names. */
@@ -20,7 +23,7 @@ const LOOKS_SECRET: readonly (readonly [pattern: RegExp, instead: string])[] = [
 ];
 
 export class Redactor {
-  /** Sorted longest first, because one secret may contain another. */
+  /** The secrets to redact, sorted longest first because one secret may contain another. */
   readonly #secrets: readonly string[];
 
   constructor(secrets: Iterable<string>) {

@@ -44,7 +44,7 @@ export async function recentLog(pid: number | null): Promise<string> {
   if (pid === null) return journal(['--unit', 'fsched']);
   const place = await readlink(`/proc/${pid}/fd/2`);
   if (place.startsWith('socket:')) {
-    // The unit's journal also shows why earlier processes ended.
+    // Prefer the systemd unit's journal to this process's, because it also shows why earlier daemon processes ended.
     const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8');
     return journal(groups.includes('/system.slice/fsched.service') ? ['--unit', 'fsched'] : [`_PID=${pid}`]);
   }

@@ -14,7 +14,7 @@ export interface Picture {
 
 /** The maximum number of runs to fetch for each group: running, queued and finished. */
 const MAX_RUNS = 200;
-/** A short timeout, so that an election does not delay the rest of the screen. */
+/** The timeout for fetching tenants. It is short, so that an election does not delay the rest of the screen. */
 const TENANTS_WITHIN_MS = 1_000;
 
 /**

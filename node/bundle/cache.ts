@@ -90,8 +90,8 @@ export class BundleCache implements Bundles, EntryCache {
       const part = this.#slots.get(key);
       if (part !== undefined) part.leases++;
     }
-    // Forget parts that are no longer cached. An image's root file system has its own links to the layers' files, so
-    // it still works without the layers.
+    // Forget dependencies (`parts`) that are no longer cached. An image's root file system has its own links to the
+    // layers' files, so it still works without the layers.
     for (const { parts } of bundles)
       parts.splice(0, parts.length, ...parts.filter((key) => this.#slots.has(key)));
     this.#evict();
@@ -235,8 +235,8 @@ export class BundleCache implements Bundles, EntryCache {
     this.#evict();
     if (this.#deps.shortage() === null) return;
     this.#evict(0);
-    // Wait for pending removals only before writing begins. A thread that is already writing must be stopped at once
-    // if the disk is short of space.
+    // Wait for evicted entries to be deleted only if unpacking has not begun (`bytes` is 0). A thread that is already
+    // writing must be stopped at once if the disk is short of space.
     if (bytes === 0) await this.#removals;
     const shortage = this.#deps.shortage();
     if (shortage !== null) throw new Error(shortage);

@@ -45,7 +45,8 @@ export async function extract(request: ExtractRequest, onUsage: (bytes: number) 
     if (entry.kind === 'directory') makeDirectory(path);
     else if (entry.kind === 'hardlink') linkSync(join(directory, entry.target), path);
     else if (entry.path.split('/')[0] !== '__MACOSX') symlinkSync(entry.target, path);
-    // This link cannot be removed, because the other links were validated on the assumption that it exists.
+    // Reject a link in __MACOSX. Dropping it is unsafe, because the other links were validated on the assumption that
+    // it exists.
     else throw new ArchiveError(`the link ${quoted(entry.path)} is in a metadata directory: leave it out`);
   }
   for (const path of macMetadata) rmSync(join(directory, path), { recursive: true, force: true });
@@ -85,8 +86,9 @@ async function writeEntry(path: string, entry: FileEntry, onUsage: (bytes: numbe
     onUsage(BLOCK_BYTES - (size % BLOCK_BYTES));
     // Single-file bundles and archives from Windows have no file modes, so also detect executables by content.
     const isExecutable = entry.isExecutable || magic === '\x7fELF' || magic.startsWith('#!');
-    // A non-root daemon clears the owner's write bit. Its runs share its user, and without a sandbox nothing else
-    // stops an accidental write. A root daemon keeps the bit, because copies that a function makes inherit the mode.
+    // A non-root daemon clears the owner's write bit: its runs execute as the daemon's user, and without a sandbox
+    // nothing else stops an accidental write. A root daemon keeps the bit, because a function's copies of the file
+    // inherit the mode and should be writable.
     const ownerWrite = process.geteuid?.() === 0 ? 0o200 : 0;
     fchmodSync(file, (isExecutable ? 0o555 : 0o444) | ownerWrite);
     futimesSync(file, entry.mtime, entry.mtime);

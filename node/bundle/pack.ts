@@ -52,7 +52,8 @@ export function ignoreRules(root: string): (path: string, isDirectory: boolean) 
       const match = rules?.test(names.slice(depth).join('/') + (isDirectory ? '/' : ''));
       if (match?.ignored) return true;
       if (!match?.unignored) continue;
-      // Record the re-included directory for the outer ignore files, which would otherwise still exclude its content.
+      // Add a rule for the re-included directory to the ignore rules of its ancestors, which would otherwise still
+      // exclude the directory's content.
       for (let outer = 0; isDirectory && outer < depth; outer++) {
         const literal = names
           .slice(outer)

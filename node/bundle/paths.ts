@@ -7,7 +7,7 @@ const plainPath = new RegExp(PLAIN_PATH, 'u');
 const MAX_NAME_BYTES = 255;
 /** Linux's limit on symbolic links in one path; see path_resolution(7). */
 const MAX_LINKS = 40;
-/** Bounds the time spent on one link. */
+/** The maximum number of steps to resolve one link. It bounds the time spent on an untrusted archive. */
 const MAX_STEPS = 512;
 
 /** Returns the rule that a path breaks, or null. */

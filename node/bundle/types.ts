@@ -29,7 +29,7 @@ export interface BundleLease {
 }
 
 export interface BundleFailure {
-  /** INVALID is a fault of the archive. The others are faults of this node. */
+  /** INVALID is a fault of the archive. The other codes are faults of this node. */
   readonly code: 'INVALID' | 'MISSING' | 'NO_SPACE' | 'ABORTED';
   readonly message: string;
 }

@@ -9,7 +9,7 @@ const THREAD = new URL(
   import.meta.url.endsWith('.ts') ? './unpack-worker.ts' : './unpack-worker.js',
   import.meta.url,
 );
-/** An archive that needs more heap kills its thread instead of the daemon. */
+/** The heap limit of the unpacking thread. An archive that needs more kills that thread instead of the daemon. */
 const MAX_HEAP_MB = 1024;
 
 export const unpackInThread = (request: ExtractRequest, signal: AbortSignal): AsyncGenerator<number> =>

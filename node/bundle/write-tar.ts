@@ -111,7 +111,8 @@ function* walk(root: string, parent: string, options: TarOptions): Generator<Tar
       yield { name, type: 'symlink', size: 0, mtime: FIXED_MTIME, linkname };
     } else if (entry.isFile()) {
       const { size, mode, mtimeMs } = lstatSync(path);
-      // Stats.mtime is rounded, which can give the next second and invalidate a .pyc.
+      // Round mtimeMs down. Stats.mtime rounds to the nearest millisecond, which can reach the next second and so
+      // invalidate Python's cached bytecode (.pyc) for the file.
       yield {
         name,
         type: 'file',

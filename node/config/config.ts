@@ -63,9 +63,12 @@ export interface NodeConfig {
   readonly llc: 'auto' | 'resctrl' | 'emulated' | 'unenforced';
   /** Overrides the detected cache geometry. @default null */
   readonly llcGeometry: { readonly ways: number; readonly wayBytes: number } | null;
-  /** The shared pool's memory bandwidth in percent, if the hardware can limit it. Null: no limit. @default null */
+  /**
+   * The memory bandwidth limit of the shared cache partition in percent, if the hardware supports one. Null means no
+   * limit. @default null
+   */
   readonly poolBandwidth: number | null;
-  /** Whether runs in partitions are limited to their estimated memory bandwidth. @default false */
+  /** Whether runs in cache partitions are limited to their estimated memory bandwidth. @default false */
   readonly runBandwidth: boolean;
   /** Whether this node, as master, benchmarks observed input sizes while the cluster is idle. @default off */
   readonly backgroundProfiling: 'off' | 'idle';
@@ -118,7 +121,7 @@ export interface NodeConfig {
   readonly drainTimeout: number;
   /** The maximum retained size of each output stream of a run. @default 1048576 */
   readonly outputLimitBytes: number;
-  /** One user for all programs. @default a separate user per run if the node is root, else the node's user */
+  /** The user as which all programs run. @default a separate user per run if the node is root, else the node's user */
   readonly runAs: string | null;
   /** The uids that are allocated to runs if the node runs as root. @default 60800-61183 */
   readonly runUids: UidRange | null;

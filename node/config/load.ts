@@ -107,8 +107,8 @@ export async function examineConfig(sources: ConfigSources): Promise<ExaminedCon
 }
 
 /**
- * FSCHED_ variables that are not node options. They belong to the CLI, or a node sets them for its programs, and such
- * a program may itself start a node.
+ * FSCHED_ variables that are not node options, but cause no warning. Some belong to the CLI. A node sets the rest for
+ * the programs that it runs, and such a program may itself start a node.
  */
 const OTHER_VARIABLES: readonly string[] = [
   'FSCHED_API',

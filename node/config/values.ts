@@ -159,7 +159,10 @@ export function formatSize(bytes: number): string {
 export const formatDuration = (ms: number): string =>
   ms >= 1000 && ms % 1000 === 0 ? `${ms / 1000}s` : `${ms}ms`;
 
-/** Lower uids belong to system users, and 2^32 - 1 means "no change" in setresuid(2). */
+/**
+ * The allowed range of uids for runs. Lower uids belong to system users, and 2^32 - 1 means "no change" in
+ * setresuid(2).
+ */
 const UIDS = { first: 1000, last: 2 ** 32 - 2 };
 /** The uid of `nobody`, and the 16-bit form of -1. */
 const NOBODY = [65_534, 65_535];

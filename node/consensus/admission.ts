@@ -42,16 +42,16 @@ export interface ReportedVoters {
 }
 
 /**
- * A demoted member may have campaigned a few times before it learned of its demotion, and so have a higher term. Its
- * response may raise this node's term to at most this many terms after the demotion. Otherwise the member could never
- * follow a leader again. A leader's lease leaves no time for more campaigns. This limit also bounds the number of
- * elections that such a member can force.
+ * How many terms past its demotion a former voter's response may raise this node's term. The former voter may have
+ * campaigned a few times before it learned of the demotion, and could never follow a leader again if its higher term
+ * were ignored. A leader's lease leaves no time for more campaigns than this. The limit also bounds the number of
+ * elections that a former voter can force.
  */
 const STRAGGLER_TERMS = 8;
 
 /**
- * Limit on the nodes, other than this node's own voters, whose reports of voters are stored. A real chain of
- * configurations involves fewer nodes.
+ * The maximum number of nodes, besides the voters in this node's log, whose reports about the current voters are
+ * stored. A real sequence of configuration changes involves fewer nodes.
  */
 const MAX_REPORTERS = 64;
 /**

@@ -7,7 +7,7 @@ export class MalformedError extends Error {
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true });
-/** Eight LEB128 bytes hold 56 bits, enough for every safe integer. */
+/** The maximum length of an encoded integer. Eight LEB128 bytes hold 56 bits, enough for every safe integer. */
 const MAX_VARINT_BYTES = 8;
 
 export class ByteWriter {

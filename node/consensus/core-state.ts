@@ -75,8 +75,8 @@ export class CoreState {
   /** The election timeout in ticks. A voter campaigns when `elapsed` reaches this value. */
   timeout = 0;
   /**
-   * The number of campaigns since the connection to the leader broke. Election timeouts are shortened while this is
-   * not null.
+   * The number of campaigns since the connection to the leader broke. Election timeouts are shortened while this value
+   * is not null.
    */
   fastElections: number | null = null;
 
@@ -93,7 +93,9 @@ export class CoreState {
 
   /** Candidate only: the votes received so far. */
   votes = new Map<NodeId, boolean>();
-  /** Candidate only: its own vote counts once the write with this sequence number is durable. */
+  /**
+   * Candidate only: the sequence number of the write that must be durable before the candidate counts its own vote.
+   */
   ownVoteAfter: number | null = null;
 
   /** Leader only: the progress of every other member. */

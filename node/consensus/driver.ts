@@ -62,7 +62,7 @@ export interface ConsensusDependencies<Result> {
   readonly logger: Logger;
 }
 
-/** How many election timeouts a transfer waits for a new leader before it fails as UNKNOWN. */
+/** How many election timeouts a leadership transfer waits for a new leader before the transfer fails as UNKNOWN. */
 const TRANSFER_TIMEOUTS = 2;
 
 const ABSTENTION_WARNING =
@@ -165,7 +165,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
   async transfer(to?: NodeId): Promise<Outcome<Handover, TransferFailure>> {
     const refusal = this.#refusal();
     if (refusal !== null) return fail(refusal);
-    // Append the queued proposals first, because a transfer refuses new ones.
+    // Append the queued proposals first, because new proposals are refused during a leadership transfer.
     this.#flush();
     const successor = to ?? chooseSuccessor(this.status());
     if (successor === null) return fail({ code: 'INVALID_CHANGE', reason: 'no other voter is responding' });

@@ -31,7 +31,7 @@ export class Durability {
     return this.#issued > this.#confirmed ? this.#issued : 0;
   }
 
-  /** The sequence of the write that will be issued next. */
+  /** The sequence number of the write that will be issued next. */
   get next(): number {
     return this.#issued + 1;
   }

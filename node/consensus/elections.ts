@@ -23,7 +23,8 @@ export function tickElection(s: CoreState): void {
   if (s.elapsed < s.timeout && !alone) return;
   // A node with a stalled disk could not lead.
   if (isStalled(s)) return;
-  // Ask for the voters only from the second timeout on, because most elections do not need this.
+  // Ask other nodes who the current voters are only from the second timeout on, because most elections do not need
+  // that information.
   if (s.timeouts++ > 0) requestVoters(s);
   startPreVote(s);
 }
@@ -130,7 +131,7 @@ export function onVoteRequest(s: CoreState, from: NodeId, message: MessageOf<'vo
 
 export function onVoteResponse(s: CoreState, from: NodeId, message: MessageOf<'vote-response'>): void {
   if (s.role !== (message.pre ? 'pre-candidate' : 'candidate')) return;
-  // A grant carries the requested term. Ignore grants from earlier campaigns.
+  // A granted vote carries the term that the candidate requested. Ignore votes granted to earlier campaigns.
   if (message.granted && message.term !== (message.pre ? s.term + 1 : s.term)) return;
   if (!s.votes.has(from)) s.votes.set(from, message.granted);
   countVotes(s);

@@ -55,8 +55,8 @@ export function onInstall(s: CoreState, from: NodeId, { index }: MessageOf<'inst
 
 export function onHeartbeat(s: CoreState, from: NodeId, message: MessageOf<'heartbeat'>): void {
   onLeaderMessage(s, from);
-  // The leader caps `commitIndex` at this node's match index. An index beyond the log therefore means that this node
-  // has since lost entries.
+  // The leader caps `commitIndex` at the last index that this node acknowledged. A higher index than the log's last
+  // therefore means that this node has since lost entries.
   if (message.commitIndex <= s.log.lastIndex) s.commitTo(message.commitIndex);
   s.send(from, { type: 'heartbeat-response' });
 }

@@ -27,8 +27,9 @@ export interface MembershipView {
   /** The desired members in join order. Earlier ones are promoted first. */
   readonly members: readonly PlannedMember[];
   /**
-   * Every configured node that responds to the leader, including nodes that are leaving. When two voters leave, the
-   * wrong order can make the second removal impossible to commit. @default the members that are alive
+   * Every node in the configuration that responds to the leader, including nodes that are leaving. The planner needs
+   * this to order removals: when two voters leave, the wrong order can make the second removal impossible to commit.
+   * @default the members that are alive
    */
   readonly responsive?: readonly NodeId[];
 }

@@ -74,7 +74,7 @@ export type Input =
   | { readonly type: 'transfer'; readonly to: NodeId }
   /** Starts a ReadIndex round. `RaftCore.isConfirmed` reports when it has succeeded (`reads.ts`). */
   | { readonly type: 'confirm' }
-  /** Every persist effect up to and including this sequence is on disk. */
+  /** Reports that the writes of all persist effects up to and including this sequence number are on disk. */
   | { readonly type: 'persisted'; readonly sequence: number }
   /** The transport lost its connection to this peer. A hint: it may be wrong. */
   | { readonly type: 'peer-unreachable'; readonly peer: NodeId }
@@ -86,7 +86,7 @@ export type Input =
 
 /** One atomic, synced write. */
 export interface Persist {
-  /** Grows by one with each persist effect. */
+  /** The write's sequence number, which grows by one with each persist effect. */
   readonly sequence: number;
   readonly hardState: HardState;
   /**
@@ -105,7 +105,7 @@ export interface Behind {
 export interface Outgoing {
   readonly to: NodeId;
   readonly message: Message;
-  /** Send only after the persist effects up to this sequence are on disk; 0 means immediately. */
+  /** Send the message only after the persist effects up to this sequence number are on disk; 0 means immediately. */
   readonly after: number;
 }
 
@@ -149,7 +149,10 @@ export interface Effects {
   readonly committed: readonly Entry[];
   /** The answer to a propose, propose-change or transfer input; null for all others. */
   readonly proposed: Proposed | null;
-  /** Set for every `install` message while this node needs a snapshot; otherwise null. */
+  /**
+   * The request for a snapshot. It is set for every `install` message while this node needs a snapshot, and is
+   * otherwise null.
+   */
   readonly behind: Behind | null;
   /** Set if the message was dropped as a protocol violation; otherwise null. */
   readonly refused: DroppedMessage | null;

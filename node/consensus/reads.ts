@@ -9,16 +9,22 @@ import { isVoter, quorum } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
 import type { NodeId } from './types.ts';
 
-/** No log reaches this length. An index above it encodes a round number. */
+/** The offset that turns a round number into a probe's `previousIndex`. No real log reaches this index. */
 const ROUNDS = 2 ** 52;
 
-/** Starts a new round. Any response to that round is known to have been sent after this call. */
+/**
+ * Starts a new round of leadership confirmation. Any response to that round is known to have been sent after this
+ * call.
+ */
 export function beginRound(s: CoreState): void {
   s.round++;
   probeRound(s);
 }
 
-/** Probes the voters that have not responded. Repeated with each heartbeat until confirmed, in case of loss. */
+/**
+ * Probes the voters that have not responded to the current round. This is repeated with each heartbeat until the round
+ * is confirmed, because a probe may be lost.
+ */
 export function probeRound(s: CoreState): void {
   countRound(s);
   if (s.confirmedRound === s.round) return;

@@ -25,7 +25,7 @@ export interface ReplicaPorts {
   apply(entry: Entry): void;
   /** Reports that this node needs a snapshot. May be called repeatedly. */
   behind(behind: Behind): void;
-  /** Reports that the stepped message was dropped as a protocol violation. */
+  /** Reports that the message that the core has just processed was dropped as a protocol violation. */
   refused(refused: DroppedMessage): void;
 }
 
@@ -33,7 +33,7 @@ export class Replica {
   readonly #core: RaftCore;
   readonly #ports: ReplicaPorts;
   #inFlight: Persist | null = null;
-  /** The next write, merged from the effects that arrived while one was in flight. */
+  /** The next write. It merges the persist effects that arrived while the previous write was in flight. */
   #waiting: Persist | null = null;
   /** Messages that wait for the disk, by ascending `after`. */
   #held: Outgoing[] = [];

@@ -43,8 +43,9 @@ function sendOneAppend(s: CoreState, to: NodeId, progress: Progress): void {
 }
 
 /**
- * An up-to-date learner gets new entries once per heartbeat response instead of once per commit, so the cost of a
- * write does not grow with the number of members. A learner that lags further catches up at full speed.
+ * Whether a member's new entries may wait for its next heartbeat response. This holds for an up-to-date learner, so
+ * that the cost of a write does not grow with the number of members. A learner that lags further catches up at full
+ * speed.
  */
 const mayWait = (s: CoreState, id: NodeId, progress: Progress): boolean =>
   !isVoter(s.configuration, id) && progress.state === 'replicate' && progress.next > s.heartbeatCommits.last;

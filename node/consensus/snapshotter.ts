@@ -27,8 +27,8 @@ export interface SnapshotOptions {
   /** Take a snapshot once this many entries have been applied since the last one. */
   readonly snapshotEntries: number;
   /**
-   * Also take a snapshot once this many bytes have been applied. For either limit, the applied entries must total at
-   * least half of the last snapshot's size.
+   * Also take a snapshot once this many bytes have been applied. Neither this limit nor `snapshotEntries` triggers a
+   * snapshot until the applied entries total at least half of the last snapshot's size.
    */
   readonly snapshotBytes: number;
   /** How many entries before the snapshot's index stay in the log. */

@@ -101,13 +101,14 @@ async function startOnce(config: NodeConfig, options: StartOptions): Promise<Dae
 }
 
 async function buildParts(context: Context) {
-  // These closures are the only references to later stages. Nothing calls them before `startParts`.
+  // These closures are the only references to components that are built further down. Nothing calls the closures
+  // before `startParts`.
   const ensureBlob = (sha256: string): Promise<boolean> => sync.blobSync.ensureDespiteOutage(sha256);
   const onOutput = (sha256: string): void => sync.pendingOutputs.add(sha256);
   const isMaster = (): boolean => masterRole.master() !== null;
   const announce = (): void => peers.gossiper.publish();
-  // A node that has not yet applied its own admission cannot know the cluster's age. It returns false, which is safer
-  // because builds then use the proxy.
+  // Whether the cluster was created by a release without the build proxy. A node that has not yet applied its own
+  // admission cannot know this. The result is then false, which is safer because builds then use the proxy.
   const predatesProxy = (): boolean =>
     cluster.stateStore.foundedLevel === undefined && cluster.stateStore.member(cluster.mesh.id) !== undefined;
 
@@ -137,7 +138,7 @@ async function startParts(context: Context, parts: Awaited<ReturnType<typeof bui
   startServices(parts.heldToken, parts.gossiper, parts.rediscovery, parts.invocations);
   await joinCluster(context, parts);
   await stack.use(parts.rest).start();
-  // Runs early in the shutdown, so that no component waits for a log write on a full disk.
+  // `giveUp` runs early in the shutdown, so that no component waits for a log write on a full disk.
   stack.defer(() => parts.store.giveUp());
   startServices(parts.loop);
   await untilServing(parts.consensus, parts.stateStore, parts.mesh.id);

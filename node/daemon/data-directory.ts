@@ -122,7 +122,8 @@ async function readJoinToken(
     await warnIfOpen(file, 'join token', logger);
     return token.value;
   }
-  // A node that created a cluster may still join another one while its own is unused, so it prefers --token-file.
+  // A node that created a cluster may still join a different cluster, as long as its own cluster is unused. If such a
+  // node has --join targets, it prefers --token-file to its own token.
   const follows = identity.founder && targets.length > 0;
   const files = follows ? [tokenFile, ownFile] : [ownFile, tokenFile];
   for (const file of files) {

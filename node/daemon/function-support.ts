@@ -63,8 +63,8 @@ interface FunctionSupportDependencies extends Pick<FunctionServices, 'guardLoopb
 const FETCH_RETRIES = 2;
 const FETCH_RETRY_MS = 1000;
 /**
- * A fetch that failed after more than this time is not retried, because it has already waited for an unavailable
- * bucket.
+ * A blob fetch that took longer than this to fail is not retried, because that fetch has already waited for an
+ * unavailable S3 bucket.
  */
 const FETCH_WITHIN_MS = 240_000;
 /** The interval between scans for newly installed interpreters. */

@@ -115,7 +115,7 @@ export async function startMesh(
     onDigest: (digest) => digests.receive(digest),
     onJoin: (from, request, proof) => membership.handleJoin(from, request, proof),
     onInspect: () => self.inspection(),
-    // A reconnection needs no action, because the next heartbeat finds the entries that the member lacks.
+    // A reconnection needs no action, because the next heartbeat reveals which log entries the member lacks.
     onPeerChange: (id, connected) => {
       if (!connected) consensus.peerLost(id);
     },

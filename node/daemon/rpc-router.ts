@@ -31,7 +31,10 @@ export interface RpcRouterDependencies {
   readonly clock: Clock;
 }
 
-/** A new master's request can arrive before its first heartbeat. Wait this long for consensus to confirm it. */
+/**
+ * How long to wait for consensus to confirm that a sender is the master. A new master's request can arrive before its
+ * first heartbeat.
+ */
 const MASTER_CONFIRMATION_MS = 2_000;
 
 const OK: ControlResponse = { type: 'ok' };
@@ -127,8 +130,9 @@ export class RpcRouter {
   /**
    * Returns null if the request is from the master of the current term, and otherwise a refusal. The Raft term serves
    * as the fencing token: it is persisted, never decreases, and is at least the term of any accepted request. (A crash
-   * may lose its last increment, but also kills the runs.) A separate copy of the term would survive a move to another
-   * cluster and reject that cluster's master.
+   * may lose the term's last increment, but the crash also kills the runs.) No separate copy of the term is kept,
+   * because it would survive this node's move to another cluster, and the node would then reject that cluster's
+   * master.
    */
   async #refusal(from: NodeId, term: number | null = null): Promise<ControlResponse | null> {
     if (await this.isMaster(from, term)) return null;
@@ -204,7 +208,7 @@ export function deliverStarted(notice: StartedNotice, dependencies: DeliveryDepe
 
 /**
  * Notifies the master that an attempt was returned to the queue. This is not retried, because a master that misses the
- * notice detects the lost attempt by itself.
+ * message detects the lost attempt by itself.
  */
 export async function deliverGivenBack(attempt: Fence, dependencies: DeliveryDependencies): Promise<void> {
   const { leader } = dependencies.consensus.status();

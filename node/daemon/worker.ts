@@ -105,7 +105,8 @@ export async function startWorker(context: Context, parts: StorageParts & Worker
       "programs run as the daemon's user and can reach its API, so that user also needs a token on loopback";
     log('rest').warn({ tokenFile: apiTokenFile(config) }, message);
   }
-  // Start after the partitions, because the resctrl profiler works only if they are enforced.
+  // Start the profilers after the cache partitions, because the resctrl profiler works only if partitions are
+  // enforced.
   await profilers.start();
   await interpreters.start();
   stack.defer(() => interpreters.stop());

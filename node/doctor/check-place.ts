@@ -36,7 +36,7 @@ export async function checkDataDirectory(config: NodeConfig): Promise<Finding> {
   if (found === null) return finding(what, 'ok', `${directory} (not created yet)`);
   const node = await nodeIn(directory);
   if (node !== null) {
-    // A process that also has the configured ports is the node under examination, not a conflict.
+    // If the process also listens on the configured ports, it is the node under examination, so there is no conflict.
     if (await isServing(node, config))
       return finding(what, 'ok', `${directory}; its node is running (process ${node})`);
     const message = `${directory} is in use by a running node (process ${node}): choose another directory with --data-dir`;
@@ -85,7 +85,7 @@ async function isServing(pid: number, { listen, rest }: NodeConfig): Promise<boo
 }
 
 const PROBES = 11;
-/** A slower disk still works, but it delays every commit. */
+/** The write latency above which a disk is reported as slow. Such a disk still works, but it delays every commit. */
 const SLOW_MS = 50;
 
 /** Measures the latency of a synchronous write, as the Raft log would see it. */

@@ -43,8 +43,8 @@ async function build(job: BuildJob, settings: InstallerSettings): Promise<void> 
   const installer = installerOf(declaration, workspace);
   const lockFile = join(job.workDirectory, LOCK_FILE);
   if (stage === 'resolve') {
-    // The hash of the lock identifies the environment. Including the manifest makes that hash cover options and local
-    // packages too.
+    // The hash of the lock file identifies the dependency environment. The `manifest` digest makes that hash cover
+    // options and local packages too.
     const lock = {
       format: LOCK_FORMAT,
       runtime,
@@ -62,7 +62,7 @@ async function build(job: BuildJob, settings: InstallerSettings): Promise<void> 
   installer.install(tableAt(lock, 'resolved'));
   const { files, bytes } = await writeTar(workspace.environment, join(job.workDirectory, ENVIRONMENT_FILE), {
     gzipLevel: 1,
-    // node-gyp leaves a link to this node's Python interpreter in that directory.
+    // Exclude node_gyp_bins, where node-gyp leaves a link to this machine's Python interpreter.
     excludes: (path) => path.endsWith('/node_gyp_bins'),
   });
   console.error(`Packed ${plural(files, 'file')}, ${formatBytes(bytes)}`);

@@ -54,7 +54,10 @@ const GENERATED = /(?:^|\/)(?:__pycache__|node_modules)\//;
 
 export class BuildInputs {
   readonly files: BundleFiles;
-  /** The files that the installer gets copies of. It sees no others, so only hashed files can affect the result. */
+  /**
+   * The files that are copied for the installer. The installer sees no other files, so every file that can affect the
+   * result is hashed.
+   */
   readonly paths = new Set<string>();
   /** The local packages and wheel directories that `paths` came from. */
   readonly directories = new Set<string>();

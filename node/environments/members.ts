@@ -6,7 +6,7 @@ const MAX_PATTERNS = 256;
 const MAX_PATTERN_LENGTH = 256;
 const MAX_CANDIDATES = 2000;
 
-/** The path from one directory of a bundle to another. */
+/** Returns the relative path between two directories of a bundle. */
 export const between = (from: string, to: string): string => relative(`/${from}`, `/${to}`) || '.';
 
 export const isWithin = (path: string, directory: string): boolean =>

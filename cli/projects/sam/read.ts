@@ -146,7 +146,8 @@ const localPath = ({ value }: Section): string | undefined =>
     : undefined;
 
 /**
- * Reads a function's layers from the unresolved references, because resolving one would prompt for the layer's ARN.
+ * Reads a function's layers. A `Ref` to a layer is read as written, because resolving the `Ref` would prompt the user
+ * for the layer's ARN.
  */
 function readLayers(template: Template, layers: Section): Layer[] {
   const chosen = template.chosen(layers.raw);

@@ -23,7 +23,8 @@ export function readEvents(
       continue;
     }
     const [first, second] = item.entries();
-    // With too little indentation, the event's settings, such as its authorizer, become its siblings.
+    // A second key means too little indentation: a setting such as `authorizer` has become a sibling of the event
+    // type.
     if (second !== undefined) item.refuse(`an event has one key; indent ${second[0]} under ${first?.[0]}`);
     if (first === undefined) continue;
     const [type, event] = first;

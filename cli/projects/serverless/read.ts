@@ -44,7 +44,8 @@ export function readServerless(document: Data, reading: Reading): Plan {
     resource.report(`${resource.get('Type').text() ?? id} is ${EFFECTS.resource}`);
   service.resources.skip('Parameters', 'Conditions', 'Mappings', 'Description');
   service.resources.reportRest();
-  // These provider defaults stay unread if every function overrides them, so do not report them.
+  // These provider defaults are never read if every function overrides them. Skip them, so that they are not reported
+  // as unsupported.
   provider.skip('stage', 'region', 'runtime', 'memorySize', 'timeout', 'environment', 'layers');
   provider.skip('profile', 'stackName', 'deploymentBucket', 'deploymentMethod', 'lambdaHashingVersion');
   provider.get('httpApi').skip('payload', 'cors', 'name');
@@ -138,7 +139,8 @@ function readCode(service: Service, definition: Section): Code {
 }
 
 /**
- * Reads a function's layers from the unresolved references, because resolving one would prompt for the layer's ARN.
+ * Reads a function's layers. A `Ref` to a layer is read as written, because resolving the `Ref` would prompt the user
+ * for the layer's ARN.
  */
 function readLayers(service: Service, layers: Section): Layer[] {
   const items = service.variables.expand(layers.raw);

@@ -56,8 +56,8 @@ export class Variables {
   };
 
   /**
-   * Returns the value of the first alternative that has one. If none does, the user is asked for the first
-   * alternative.
+   * Returns the value of the first alternative that resolves. If none resolves, the user is asked for the value of the
+   * first alternative.
    */
   #first(alternatives: readonly string[]): Data {
     const keys: string[] = [];
@@ -71,7 +71,8 @@ export class Variables {
       const key = this.#reading.settled(this.#text(this.expand(written), written));
       if (/^ssm\b/.test(key)) return this.#stored(key);
       const value = this.#reading.given(key) ?? this.#lookUp(key);
-      // An empty variable is usually a secret that the CI job was not given.
+      // An empty environment variable is usually a secret that a CI job was not given, so ask the user unless there is
+      // a fallback.
       const isBlank = value === '' && key.startsWith('env:') && this.#reading.given(key) === undefined;
       if (value != null && !(isBlank && alternatives.length === 1)) return value;
       keys.push(key);
@@ -96,7 +97,8 @@ export class Variables {
       return this.#at(this.#file(parameter.replace(/^["']|["']$/g, '')), address);
     if (key === 'sls:stage') return this.stage;
     if (key === 'aws:region') return this.region;
-    // Only AWS or a script knows whether such a variable has a value, so ask the user instead of using the fallback.
+    // Only AWS, a plugin or a script knows whether any other variable has a value, so ask the user instead of using
+    // the fallback.
     return this.#reading.ask(key, 'known only to AWS, a plugin or a script');
   }
 

@@ -21,9 +21,12 @@ import {
 import { type NodeOption, option } from './option.ts';
 import { MIN_DISK_BYTES, parseDirectory, TIB } from './parsers.ts';
 
-/** A language runtime does not start with less memory. */
+/** The lowest allowed memory limit. A language runtime does not start with less memory. */
 const MIN_MEMORY_BYTES = 16 * 1024 ** 2;
-/** The ballast file, which a node deletes when its disk is full, must fit into the reserve. */
+/**
+ * The smallest allowed disk reserve. The reserve must hold the ballast file, which a node deletes to free space when
+ * its disk is full.
+ */
 const MIN_RESERVE_BYTES = BALLAST_BYTES;
 
 export const EXECUTION_OPTIONS: readonly NodeOption[] = [

@@ -151,7 +151,7 @@ async function hasEverything(inputs: BuildInputs, project: NodeProject, entry: s
 }
 
 function checkScripts(inputs: BuildInputs, source: string, scripts: Table): void {
-  // Without the patches, the installed code would differ from the author's.
+  // Reject patch-package. Builds do not run it, so the installed code would differ from the code that the author uses.
   if (LIFECYCLE.some((name) => String(scripts[name]).includes('patch-package')))
     throw new DependencyError(
       `${source} uses patch-package, which builds do not support: use "pnpm patch", or deploy the function with its node_modules`,

@@ -40,7 +40,8 @@ const PRIVATE_FILES = [
 
 export function nodeInstaller(declaration: NpmDeclaration, workspace: Workspace): Installer {
   const { project } = workspace;
-  // The lock refers to the credentials in dependency URLs by their position in the package.json files.
+  // The lock file must not contain the credentials in dependency URLs. Each is replaced by a placeholder, numbered by
+  // its position in the package.json files.
   const credentials: string[] = JSON.stringify(declaration.packages).match(URL_CREDENTIALS) ?? [];
   const placeholders = credentials.map((_, index) => `credentials-${index}@`);
   const exchange = (lock: Table, from: string[], to: string[]): Table =>
@@ -79,7 +80,7 @@ export function nodeInstaller(declaration: NpmDeclaration, workspace: Workspace)
       return exchange(lock, credentials, placeholders);
     },
     install(lock: Table): void {
-      // Earlier releases locked every project with npm.
+      // Earlier releases locked every project with npm, so install an npm lock with npm even if the project uses pnpm.
       ('packages' in lock && manager.name !== 'npm' ? npmDriver(declaration, workspace) : driver).install(
         exchange(lock, placeholders, credentials),
       );

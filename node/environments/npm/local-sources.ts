@@ -52,7 +52,10 @@ async function addMember(
   for (const [name, file] of packages) requireBase(inputs, project, path, name, file);
 }
 
-/** Adds local development packages. They are resolved but not installed, so any that the bundle lacks are skipped. */
+/**
+ * Adds local devDependencies to the build inputs. They are only resolved, never installed, so those that the bundle
+ * lacks are skipped.
+ */
 async function addDevelopmentPackages(inputs: BuildInputs, directory: string, json: Table): Promise<void> {
   const development = tableAt(json, 'devDependencies');
   for (const [name, spec] of Object.entries(development)) {

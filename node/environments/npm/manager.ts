@@ -1,4 +1,7 @@
-/** Chooses the package manager that the author uses, and accounts for every lock and configuration file. */
+/**
+ * Chooses the package manager that the function's author uses. Each lock or configuration file is either used or
+ * reported.
+ */
 import { join } from 'node:path';
 import { decodeText } from '../../bundle/text.ts';
 import { type BuildInputs, DependencyError, type Table, tableAt } from '../inputs.ts';
@@ -45,8 +48,8 @@ export async function chooseManager(inputs: BuildInputs, project: NodeProject): 
   const locks = await inputs.existing(root, Object.keys(LOCKS));
   const wanted = named?.name ?? (project.pnpm === null ? undefined : 'pnpm');
   const own = locks.find((name) => LOCKS[name] === wanted);
-  // For other managers, such as Bun and Deno, take the first lock by precedence, so users can add a supported lock
-  // file.
+  // If the project names a manager other than npm or pnpm, such as Bun or Deno, take the lock file with the highest
+  // precedence. Users can then add a supported lock file beside their own.
   const lock = own !== undefined && ['npm', 'pnpm'].includes(wanted ?? '') ? own : locks[0];
   const tool = lock === undefined ? wanted : LOCKS[lock];
   const path = join(root, lock ?? 'package.json');

@@ -12,7 +12,8 @@ const FLAGS = [
   '--omit=dev',
   // Copies `file:` directories. A link would point out of the environment.
   '--install-links',
-  // Another node may use another mirror. The integrity hashes still pin the content.
+  // Omit registry URLs from the lock, because another node may use a different mirror. The integrity hashes still pin
+  // the content.
   '--omit-lockfile-registry-resolved',
   '--package-lock',
   '--lockfile-version=3',
@@ -54,7 +55,8 @@ export function npmDriver(declaration: NpmDeclaration, workspace: Workspace): Dr
 
   return {
     resolve(): Table {
-      // npm would ignore a damaged lock file and choose new versions.
+      // Parse the lock file here to detect damage, because npm would ignore a damaged lock file and choose new
+      // versions.
       const given = source?.endsWith('.json') ? parseTable(source, text, JSON.parse) : {};
       if (/^<{7} /m.test(text)) throw new DependencyError(`cannot parse ${source}: it has a merge conflict`);
       refuseMissingMembers(declaration, given, (path) => existsSync(inProject(join(path, 'package.json'))));
@@ -90,8 +92,8 @@ export function npmDriver(declaration: NpmDeclaration, workspace: Workspace): Dr
       return entry === undefined || tableAt(entry).link === true;
     },
     install(lock: Table): void {
-      // Take the dependency sections from the lock, which may lack the development dependencies or come from an
-      // earlier release.
+      // Take the dependency sections of each package.json from the lock. The two can differ, because the lock may lack
+      // the development dependencies or come from an earlier release.
       const sections = [...SECTIONS, 'devDependencies'];
       rewrite((json, directory) => ({
         ...pick(

@@ -51,7 +51,8 @@ export function pnpmDriver(
   };
   return {
     resolve(): Table {
-      // pnpm would ignore a damaged lock file and choose new versions.
+      // Parse the lock file here to detect damage, because pnpm would ignore a damaged lock file and choose new
+      // versions.
       const locked = existsSync(lockFile) ? versionsIn(readFileSync(lockFile, 'utf8')) : null;
       run(['--lockfile-only', '--no-frozen-lockfile', '--ignore-scripts']);
       const text = readFileSync(lockFile, 'utf8');

@@ -15,7 +15,8 @@ const members = (text: string): PlannedMember[] =>
   text
     .split(' ')
     .filter((word) => word !== '')
-    // "b-" is down, "b=" has been down for long, "b~" lags behind, and "b!" may not vote.
+    // A suffix gives the member's state: "b-" is down, "b=" has been down for a long time, "b~" lags behind, and "b!"
+    // may not vote.
     .map((word) => ({
       id: word[0] as string,
       alive: !/[-=]$/.test(word),
@@ -99,7 +100,8 @@ test('a leader that is no longer a member is replaced before it is removed', () 
 });
 
 test('the membership planner proposes only changes that the remaining voters can commit', () => {
-  // c leaves while b is down. a alone is not a majority of a and b, so b must be demoted first.
+  // Node c leaves while node b is down. Removing c first would leave voters a and b, and a alone is not a majority of
+  // those two. So b must be demoted first.
   const view = { self: 'a', maxVoters: 5, members: members('a b-'), responsive: ['a', 'c'] };
   const { steps } = settle({ ...view, configuration: configuration('a b c') });
   assert.deepEqual(steps, ['demote b', 'remove c']);

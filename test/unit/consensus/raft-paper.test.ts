@@ -320,7 +320,8 @@ describe("section 6 and Ongaro's thesis: membership", () => {
     bench.node('a').step({ type: 'propose-change', change: { type: 'demote', node: 'a' } });
     bench.pendingMessages = [];
     bench.node('a').start();
-    // Only node a has the entry, so b is not electable. However, the entry makes node a a learner.
+    // Only node a has the entry that demotes it, so b is not electable. Node a must campaign although that entry makes
+    // it a learner.
     bench.tick(6 * ELECTION_TICKS);
     assert.deepEqual(bench.node('b').core.head().configuration, { voters: ['b'], learners: ['a'] });
     assert.equal(bench.node('b').core.head().role, 'leader');

@@ -210,7 +210,7 @@ test('the append ABA race: the durability of truncated entries does not carry ov
   node.propose('v');
   const index = node.core.log.lastIndex;
   assert.equal(index, 4);
-  // Only b has the entry on disk, which is not a majority until a's own write completes.
+  // Only node b has the entry on disk. There is no majority until node a's own write completes.
   bench.deliverWithout('c');
   assert.equal(node.core.status().commitIndex, index - 1);
   node.sync();

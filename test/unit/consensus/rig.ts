@@ -80,7 +80,7 @@ export class Rig implements AsyncDisposable {
   readonly #crashed: RigNode[] = [];
   /** Frames to and from these nodes are dropped. */
   readonly away = new Set<NodeId>();
-  /** Whether a node can decode a frame. Other frames are dropped. */
+  /** Whether node `to` can decode a frame. Frames that it cannot decode are dropped. */
   reads: (to: NodeId, frame: Uint8Array) => boolean = () => true;
   frames = 0;
   /** Lets a test alter or drop a snapshot chunk in transit. */
