@@ -38,7 +38,7 @@ test('a statistics time range is widened to whole intervals and has a bounded nu
     );
 });
 
-test('call statistics add new calls to the restored ones in every counter', () => {
+test('call statistics add new calls to the counts that were restored from disk, in every counter', () => {
   const cache = { class: 'guaranteed', ways: 4, enforcement: 'enforced' };
   const calls = [
     REJECTED,
@@ -82,7 +82,7 @@ test('a latency percentile is the lowest latency that covers that share of calls
   assert.partialDeepStrictEqual(summarize(stats.read(KEY, 0)), { p50Ms: 2, p95Ms: 4 });
 });
 
-test('call statistics keep the newest intervals and versions in order, even after the clock steps back', () => {
+test('call statistics keep the newest intervals and versions in order, even if the clock moves back', () => {
   const stats = new CallStats();
   const count = Math.max(KEPT_INTERVALS, MAX_LISTED_VERSIONS) + 5;
   for (let at = count; at > 0; at--) stats.record(served({}, 1, { ...f, id: `v${at}` }), at * STEP);

@@ -95,7 +95,7 @@ function setUp(level = 4) {
   };
 }
 
-test('statistics name a node that ignores the time range, and count only its calls within the range', async () => {
+test('statistics count only calls in the time range, and report a gap if a node ignores the range', async () => {
   const { a, time, activity } = setUp();
   a.served(1, f1);
   time.ms += 60_000;
@@ -105,7 +105,7 @@ test('statistics name a node that ignores the time range, and count only its cal
   assert.deepEqual(gaps[0], { node: 'a', reason: 'not_stored', atMs: null, count: null });
 });
 
-test('statistics report the cache that calls received, and whether slowdown guarantees were met', async () => {
+test('statistics report the cache ways that calls ran with, and whether slowdown guarantees were met', async () => {
   const { a, b, time, activity } = setUp();
   a.served(9, f1, SHARED);
   a.served(5, f2, OWN);
@@ -132,7 +132,7 @@ test('statistics report the cache that calls received, and whether slowdown guar
   assert.deepEqual((await activity.stats(f2)).cache, []);
 });
 
-test('the instance list has the processes that nodes report and the records of older-release members', async () => {
+test('the instance list combines reported processes with stored records for nodes of older releases', async () => {
   const { a, b, c, record, activity } = setUp(3);
   a.processes = [processOf('p1', f1), processOf('p2', f2, OWN), processOf('other', namesake)];
   c.kind = 'old';
@@ -158,7 +158,7 @@ test('the instance list has the processes that nodes report and the records of o
   assert.equal(codeOf(await activity.stopInstance('p1', null)), 'ok');
 });
 
-test('in an upgraded cluster, the records of an unresponsive member are not shown as processes', async () => {
+test('in an upgraded cluster, the instance list omits the stored records of an unresponsive node', async () => {
   const { c, record, activity } = setUp();
   record('block', c.id);
   c.kind = 'down';
@@ -185,7 +185,7 @@ test("a deleted function's process can be listed and stopped, but only by its ow
   );
 });
 
-test("the call overview sums all nodes, lists rejections first, and shows only the caller's tenant", async () => {
+test('the call overview sums all nodes, puts functions with rejected calls first, and filters by tenant', async () => {
   const { a, b, time, activity } = setUp();
   a.served(500, namesake, SHARED);
   a.served(60, f2, OWN);

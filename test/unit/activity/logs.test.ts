@@ -71,7 +71,7 @@ test('a merged log page is sorted by time, and is truncated to the page size in 
   assert.deepEqual(pageOf(most + 2, true), [most, 0, true, most]);
 });
 
-test('a log cursor never moves back, and log gaps are summed up to the end of the page', () => {
+test('merging log pages never moves the cursor back, and counts missing entries up to the page end', () => {
   const gaps = [gap(1, 7, 2), gap(5, 9, 3), gap(6, 99, 99)];
   const parts = [
     part('a', { entries: [], position: 2, gaps }),
@@ -107,7 +107,7 @@ function asking(response: object) {
   };
 }
 
-test("log requests resume at each member's position, and select by version unless a request id is given", async () => {
+test("a log request resumes at each member's cursor, and filters by request id or else by version", async () => {
   const { activity, requests } = asking({
     type: 'function-logs',
     entries: [entry(9), entry(10, { version: 2 })],
@@ -131,7 +131,7 @@ test("log requests resume at each member's position, and select by version unles
   );
 });
 
-test("statistics for a time range have a longer timeout, and are grouped into the range's steps", async () => {
+test('a statistics request for a time range has a longer timeout, and groups results into steps', async () => {
   const untilMs = 180 * INTERVAL_MS;
   const intervals = [untilMs, 5 * INTERVAL_MS, 4 * INTERVAL_MS, 2 * INTERVAL_MS, INTERVAL_MS, 0].map(
     (atMs) => ({
@@ -158,7 +158,7 @@ test("statistics for a time range have a longer timeout, and are grouped into th
   assert.deepEqual([total.calls, gaps], [6, []]);
 });
 
-test('a node reads its disk only for logs and for ranges, and lists its oldest processes first', async () => {
+test('a node reads its disk only for logs and time ranges, and lists its oldest processes first', async () => {
   const { stateStore } = stateWithTask();
   let confirmed = 0;
   const history = {

@@ -92,7 +92,7 @@ describe('the bundle cache', () => {
     );
   });
 
-  test('the bundle cache does not make a bundle wait for a bundle of another size class', async (t) => {
+  test('the bundle cache does not let a stalled bundle delay a bundle of a different size class', async (t) => {
     const { start, blobs } = setUp(t);
     await using cache = await start();
     execFileSync('mkfifo', [join(blobs, 'stalled')]);
@@ -103,7 +103,7 @@ describe('the bundle cache', () => {
     await stalled;
   });
 
-  test('the bundle cache tells archive faults from node faults, and caches nothing after either', async (t) => {
+  test('the bundle cache distinguishes bad archives from node failures, and caches neither result', async (t) => {
     const { start, directory } = setUp(t);
     let shortage: string | null = null;
     await using cache = await start({ shortage: () => shortage });

@@ -92,7 +92,7 @@ describe('extracting a bundle', () => {
     await assert.rejects(extracted(t, '../a', ''), /not a valid file name/);
   });
 
-  test('extraction never drops the holes of a sparse file', {
+  test('extraction either restores a sparse file at its full length or rejects the archive', {
     skip: !hasGnuTar && 'needs GNU tar',
   }, async (t) => {
     const cwd = directoryWith(t, { first: 'x'.repeat(300_000), holes: 'x' });

@@ -7,7 +7,7 @@ const HOST = { name: 'host', homeDirectory: '/home', memoryBytes: 1 };
 const parse = async (key: string, value: string) =>
   (await BLOB_STORE_OPTIONS.find((option) => option.key === key)?.parse(value, HOST)) ?? assert.fail();
 
-test('--blob-store accepts "quorum", or a bucket with a plain prefix', async () => {
+test('--blob-store accepts only "quorum" or a valid s3://BUCKET URL with an optional prefix', async () => {
   for (const value of ['quorum', 's3://files', 's3://my.files/a/b_1'])
     assert.deepEqual(await parse('blobStore', value), { ok: true, value });
   for (const value of [

@@ -241,7 +241,7 @@ describe('loadConfig', () => {
       assert.ok(Object.isFrozen(part));
   });
 
-  test('loadConfig resolves a relative path against the directory of the source that set it', async () => {
+  test("loadConfig resolves a relative path in a configuration file against that file's directory", async () => {
     const config = await write({ tokenFile: 'token', dataDir: '/absolute' });
     const loaded = await load({ flags: { config }, workingDirectory: '/elsewhere' });
     assert.equal(loaded.tokenFile, join(folder, 'token'));
@@ -256,7 +256,7 @@ describe('loadConfig', () => {
     assert.equal(loaded.timeLimitMs, 5000);
   });
 
-  test('loadConfig accepts memory percentages, switches without a value, and "none" for no limit', async () => {
+  test('loadConfig accepts memory percentages, on/off switches, and "none" for no limit', async () => {
     assert.equal((await load({ flags: { memoryLimit: '50%' } })).memoryLimit, 5 * 2 ** 30);
     assert.equal((await load({ flags: { memoryLimit: 'none' } })).memoryLimit, null);
     const config = await write({ sandboxNetwork: true, cpuLimit: 2, processLimit: 7 });
@@ -331,7 +331,7 @@ describe('examineConfig', () => {
     return examineConfig({ flags, environment: { FSCHED_NAME: 'a\nb' }, workingDirectory: folder, host });
   };
 
-  test('examineConfig reports all errors at once, and each option only once', async () => {
+  test('examineConfig reports all errors together, with at most one error for each option', async () => {
     const { faults } = await examine({
       voter: 3,
       queueLimit: 0,

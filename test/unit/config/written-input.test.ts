@@ -54,7 +54,7 @@ test('the error for a malformed configuration names the cause', async () => {
     assert.match((await examine(content)).faults[0]?.message ?? 'accepted', cause);
 });
 
-test('an ambiguous option value is accepted with a warning if the option deletes no data', async () => {
+test('an ambiguous option value, such as a duration without a unit, is accepted with a warning', async () => {
   for (const [key, written, value, warning] of [
     ['drainTimeout', '30', 30, /30 means 30 milliseconds; add a unit/],
     ['foundingTokenTtl', '"6M"', 360_000, /6M means 6 minutes/],

@@ -141,7 +141,7 @@ test('a follower does not campaign because its own event loop was blocked', asyn
   assert.deepEqual([b?.driver.status().term, b?.driver.status().leader], [term, 'a']);
 });
 
-test('after a leader crash, the lost-connection hint elects a new leader in well under a second', async () => {
+test('followers that notice the lost connection to a crashed leader elect a new leader within 600 ms', async () => {
   const times: number[] = [];
   for (let seed = 1; seed <= 50; seed++) {
     await using rig = new Rig(seed);
@@ -158,7 +158,7 @@ test('after a leader crash, the lost-connection hint elects a new leader in well
   assert.ok((times.at(-1) ?? 0) < 600, `worst ${times.at(-1)} ms`);
 });
 
-test('without a lost-connection hint, a new leader is elected after the election timeout', async () => {
+test('followers that do not notice a lost connection elect a new leader after the election timeout', async () => {
   await using rig = new Rig();
   await rig.cluster(['a', 'b', 'c']);
   rig.crash('a');

@@ -100,7 +100,7 @@ describe('a non-voter', () => {
     );
   });
 
-  test('a demoted voter may raise the term slightly if it campaigned before learning of its demotion', () => {
+  test('a demoted voter that campaigned before learning of its demotion can raise the term, but only slightly', () => {
     const bench = withLearner();
     bench.node('a').step({ type: 'propose-change', change: { type: 'demote', node: 'c' } });
     bench.deliverWithout('c');
@@ -179,7 +179,7 @@ describe('a malicious voter crashes no node', () => {
     assert.equal(bench.node('a').core.status().progress.get('c')?.matchIndex, 3);
   });
 
-  test('repeated responses to one heartbeat trigger only one append', () => {
+  test('repeated responses to one heartbeat make the leader send only one append', () => {
     const bench = withLearner();
     bench.node('a').propose('not for w');
     bench.deliverWithout('w');
@@ -246,7 +246,7 @@ describe('a claim about a later configuration', () => {
     ...changes,
   });
 
-  test('a claim about a later configuration is dropped once the log supersedes it', () => {
+  test('a node forgets the voters that a peer reported once its own log has a newer configuration', () => {
     const bench = new Bench(['a', 'b', 'c', 'w'], voters('a', 'b', 'c'));
     bench.campaign('a');
     bench.node('w').step({ type: 'introduce', by: ['b'] });
@@ -263,7 +263,7 @@ describe('a claim about a later configuration', () => {
     assert.deepEqual(bench.node('w').core.head().vouched, []);
   });
 
-  test('removing a node drops its claim about the voters, and the claims of the nodes that it named', () => {
+  test('a removed node is no longer trusted to report the voters, nor are the nodes that it reported', () => {
     const bench = new Bench(['a', 'b', 'c', 'x'], voters('a', 'b', 'c', 'x'));
     bench.campaign('a');
     bench.deliver();
@@ -287,7 +287,7 @@ describe('a claim about a later configuration', () => {
     );
   });
 
-  test("claims about the voters cannot exceed the sender's term, and are limited in size and number", () => {
+  test('a node rejects voter reports from a future term, and limits the size and number of stored reports', () => {
     const bench = withLearner();
     const b = bench.node('b');
     b.receive('c', later(['c', 'puppet'], { term: 2, configurationTerm: Number.MAX_SAFE_INTEGER }));
@@ -301,7 +301,7 @@ describe('a claim about a later configuration', () => {
     assert.ok(b.core.head().vouched.includes('late'), 'the word of its own voters always finds room');
   });
 
-  test("a joining node accepts its introducer's claim about the voters, even if all initial voters are gone", () => {
+  test('a joining node learns the voters from the node that admitted it, even if all initial voters are gone', () => {
     const bench = new Bench(['a', 'b', 'w'], voters('a'), { maxAppendBytes: 1 });
     const change = (type: 'add-learner' | 'promote' | 'remove', node: string, by: string): void => {
       bench.node(by).step({ type: 'propose-change', change: { type, node } });
@@ -323,7 +323,7 @@ describe('a claim about a later configuration', () => {
   });
 });
 
-test('a learner that never responded is neither alive nor caught up, however short the log is', () => {
+test('a learner that never responded counts as neither alive nor caught up, even if the log is very short', () => {
   const bench = new Bench(['a', 'b', 'c'], voters('a'));
   bench.campaign('a');
   for (const id of ['b', 'c']) {

@@ -32,7 +32,7 @@ test('a learner gets new entries in one batch per heartbeat, and a voter gets th
   assert.deepEqual(d.applied, a.applied);
 });
 
-test('a learner stays promotable under heavy writes, and a lagging one catches up immediately', () => {
+test('a learner counts as caught up under heavy writes, and catches up in one heartbeat after being offline', () => {
   const { bench, a, d } = threeVotersAndALearner();
   const isCaughtUp = (): boolean => memberToPlan(a.core.status(), 'd').caughtUp;
   for (let heartbeat = 0; heartbeat < 3; heartbeat += 1) {

@@ -32,7 +32,7 @@ test('a node that lost acknowledged entries abstains from elections until it has
   assert.ok([a, b, c].filter(({ core }) => core.head().ready).some((node) => node.commands().includes('x')));
 });
 
-test('within the same term, a node abstains from elections until all lost entries are restored', () => {
+test('a node that lost entries of the current term abstains from elections until all of them are restored', () => {
   const bench = threeVoters();
   bench.campaign('a');
   const [a, b] = [bench.node('a'), bench.node('b')];
@@ -48,7 +48,7 @@ test('within the same term, a node abstains from elections until all lost entrie
   assert.deepEqual([b.core.abstains, b.commands()], [false, ['x', 'y', 'z']]);
 });
 
-test('a node that lost its whole log trusts the voters that it knew, and is restored', async () => {
+test('a node that lost its whole log gets the log back from the voters that it knew before', async () => {
   await using rig = new Rig();
   const [a, b] = await rig.cluster(['a', 'b', 'c']);
   assert.ok(a && b);

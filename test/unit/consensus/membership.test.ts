@@ -76,7 +76,7 @@ test('a learner that is down or lagging is not promoted', () => {
   assert.deepEqual(rest('a b~ c d', configuration('a')), configuration('a c d', 'b'));
 });
 
-test('when a voter leaves, a learner replaces it or another voter is demoted, but never the leader', () => {
+test('when a voter leaves, a learner is promoted, or else a voter other than the leader is demoted', () => {
   assert.deepEqual(rest('a b c d', configuration('a b c e', 'd')), configuration('a b c', 'd'));
   assert.deepEqual(rest('a b d', configuration('a b c', 'd')), configuration('a b d'));
   assert.deepEqual(rest('a b', configuration('a b c')), configuration('a', 'b'));
@@ -117,7 +117,7 @@ test('a member that may not vote is never promoted, however few voters there are
   assert.deepEqual(at, configuration('a c d', 'b e f'));
 });
 
-test('a voter that rejoined as a worker is demoted first', () => {
+test('a voter that is no longer allowed to vote is the first to be demoted', () => {
   const view = { self: 'a', maxVoters: 3, members: members('a b c!') };
   const { at, steps } = settle({ ...view, configuration: configuration('a b c') });
   assert.deepEqual(steps[0], 'demote c');
@@ -148,7 +148,7 @@ const anyView: fc.Arbitrary<MembershipView> = fc
     };
   });
 
-test('with all nodes up, the configuration converges to the member list and the largest odd voter count', () => {
+test('with all nodes up, the planner adds every member and reaches the largest allowed odd voter count', () => {
   fc.assert(
     fc.property(anyView, (view) => {
       const { at, steps } = settle(view);
@@ -165,7 +165,7 @@ test('with all nodes up, the configuration converges to the member list and the 
   );
 });
 
-test('with any minority down, the membership plan converges and every step keeps a live majority', () => {
+test('with a minority of voters down, the planner terminates and keeps a live majority after every change', () => {
   fc.assert(
     fc.property(anyView, fc.array(fc.boolean(), { minLength: 8, maxLength: 8 }), (view, downs) => {
       const isDown = (id: string): boolean => id !== 'a' && downs[id.charCodeAt(0) - 97] === true;

@@ -90,7 +90,7 @@ test('simultaneous reads share a ReadIndex round, and later reads wait for the n
   assert.deepEqual(order, ['first', 'second']);
 });
 
-test('a lone node confirms reads immediately, but a follower or a partitioned leader never does', async () => {
+test('a single-node leader confirms reads at once, but a follower or partitioned leader never does', async () => {
   await using alone = new Rig();
   const [one] = await alone.cluster(['a']);
   assert.deepEqual(await one?.driver.confirmLeadership(), { ok: true, value: undefined });

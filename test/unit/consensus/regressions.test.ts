@@ -47,7 +47,7 @@ test('hashicorp/raft#606: a follower grants the pre-vote of the leader that it f
   assert.equal(bench.sentBy('b', 'vote-response', start).at(-1)?.granted, true);
 });
 
-test('hashicorp/raft#609: granting a pre-vote does not refresh the last contact', () => {
+test('hashicorp/raft#609: granting a pre-vote does not reset the election timer', () => {
   const bench = threeVoters();
   const node = bench.node('a');
   for (let tick = 1; tick < ELECTION_TICKS; tick++) {
@@ -115,7 +115,7 @@ test('etcd-io/etcd#12133: a candidate counts votes by the newest configuration i
   assert.equal(bench.node('a').core.head().role, 'leader');
 });
 
-test('etcd-io/etcd#14370: nothing is acknowledged before the fsync on a single node', () => {
+test('etcd-io/etcd#14370: a single-node cluster applies a command only after the fsync', () => {
   const bench = new Bench(['a'], voters('a'));
   bench.campaign('a');
   const node = bench.node('a');
@@ -181,7 +181,7 @@ test('hashicorp/raft#503, #683: a leader with a stalled disk stops sending heart
   assert.deepEqual(bench.node('a').log(), bench.node(leaders[0] as string).log());
 });
 
-test('the append ABA race: a replaced and re-appended entry is acknowledged only after its new write', () => {
+test('a follower acknowledges an entry that was replaced and then restored only after writing it again', () => {
   const bench = threeVoters();
   const node = bench.node('b');
   node.autoSync = false;
@@ -197,7 +197,7 @@ test('the append ABA race: a replaced and re-appended entry is acknowledged only
   assert.deepEqual(accepted(), [2, 3, 4]);
 });
 
-test('the append ABA race: the durability of truncated entries does not carry over to their replacements', () => {
+test('a leader does not count an entry as durable because a truncated entry at the same index was durable', () => {
   const bench = threeVoters();
   const node = bench.node('a');
   const append = { type: 'append', term: 2, previousIndex: 1, previousTerm: 1, commitIndex: 1 } as const;
@@ -217,7 +217,7 @@ test('the append ABA race: the durability of truncated entries does not carry ov
   assert.equal(node.core.status().commitIndex, index);
 });
 
-test('losing the connection to the leader triggers an early election, and a false alarm changes nothing', () => {
+test('a lost connection to the leader triggers an early election, but does not depose a healthy leader', () => {
   const bench = threeVoters({ heartbeatTicks: 1, electionTicks: 100, fastElectionTicks: 20 });
   for (let tick = 0; tick < 110; tick++) bench.node('a').tick();
   bench.deliver();
@@ -255,7 +255,7 @@ test('followers that lose the leader together stagger their campaigns to avoid s
   }
 });
 
-test('a new node sends nothing, and follows only the voters that its introducers name', () => {
+test('a new node stays silent until it is admitted, and follows only voters that the admitting node reports', () => {
   const bench = new Bench(['a', 'b', 'z'], { voters: ['a'], learners: ['b'] });
   bench.node('z').tick(10 * ELECTION_TICKS);
   assert.equal(bench.sent.length, 0);
@@ -286,7 +286,7 @@ test('a lagging node gets its missing entries in bounded batches', () => {
   }
 });
 
-test('entries are batched while a response is imminent, until the append is full or the wait expires', () => {
+test("while a follower's response is due, the leader batches entries until an append is full or a timeout", () => {
   const bench = threeVoters({ maxAppendBytes: 400 });
   bench.campaign('a');
   const start = bench.sent.length;

@@ -11,7 +11,7 @@ async function proposeMany(node: RigNode, from: number, to: number): Promise<voi
 }
 const numbers = (to: number): string[] => Array.from({ length: to }, (_, at) => String(at + 1));
 
-test('the log is bounded in memory and on disk, and a restart restores the snapshot and the tail', async () => {
+test('snapshots bound the size of the log, and a restart restores the snapshot and the entries after it', async () => {
   await using rig = new Rig();
   const [a] = await rig.cluster(['a'], SHORT);
   assert.ok(a);

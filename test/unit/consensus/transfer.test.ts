@@ -29,7 +29,7 @@ async function threeNodes(rig: Rig): Promise<readonly [RigNode, RigNode, RigNode
   return [a, b, c];
 }
 
-test('a transfer completes within an election timeout, and earlier proposals commit', async () => {
+test('a leadership transfer completes within an election timeout, and earlier proposals commit', async () => {
   await using rig = new Rig();
   const [a, b] = await threeNodes(rig);
   const begunMs = rig.clock.monotonicMs();
@@ -45,7 +45,7 @@ test('a transfer completes within an election timeout, and earlier proposals com
   assert.ok((await after).ok);
 });
 
-test('an up-to-date target is told to campaign only once everything is committed', () => {
+test('a leader tells an up-to-date transfer target to campaign only once every entry is committed', () => {
   const bench = threeVoters();
   bench.campaign('a');
   const a = bench.node('a');
@@ -59,7 +59,7 @@ test('an up-to-date target is told to campaign only once everything is committed
   assert.equal(bench.sentBy('a', 'timeout-now').length, 1);
 });
 
-test('proposals during a transfer are redirected to the target, and resume if the transfer fails', async () => {
+test('a leader redirects proposals to its transfer target, and accepts them if the transfer fails', async () => {
   await using rig = new Rig();
   const [a] = await threeNodes(rig);
   rig.away.add('b');
@@ -69,7 +69,7 @@ test('proposals during a transfer are redirected to the target, and resume if th
   assert.ok((await a.propose('x')).ok);
 });
 
-test('a transfer fails immediately if the connection to its target breaks', async () => {
+test('a leadership transfer fails immediately if the connection to its target breaks', async () => {
   await using rig = new Rig();
   const [a, b] = await threeNodes(rig);
   for (const isTold of [false, true]) {
@@ -89,7 +89,7 @@ test('a transfer fails immediately if the connection to its target breaks', asyn
   assert.ok(b);
 });
 
-test('a transfer needs a leader and another responsive voter', async () => {
+test('a leadership transfer fails on a follower, and on a leader that is the only voter', async () => {
   await using rig = new Rig();
   const alone = await rig.add('z');
   await alone.driver.bootstrap();
@@ -100,7 +100,7 @@ test('a transfer needs a leader and another responsive voter', async () => {
   assert.deepEqual(await b.driver.transfer(), { ok: false, error: { code: 'NOT_LEADER', leader: 'a' } });
 });
 
-test('the successor is the responsive, eligible voter with the highest match index', async () => {
+test('chooseSuccessor picks the responsive, eligible voter whose log is the most complete', async () => {
   await using rig = new Rig();
   const [a] = await threeNodes(rig);
   rig.away.add('b');
@@ -118,7 +118,7 @@ test('the successor is the responsive, eligible voter with the highest match ind
   );
 });
 
-test('a transfer to an older node times out, and the leader continues', async () => {
+test('a leadership transfer to a node of an older release times out, and the leader keeps leading', async () => {
   await using rig = new Rig();
   rig.reads = (to, frame) => to !== 'b' || (frame[0] ?? 0) <= LAST_OLD_MESSAGE;
   const [a, b, c] = await threeNodes(rig);
@@ -130,7 +130,7 @@ test('a transfer to an older node times out, and the leader continues', async ()
   await rig.clock.until(() => b.driver.status().leader === 'c');
 });
 
-test('a transfer target that loses the election follows the winner and reports no violation', () => {
+test('a leadership transfer target that loses the election follows the winner and reports no violation', () => {
   const ids = ['a', 'b', 'c', 'd', 'e'];
   const bench = new Bench(ids, voters(...ids));
   bench.campaign('a');

@@ -38,7 +38,7 @@ async function selftest(machine: Partial<Machine>, cacheOf: (trial: Trial) => nu
 
 const unpartitioned = ({ hasNeighbours }: Trial): number => (hasNeighbours ? 4 : 32) * MiB;
 
-test('the cache self-test confirms partitions that protect the victim workload', async () => {
+test('the cache self-test confirms that partitions work if they shield a workload from its neighbours', async () => {
   const report = await selftest({}, (trial) =>
     trial.ways === null ? unpartitioned(trial) : trial.ways * 2 * MiB,
   );

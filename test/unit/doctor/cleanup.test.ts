@@ -67,7 +67,7 @@ test("doctor reports a killed node's resctrl state, and cleanup removes it unles
   assert.deepEqual([await findings(), await removed()], [[], [0, 0]]);
 });
 
-test('doctor reports ways missing from the root resctrl group only if no other group has them', async () => {
+test('doctor reports cache ways that the root resctrl group lacks, unless another resctrl group exists', async () => {
   await using rig = new Rig();
   assert.equal(await describeUnusedWays(rig.fs, '/mnt'), null);
   await rig.fs.write('schemata', 'L3:0=c00\n');

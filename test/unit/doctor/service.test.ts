@@ -14,7 +14,7 @@ import { explainUserNamespaces } from '../../../node/worker/isolation/user-names
 
 const scratch = () => mkdtempDisposableSync(join(tmpdir(), 'fsched-service-'));
 
-test('diagnostic commands examine the packaged node unless another node is specified', async () => {
+test('diagnostic commands examine the node of the installed system package by default', async () => {
   using directory = scratch();
   const { path } = directory;
   const file = join(path, 'config.json');
@@ -27,7 +27,7 @@ test('diagnostic commands examine the packaged node unless another node is speci
   assert.equal(await dataDir({}, { FSCHED_DATA_DIR: '/b' }), '/b');
 });
 
-test('doctor reports the limits of the running node', async () => {
+test('doctor reports whether the running node can enforce resource limits', async () => {
   const check = (hasCpu: boolean) => checkLimits(defaultsOf({}, readHost()), statusWithCgroups(hasCpu));
   assert.equal((await check(true)).state, 'ok');
   assert.match((await check(false)).message, /running node, --cpus .* no cpu controller/);
@@ -35,7 +35,7 @@ test('doctor reports the limits of the running node', async () => {
   assert.match((await checkLimits(defaultsOf({}, readHost()), idle)).message, /SCHED_IDLE/);
 });
 
-test("doctor accepts the node's helper processes in its cgroup, but no other processes", async () => {
+test("doctor warns if a node's cgroup contains processes other than the node and its helper processes", async () => {
   using group = scratch();
   using helper = spawn('sleep', ['600'], { stdio: 'ignore' });
   const write = (name: string, text: string) => writeFileSync(join(group.path, `cgroup.${name}`), text);
@@ -52,7 +52,7 @@ test("doctor accepts the node's helper processes in its cgroup, but no other pro
   assert.match((await predictLimits(group.path)).warning ?? '', /other processes/);
 });
 
-test("doctor explains Ubuntu's restriction of user namespaces to non-root users", () => {
+test("doctor explains Ubuntu's restriction on user namespaces, but only when it runs as a non-root user", () => {
   const ubuntu = (name: string) => (name === 'kernel.apparmor_restrict_unprivileged_userns' ? '1' : null);
   assert.match(
     explainUserNamespaces('/opt/launcher', 1000, ubuntu) ?? '',
