@@ -18,7 +18,10 @@ export interface GatedHost {
   readonly registrar: MemberRegistrar;
 }
 
-/** Creates a libp2p host, without starting it. The gate admits its connections, and it gossips only with members. */
+/**
+ * Creates a libp2p host, without starting it. The connection gate decides which connections are admitted, and the host
+ * gossips only with members.
+ */
 export async function createGatedHost(
   options: Omit<HostOptions, 'gater'>,
   dependencies: { readonly table: PeerTable; readonly gate: Gate; readonly guard: GossipGuard },

@@ -1,5 +1,6 @@
 /**
- * The private key from which this node's peer id is derived. It is created once, in a file only its owner can read.
+ * The private key from which this node's peer id is derived. The key is created once, in a file that only the file's
+ * owner can read.
  */
 import { readFile } from 'node:fs/promises';
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys';

@@ -288,7 +288,7 @@ export class Libp2pMesh implements Mesh {
     if (!dialled.ok) return false;
     const { value: connection } = dialled;
     const known = this.#table.get(connection.remotePeer.toString())?.connections ?? [];
-    // Repeated probes must not accumulate connections to peers that are already connected.
+    // Close this connection if the peer already had another, so that repeated calls do not accumulate connections.
     if (known.length > 1) connection.abort(new Error('the peer is connected already'));
     return true;
   }
@@ -339,7 +339,7 @@ export class Libp2pMesh implements Mesh {
     const last = this.#table.closed(connection);
     if (this.#state !== 'running') return;
     if (!this.#table.isMember(id)) {
-      // Every `fsched inspect` uses a new peer id, and libp2p would retain each one for hours.
+      // Every `fsched inspect` uses a new peer id, and libp2p would retain each id for hours.
       if (last) this.#running?.host.peerStore.delete(connection.remotePeer).catch(() => {});
       return;
     }

@@ -22,8 +22,8 @@ export const MAX_UNAUTHENTICATED = 64;
 /** Maximum handshakes in progress. At the limit, a new handshake evicts the oldest. */
 export const MAX_HANDSHAKES = 256;
 /**
- * Maximum streams on an unauthenticated peer's connection. Such a peer needs streams only to prove a token and for
- * libp2p's identify protocol.
+ * Maximum streams on an unauthenticated peer's connection. Such a peer needs streams only to prove that it knows a
+ * token, and for libp2p's identify protocol.
  */
 export const UNAUTHENTICATED_STREAMS = 16;
 const MEMBER_STREAMS = 4096;
@@ -39,7 +39,7 @@ export const WATCH_PERIOD_MS = 5000;
 export const STREAM_LIMITS = {
   /** A master sends a worker one RPC per run. After a restart, the master sends all of these RPCs at once. */
   control: { maxInboundStreams: 512, maxOutboundStreams: 512 },
-  /** One stream, plus its replacement while the old one is closing. */
+  /** The link for Raft frames needs one stream, plus a replacement while the old stream is closing. */
   link: { maxInboundStreams: 4, maxOutboundStreams: 4 },
   blob: { maxInboundStreams: 64, maxOutboundStreams: 64 },
   /** One stream per forwarded REST request, so this matches the connection limit of the REST listener. */
@@ -146,7 +146,7 @@ const gossipOptions = {
   fastMsgIdFn: ({ signature }: { readonly signature?: Uint8Array }) =>
     Buffer.from(signature ?? []).toString('latin1'),
   // Publish to the node's neighbours in the topic mesh, not to every peer: otherwise each of 200 nodes would send 200
-  // copies of each heartbeat. Small clusters are fully meshed anyway.
+  // copies of each heartbeat. In a small cluster, every peer is a neighbour anyway.
   floodPublish: false,
   // A single-node cluster has no subscribers, which is not an error.
   allowPublishToZeroTopicPeers: true,
@@ -164,7 +164,7 @@ const gossipOptions = {
   // Outbound gossip has no backpressure. If a neighbour stops reading and this many bytes are buffered, the neighbour
   // is cut off and reconnected.
   maxOutboundBufferSize: 8 * 1024 * 1024,
-  // This limit fits the largest gossip message with its envelope, and easily fits a large cluster's control messages.
+  // This limit fits the largest gossip message with its envelope, and gossipsub's control messages in a large cluster.
   maxInboundDataLength: 1024 * 1024,
 };
 
@@ -199,8 +199,8 @@ export function createHost(
   return createLibp2p({
     ...common(options),
     services: {
-      // duplicate-peer-detector.ts sends identify requests itself and may repeat them. The default limits reset a
-      // second request.
+      // duplicate-peer-detector.ts sends identify requests itself and may repeat them. With the default stream limits,
+      // a second request would be reset.
       identify: identify({ runOnConnectionOpen: false, maxInboundStreams: 8, maxOutboundStreams: 8 }),
       gossip: (components: GossipSubComponents) => gossipsub(gossipOptions)(gossipComponents(components)),
     },

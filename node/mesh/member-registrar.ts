@@ -13,7 +13,7 @@ type Registrar = GossipSubComponents['registrar'];
 
 export interface MemberRegistrarDependencies {
   readonly registrar: Registrar;
-  /** Whether gossip from this peer is accepted. True for a member that is not muted. */
+  /** Whether gossip from this peer is accepted. True for a member that has not been muted for flooding. */
   readonly acceptsGossip: (id: string) => boolean;
   /** Called with the number of gossip bytes received from an accepted peer. */
   readonly onBytes: (id: string, count: number) => void;

@@ -62,8 +62,8 @@ export interface ProtocolServerDependencies {
   readonly handlers: MeshHandlers;
   readonly authenticator: MeshAuthenticator;
   /**
-   * Called when a non-member has proved a token and requests to join. Returns a function to call once the join request
-   * has been answered.
+   * Called when a non-member has proved that it knows a token, and requests to join. Returns a function to call once
+   * the join request has been answered.
    */
   readonly onAuthenticated: (connection: Connection) => () => void;
 }
@@ -247,7 +247,10 @@ export class ProtocolServer {
     return key === undefined ? null : { key, refusal: null };
   }
 
-  /** Returns null for a correct proof. For a wrong proof, returns the refusal after a delay. */
+  /**
+   * Returns null if the peer's proof of its credential is correct. For a wrong proof, returns the refusal after a
+   * delay.
+   */
   async #checkProof(isCorrect: boolean, connection: Connection): Promise<ProofRefusal | null> {
     const { gate } = this.#deps;
     const peer = connection.remotePeer.toString();

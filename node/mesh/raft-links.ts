@@ -1,4 +1,7 @@
-/** The outgoing links (see protocols/link). Each connected member has one, which is reopened when it breaks. */
+/**
+ * Manages the outgoing links, which are the long-lived streams that carry Raft frames (see protocols/link). This node
+ * has one link to each connected member, and reopens a link that breaks.
+ */
 import type { Connection } from '@libp2p/interface';
 import { LinkSender } from '../../protocols/link/client.ts';
 import { FrameKind, LINK_PROTOCOL, MAX_PAYLOAD_BYTES } from '../../protocols/link/index.ts';
@@ -7,7 +10,9 @@ import { type BackOffRange, backOff } from '../lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import { openStream } from './open-stream.ts';
 
-/** Backoff for reopening a link. A member refuses the link until it knows that this node is a member. */
+/**
+ * Backoff for reopening a link. A member refuses the link until that member has learned that this node is a member.
+ */
 const RETRY: BackOffRange = { firstMs: 50, longestMs: 2000 };
 
 interface Link {

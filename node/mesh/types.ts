@@ -62,12 +62,15 @@ export interface MeshHandlers {
   onInvoke(taskId: string, call: Call): Promise<CallResult>;
   /** Handles a byte stream on which a member sends HTTP requests to this node's REST server. */
   onHttp(from: NodeId, stream: Duplex): void;
-  /** Both gossip handlers return whether the message was new. Only new messages are forwarded. */
+  /**
+   * The two gossip handlers, `onCapacity` and `onDigest`, return whether the message was new. Only new messages are
+   * forwarded.
+   */
   onCapacity(notice: CapacityNotice): boolean;
   onDigest(digest: ClusterDigest): boolean;
   /**
-   * Handles a join request. `proof` is the peer's proof of a join token. It is null in the reverse case, where the
-   * peer belongs to a cluster that knows this node's token.
+   * Handles a join request. `proof` is the peer's proof of a join token. `proof` is null if the roles are reversed:
+   * the peer belongs to a cluster that knows this node's token.
    */
   onJoin(from: NodeId, request: JoinRequest, proof: ShownProof | null): Promise<JoinResponse>;
   /** Returns this node's view of itself and its cluster, for `fsched inspect`. */
@@ -118,7 +121,7 @@ export interface Mesh extends AsyncDisposable {
   duplicatePeers(): readonly DuplicatePeer[];
   /**
    * Searches `addresses` for an older process that has this node's key. Returns that process's address, or null.
-   * Before the mesh has started, every other process counts as older, regardless of the clocks.
+   * Before the mesh has started, every other process with this key counts as older, regardless of the clocks.
    */
   findDuplicate(addresses: readonly string[]): Promise<string | null>;
   /**
@@ -147,8 +150,8 @@ export interface Mesh extends AsyncDisposable {
   /** Multiaddrs of the nodes discovered on the LAN. They may belong to any cluster. */
   neighbours(): readonly string[];
   /**
-   * Dials HOST[:PORT] or a multiaddr. A member at that address is thereby reconnected. Returns whether a peer
-   * responded.
+   * Dials HOST[:PORT] or a multiaddr. If the peer at that address is a member, this restores the connection to that
+   * member. Returns whether a peer responded.
    */
   reach(target: string): Promise<boolean>;
   /**

@@ -1,6 +1,6 @@
 /**
- * Join and inspect requests to a node that may not know this node. The client dials a user-supplied address, proves a
- * join token or a node key, and then sends the request.
+ * Join and inspect requests to a node that may not know this node. The client dials a user-supplied address, proves
+ * that it has a join token or a node key, and then sends the request.
  */
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
@@ -147,8 +147,8 @@ async function dial(
 }
 
 /**
- * Whether the remote gate rejected this node because of too many connections, from this address or in total. Only the
- * gate closes a connection right after the Noise handshake, before a protocol is negotiated.
+ * Whether the peer's connection gate rejected this node because of too many connections, from this address or in
+ * total. Only the gate closes a connection right after the Noise handshake, before a protocol is negotiated.
  */
 function wasRejectedByGate(connection: Connection, cause: unknown): boolean {
   const early =

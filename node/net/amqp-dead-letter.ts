@@ -56,7 +56,7 @@ export interface Failure {
 
 /**
  * Returns the encoded properties of the dead letter, with the failure's reason and count as headers.
- * @param maxBytes the size limit of the result; the reason and the count are omitted if they do not fit
+ * @param maxBytes the size limit of the result; the reason and the failure count are omitted if they do not fit
  */
 export function deadLetterProperties(original: Buffer, { reason, count }: Failure, maxBytes: number): Buffer {
   const properties = splitProperties(original);

@@ -1,4 +1,4 @@
-/** Replies to, dead-letters and settles one AMQP message. */
+/** Replies to, dead-letters and acknowledges or rejects one AMQP message. */
 import type { ConsumeMessage, MessagePropertyHeaders } from 'amqplib';
 import { DELIVERY_COUNT_HEADER, deadLetterProperties, FAILURES_HEADER } from './amqp-dead-letter.ts';
 import type { Link } from './amqp-link.ts';

@@ -44,8 +44,8 @@ export class Publisher {
     const queue = `fsched.permission-check.${randomUUID()}`;
     const link = await openLink(this.#endpoint, async (link) => {
       await this.#declareDeadLetterQueue(link);
-      // During a memory or disk alarm the broker confirms nothing, so the check ends without a result. If the
-      // permission is missing, the trigger will stall later.
+      // During a memory or disk alarm the broker confirms nothing, so the check ends without a result. A missing
+      // publish permission then goes unnoticed, and stalls the trigger later.
       const blocked = new Promise((resolve) => link.connection.once('blocked', resolve));
       const send: Send = (channel, confirm) => channel.sendToQueue(queue, EMPTY, {}, confirm);
       await Promise.race([confirmed(link, queue, send), blocked]);

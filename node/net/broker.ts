@@ -14,8 +14,8 @@ export interface Message {
   readonly traceparent: unknown;
   readonly redelivered: boolean;
   /**
-   * Whether this is a redelivery from a queue that counts deliveries. Such a queue may drop the message after too
-   * many.
+   * Whether this is a redelivery from a queue that counts deliveries. Such a queue may drop the message after too many
+   * deliveries.
    */
   readonly nearsDeliveryLimit: boolean;
   /** How often the message was dead-lettered before, according to its headers. */

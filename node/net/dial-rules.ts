@@ -6,7 +6,7 @@ import { BlockList, isIP } from 'node:net';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { hostOf, isLoopback } from './addresses.ts';
 
-/** Ranges that can never contain a member. */
+/** Address ranges in which no cluster member can be. */
 const FORBIDDEN_RANGES: readonly string[] = [
   // "This host", which Linux treats as loopback.
   '0.0.0.0/8',
@@ -40,7 +40,9 @@ const FORBIDDEN_RANGES: readonly string[] = [
   '2002:6464:64c8::/48',
 ];
 
-/** Private ranges. Members may be in them, but external endpoints such as webhooks may not. */
+/**
+ * Private address ranges. Cluster members may have such addresses, but external endpoints such as webhooks may not.
+ */
 const PRIVATE_RANGES: readonly string[] = [
   '10.0.0.0/8',
   '100.64.0.0/10',
@@ -57,7 +59,10 @@ const PRIVATE_RANGES: readonly string[] = [
 ];
 
 export interface DialRulesOptions {
-  /** The node's listen multiaddrs. If all are loopback, the node's peers are too, so loopback may be dialled. */
+  /**
+   * The node's listen multiaddrs. If all are loopback addresses, the node's peers must be on the same machine, so
+   * loopback may be dialled.
+   */
   readonly listen: readonly string[];
   /** Networks (CIDR) or addresses that are exempt from the rules. */
   readonly allowed: readonly string[];

@@ -11,7 +11,7 @@ import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { DialRules } from './dial-rules.ts';
 
 export interface PostFailure {
-  /** A clause that says why the event was not accepted. */
+  /** A clause that says why the endpoint did not accept the posted event. */
   readonly message: string;
   /** The HTTP status. Absent if there was no response. */
   readonly status?: number;

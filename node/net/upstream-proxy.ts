@@ -50,7 +50,10 @@ export const authorizationFor = ({ username, password }: URL): Record<string, st
     ? {}
     : { 'proxy-authorization': `Basic ${Buffer.from(decode(`${username}:${password}`)).toString('base64')}` };
 
-/** Resolves with the socket once it has connected. Aborting the signal destroys the socket, even after that. */
+/**
+ * Resolves with the socket once it has connected. Aborting the signal destroys the socket, even after it has
+ * connected.
+ */
 export async function established(socket: Socket, signal: AbortSignal, event = 'connect'): Promise<Socket> {
   socket.on('error', () => undefined);
   if (signal.aborted) socket.destroy();

@@ -36,7 +36,10 @@ export class Ballast {
     this.#deps = dependencies;
   }
 
-  /** Deletes the ballast if the disk is nearly full, because the node must write a few files to start. */
+  /**
+   * Deletes the ballast (the placeholder file) if the disk is nearly full, because the node must write a few files to
+   * start.
+   */
   async start(): Promise<void> {
     const found = await stat(this.#path).catch(() => null);
     this.#exists = found !== null && found.blocks * BLOCK_BYTES >= this.#bytes;
@@ -44,7 +47,9 @@ export class Ballast {
     if (space !== null && space.freeBytes < this.#bytes) await this.release();
   }
 
-  /** Deletes the ballast. Returns true if the file existed, which means that space was freed. */
+  /**
+   * Deletes the ballast (the placeholder file). Returns true if the file existed, which means that space was freed.
+   */
   async release(): Promise<boolean> {
     await this.#making;
     const gone = await unlink(this.#path).then(

@@ -14,7 +14,10 @@ export interface ReserveSize {
 }
 
 export interface DiskReserveDependencies {
-  /** The ballast, which is recreated when there is enough free space. */
+  /**
+   * The ballast: a placeholder file that is deleted when the disk is full, and recreated when there is enough free
+   * space.
+   */
   readonly ballast: Pick<Ballast, 'restore' | 'stop'>;
   readonly readSpace: ReadSpace;
   /** Called when the node starts or stops accepting runs. */
@@ -32,11 +35,11 @@ export interface DiskStatus {
 }
 
 const PERIOD_MS = 1_000;
-/** Inodes are reserved too, because the log creates files. */
+/** Inodes are reserved as well as bytes, because the Raft log creates files. */
 const RESERVED_FILES = 1_024;
 /**
- * After space has run low, the node resumes only when this multiple of the reserve is free, so that the status does
- * not flap.
+ * After space has run low, the node accepts runs again only when this multiple of the reserve is free, so that the
+ * status does not flap.
  */
 const HYSTERESIS = 1.1;
 

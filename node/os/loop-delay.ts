@@ -6,7 +6,7 @@ import type { Clock } from '../lib/ports.ts';
 const PROBE_MS = 20;
 /** Timers are rounded to whole milliseconds. */
 const ROUNDING_MS = 1;
-/** Older delays lose their weight in the mean over this time. */
+/** The time over which an old delay measurement loses its weight in the moving average. */
 const MEMORY_MS = 1000;
 /** Probing stops this long after the last call of `readMs`, so that the probe timer does not wake an idle node. */
 const LINGER_MS = 1000;

@@ -1,7 +1,7 @@
 /**
  * The API trusts loopback connections from the daemon's own user. If the daemon is not root, a sandboxed run with
  * network access runs as that user too. While such a run may exist, a connection is trusted only if a process in the
- * daemon's PID namespace has the socket open. Every sandbox has its own PID namespace and cannot leave it.
+ * daemon's PID namespace has the client's socket open. Every sandbox has its own PID namespace and cannot leave it.
  */
 import { readdir, readlink } from 'node:fs/promises';
 import { Mutex } from '../lib/mutex.ts';
@@ -59,7 +59,7 @@ async function isOpenOutsideSandboxes(inode: string): Promise<boolean> {
   const ownNamespace = await target('/proc/self/ns/pid');
   if (ownNamespace === null) return false;
   const pids = (await list('/proc')).map(Number).filter(Number.isInteger);
-  // The caller is usually among the newest processes.
+  // Search the highest PIDs first, because the client is usually among the newest processes.
   for (const pid of pids.sort((a, b) => b - a)) {
     const isOutside = async (): Promise<boolean> => (await target(`/proc/${pid}/ns/pid`)) === ownNamespace;
     if (!(await isOutside())) continue;

@@ -13,7 +13,7 @@ export function isNoExec(path: string, mounts: string): boolean {
       String.fromCharCode(Number.parseInt(code, 8)),
     );
     const holds = point === '/' || path === point || path.startsWith(`${point}/`);
-    // Of several mounts at the same point, the last one is visible.
+    // If several mounts have the same mount point, the last mount hides the earlier ones.
     if (point !== '' && holds && point.length >= deepest.point.length) deepest = { point, options };
   }
   return deepest.options.split(',').includes('noexec');

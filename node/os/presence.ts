@@ -34,8 +34,8 @@ export async function announcePresence(path: string): Promise<() => void> {
 }
 
 /**
- * Whether a process listens on the socket. Also true in case of doubt, such as when this process has no free
- * descriptors.
+ * Whether a process listens on the socket. Also true if the check is inconclusive, such as when this process has no
+ * free descriptors.
  */
 export async function isPresent(path: string): Promise<boolean> {
   try {

@@ -74,7 +74,8 @@ class FileReader implements Disposable {
     for (;;) {
       const piece = Buffer.alloc(16 * 1024);
       const read = this.#read(piece);
-      // End of file before any data means that the file is empty, or is a FIFO whose writer has not opened it yet.
+      // End of file before any data means that the file is empty, or that it is a FIFO whose writer has not opened it
+      // yet.
       if (read === 0 && this.#size > 0) return true;
       if (read === null || read === 0) return this.#isLate(read);
       this.#size += read;

@@ -26,7 +26,9 @@ interface OwnedSocket {
 }
 
 interface Search {
-  /** The text that the wanted table row starts with: the remote address, then the local address. */
+  /**
+   * The start of the wanted row in each kernel socket table: the connection's remote address, then its local address.
+   */
   readonly keys: { readonly ipv4: string | null; readonly ipv6: string };
   owner: OwnedSocket | null;
   readonly done: () => void;
@@ -81,8 +83,8 @@ export class SocketOwners {
   async #scan(): Promise<void> {
     this.#isScanning = true;
     while (this.#waiting.length > 0) {
-      // Later callers wait for the next scan, because this scan may pass a row's position before their connection
-      // appears.
+      // Callers that arrive during this scan wait for the next scan, because their row may appear in a part of the
+      // table that this scan has already read.
       const batch = this.#waiting.splice(0);
       for (let scan = 0; scan < MAX_SCANS && batch.some(({ owner }) => owner === null); scan++) {
         await this.#search(batch, 'ipv4').catch(() => {});

@@ -23,7 +23,7 @@ export interface NewCluster {
   readonly action: 'recover' | 'restore';
   /**
    * The blob storage setting that prevents the new cluster from writing to the previous cluster's folder in the
-   * bucket. Null if no such setting is needed.
+   * bucket. Null if the setting need not change.
    */
   readonly storage: BlobStorage | null;
 }

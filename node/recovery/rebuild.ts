@@ -14,7 +14,7 @@ import { openLevelLogStore } from '../store/level-log-store.ts';
 import { type Salvage, salvageLog } from '../store/log-salvage.ts';
 import { repairOnCopy } from './repair-on-copy.ts';
 
-/** Suffix of the retained damaged log. The next repair overwrites that copy. */
+/** Suffix of the retained damaged log. The next repair overwrites the retained log. */
 const BACKUP_SUFFIX = 'damage';
 
 /**
@@ -40,12 +40,13 @@ export async function rebuild(
     await using store = await openLevelLogStore({ directory: copy });
     const identity = await loadIdentity(store).catch(() => null);
     if (identity === null || identity.removed) return unchanged;
-    // Trust all known peers only if no Raft configuration survived.
+    // Take the voters from the Raft configuration. If no configuration survived the damage, treat all known peers as
+    // voters.
     const known = salvage.voters.length > 0 ? salvage.voters : identity.peers.map(({ id }) => id);
     const voters = known.filter((id) => id !== self);
     if (voters.length === 0) return unchanged;
-    // The mark file is written immediately but synced later, so the last index in that file may be too low after a
-    // reboot.
+    // The mark file, next to the log, records the log's last index. That file is written immediately but synced later,
+    // so the recorded index may be too low after a reboot.
     const isIndexKnown = salvage.hadIndex !== null && markedAtMs > bootedAtMs;
     const hadIndex = isIndexKnown ? salvage.hadIndex : Number.MAX_SAFE_INTEGER;
     const term = salvage.promisedTerm;
@@ -53,7 +54,8 @@ export async function rebuild(
     const before = await loadLost(store).catch(() => null);
     const index = Math.max(hadIndex, before?.term === term ? before.index : 0);
     await saveLost(store, { term, index, voters });
-    // Clear `founder`, because the node that created the cluster would create it again if its log is now empty.
+    // Clear `founder`, which marks the node that created the cluster. Otherwise that node would create the cluster
+    // again if its log is now empty.
     await saveIdentity(store, { ...identity, founder: false });
     return { value: salvage, backupSuffix: BACKUP_SUFFIX };
   });

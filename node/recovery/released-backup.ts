@@ -15,7 +15,7 @@ import type { StateStore } from '../state/state-store.ts';
 
 /**
  * Up to this many runs, the placeholder snapshot has one row per run. With more runs it lists archive segments
- * instead, which release 6155459 cannot decode.
+ * instead, which the CLI of release 6155459 cannot decode.
  */
 const MAX_OUTLINED_RUNS = 50_000;
 

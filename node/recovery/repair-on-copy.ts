@@ -27,8 +27,8 @@ export async function repairOnCopy<T>(
     await rm(backupPath, { recursive: true, force: true });
     await rename(log, backupPath);
     await rename(copy, log);
-    // Rename the mark file last. The old mark file stays valid until then, because the new log's sequence number is
-    // higher than the one in the old mark file.
+    // Rename the mark file, which records how far the log was written, last. The old mark file stays valid until then,
+    // because the new log's sequence number is higher than the one in the old mark file.
     await rename(`${copy}.mark`, `${log}.mark`);
     return value;
   } finally {

@@ -25,7 +25,7 @@ const STAGING_DIRECTORY = 'restore.new';
 const LOST_AND_FOUND = 'lost+found';
 /**
  * The restored files, in the order in which they are moved into place. A node refuses to start while `log.mark` exists
- * without `log`, so it cannot start from a partial restore.
+ * without `log`, so the node cannot start from a partial restore.
  */
 const PARTS = ['log.mark', 'blobs', 'peer-key', 'log'] as const;
 

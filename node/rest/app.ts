@@ -60,7 +60,7 @@ import { beginWait } from './wait-limit.ts';
 export interface AppContext extends RouteContext {
   readonly logger: Logger;
   readonly forwarder: Forwarder;
-  /** The rate limits of this listener. */
+  /** The rate limits of the HTTP listener that this application serves. */
   readonly rates: RateLimits;
   /** Absent if tracing is disabled. */
   readonly tracing?: Tracing | undefined;
@@ -240,7 +240,8 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
     if (request.is404 || local === true || isDirect?.(request)) return payload;
     if (mayServeStale(request, reply, backend)) return payload;
     let authority = await nextMaster.known(reply);
-    // Only reads must confirm the leadership. A write confirms it by committing to the log.
+    // Before a read, confirm that this node is still the master. A write needs no such check, because committing it to
+    // the log confirms the leadership.
     if (authority.kind === 'self' && isRead(request.method) && !(await backend.leads()))
       authority = await nextMaster.known(reply);
     if (authority.kind === 'self') {

@@ -70,7 +70,7 @@ export type Authority =
 export interface TaskView {
   readonly task: Task;
   readonly profiles: readonly Profile[];
-  /** How the task's recent runs deviate from its profiles. Null while the runs match the profiles. */
+  /** How the task's recent runs deviate from the task's benchmark profiles. Null while the runs match the profiles. */
   readonly drift: DriftView | null;
   /** The function's configuration from the Lambda API. */
   readonly lambdaResource?: LambdaResource;
@@ -83,7 +83,10 @@ export interface RunView {
   readonly stderr: Uint8Array | null;
   /** Why the run is waiting. Null if the run is not waiting, or if this node does not know. @default null */
   readonly waits?: WaitReason | null;
-  /** The slowdown estimate. Null if there is none, or if this node does not know. @default null */
+  /**
+   * The estimated slowdown of the run from sharing the cache. Null if there is no estimate, or if this node does not
+   * have it. @default null
+   */
   readonly receipt?: SlowdownEstimate | null;
   /** The name of the run's function, or null if the function was deleted. @default null */
   readonly functionName?: string | null;
@@ -123,7 +126,7 @@ export interface PredictorView {
   /** The model that the master uses. */
   readonly info: PredictorInfo;
   readonly generosity: number;
-  /** The version that every node should use. 0 is the bundled model. */
+  /** The model version that every node should use. Version 0 is the bundled model. */
   readonly current: number;
   /** Oldest first. */
   readonly versions: readonly ModelVersion[];
@@ -131,13 +134,16 @@ export interface PredictorView {
   readonly nodes: readonly {
     readonly member: Member;
     readonly alive: boolean;
-    /** Null if the node uses no model weights or has not reported its status yet. */
+    /**
+     * The model version that the member uses. Null if the member uses no model weights or has not reported its status
+     * yet.
+     */
     readonly version: number | null;
   }[];
   readonly training: TrainingView;
 }
 
-/** How many ways a run would get now, and why. */
+/** How many cache ways a run would get now, and why. */
 export interface Explanation {
   readonly task: Task;
   readonly inputSize: number;
@@ -148,7 +154,7 @@ export interface Explanation {
   readonly maxSlowdown: number;
   readonly generosity: number;
   readonly geometry: CacheGeometry;
-  /** Whether partitions are enforced on the cache that this explanation refers to. */
+  /** Whether runs are actually confined to their cache ways, on the cache that this explanation refers to. */
   readonly isEnforced: boolean;
   readonly curves: readonly MeasuredCurve[];
   readonly prediction: Prediction;
@@ -189,7 +195,7 @@ export type RunProgress =
       readonly state: RunState;
       /** Wall time of the program alone. Null if the run has no result. */
       readonly seconds: number | null;
-      /** The attempt that finished the run. Null if there was no speculative attempt. */
+      /** The attempt that finished the run. Null if no speculative second attempt was started. */
       readonly wonBy: 'first' | 'second' | null;
     };
 
@@ -206,10 +212,10 @@ export interface BlobStorageView {
 }
 
 export interface BlobStatistics {
-  /** The size of the blobs on this node's disk. Null until they have been listed. */
+  /** The size of the blobs on this node's disk. Null until the blobs have been listed. */
   readonly localBytes: number | null;
   readonly evictions: number;
-  /** Whether the bucket is reachable. Null if the cluster uses no bucket. */
+  /** Whether the cluster's object storage bucket is reachable. Null if the cluster uses no bucket. */
   readonly isStoreUp: boolean | null;
   readonly counters: {
     readonly operations: ReadonlyMap<string, Readonly<Record<'ok' | 'failed', number>>>;
@@ -259,7 +265,7 @@ export interface RestBackend {
     readonly limits?: LimitStatus | null;
     /** Disk space status. Null until it has been measured. */
     readonly room: DiskStatus | null;
-    /** The number of programs that this node has started cold and warm. */
+    /** The number of programs that this node has started, counted separately for cold starts and warm starts. */
     readonly starts: Readonly<Record<'cold' | 'warm', number>>;
   };
   /**
@@ -267,14 +273,17 @@ export interface RestBackend {
    * @param mayWait called before waiting for an unknown token to replicate; its exceptions propagate
    */
   bearer(token: string, mayWait: () => Promise<void>): Promise<Outcome<Principal, TokenRejection>>;
-  /** Like `bearer`, for an AWS access key id. The caller must still verify the request's signature with `secret`. */
+  /**
+   * Authenticates an AWS access key id, as `bearer` does for a token. The caller must still verify the request's
+   * signature with `secret`.
+   */
   accessKey(
     id: string,
     mayWait: () => Promise<void>,
   ): Promise<Outcome<{ principal: Principal; secret: string }, TokenRejection>>;
   /**
-   * Returns the principal for requests without a token that the member `id` vouches for. A null `id` means this node.
-   * Returns null if `id` is not a member.
+   * Returns the principal for requests that carry no token and that the member `id` vouches for. A null `id` means
+   * this node. Returns null if `id` is not a member.
    */
   nodePrincipal(id: NodeId | null): Principal | null;
   createTask(upload: Upload): Promise<Answer<Task>>;
@@ -293,7 +302,10 @@ export interface RestBackend {
   openBlob(sha256: string): Promise<Answer<Readable>>;
   tasks(): readonly Task[];
   task(id: string): TaskView | null;
-  /** Resolves NAME, NAME@VERSION, or NAME@ALIAS to its main version. */
+  /**
+   * Resolves NAME, NAME@VERSION or NAME@ALIAS to a function version. An alias resolves to its main version, not its
+   * canary.
+   */
   functionNamed(name: QualifiedName): Answer<TaskView>;
   /** The aliases of one function, or of all functions if `of` is omitted. */
   aliases(of?: QualifiedName): readonly AliasView[];
@@ -336,14 +348,14 @@ export interface RestBackend {
 
   readonly arrays: { get(id: string): ArrayView | undefined; all(): readonly ArrayView[] };
   changeArrays<T>(change: (service: ArrayService) => Promise<Answer<T>>): Promise<Answer<T>>;
-  /** Oldest first. */
+  /** Returns all schedules, oldest first. */
   schedules(): readonly ScheduleView[];
   scheduleNamed(name: QualifiedName): Answer<ScheduleView>;
   /** Creates a schedule. A repeated request returns the existing schedule. `by` names the caller. */
   createSchedule(request: ScheduleRequest, by: string): Promise<Answer<ScheduleView>>;
   pauseSchedule(name: QualifiedName, paused: boolean): Promise<Answer<ScheduleView>>;
   deleteSchedule(name: QualifiedName): Promise<Answer<ScheduleView>>;
-  /** Oldest first. */
+  /** Returns all webhooks, oldest first. */
   webhooks(): readonly WebhookView[];
   /** Creates a webhook. `by` names the caller. */
   createWebhook(request: WebhookRequest, by: string): Promise<Answer<WebhookView>>;
@@ -374,7 +386,7 @@ export interface RestBackend {
   setLogLevel(id: string, level: LogLevel): Promise<Answer<void>>;
   /** Starts a leadership transfer to a voter, or to any voter if `to` is null. Returns the chosen member. */
   transferMaster(to: NodeId | null): Promise<Answer<Member>>;
-  /** Newest first. */
+  /** Returns all tokens, newest first. */
   tokens(): readonly TokenView[];
   /** Creates a token. `by` names the caller. */
   createToken(request: TokenRequest, by: string): Promise<Answer<IssuedToken>>;
@@ -382,7 +394,7 @@ export interface RestBackend {
   revokeToken(id: TokenId): Promise<Answer<TokenView>>;
   /** Records an action in the audit trail before it is executed. */
   record(event: AuditEvent): Promise<Answer<void>>;
-  /** Entries since `sinceMs`, or all entries if it is null. Newest first. */
+  /** Returns the audit entries since `sinceMs`, or all entries if it is null. Newest first. */
   auditTrail(sinceMs: number | null): readonly AuditEntry[];
   cluster(): ClusterView;
   /** Streams a backup of the current cluster state for `fsched restore`. A truncated stream is not a valid backup. */
@@ -390,7 +402,7 @@ export interface RestBackend {
   blobStorage(): BlobStorageView;
   blobStatistics(): BlobStatistics;
   generosity(): number;
-  /** Sorted by name. */
+  /** Returns all tenants, sorted by name. */
   tenants(): readonly TenantView[];
   putTenant(
     name: string,

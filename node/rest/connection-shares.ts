@@ -26,7 +26,8 @@ export interface Holder {
 }
 
 /**
- * Names a function's connection share. Direct and durable calls to all versions of the function use the same share.
+ * Returns the name under which a function's share of the connections is counted. Direct and durable calls to all
+ * versions of the function use the same share.
  */
 export const functionSubject = (name: string): string => `function ${name}`;
 
@@ -35,7 +36,10 @@ export const holderOf = (task: Task): Holder => ({
   subject: functionSubject(task.name),
 });
 
-/** Holds a connection for a direct call, or records the call as rejected. @throws ApiError QUEUE_FULL */
+/**
+ * Counts a direct call against its function's share of the connections. If the share is used up, records the call as
+ * rejected. @throws ApiError QUEUE_FULL
+ */
 export function admitCall(
   reply: FastifyReply,
   task: Task,
@@ -97,8 +101,8 @@ export class ConnectionShares {
   readonly #limits: ConnectionLimits;
   readonly #listener: Pool;
   /**
-   * One pool per client network. The per-address limit is also shared between tenants, because a load balancer sends
-   * the requests of all tenants and its own probes from one address.
+   * One connection pool per client network. The per-address limit is also shared between tenants, because a load
+   * balancer sends the requests of all tenants and its own probes from one address.
    */
   readonly #networks = new Map<string, Pool>();
   readonly #socketNetworks = new WeakMap<Socket, string | null>();
@@ -110,8 +114,8 @@ export class ConnectionShares {
   }
 
   /**
-   * Takes a connection, and returns a function that must be called once to release it. Returns null if the holder has
-   * used up its share.
+   * Takes a connection slot, and returns a function that must be called once to release it. Returns null if the holder
+   * has used up its share.
    * @param network the client's network, or null for loopback
    */
   take(holder: Holder, network: string | null): Cancel | null {
@@ -132,7 +136,10 @@ export class ConnectionShares {
     return () => count(-1);
   }
 
-  /** Counts the request until its response ends. Returns a 429 error if the holder's share is used up. Idempotent. */
+  /**
+   * Counts the request against the holder's share of the connections until its response ends. Returns a 429 error if
+   * the holder's share is used up. Idempotent.
+   */
   hold(reply: FastifyReply, holder: Holder): ApiError | null {
     if (reply.raw.destroyed || this.#holding.has(reply)) return null;
     const { socket, complete } = reply.request.raw;
@@ -140,7 +147,8 @@ export class ConnectionShares {
     // Closing before the body is read could reset the connection and lose the response.
     if (release === null) return overShare(holder, complete);
     this.#holding.add(reply);
-    // A streamed response already has as many listeners as Node allows without a warning.
+    // Raise the listener limit, because a streamed response already has as many listeners as Node allows without a
+    // warning.
     reply.raw.setMaxListeners(reply.raw.getMaxListeners() + 1).once('close', release);
     return null;
   }

@@ -19,7 +19,10 @@ export interface ConnectionLimits {
 
 /** Extra connections for trusted local users, so that an operator can connect when the limit is reached. */
 const EXTRA_TRUSTED_CONNECTIONS = 64;
-/** At most this many refusals are sent at a time. Further connections are closed without a response. */
+/**
+ * At most this many refused connections are sent a 503 at a time. Further refused connections are closed without a
+ * response.
+ */
 const MAX_PENDING_REFUSALS = 64;
 
 /** How long a refused client has to read the refusal, including the TLS handshake. */
@@ -43,7 +46,10 @@ export class Connections {
   readonly #limits: ConnectionLimits;
   readonly #deps: { readonly clock: Clock } & Pick<AuthDependencies, 'localUser'>;
   readonly #callers = new WeakMap<Duplex, Caller>();
-  /** Connections with an unfinished TLS handshake, by endpoints. Node does not link a TLS socket to its TCP socket. */
+  /**
+   * Connections with an unfinished TLS handshake, keyed by their addresses and ports, because Node does not link a TLS
+   * socket to its TCP socket.
+   */
   readonly #handshaking = new Map<string, Caller>();
   /** The number of admitted connections per network. Refused ones do not count. */
   readonly #counted = new Map<string, number>();

@@ -86,8 +86,8 @@ export async function* streamEvents(
     at = upTo;
     const isQuiet = clock.monotonicMs() - sentAtMs >= HEARTBEAT_MS;
     if (isQuiet && at > feed.last && (staleMs() ?? HEARTBEAT_MS) < HEARTBEAT_MS) {
-      // This node is up to date but never reached the requested id. The id must be from another log, such as the log
-      // before a restore.
+      // This node is up to date, but its event ids have not reached the id that the client requested. That id must be
+      // from another log, such as the log before a restore.
       const asked = at;
       at = feed.last;
       yield frame({ type: 'events-missed', id: at, atMs: null, after: asked });
@@ -108,8 +108,8 @@ export async function* streamEvents(
 }
 
 /**
- * Returns a frame that has only an id. It raises no event, but moves the client's resume position past filtered
- * events.
+ * Returns a server-sent event frame that has only an id. The frame raises no event in the client, but moves the
+ * client's resume position past filtered events.
  */
 const position = (id: EventId): string => `id: ${id}\n\n`;
 

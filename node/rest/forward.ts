@@ -74,8 +74,8 @@ export class Forwarder {
       if (authority.kind === 'other') {
         const failure = await this.#attempt(authority, forwarded, hungUp);
         if (failure === null) return undefined;
-        // The attempt may have spent a long time waiting for a run before the master was lost, so restart the
-        // deadline.
+        // Restart the deadline for finding a master, because the forwarded request may have waited a long time for a
+        // run before the master was lost.
         const lastedMs = clock.monotonicMs() - begunAtMs;
         if (lastedMs > this.#options.masterWaitMs / 10)
           deadline = begunAtMs + lastedMs + this.#options.masterWaitMs;
@@ -118,7 +118,10 @@ export class Forwarder {
     return { ...base, body: await collect(payload, this.#options.maxBodyBytes), repeatable: true, key };
   }
 
-  /** Forwards the request once. Returns null if the request is finished, and otherwise whether it may be resent. */
+  /**
+   * Forwards the request once. Returns null if the request is finished, and otherwise reports whether the request may
+   * be resent.
+   */
   async #attempt(
     master: Other,
     forwarded: ForwardedRequest,

@@ -20,13 +20,16 @@ export interface HandedConnection {
   readonly raw: Socket;
   /** Marks the connection as idle or busy. An idle connection may be evicted to admit a new connection. */
   setIdle(isIdle: boolean): void;
-  /** Serves a plain connection in the daemon, starting with bytes that the gateway has read. */
+  /**
+   * Hands a connection without TLS back to the daemon. `bytes` are the request bytes that the gateway process has
+   * already read.
+   */
   resume(bytes: Uint8Array): void;
   /** Serves a TLS connection in the daemon, through a stream of its decrypted bytes. */
   resumeThrough(tunnel: Socket): void;
 }
 
-/** The state of the REST listener that its gateways share. */
+/** The state of the REST listener that the gateway processes share. */
 export interface CallListener {
   readonly options: RestOptions;
   readonly rates: Pick<RateLimits, 'reserveCalls'>;
@@ -43,11 +46,11 @@ export interface CallGateways {
   };
   start(): Promise<void>;
   stop(): Promise<void>;
-  /** Hands a connection to a gateway. Returns false if no gateway is running. */
+  /** Hands a connection to a gateway process. Returns false if no gateway is running. */
   take(connection: HandedConnection): boolean;
   /**
-   * Counts a direct call that the daemon serves. Returns true if the client should reconnect in order to reach a
-   * gateway.
+   * Counts a direct call that the daemon serves. Returns true if the client should reconnect so that a gateway process
+   * can serve its calls.
    */
   shouldMove(request: IncomingMessage): boolean;
   reloadTls(): void;

@@ -2,7 +2,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import { endToEndPairs } from '../net/hop-by-hop.ts';
 
-/** Marks a response to a forwarded request: this node is not the master, so the sender should try the next one. */
+/** Marks a response to a forwarded request: this node is not the master, so the sender should try the next master. */
 export const NOT_MASTER_HEADER = 'fsched-not-master';
 
 /** The `Accept` header that every release of the CLI sends. It identifies the CLI, which sends no `User-Agent`. */

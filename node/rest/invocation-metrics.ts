@@ -68,8 +68,8 @@ export class InvocationMetrics {
   }
 
   /**
-   * Copies the per-allocation call counts into the metric at scrape time. This is cheaper than hashing five labels for
-   * every call.
+   * Copies the number of calls for each cache allocation into the metric at scrape time. This is cheaper than hashing
+   * five labels for every call.
    */
   #collectCache(): void {
     this.#cache.reset();

@@ -21,8 +21,8 @@ export function trustedUsers(own: number, programsSpeakAsDaemon: boolean): Reado
 
 export interface LocalCallersOptions {
   /**
-   * Returns the trusted uids. Called for each request, because it is known only after the worker has started whether
-   * programs are isolated.
+   * Returns the trusted uids. Called for each request, because the set depends on whether programs are isolated, which
+   * is known only after the worker has started.
    */
   readonly trusted: () => ReadonlySet<number>;
 }

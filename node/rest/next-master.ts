@@ -36,8 +36,8 @@ export class NextMaster {
   }
 
   /**
-   * Waits until a master is known, and returns the authority. Returns `none` only after the grace period, or if the
-   * client disconnects.
+   * Waits until a master is known, and returns the node that serves requests for the master. Returns `none` only after
+   * the grace period, or if the client disconnects.
    */
   async known(reply: FastifyReply): Promise<Authority> {
     const { backend, clock } = this.#deps;
@@ -51,7 +51,7 @@ export class NextMaster {
     }
   }
 
-  /** Resolves when the authority differs from `asked`, or after `waitMs`. */
+  /** Resolves when the master is no longer the one in `asked`, or after `waitMs`. */
   async untilOther(asked: Authority, waitMs: number, hungUp: AbortSignal): Promise<void> {
     const other = new AbortController();
     const unwatch = this.onOther(asked, () => other.abort());
@@ -59,7 +59,9 @@ export class NextMaster {
     unwatch();
   }
 
-  /** Calls `listener` when the authority differs from `asked`, immediately if it already does. */
+  /**
+   * Calls `listener` when the master is no longer the one in `asked`, immediately if the master has already changed.
+   */
   onOther(asked: Authority, listener: () => void): Cancel {
     const { backend } = this.#deps;
     const check = (): void => {

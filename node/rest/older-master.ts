@@ -48,8 +48,8 @@ function lackedRoute(
 }
 
 /**
- * Describes a key that this node accepts but the master rejected, or returns null. The master's error lists the
- * allowed keys, which shows whether the rejected key was at the top level or in a nested object.
+ * Describes a request key that this node accepts but the master rejected, or returns null. The master's error lists
+ * the allowed keys, which shows whether the rejected key was at the top level or in a nested object.
  */
 function lackedKey({ routeOptions: { schema } }: FastifyRequest, body: string): string | null {
   const [, key = '', part, allowed = ''] = UNKNOWN_KEY.exec(body) ?? [];

@@ -96,7 +96,10 @@ export class SlowClientGuard {
     }
   }
 
-  /** Calls `slow` if a window has ended below the minimum rate. Returns the start of the current window. */
+  /**
+   * Calls `slow` if a measurement window has ended with a transfer rate below the minimum. Returns the time and byte
+   * count at which the current window started.
+   */
   #move(mark: Mark, bytes: number, counts: boolean, windowMs: number, slow: () => void): Mark {
     const atMs = this.#clock.monotonicMs();
     if (!counts) return { bytes, atMs };

@@ -8,8 +8,8 @@ export interface Principal {
   /** The display name of the token, user or node. */
   readonly who: string;
   /**
-   * Whether this node vouches for the caller, who is a trusted local user or presented the node's own token. Such
-   * requests are forwarded under the node's identity, without a token.
+   * Whether this node vouches for the caller, because the caller is a trusted local user or presented the node's own
+   * token. Such requests are forwarded under the node's identity, without a token.
    */
   readonly trusted: boolean;
   /** The tenant that the caller is restricted to, or null if it may access all tenants. */

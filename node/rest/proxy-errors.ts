@@ -6,6 +6,9 @@ const PROBLEMS: Readonly<Record<number, string>> = {
   504: "timed out waiting for the node; check the node, and set its --proxy-timeout to the proxy's timeout (nginx: proxy_read_timeout)",
 };
 
-/** For a response that is not an API error. Null if a proxy does not typically produce the status. */
+/**
+ * Returns an explanation of the status of a response that is not an API error. Returns null if a proxy does not
+ * typically produce the status.
+ */
 export const explainProxyError = (status: number, url: string): string | null =>
   status in PROBLEMS ? `HTTP ${status}: the proxy at ${url} ${PROBLEMS[status]}` : null;

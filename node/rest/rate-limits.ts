@@ -26,7 +26,8 @@ const MEMBER_FACTOR = 20;
  */
 const INVOCATION_FACTOR = 100;
 /**
- * A gateway reserves at most this share of a window's allowed calls at a time, so that few reserved calls go unused.
+ * A gateway process reserves calls against the rate limit in advance. It reserves at most this fraction of a window's
+ * limit at a time, so that few reserved calls go unused.
  */
 const MAX_RESERVED_SHARE = 0.01;
 /** The maximum number of counters. The least recently used one is evicted. */

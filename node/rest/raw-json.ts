@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 
 /**
- * A placeholder for raw JSON during serialization. Clients never see it, so no other string in a response can equal
- * it.
+ * A placeholder for raw JSON during serialization. Clients never see the placeholder, so no other string in a response
+ * can equal it.
  */
 const MARKER = randomUUID();
 let embedded: string[] | null = null;

@@ -17,7 +17,10 @@ export interface RelayJob {
   /** The Authorization header to send. Null if this node vouches for the caller. */
   readonly authorization: string | null;
   readonly servedBy: string;
-  /** Whether a 400, 404 or 405 means that the master lacks the route or does not know a key in the request. */
+  /**
+   * Whether the master's 400, 404 or 405 response means that the master lacks the route or does not know a key in the
+   * request.
+   */
   readonly lacksRoute: (status: number, body: string) => boolean;
   /** Called before the first byte is sent to the client. After that, the request cannot be retried. */
   readonly onAnswer: () => void;
@@ -70,7 +73,7 @@ function exchange(stream: Duplex, job: RelayJob): Promise<RelayOutcome> {
     upstream.once('response', async (answer) => {
       answering = true;
       answer.on('error', () => {});
-      // A streamed body cannot be resent, so a request with such a body gets the "not the master" response.
+      // A streamed body cannot be resent, so in that case the client receives the "not the master" response.
       if (answer.headers[NOT_MASTER_HEADER] !== undefined && !isStream(body)) return finish('not-master');
       const { statusCode: status = 502 } = answer;
       let refusal: Buffer | null = null;
@@ -112,8 +115,8 @@ function upstreamHeaders(job: RelayJob): OutgoingHttpHeaders {
   const headers = {
     // This node has already handled `expect`.
     ...endToEndHeaders(job.request, ['authorization', 'expect']),
-    // Set Authorization separately. Otherwise a caller could have it stripped by listing it in `Connection`, and the
-    // request would then run with this node's identity.
+    // Set Authorization separately. Otherwise a caller could have that header stripped by listing it in `Connection`,
+    // and the request would then run with this node's identity.
     ...(job.authorization !== null && { authorization: job.authorization }),
     ...job.extraHeaders,
   };

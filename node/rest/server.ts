@@ -136,7 +136,10 @@ class FastifyRestServer implements RestServer {
   readonly #gateways: CallGateways | undefined;
   functionUrls: string | null = null;
   readonly #senders = new WeakMap<Duplex, NodeId>();
-  /** Requests refused without `100 Continue`. Their connections must close, because a body may or may not follow. */
+  /**
+   * Requests that expected `100 Continue` but were refused. Their connections must close, because a body may or may
+   * not follow.
+   */
   readonly #refused = new WeakSet<IncomingMessage>();
   readonly #streams = new Set<Duplex>();
   readonly #slowClients: SlowClientGuard;
@@ -291,7 +294,7 @@ class FastifyRestServer implements RestServer {
       if (error instanceof TlsError) throw new RestServerError('TLS', error.message, error);
       throw error;
     }
-    // An expired certificate does not prevent startup, because the node can still vote and run functions.
+    // An expired certificate does not prevent startup, because the node can still vote in elections and run functions.
     const checkExpiry = (): void => {
       const warning = this.#tls && certificateWarning(this.#tls, clock.nowMs());
       if (warning?.refused) logger.error({}, warning.message);

@@ -84,7 +84,7 @@ export async function receiveUpload(
     file.end();
     return unwrap(await creating);
   } catch (error) {
-    // If the backend destroyed the stream, the copy fails first, but the backend's answer is the real cause.
+    // If the backend destroyed the stream, copying the upload fails first, but the backend's error is the real cause.
     const abandoned = file?.destroyed === true && !(error instanceof ApiError);
     file?.destroy(new Error('the upload was interrupted'));
     if ((error instanceof Refused || abandoned) && creating !== null) return unwrap(await creating);
@@ -108,7 +108,7 @@ const busboyOptions = (maxUploadBytes: number) => ({
   },
 });
 
-/** Copies the file without ending `content`. */
+/** Copies the uploaded file into the stream `content`, and leaves that stream open. */
 async function pump(
   file: Readable & { readonly truncated: boolean },
   content: PassThrough,

@@ -23,8 +23,8 @@ const FORWARDED_LIMIT = 'fsched-wait-limit-ms';
 const KEY_PARAMETER = 'idempotency_key';
 
 /**
- * Routes on which a proxy timeout is never inferred from HTTP/1.0. Their older clients may not follow redirects, and
- * those clients' proxies may have a longer timeout.
+ * On these routes, an HTTP/1.0 request is not taken as a sign of nginx and its default timeout. Older clients of these
+ * routes may not follow redirects, and those clients' proxies may have a longer timeout.
  */
 const RELEASED_WAITS: ReadonlySet<string> = new Set([
   '/submit',
@@ -70,7 +70,7 @@ export function limitWait<T extends number | null>(
   return Math.min(leftMs, wantedMs ?? leftMs);
 }
 
-/** Passes the remaining time on to the master. */
+/** Returns the header that tells the master how much longer a forwarded request may wait. */
 export function waitLimitHeader(request: FastifyRequest, clock: Clock): Readonly<Record<string, string>> {
   const leftMs = limitWait(request, null, clock);
   return leftMs === null ? {} : { [FORWARDED_LIMIT]: String(leftMs) };
@@ -91,7 +91,8 @@ export const StillWaiting = Type.Object(
 );
 
 /**
- * Makes the reply a redirect and returns its body. The location is relative, because a proxy may add a path prefix.
+ * Redirects the client to the same request, so that the client continues to wait. Returns the body of the redirect.
+ * The location is relative, because a proxy may add a path prefix.
  */
 export function redirectToWait(reply: FastifyReply, runId: string | null): Static<typeof StillWaiting> {
   const { request } = reply;

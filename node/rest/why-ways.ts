@@ -1,10 +1,11 @@
-/** Reports why a run has its number of ways. Pure. */
+/** Reports why a run has its number of cache ways. Pure. */
 import type { Run, RunChoice } from '../../protocols/schema/run.ts';
 import { plural } from '../lib/format.ts';
 import { isBestEffort } from '../scheduler/demand.ts';
 
 /**
- * Returns the choice of ways for the cache that the run was placed on, and whether its slowdown bound was guaranteed.
+ * Returns the number of cache ways that was chosen for the cache on which the run was placed, with the predicted
+ * slowdown and whether the slowdown bound was guaranteed.
  */
 export function reportedChoice({
   spec,
@@ -12,22 +13,23 @@ export function reportedChoice({
   result,
 }: Run): (RunChoice & { readonly guaranteed: boolean }) | null {
   const choice = assignment?.choice ?? spec.choice;
-  // Without a choice in the assignment, the ways may have been sized for another cache.
+  // If the assignment to a node records no choice of cache ways, the run's number of ways may have been calculated for
+  // a different cache.
   const hadWays = assignment?.choice !== undefined && assignment.ways >= assignment.choice.needed;
   const isEnforced = hadWays && !isBestEffort(spec) && result?.enforcement === 'enforced';
   return choice && { ...choice, guaranteed: isEnforced && !missesTarget(choice) };
 }
 
 /**
- * Whether the expected slowdown exceeds the run's target. Because some ways are reserved for the system, even the
- * largest partition can be too small.
+ * Whether the expected slowdown exceeds the run's target. Because some cache ways are reserved for the system, even
+ * the largest partition can be too small.
  */
 const missesTarget = ({ expectedSlowdown, maxSlowdown }: RunChoice): boolean =>
   expectedSlowdown > maxSlowdown;
 
 /**
- * Explains the run's number of ways in one clause, including how many ways the run would have had if it ran alone.
- * Returns null for a benchmark.
+ * Explains the run's number of cache ways in one clause, including how many ways the run would have had if it ran
+ * alone. Returns null for a benchmark.
  */
 export function whyWays({ spec, assignment, result }: Run): string | null {
   const { sensitive, yields } = spec;

@@ -4,7 +4,10 @@ import type { ResolvedTask } from '../../invoke/types.ts';
 import type { QualifiedName } from '../../master/names.ts';
 import type { RestBackend } from '../backend.ts';
 
-/** Selects the alias's version for one call. Returns null unless the label names an alias that has a URL. */
+/**
+ * Selects the function version that an alias routes one call to. Returns null unless the host name label names an
+ * alias that has a URL.
+ */
 export async function resolveAliasHost(
   backend: Pick<RestBackend, 'invoker' | 'aliases'>,
   { name: label, tenant }: QualifiedName,

@@ -82,7 +82,7 @@ class FunctionUrls {
     metrics.observeRequest(request.method, ROUTE, raw.statusCode, (clock.monotonicMs() - startedAtMs) / 1000);
   }
 
-  /** Adds the listener's own headers to those of a response. */
+  /** Adds the function URL listener's own headers to a response's headers. */
   #decorate(
     { request }: FastifyReply,
     requestId: string,
@@ -103,8 +103,8 @@ class FunctionUrls {
     let cors: Cors | undefined;
     let response: HttpResponse | 'streamed' | null = null;
     try {
-      // If the version is deleted while the call is queued, authorize the call again, because the replacement version
-      // has its own access setting.
+      // If the function version is deleted while the call is queued, authorize the call again, because the replacement
+      // version has its own access setting.
       for (let isRepeated = false; response === null; isRepeated = true) {
         const destination = await findDestination(this.#context.backend, this.#domain, request);
         cors = destination.cors;

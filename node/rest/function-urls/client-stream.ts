@@ -22,7 +22,7 @@ export interface ClientStreamOptions {
   readonly request: RequestHead | null;
   /** The request's body, if it was already read to verify the request's signature. */
   readonly body?: Buffer | undefined;
-  /** Adds the listener's own headers. */
+  /** Adds the function URL listener's own headers to the function's response headers. */
   readonly decorate: (headers: readonly Header[]) => readonly Header[];
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }

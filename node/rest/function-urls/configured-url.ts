@@ -1,4 +1,4 @@
-/** URLs that were configured through Lambda's API. They belong to a function or alias, and not to a version. */
+/** URLs that were configured through Lambda's API. Such URLs belong to a function or alias, and not to a version. */
 import { hostPrefixOf } from '../../../protocols/schema/function-url.ts';
 import { type LambdaResource, urlAccessOf } from '../../../protocols/schema/lambda.ts';
 import type { Task } from '../../../protocols/schema/task.ts';

@@ -50,7 +50,8 @@ export async function findDestination(
   request: RequestHead,
 ): Promise<Destination> {
   const wanted = functionOfHost(request.headers.host ?? '', domain);
-  // Call `findUrl` first even for a route set, because `findUrl` waits until this node's copy of the state is current.
+  // Call `findUrl` first even if the host name belongs to a route set, because `findUrl` waits until this node's copy
+  // of the state is current.
   const own = wanted && (await findUrl(backend, wanted));
   const set = wanted && backend.routeSet(wanted);
   if (set) return await findRoute(backend, set, request);
@@ -76,8 +77,8 @@ async function findConfiguredUrl(backend: Backend, label: QualifiedName): Promis
  */
 async function findUrl(backend: Backend, { name, tenant }: QualifiedName): Promise<Endpoint | null> {
   const named = taskOf(await backend.invoker.resolve(name, tenant));
-  // Compare the name, because a task id also resolves and could reach an old version after the function's URL was
-  // disabled.
+  // Check that the function has this name, because the lookup also accepts a task id. With an id, a caller could reach
+  // an old version after the function's URL was disabled.
   const isOwn = named?.settings?.url !== undefined && named.name === name;
   const task = isOwn ? named : await resolveAliasHost(backend, { name, tenant });
   const access = task?.selection ? task.selection.url : task?.settings?.url;

@@ -53,7 +53,8 @@ export function decodeHttpResponse(
   const head = headOf(field);
   if (!head.ok) return head;
   const { status, headers } = head.value;
-  // Add no default type to a bodiless response, because a cache would copy a 304's type onto its stored response.
+  // Add no default Content-Type to a response without a body, because a cache would copy a 304's Content-Type onto its
+  // stored response.
   if (!BODILESS.has(status) && !headers.some(([name]) => name === 'content-type'))
     headers.push(isRoute && payload === '2.0' ? TEXT_TYPE : JSON_TYPE);
   const body = bodyOf(field('body'), field('isBase64Encoded'));

@@ -162,7 +162,8 @@ export class LambdaApi {
     const start = async (isAbandoned: () => boolean): Promise<Answer<InvokeResult>> => {
       const answer = await invokeByName(backend.invoker, target, call, isAbandoned).catch(
         (error: unknown) => {
-          // Report an unknown outcome instead of a 500, because an SDK would repeat the call after a 500.
+          // Respond that the call's outcome is unknown instead of sending a 500, because an SDK would repeat the call
+          // after a 500.
           logger.error({ err: error, requestId: call.requestId }, 'invocation failed');
           return succeed({ task: resolved, result: UNKNOWN_OUTCOME });
         },
@@ -186,7 +187,8 @@ export class LambdaApi {
     const { encodeEvent: encode } = await import('./event-encoding.ts');
     const key = retryKey(request);
     const requestId = newKey();
-    // If the version is deleted while the call is queued, the call has not started and is resolved again.
+    // If the function version is deleted while the call is queued, the call has not started, so look up the function
+    // again and retry.
     for (;;) {
       const task = unwrap(await backend.invoker.resolve(reference, tenantAccessOf(request).own));
       refuseUnpublished(task);
@@ -244,8 +246,8 @@ export class LambdaApi {
 }
 
 /**
- * Rejects a call that names an unpublished $LATEST by number. fsched has already numbered that version, but Lambda's
- * clients must not see the number yet.
+ * Rejects a call that uses a version number to address the unpublished $LATEST version. fsched numbers every version
+ * at once, but Lambda's clients must not see the number until the version is published.
  */
 function refuseUnpublished(task: ResolvedTask, qualifier = task.selection?.qualifier): void {
   if (isUnpublished(task) && qualifier === String(task.version))

@@ -49,7 +49,7 @@ export async function identifySigner(
   }
   const { principal, secret } = known.value;
   // Do not verify a forwarded request again, because forwarding changes headers. The forwarding member has verified
-  // the signature, and could derive the secret anyway.
+  // the signature, and could derive the signing secret anyway.
   if (senderOf(request) !== null) return principal;
   const bodySha256 = await sha256(await readBody());
   if (

@@ -14,8 +14,8 @@ export class RetryGuard<T> {
   readonly #running = new Map<string, { readonly answer: Promise<Answer<T>>; isAbandoned: IsAbandoned }>();
   readonly #delivered = new LRUCache<string, true>({ max: MAX_REMEMBERED });
   /**
-   * Calls whose client disconnected, and will probably retry. They have a separate cache, so that ordinary traffic
-   * does not evict them.
+   * The calls whose client disconnected and will probably retry. These calls have a separate cache, so that ordinary
+   * traffic does not evict them.
    */
   readonly #abandoned = new LRUCache<string, true>({ max: MAX_REMEMBERED });
 

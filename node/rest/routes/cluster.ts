@@ -63,7 +63,7 @@ export function clusterRoutes(app: App, context: RouteContext): void {
     },
     handler: async ({ headers }, reply) => {
       // Older CLIs cannot decode the records of later feature levels. All CLI releases send identical requests, so
-      // they cannot be told apart.
+      // treat every CLI as an older one.
       const { featureLevel = RELEASED_CLI_LEVEL } = backend.cluster();
       const forReleasedCli = headers.accept === CLI_ACCEPT && featureLevel > RELEASED_CLI_LEVEL;
       const content = unwrap(await backend.backUp({ forReleasedCli }));

@@ -17,7 +17,7 @@ import type { Principal, RouteScope } from '../principal.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** The node that receives the request serves it. Other routes are forwarded to the master. */
+    /** Marks a route that the receiving node serves itself. Requests for other routes are forwarded to the master. */
     readonly local?: boolean;
     /**
      * Whether the request is a direct invocation: it is never forwarded, has its own rate limit and an unparsed body.
@@ -32,9 +32,12 @@ declare module 'fastify' {
     readonly repeatable?: boolean;
     /** The required scope. Every route must declare it; unknown paths require `read`. */
     readonly scope?: RouteScope;
-    /** The response is the same for all callers and host names, so authentication is skipped. */
+    /** Marks a route that skips authentication, because its response is the same for all callers and host names. */
     readonly isPublic?: boolean;
-    /** The route affects only the caller's tenant, so a token that is restricted to a tenant may use it. */
+    /**
+     * Marks a route that affects only the caller's tenant. A token that is restricted to a tenant may use such a
+     * route.
+     */
     readonly isTenantScoped?: boolean;
     /** Describes the target of an audited request, briefly and without secrets. */
     readonly subject?: (request: FastifyRequest) => string;
@@ -74,7 +77,10 @@ export interface RouteContext extends Pick<AuthDependencies, 'senderOf' | 'local
   readonly stopping: AbortSignal;
 }
 
-/** A `waitsFor` for a route that waits only if its query has this parameter. The query is not yet validated. */
+/**
+ * Builds the `waitsFor` setting for a route that waits only if the query has the given parameter. The query is not yet
+ * validated.
+ */
 export const waitsWith =
   (parameter: string, subject: string) =>
   ({ query }: FastifyRequest): string | null =>

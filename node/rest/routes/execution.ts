@@ -100,9 +100,7 @@ function parentInputs({ after, after_outputs: wanted }: SubmitBodyJson): { name:
   return [after].flat().map((id, index) => ({ name: `after/${index}`, run_id: id }));
 }
 
-/**
- * Rejects a request that lacks a key that the original API requires, unless the request has `parameters` or `inputs`.
- */
+/** Enforces the keys that the original API requires. A request that has `parameters` or `inputs` is exempt. */
 async function requireOriginalKeys({ body }: FastifyRequest): Promise<void> {
   const given = body ?? {};
   if (typeof given !== 'object' || Array.isArray(given) || 'parameters' in given || 'inputs' in given) return;
@@ -288,7 +286,8 @@ export function executionRoutes(app: App, context: RouteContext): void {
           });
         answers.push(...(await Promise.all(asked)));
       }
-      // A retry with the same key returns all runs, including those that were already created.
+      // A retry of the batch with the same idempotency key returns all runs, including those that were already
+      // created.
       const lost = answers.find((answer) => !answer.ok && answer.error.code === 'NO_MASTER');
       if (lost !== undefined)
         throw noMaster(
@@ -307,8 +306,8 @@ export function executionRoutes(app: App, context: RouteContext): void {
   async function awaitEnd(id: string, seconds: number, request: FastifyRequest, reply: FastifyReply) {
     const answer = await backend.awaitRun(id, limitWait(request, seconds * 1000, clock), clientSignal(reply));
     if (answer.ok) return isTerminal(answer.value.run) ? presentRunDetail(answer.value) : null;
-    // The member that forwarded this request resends the request to the next master with the same key. A direct client
-    // gets the run's id instead of an error, because the run is committed.
+    // Fail a forwarded request, so that the forwarding member resends it to the next master with the same idempotency
+    // key. A direct client gets the run's id instead of an error, because the run is committed.
     if (context.senderOf(request) !== null) throw failureToError(answer.error);
     return null;
   }

@@ -34,8 +34,8 @@ function needsRun(request: FastifyRequest): boolean {
 export function invokeRoutes(app: App, context: RouteContext & { readonly newKey: () => string }): void {
   const isDirect = (request: FastifyRequest): boolean =>
     context.backend.invoker.isSupported && !needsRun(request);
-  // A direct call takes its connection share later, once its function is known, so that a refusal appears in that
-  // function's statistics.
+  // A direct call is counted against its share of the connections later, once its function is known, so that a refusal
+  // appears in that function's statistics.
   const waitsFor = (request: FastifyRequest): string | null => {
     if (isDirect(request)) return null;
     const { name } = request.params as Static<typeof InvokeParams>;

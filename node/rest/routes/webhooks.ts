@@ -16,7 +16,10 @@ import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['webhooks'];
-/** Webhooks send run data out of the cluster, and their URLs may be secret. */
+/**
+ * These routes need the `operate` scope, because webhooks send run data out of the cluster and their URLs may be
+ * secret.
+ */
 const scope = 'operate';
 
 export function auditSubject(request: FastifyRequest, { name }: { readonly name: string }): string {

@@ -120,8 +120,8 @@ export const presentAlias = ({ alias, version, canary }: AliasView, address: str
 });
 
 /**
- * Converts a request body to an alias change. Moving an alias ends its canary, so that a rollback leaves no traffic on
- * the bad version.
+ * Converts a request body to an alias change. Moving an alias ends its canary release, so that a rollback leaves no
+ * traffic on the bad version.
  */
 export const toAliasChange = ({ if_revision, ...body }: Static<typeof AliasBody>): AliasChange => ({
   ...(body.version !== undefined && { canary: null }),

@@ -36,7 +36,7 @@ export const { request: needsFields, response: NeedsShown, present: presentNeeds
 
 /**
  * The schema has no `default`, because a generated client would send the default and so turn a best-effort run into a
- * guaranteed run.
+ * run with a guaranteed slowdown limit.
  */
 export const MaxSlowdownField = {
   ...MaxSlowdown,

@@ -45,7 +45,8 @@ const Bytes = (stream: string) =>
   );
 
 /**
- * The original API's fields come first, under their original names. `cos` (class of service) is the number of ways.
+ * The original API's fields come first, under their original names. `cos` (class of service) is the number of cache
+ * ways.
  */
 export const Result = named('Result', {
   id: Type.String({ description: 'Id of the run.' }),

@@ -337,7 +337,7 @@ export const DeletedTask = Type.Object(
   },
 );
 
-/** Formats the mean time of the point with the most ways. */
+/** Formats the mean time of the profile's measured point with the most cache ways. */
 export function presentBestTime(profile: Profile): string {
   const best = profile.points.reduce<Profile['points'][number] | undefined>(
     (most, point) => (most === undefined || point.ways > most.ways ? point : most),

@@ -8,7 +8,7 @@ import {
 
 const HEALTHY: CheckResult = { heard: true, gossipOut: true, gossipIn: true, gossipSilentMs: 3000 };
 
-/** Returns the verdict on the connection after each of the given checks. */
+/** Evaluates a series of health checks on one connection, and returns the verdict after each check. */
 function verdicts(...looks: Partial<CheckResult>[]) {
   let failedChecks = NO_FAILED_CHECKS;
   return looks.map((look) => {

@@ -49,7 +49,8 @@ test('a process start record survives encoding as a user agent, and other user a
 
 describe('DuplicatePeerDetector', () => {
   /**
-   * Creates a detector with one member. Each fake connection to that member reports its start record from `starts`.
+   * Creates a detector with one member. Each fake connection to that member reports the process start record (start
+   * time and nonce) that is stored in `starts`.
    */
   function setUp() {
     const clock = new FakeClock();
@@ -109,8 +110,8 @@ describe('a process with the key of a member', () => {
   const FRAME = Uint8Array.of(7);
 
   /**
-   * Starts two members. A test can then start a duplicate of the second member and see the requests sent to the
-   * duplicate.
+   * Starts two members. A test can then start a duplicate (another mesh with the second member's key) and see the
+   * requests sent to the duplicate.
    */
   async function setUp() {
     const fleet = await Fleet.of(2);
@@ -134,7 +135,7 @@ describe('a process with the key of a member', () => {
     await using _ = fleet;
     const twin = await startTwin();
     enter(twin);
-    // A link queues frames before it is open.
+    // The link to the peer queues Raft frames that are sent before the link has opened.
     await twin.recorder.until(() => twin.recorder.isConnected(watcher.mesh.id));
     twin.mesh.sendRaftFrame(watcher.mesh.id, FRAME);
     await eventually('the twin is told', () => told.length > 0);

@@ -31,7 +31,7 @@ test('a node with the token joins by HOST:PORT and receives the cluster id and m
     value: { peer: member.mesh.id, response: { type: 'admitted', clusterId: 'c', members }, tokenId: null },
   });
   assert.deepEqual(member.recorder.joins, [{ from: joiner.mesh.id, request: joinRequest(joiner) }]);
-  // A third node can verify the recorded proof.
+  // The recorded proof of the join token can be verified later by a third node.
   const [proof] = member.recorder.proofs;
   const parties = { dialler: joiner.mesh.id, answerer: member.mesh.id, ...purposeOf(joinRequest(joiner)) };
   assert.ok(proof && isProof(joinKey(TOKEN), parties, proof));
@@ -213,7 +213,7 @@ test('inspect accepts the key of a member or of the node itself, even without a 
   await fleet.form();
   const member = await keyOf(other);
   assert.ok((await inspectPeer(hostPort(node), member)).ok);
-  // A member's id, which is public, with the wrong key.
+  // This credential has a member's id, which is public, but the wrong key.
   const liar = { ...member, seed: joinCredential(TOKEN).seed };
   assert.equal((await inspectPeer(hostPort(node), liar)).ok, false);
   // A node key authorizes only inspect. Joining requires a token.

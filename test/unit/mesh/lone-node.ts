@@ -11,7 +11,8 @@ if (argument === 'stop') {
   const fleet = await Fleet.of(3);
   await fleet.form();
   await fleet.at(0).mesh.call(fleet.at(1).mesh.id, { type: 'held' });
-  // An unauthenticated peer starts a ten-second timer, which must not outlive the mesh.
+  // A connection from an unauthenticated peer makes the mesh start a ten-second timer, which must not outlive the
+  // mesh.
   const stranger = await fleet.add();
   await stranger.mesh.join(hostPort(fleet.at(0)), { type: 'invite', clusterId: 'x', members: [] });
   await fleet[Symbol.asyncDispose]();

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { Redialer } from '../../../node/mesh/redialer.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
-/** A redialer with the fixed jitter `random` that records the time of each dial. */
+/** Creates a redialer whose jitter is fixed at `random`, and records the time of each dial. */
 function redialing(random: number) {
   const clock = new FakeClock(1000);
   const start = clock.monotonicMs();

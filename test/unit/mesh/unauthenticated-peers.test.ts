@@ -91,7 +91,7 @@ test('a non-member that does not join is disconnected after ten seconds', async 
   await using fleet = await Fleet.of(1, { clock });
   await using stranger = await UnauthenticatedPeer.arrive();
   const connection = await stranger.dial(fleet.at(0));
-  // Once a stream has been reset, the other end has seen the connection.
+  // Wait for the node to reset a stream, which shows that the node has seen the connection.
   await ended(await connection.newStream(CONTROL_PROTOCOL));
   const closed = once(connection as unknown as EventTarget, 'close');
   for (const limit of limits) limit();

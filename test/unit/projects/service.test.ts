@@ -26,8 +26,8 @@ const TICK = {
 };
 
 /**
- * Returns a deploy request for the functions a and b, whose tasks get the id NAME-RELEASE. Preparing b fails if the
- * release is "broken".
+ * Returns a deploy request for the functions a and b, which get task ids of the form NAME-RELEASE. Preparing b fails
+ * if the release is "broken".
  */
 const requestOf = (release: string, changes: Partial<ProjectRequest> = {}): ProjectRequest => ({
   ...OWNER,

@@ -121,10 +121,11 @@ describe('local users', () => {
     const users = (own: number, asDaemon: boolean) => [...trustedUsers(own, asDaemon)];
     assert.deepEqual(users(1000, false), [0, 1000]);
     assert.deepEqual(users(0, false), [0]);
-    // If programs run as the daemon's user, that uid proves nothing.
+    // If programs run as the daemon's user, a connection from that uid may come from a program, so the uid is not
+    // trusted.
     assert.deepEqual(users(1000, true), [0]);
     assert.deepEqual(users(0, true), []);
-    // The kernel reports this uid for every unmapped user.
+    // The kernel reports this uid for every user who is not mapped into the daemon's user namespace.
     assert.deepEqual(users(65_534, false), [0]);
   });
 

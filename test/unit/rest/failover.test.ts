@@ -119,7 +119,7 @@ test('a master that is deposed during a request resends it to its successor with
     old.backend.authorityNow = { kind: 'self' };
     old.backend.onSubmit = async ({ idempotencyKey }) => {
       keys.push(idempotencyKey);
-      // The node learns of its successor shortly after the proposal was refused.
+      // The deposed master learns of its successor shortly after refusing the request.
       setTimeout(() => {
         old.backend.authorityNow = other(next, 'next');
       }, 5);

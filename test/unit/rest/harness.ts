@@ -127,7 +127,10 @@ export async function until(condition: () => boolean, what = 'condition'): Promi
   await eventually(what, condition);
 }
 
-/** Returns the authority of a node whose master is `to`. A test can cut the streams that are opened to that master. */
+/**
+ * Returns the `Authority` value that makes a node forward its requests to the master `to`. A test can cut the streams
+ * that are opened to that master.
+ */
 export function other(
   to: Rest,
   name = 'node-m',

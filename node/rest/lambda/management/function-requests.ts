@@ -35,8 +35,8 @@ const Architectures = Optional(listOf(oneOf(['x86_64', 'arm64']), 1));
 export const RevisionId = Optional(Type.String({ maxLength: 128 }));
 
 /**
- * The remedy to suggest for each unsupported field. Tools send these fields empty to mean "none", and fsched accepts
- * only that value.
+ * The remedy to suggest for each unsupported field. Deployment tools send these fields empty to mean "none", and
+ * fsched accepts the fields only if they are empty.
  */
 const REMEDIES = {
   VpcConfig: 'functions use the network of their node',

@@ -1,6 +1,6 @@
 /**
- * Pagination. A marker holds the last key of its page, so no item is skipped or repeated if the list changes between
- * requests. Pure.
+ * Pagination. A page marker (the cursor) holds the last key of its page, so no item is skipped or repeated if the list
+ * changes between requests. Pure.
  */
 import { ApiError } from '../../errors.ts';
 import { malformed } from './operation.ts';

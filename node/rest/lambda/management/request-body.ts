@@ -59,7 +59,10 @@ function findLargeZip(bytes: Buffer): readonly [start: number, end: number] | nu
   return null;
 }
 
-/** Checks the start of a base64 ZipFile, and decodes the rest on demand. @throws ApiError */
+/**
+ * Checks that a base64 ZipFile starts with the ZIP signature, and returns its bytes, decoded on demand. @throws
+ * ApiError
+ */
 export function decodeZip(text: Buffer): AsyncIterable<Uint8Array> {
   if (Buffer.from(text.toString('latin1', 0, 4), 'base64').toString('latin1', 0, 2) !== 'PK')
     throw new ApiError(

@@ -76,7 +76,8 @@ async function isAnsweredElsewhere(context: Context, reply: FastifyReply, body: 
   const { backend, nextMaster, forwarder, senderOf } = context;
   const { request } = reply;
   const isMaster = (await nextMaster.known(reply)).kind === 'self';
-  // A deposed master would respond from stale state, which is wrong even for refusals and no-op changes.
+  // Confirm the leadership first. A deposed master would respond from stale state, which could make even a refusal or
+  // a no-op change wrong.
   if (isMaster && (await backend.leads())) return false;
   if (senderOf(request) !== null || (isMaster && !isRead(request.method)))
     throw noMaster('this node is no longer the master; try again');
