@@ -23,7 +23,7 @@ function setUp() {
   return { clock, lines, wrong, wait };
 }
 
-test('the delay grows with each wrong proof from an address, but stays below the proof timeout', async () => {
+test('the delay before a rejection grows with each failed authentication from an address, but stays below the timeout', async () => {
   const { wait } = setUp();
   const waits: number[] = [];
   for (let count = 0; count < 8; count += 1) waits.push(await wait('192.0.2.1', `id ${count}`));
@@ -35,14 +35,14 @@ test('the delay grows with each wrong proof from an address, but stays below the
   assert.equal(await wait('192.0.2.2'), 250, 'others pay nothing for it');
 });
 
-test('the throttle counts wrong proofs against an address for five minutes', async () => {
+test('the throttle remembers the failed authentications of an address for five minutes', async () => {
   const { clock, wait } = setUp();
   for (let count = 0; count < 4; count += 1) await wait('192.0.2.1');
   clock.advance(300_000);
   assert.equal(await wait('192.0.2.1'), 250);
 });
 
-test('10,000 wrong proofs are summarized in three log lines', async () => {
+test('the throttle summarizes 10,000 failed authentications in three log lines', async () => {
   const { clock, lines, wrong } = setUp();
   for (let count = 0; count < 10_000; count += 1) {
     void wrong.record(`id ${count % 500}`, '192.0.2.1');

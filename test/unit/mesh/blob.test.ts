@@ -157,7 +157,7 @@ test('a blob push that the receiver refuses sends no content', async () => {
   assert.equal(b.blobStore.blobs.has(sha256), false);
 });
 
-test('the push gate is notified of the outcome of each push', async () => {
+test("the receiver's push gate, which admits blobs, is told whether each blob push succeeded", async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];

@@ -119,7 +119,7 @@ test('Raft frames of all sizes arrive intact and in order during a blob transfer
   assert.equal((await pushed).ok, true);
 });
 
-test('a full frame queue to a member drops the newest frames and delivers the rest in order', async () => {
+test('a full queue of Raft frames to a member drops the newest frames and delivers the rest in order', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
@@ -142,7 +142,7 @@ test('a full frame queue to a member drops the newest frames and delivers the re
   );
 });
 
-test('Raft frames to an invalid id, the sender or a non-member, or from a stopped mesh, are dropped', async () => {
+test('a Raft frame is dropped if the mesh has stopped, or if the recipient is invalid, the sender or a non-member', async () => {
   await using fleet = await Fleet.of(3);
   const [sender, member, outsider] = [fleet.at(0), fleet.at(1), fleet.at(2)];
   const received = () => fleet.nodes.map(({ recorder }) => recorder.frames.map(({ frame }) => frame[0]));

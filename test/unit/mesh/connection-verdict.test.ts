@@ -28,14 +28,14 @@ test('any traffic from a peer resets its count of checks without traffic', () =>
 });
 
 for (const lacking of ['gossipOut', 'gossipIn'] as const) {
-  test(`a peer is judged mute after four consecutive checks in which ${lacking} is false`, () => {
+  test(`a connection is judged mute (unable to gossip) after four consecutive checks in which ${lacking} is false`, () => {
     const look = { [lacking]: false };
     assert.deepEqual(verdicts(look, look, look, look), ['fine', 'fine', 'fine', 'mute']);
     assert.deepEqual(new Set(verdicts(look, look, look, {}, look, look)), new Set(['fine']));
   });
 }
 
-test('a peer that has gossiped before is judged mute after a minute without gossip', () => {
+test('a connection that has carried gossip is judged mute (unable to gossip) after a minute without gossip', () => {
   assert.deepEqual(verdicts({ gossipSilentMs: 60_000 }), ['mute']);
   assert.deepEqual(verdicts({ gossipSilentMs: 59_999 }), ['fine']);
   assert.deepEqual(verdicts({ gossipSilentMs: null }), ['fine']);

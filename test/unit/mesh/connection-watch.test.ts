@@ -86,7 +86,7 @@ test('the connection watch disconnects a silent peer and keeps a responsive peer
   assert.equal(connection.fate, 'aborted');
 });
 
-test('a muted member stays connected without gossip streams', async () => {
+test('a member whose gossip is being ignored stays connected although it has no gossip streams', async () => {
   const { id, open, looks, muted } = await watching();
   const connection = open('outbound');
   connection.streams = [];
@@ -98,7 +98,7 @@ test('a muted member stays connected without gossip streams', async () => {
   assert.equal(connection.fate, 'aborted');
 });
 
-test('a lost gossip stream is reopened, and the connection is aborted if that fails', async () => {
+test('the connection watch reopens a lost gossip stream, and aborts the connection if reopening fails', async () => {
   const { open, looks, revived } = await watching();
   const connection = open('outbound');
   const streams = connection.streams;
@@ -123,7 +123,7 @@ test('a responsive peer whose gossip stopped is reconnected', async () => {
   assert.equal(connection.fate, 'aborted');
 });
 
-test("gossip relayed while a peer was disconnected does not count against the peer's new connection", async () => {
+test("the connection watch does not time a new connection's silence from gossip relayed before the peer connected", async () => {
   const { id, open, looks, watch, clock } = await watching();
   watch.forget(id);
   watch.recordGossip(id);
@@ -133,7 +133,7 @@ test("gossip relayed while a peer was disconnected does not count against the pe
   assert.equal(connection.fate, 'open');
 });
 
-test('if two nodes dialled each other, the one with the smaller id closes its idle inbound connection', async () => {
+test('if two nodes dialled each other, the node with the smaller id closes its idle inbound connection', async () => {
   for (const [self, closes] of [
     ['', true],
     ['~', false],

@@ -33,7 +33,7 @@ function callsTo(serve: (stream: Stream) => Promise<void>) {
 const present = (stream: Stream) =>
   serveControl(stream, { timers: new FakeClock(), onRequest: async () => OK });
 
-test('sequential RPCs share a stream, and concurrent RPCs use one each', async () => {
+test('sequential RPCs share a stream, and each concurrent RPC gets its own stream', async () => {
   const { call, streams } = callsTo(present);
   for (let count = 0; count < 3; count++) assert.deepEqual(await call(), OK);
   assert.equal(streams.length, 1);

@@ -36,6 +36,6 @@ for (const side of ['secureInbound', 'secureOutbound'] as const) {
   });
 }
 
-test('the corking wrapper throws an error for a connection without a socket field', () => {
+test('the wrapper that batches socket writes throws an error for a connection without a socket field', () => {
   assert.throws(() => wrap().secureInbound({} as never), /other connections/);
 });

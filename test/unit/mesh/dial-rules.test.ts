@@ -90,7 +90,7 @@ describe('dial rules for untrusted addresses', () => {
     assert.equal(some.permits('localhost'), false, 'a name is no address');
   });
 
-  test('valid networks are parsed, and malformed ones are rejected', () => {
+  test('the dial rules parse valid networks and reject malformed networks', () => {
     assert.deepEqual(parseNetwork('10.0.0.0/8'), { address: '10.0.0.0', prefix: 8, family: 'ipv4' });
     assert.equal(parseNetwork('::1')?.prefix, 128);
     for (const wrong of ['', '10.0.0.0/33', '10.0.0/8', '::/129', 'localhost', '10.0.0.0/8/8', '10.0.0.1/-1'])

@@ -20,7 +20,7 @@ const startOf = (atMs: number, digit: string): ProcessStart => ({ atMs, nonce: d
 const [A, B] = [startOf(1, 'a'), startOf(2, 'b')];
 
 describe('compareStarts', () => {
-  test('compareStarts reports a duplicate only if the first process responds again after the second', () => {
+  test('compareStarts reports a duplicate only if the first process still responds after the second has responded', () => {
     assert.equal(compareStarts(A, B, A), 'twins');
     assert.equal(compareStarts(B, A, B), 'twins');
   });
@@ -130,7 +130,7 @@ describe('a process with the key of a member', () => {
     return { fleet, watcher, first, told, startTwin, enter };
   }
 
-  test("a duplicate of a running member has its frames ignored and is sent the member's addresses", async () => {
+  test("a second process with a member's key has its frames ignored, and is sent the original process's addresses", async () => {
     const { fleet, watcher, first, told, startTwin, enter } = await setUp();
     await using _ = fleet;
     const twin = await startTwin();

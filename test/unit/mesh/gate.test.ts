@@ -25,7 +25,7 @@ describe('ConnectionLimiter', () => {
     assert.equal(room.enter('c', 'c1'), 'a1');
   });
 
-  test('the connection limiter frees a slot on leave, and ignores a repeated leave or enter', () => {
+  test("the connection limiter frees a connection's slot when it leaves, and ignores a repeated leave() or enter()", () => {
     const room = new ConnectionLimiter<string>(1);
     room.enter('a', 'a1');
     room.leave('a', 'a1');
@@ -36,7 +36,7 @@ describe('ConnectionLimiter', () => {
   });
 });
 
-test('each key has its own token bucket, which empties and refills over time', () => {
+test('the rate limiter gives each key its own token bucket, which empties and refills over time', () => {
   const clock = new FakeClock();
   const bucket = new TokenBucket({ burst: 3, perSecond: 2 }, { clock });
   const taken = (key: string, times: number) =>
@@ -110,7 +110,7 @@ function setUp() {
 }
 
 describe('the gate', () => {
-  test('the gate limits the handshake rate of one source without affecting other sources', () => {
+  test('the connection gate limits the handshake rate of one source address without affecting other addresses', () => {
     const { clock, call } = setUp();
     const begun = Array.from({ length: 2000 }, () => call(new Arrival('192.0.2.1')) === false);
     const count = begun.filter(Boolean).length;
@@ -120,7 +120,7 @@ describe('the gate', () => {
     assert.equal(call(new Arrival('192.0.2.1')), false, 'nobody is locked out');
   });
 
-  test('the gate evicts stalled handshakes in favour of new ones', () => {
+  test('the connection gate evicts stalled handshakes in favour of new handshakes', () => {
     const { clock, call, arrive } = setUp();
     const silent: Arrival[] = [];
     while (silent.length < 2 * MAX_HANDSHAKES) {
@@ -137,7 +137,7 @@ describe('the gate', () => {
     assert.ok(arrive('192.0.2.2', 'member'));
   });
 
-  test('the gate limits unauthenticated peers by connection count, not by peer id', () => {
+  test('the connection gate limits unauthenticated peers by connection count, not by peer id', () => {
     const { clock, arrive } = setUp();
     const arrivals: (Arrival | null)[] = [];
     for (let count = 0; count < 2 * MAX_UNAUTHENTICATED; count += 1) {
@@ -153,7 +153,7 @@ describe('the gate', () => {
     assert.equal(joiner?.aborted, false, 'one from another address keeps its place');
   });
 
-  test('the gate evicts the oldest connections of a member that has too many, and leaves other members alone', () => {
+  test('the connection gate evicts the oldest connections of a member that has too many, but not of other members', () => {
     const { arrive } = setUp();
     const other = arrive('192.0.2.3', 'member too');
     const members = Array.from({ length: 200 }, () => arrive('192.0.2.3', 'member'));
@@ -162,7 +162,7 @@ describe('the gate', () => {
     assert.deepEqual([open[0], open.at(-1), other?.aborted], [false, true, false]);
   });
 
-  test('the gate disconnects a peer that sends too much data before it has proved a token', () => {
+  test('the connection gate disconnects a peer that sends too much data before it has authenticated', () => {
     const { gate, arrive } = setUp();
     const [flood, joiner, member] = ['flood', 'joiner', 'member'].map((id) => arrive('192.0.2.1', id));
     for (let count = 0; count < 10; count += 1) {
@@ -175,7 +175,7 @@ describe('the gate', () => {
     assert.deepEqual([joiner?.aborted, member?.aborted], [false, false]);
   });
 
-  test("the gate frees a peer's connection slot once the peer is authenticated", () => {
+  test("the connection gate frees a peer's connection slot once the peer is authenticated", () => {
     const { gate, clock, arrive } = setUp();
     const first = arrive('192.0.2.1', 'joiner');
     gate.liftLimits('joiner');

@@ -20,7 +20,7 @@ function setUp(authors = 3) {
 const times = (count: number, ask: () => boolean): number =>
   Array.from({ length: count }, ask).filter(Boolean).length;
 
-test('a node that gossips 10,000 notices per second is throttled without affecting other nodes', () => {
+test('a node that gossips 10,000 messages per second is throttled without affecting other nodes', () => {
   const { clock, guard } = setUp();
   let heard = 0;
   for (let second = 0; second < 10; second += 1) {
@@ -31,7 +31,7 @@ test('a node that gossips 10,000 notices per second is throttled without affecti
   assert.ok(heard > 100 && heard < 1000, `${heard} of 100,000`);
 });
 
-test('a gossip notice of the maximum size is accepted only every few seconds', () => {
+test('the gossip guard accepts a message of the maximum size only every few seconds', () => {
   const { clock, guard } = setUp();
   assert.equal(
     times(10, () => guard.mayAccept('a', MAX_MESSAGE_BYTES)),
@@ -43,7 +43,7 @@ test('a gossip notice of the maximum size is accepted only every few seconds', (
   assert.equal(guard.mayAccept('a', MAX_MESSAGE_BYTES), true);
 });
 
-test('receivers accept every message that the send limit allows', () => {
+test('the gossip guard accepts every message from a sender that stays within the send limit', () => {
   const { clock, guard } = setUp();
   for (const bytes of [300, 3_000, 120_000]) {
     const said = { count: 0, heard: 0 };
@@ -59,7 +59,7 @@ test('receivers accept every message that the send limit allows', () => {
   }
 });
 
-test('a neighbour is never muted for relaying the maximum gossip rate of every author', () => {
+test('the gossip guard never mutes a neighbour that relays messages from all nodes at their maximum rate', () => {
   const { clock, guard, mutes } = setUp(4);
   for (let second = 0; second < 120; second += 1) {
     for (let message = 0; message < 4 * 32; message += 1) {
@@ -71,7 +71,7 @@ test('a neighbour is never muted for relaying the maximum gossip rate of every a
   assert.deepEqual(mutes, []);
 });
 
-test('a flooding neighbour is muted for a minute and logged once', () => {
+test('the gossip guard ignores a flooding neighbour for a minute and logs the flood once', () => {
   const { clock, guard, mutes, lines } = setUp();
   let brought = 0;
   while (!guard.isMuted('flood')) {
@@ -86,7 +86,7 @@ test('a flooding neighbour is muted for a minute and logged once', () => {
   assert.equal(guard.isMuted('flood'), false);
 });
 
-test('a neighbour that floods raw bytes is muted', () => {
+test('the gossip guard ignores a neighbour that floods the node with raw bytes', () => {
   const { guard } = setUp();
   for (let chunk = 0; chunk < 100 && !guard.isMuted('flood'); chunk += 1) guard.received('flood', 1024 ** 2);
   assert.ok(guard.isMuted('flood'));

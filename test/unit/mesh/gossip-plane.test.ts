@@ -48,7 +48,7 @@ function setUp() {
   return { clock, table, statusCache, mutes, say };
 }
 
-test('a replayed gossip message is not forwarded, and counts against the relaying node and not the author', () => {
+test('a replayed gossip message is not forwarded, and counts against the rate limit of its relay, not of its author', () => {
   const { statusCache, mutes, say } = setUp();
   assert.equal(say(1000, VICTIM), 'accept');
   for (let sequence = 1; sequence < 900; sequence += 1) assert.equal(say(sequence, RELAY), 'ignore');

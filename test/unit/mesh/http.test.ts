@@ -29,7 +29,7 @@ async function serving(handle: Parameters<typeof createServer>[1]): Promise<{
   return { fleet, server, open, there };
 }
 
-test('a 50 MB request and response arrive intact with bounded buffering', async () => {
+test('a 50 MB HTTP request and response cross the mesh intact, with bounded buffering', async () => {
   const { fleet, open } = await serving((incoming, response) => void pipeline(incoming, response));
   await using _ = fleet;
   let produced = 0;
@@ -113,7 +113,7 @@ test('a node can open a stream to itself', async () => {
   assert.equal(Buffer.concat(chunks).toString(), 'there and back');
 });
 
-test('destroying one end of a stream destroys the other', async () => {
+test('destroying one end of an HTTP stream over the mesh destroys the other end', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const [here, there] = [fleet.at(0), fleet.at(1)];

@@ -48,7 +48,7 @@ test('a join target can be a host name or a multiaddr with or without a peer id'
   }
 });
 
-test('an invitation is delivered and accepted over the join protocol', async () => {
+test('an invitation to join a cluster is delivered and accepted over the join protocol', async () => {
   await using fleet = await Fleet.of(2);
   const [worker, master] = [fleet.at(0), fleet.at(1)];
   const member = newMemberOf(worker.mesh.id, { addresses: worker.mesh.addresses() });
@@ -101,7 +101,7 @@ test('a wrong token is always refused and reaches no handler', async () => {
   assert.deepEqual(member.recorder.joins, []);
 });
 
-test('each wrong token is rejected after a longer delay', async () => {
+test('each join with a wrong token is rejected after a longer delay than the previous join', async () => {
   const waits: number[] = [];
   const clock: Clock = {
     ...systemClock,
@@ -126,7 +126,7 @@ test('the credential lookup for joins accepts join tokens but not node keys', ()
   assert.equal(lookUp({ type: 'peer', id }), null);
 });
 
-test('a peer with the right token can join even after wrong tokens from its address or its own id', async () => {
+test('a peer with the right token can join even after wrong tokens were sent from its address or with its peer id', async () => {
   await using fleet = await Fleet.of(1);
   const member = fleet.at(0);
   const guesser = await fleet.add({ token: WRONG });
@@ -160,7 +160,7 @@ test('dialling this node itself fails with SELF, with or without the peer id', a
   }
 });
 
-test('joining a closed port or bad target gives UNREACHABLE, and a web server or wrong id PROTOCOL', async () => {
+test('a join fails with UNREACHABLE for a closed port or invalid target, and PROTOCOL for a web server or wrong id', async () => {
   await using fleet = await Fleet.of(2);
   const [node, other] = [fleet.at(0), fleet.at(1)];
   const web = createServer((_request, response) => response.end());
@@ -225,7 +225,7 @@ test('inspect accepts the key of a member or of the node itself, even without a 
   assert.equal(await loadCredential(`${node.keyFile}-none`), null);
 });
 
-test('a listen address in use gives an error with a remedy', async () => {
+test('starting the mesh on an address that is in use gives an error with a remedy', async () => {
   await using fleet = await Fleet.of(1);
   const [listen = ''] = fleet.at(0).mesh.addresses();
   await assert.rejects(fleet.add({ listen: [listen] }), (error: MeshError) => {

@@ -61,7 +61,7 @@ function become({
   gate.admit(connection);
 }
 
-test("a member's connection and stream reach gossipsub immediately", async () => {
+test("the registrar passes a member's connection and stream to gossipsub immediately", async () => {
   const fixture = await setUp();
   become(fixture);
   fixture.reached.length = 0;
@@ -70,7 +70,7 @@ test("a member's connection and stream reach gossipsub immediately", async () =>
   assert.deepEqual(fixture.reached, ['connect', 'stream']);
 });
 
-test('a peer reaches gossipsub only after it becomes a member', async () => {
+test('the registrar passes a peer to gossipsub only after the peer becomes a member', async () => {
   const fixture = await setUp();
   await fixture.identified();
   const stream = await fixture.arrive();
@@ -99,7 +99,7 @@ test('a gossip stream that closed while the registrar held it is not passed to g
   assert.deepEqual(fixture.reached, ['connect']);
 });
 
-test('an expelled peer no longer reaches gossipsub', async () => {
+test("the registrar no longer passes a removed member's connections and streams to gossipsub", async () => {
   const fixture = await setUp();
   become(fixture);
   fixture.members.clear();

@@ -33,7 +33,7 @@ function setUp() {
   return { turns, take, pass };
 }
 
-test('all streams are accepted in order, four per event loop iteration', () => {
+test('the stream pacer accepts all new streams in order, four per event loop iteration', () => {
   const { turns, take, pass } = setUp();
   for (let id = 0; id < 10; id += 1) take(opened(id));
   pass();
@@ -43,7 +43,7 @@ test('all streams are accepted in order, four per event loop iteration', () => {
   pass();
 });
 
-test('streams that closed while waiting do not count against the limit per event loop iteration', () => {
+test('the stream pacer does not count streams that closed while waiting against its limit per event loop iteration', () => {
   const { turns, take, pass } = setUp();
   const events = Array.from({ length: 10 }, (_, id) => opened(id));
   for (const event of events) take(event);
@@ -52,7 +52,7 @@ test('streams that closed while waiting do not count against the limit per event
   assert.deepEqual(turns, [[0, 1, 2, 3], [9], []]);
 });
 
-test('the newest waiting streams are aborted when more than 64 MiB is buffered', () => {
+test('the stream pacer aborts the newest waiting streams when more than 64 MiB is buffered', () => {
   const { turns, take, pass } = setUp();
   const events = Array.from({ length: 80 }, (_, id) => opened(id, 1024 * 1024));
   for (const event of events) take(event);

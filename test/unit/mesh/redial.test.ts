@@ -18,7 +18,7 @@ async function found(node: Node, id: string) {
   await node.recorder.until(() => node.recorder.isConnected(id));
 }
 
-test('a member that restarts on the same address is found again', async () => {
+test('the mesh reconnects to a member that restarts on the same address', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
@@ -112,7 +112,7 @@ test('members that dial each other simultaneously never report a disconnect', as
   }
 });
 
-test('a member that is killed is reported as lost by its broken connection, not by a missing ping', async (t) => {
+test('the mesh detects a killed member from the broken connection, without waiting for a ping to fail', async (t) => {
   // The killed child cannot remove its temporary files.
   const scratch = await mkdtemp(join(tmpdir(), 'fsched-killed-'));
   t.after(() => rm(scratch, { recursive: true, force: true }));

@@ -38,7 +38,7 @@ test('the redialer dials immediately at first, then backs off but never gives up
   assert.ok(gaps.slice(8).every((gap) => gap >= 14_500 && gap <= 15_500));
 });
 
-test('an address change triggers an immediate dial', async () => {
+test("the redialer dials a peer immediately when the peer's address changes", async () => {
   const { dials, redialer, advance } = redialing(0.999);
   redialer.redialNow('a');
   await advance(60_000);
@@ -63,7 +63,7 @@ test('a connected or removed peer is not dialled again', async () => {
   assert.deepEqual(clock.pending(), []);
 });
 
-test('a connection that is closed again at once does not reset the back-off', async () => {
+test('a connection that closes immediately after opening does not reset the redial back-off', async () => {
   const { redialer, advance } = redialing(0.999);
   for (let round = 0; round < 5; round += 1) {
     redialer.lost('a');

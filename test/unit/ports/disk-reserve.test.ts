@@ -39,7 +39,7 @@ function spaceOf(sizeBytes: number, freeBytes = sizeBytes, freeFiles = 1e6): Dis
 }
 
 describe('the disk reserve', () => {
-  test('the disk reserve is a share of the disk, with a minimum size', async () => {
+  test("the disk space reserve is a fraction of the disk's size, but never less than a minimum", async () => {
     for (const [size, reserveBytes] of [
       [100 * GIB, 5 * GIB],
       [GIB, 64 * MIB],
@@ -110,7 +110,7 @@ describe('the ballast', () => {
       { readSpace: async () => spaceOf(GIB, free), logger: silentLogger },
     );
 
-  test('the ballast file is created only if free space exceeds the reserve, and is released only once', () =>
+  test('the placeholder (ballast) file is created only if free space exceeds the reserve, and is released only once', () =>
     inDirectory(async (path) => {
       const ballast = open(path);
       await ballast.start();
@@ -127,7 +127,7 @@ describe('the ballast', () => {
       assert.equal(statSync(path).size, 3 * MIB + 5);
     }));
 
-  test('the ballast survives a restart, is recreated if truncated, and is deleted on a full disk', () =>
+  test('the placeholder (ballast) file survives a restart, is recreated if truncated, and is deleted on a full disk', () =>
     inDirectory(async (path) => {
       await writeFile(path, 'half');
       const first = open(path);

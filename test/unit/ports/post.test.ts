@@ -66,7 +66,7 @@ test('a POST returns a failure if the connection is refused', async () => {
   assert.match(outcome.ok ? '' : outcome.error.message, /ECONNREFUSED/);
 });
 
-test('Retry-After is read as seconds or as a date on the clock of the endpoint', async () => {
+test("a POST reads Retry-After as seconds, or as a date relative to the endpoint's own clock", async () => {
   const send = postBy({ timeoutMs: 60_000 }, new DialRules({ listen: [LISTEN], allowed: LOOPBACK }));
   const date = 'Wed, 21 Oct 2015 07:28:00 GMT';
   for (const [value, retryAfterMs] of [

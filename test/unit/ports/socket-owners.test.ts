@@ -46,7 +46,7 @@ test('a socket without a process has no owner, although the kernel reports uid 0
   );
 });
 
-test("the owner lookup ignores a socket that matches only one of the connection's two endpoints", async () => {
+test("the socket owner lookup ignores a socket that matches only one of the connection's two endpoints", async () => {
   const others = [row(THEIRS, `${LOCAL}:2009`, { uid: 0 }), row(`${LOCAL}:9C41`, OURS, { uid: 0 })];
   assert.equal(await ownerIn(others), null);
 });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { planOf, read, refusal, sam, samWith, variablesOf } from './read.ts';
 
-test('a SAM function inherits the Globals section, and its events invoke its alias', () => {
+test("a SAM function inherits the Globals section, and its event sources invoke the function's alias", () => {
   const events = [
     'Get: {Type: Api, Properties: {Path: "/items/{id}/", Method: get}}',
     'Rest: {Type: HttpApi}',
@@ -109,7 +109,7 @@ test("intrinsic functions and conditions are evaluated with the template's param
   );
 });
 
-test('reading a template lists all used values that only AWS knows, and treats the secret values as secrets', () => {
+test('the SAM reader asks the user for each needed value that only AWS knows, and keeps secret values secret', () => {
   const template = samWith(
     [
       `A: !Sub "\${Queue}@\${Queue.Arn}"`,
@@ -216,7 +216,7 @@ test('a function with a registry image runs as a Runtime API client, with its co
   );
 });
 
-test('a template is refused if ignoring an unsupported feature would change its meaning', () => {
+test("a SAM template is refused if ignoring an unsupported feature would change the template's meaning", () => {
   const route = '{Type: Api, Properties: {Path: /, Method: get}}';
   for (const [template, message] of [
     [sam(['PackageType: Image']), /container images/],
@@ -247,7 +247,7 @@ test("the handler of an esbuild function is mapped from the bundle's layout to t
   assert.equal(handlerOf('app.run', 'src/a/app.ts, src/app.ts'), 'src/app.run');
 });
 
-test('an esbuild option that only affects bundling is reported, and any other esbuild option is refused', () => {
+test('the SAM reader reports an esbuild option that only affects bundling, and refuses any other esbuild option', () => {
   const harmless = {
     Format: 'esm',
     External: '[pg]',

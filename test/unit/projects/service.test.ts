@@ -90,7 +90,7 @@ function setUp(level = 4) {
   return { stateStore, apply, service, deploy, live, proposed, disposed, race };
 }
 
-test('one log entry deploys versions, aliases, schedules and routes, and removes dropped objects', async () => {
+test('a project deployment commits versions, aliases, schedules and routes in one log entry, and removes omitted ones', async () => {
   const { stateStore, deploy, live, proposed } = setUp();
   assert.equal(await deploy('1'), 'ok');
   assert.deepEqual(
@@ -107,7 +107,7 @@ test('one log entry deploys versions, aliases, schedules and routes, and removes
   );
 });
 
-test('redeploying keeps the state and pause of an unchanged schedule, and updates a changed schedule', async () => {
+test("redeploying a project keeps an unchanged schedule's id and paused state, and updates a changed schedule", async () => {
   const { stateStore, apply, deploy } = setUp();
   await deploy('1');
   const stored = () => stateStore.schedules.named('tick', 'default');
@@ -121,7 +121,7 @@ test('redeploying keeps the state and pause of an unchanged schedule, and update
   assert.deepEqual([stateStore.schedules.all().length, stored()?.paused], [1, true]);
 });
 
-test('moving an alias ends its canary and keeps its URL setting', async () => {
+test("a project deployment that moves an alias ends the alias's canary release and keeps its URL setting", async () => {
   const { stateStore, apply, deploy } = setUp();
   await deploy('1');
   const [before] = stateStore.aliases.all();

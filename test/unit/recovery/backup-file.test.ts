@@ -16,7 +16,7 @@ const refuses = (bytes: Uint8Array, message: RegExp | undefined, what?: string) 
     what,
   );
 
-test('a backup round-trips for any chunk size', async () => {
+test('a backup is read back unchanged, whatever the size of the chunks in which it arrives', async () => {
   const { stateStore, files } = stateWithFile();
   const bytes = await bytesOf(backupOf(stateStore, files));
   for (const size of [1, 7, bytes.length]) {

@@ -24,7 +24,7 @@ test('only loopback addresses and localhost count as loopback', () => {
   }
 });
 
-test('a caller is counted by its IPv4 address or its IPv6 /64', () => {
+test("a client's key for rate limits is its IPv4 address or its IPv6 /64 network", () => {
   for (const [address, network] of [
     ['192.0.2.1', '192.0.2.1'],
     ['::ffff:192.0.2.1', '192.0.2.1'],

@@ -117,7 +117,7 @@ describe('tokens', () => {
 });
 
 describe('local users', () => {
-  test("root is trusted, and so is the daemon's user, but each only if programs cannot run as that user", () => {
+  test("root and the daemon's user each need no token, unless uploaded programs run as that user", () => {
     const users = (own: number, asDaemon: boolean) => [...trustedUsers(own, asDaemon)];
     assert.deepEqual(users(1000, false), [0, 1000]);
     assert.deepEqual(users(0, false), [0]);
@@ -230,7 +230,7 @@ describe('local users', () => {
       );
   });
 
-  test('a trusted local user is limited to the scope of the node', async () => {
+  test('a trusted local user, who needs no token, has only the permission scope of the node itself', async () => {
     await using rest = await startRest();
     rest.backend.scopes.set('node-a', 'submit');
     assert.equal((await rest.call('POST', '/submit', SUBMIT)).status, 202);
@@ -275,7 +275,7 @@ describe('requests forwarded over the mesh', () => {
     return { master, follower, sent: () => sent, [Symbol.asyncDispose]: close };
   }
 
-  test('a forwarding member is limited to its scope: a worker may submit but not remove members', async () => {
+  test("a request forwarded without a token has the member's scope: a worker may submit runs but not remove members", async () => {
     await using nodes = await pair('node-b');
     const { follower, master } = nodes;
     assert.equal((await follower.call('POST', '/submit', SUBMIT)).status, 202);
@@ -285,7 +285,7 @@ describe('requests forwarded over the mesh', () => {
     assert.deepEqual(master.backend.selected, []);
   });
 
-  test('a node that is not a member gets 401', async () => {
+  test('a request that is forwarded by a non-member gets 401', async () => {
     await using nodes = await pair('node-x');
     assert.equal((await nodes.follower.call('POST', '/submit', SUBMIT)).status, 401);
     assertUntouched(nodes.master);

@@ -21,7 +21,7 @@ function fill(
   }
 }
 
-test('one function cannot take all connections, and regains its full share when they are released', () => {
+test('one function cannot take all connections, and can take as many again after releasing its connections', () => {
   const shares = new ConnectionShares(restDefaults);
   const held = [fill(shares, 'a', 'f'), fill(shares, 'a', 'g'), fill(shares, 'b', 'f')];
   assert.deepEqual(
@@ -43,7 +43,7 @@ test('a tenant cannot take the whole connection pool by using many functions or 
   }
 });
 
-test('any number of tenants leave a quarter of the connections for probes and operators', () => {
+test('tenants, however many, leave a quarter of the connections free for health probes and operators', () => {
   const shares = new ConnectionShares(restDefaults);
   assert.equal(Array.from({ length: 100 }, (_, index) => fill(shares, `t${index}`, 'f')).flat().length, 1536);
 });
@@ -60,14 +60,14 @@ test('competing tenants converge on equal shares of the connections', () => {
   assert.ok(Math.abs(first.length - late.length) < 10, `${first.length} and ${late.length}`);
 });
 
-test('the connection limit of one remote address is shared between tenants too', () => {
+test('one tenant cannot use up the connection limit of a remote address that other tenants also use', () => {
   const shares = new ConnectionShares(restDefaults);
   const held = fill(shares, 'a', 'f', '192.0.2.1');
   assert.deepEqual([held.length, fill(shares, 'b', 'f', '192.0.2.1').length], [256, 86]);
   assert.equal(fill(shares, 'a', 'f', '192.0.2.2').length, 256);
 });
 
-test('waits for runs and output streams count against the connection shares of the entry node', async () => {
+test('waits for runs and output streams count against the connection limits of the node that the client connected to', async () => {
   const backend = new FakeBackend();
   const gate = Promise.withResolvers<void>();
   let waiting = 0;

@@ -59,7 +59,7 @@ describe('the per-network connection limit', () => {
     assert.deepEqual(response, ['', '', 'HTTP/1.1 503', '', 'HTTP/1.1 503']);
   });
 
-  test('the per-network limit counts a TLS connection before its handshake, and refuses it afterwards', () => {
+  test('the per-network limit counts a TLS connection before its handshake, but sends a 503 only after the handshake', () => {
     const { arrive, server, connections } = setUp({ tls: true });
     const held = [arrive('192.0.2.1'), arrive('192.0.2.1')];
     const refused = arrive('192.0.2.1');
@@ -91,7 +91,7 @@ describe('the per-network connection limit', () => {
     assert.match(arrive('192.0.2.1').response, /^HTTP\/1\.1 503 /);
   });
 
-  test('the number of pending refusals is bounded, and they do not count against other networks', async () => {
+  test('at most 64 refused connections are sent a 503 at a time, and they do not block clients from other networks', async () => {
     const { arrive, clock } = setUp();
     const all = Array.from({ length: 2 + 64 + 36 }, () => arrive('192.0.2.1'));
     await settled();
@@ -120,7 +120,7 @@ describe('at the connection limit', () => {
     for (const socket of held) socket.destroy();
   });
 
-  test('at the connection limit, a probe evicts an idle keep-alive connection', async () => {
+  test("at the connection limit, a health probe's new connection evicts an idle keep-alive connection", async () => {
     await using rest = await startRest({ maxConnections: 2 }, new FakeBackend(), { trusts: nobodyTrusted });
     const held: Socket[] = [];
     while (held.length < 2) {

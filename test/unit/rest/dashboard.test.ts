@@ -28,7 +28,7 @@ test('the dashboard needs no token or known host name, and may load nothing from
   assert.equal((await rest.call('GET', '/tasks')).status, 401);
 });
 
-test('the root path redirects browsers to the dashboard and gives other clients the links', async () => {
+test('the root path redirects browsers to the dashboard and gives other clients an index of links', async () => {
   await using rest = await startRest();
   const shown = await rest.call('GET', '/', undefined, BROWSER);
   assert.deepEqual([shown.status, shown.headers.location, shown.headers.vary], [302, 'ui', 'accept']);

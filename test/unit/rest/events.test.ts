@@ -142,7 +142,7 @@ describe('the event stream', () => {
   });
 });
 
-test('an idle event stream gets heartbeats that advance its position past filtered events', async () => {
+test("an idle event stream gets heartbeats that move the client's resume position past filtered-out events", async () => {
   const backend = new FakeBackend();
   const clock = new FakeClock();
   const controller = new AbortController();
@@ -165,7 +165,7 @@ test('an idle event stream gets heartbeats that advance its position past filter
   assert.equal((await last).done, true);
 });
 
-test('a removed node sends its remaining events and the reason, then ends the stream', async () => {
+test('a node that was removed from the cluster sends its remaining events and the reason, then ends the event stream', async () => {
   const backend = new FakeBackend();
   await using rest = await startRest({}, backend);
   const follower = await EventClient.of(rest);
@@ -183,7 +183,7 @@ test('a removed node sends its remaining events and the reason, then ends the st
   await until(() => again.ended, 'the end of a second stream');
 });
 
-test("the event stream does not mistake another log's id for an id that the node has yet to reach", async () => {
+test('the event stream does not wait forever for an event id that comes from a different Raft log', async () => {
   const backend = new FakeBackend();
   const clock = new FakeClock();
   queue(backend, 'r1');

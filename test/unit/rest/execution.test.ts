@@ -10,7 +10,7 @@ const body = { command: 'python3 -u', task_id: 't1', input_size: 1024 };
 const RUN = '/controller/task/run';
 const BENCHMARK = '/controller/task/benchmark';
 
-test('a run response has the fields of the original API, the added fields and the mode', async () => {
+test('a run response has the fields of the original API, the newer fields, and a header with the scheduling mode', async () => {
   await using rest = await startRest();
   const reply = await rest.call('POST', RUN, body);
   assert.equal(reply.status, 200);
@@ -173,7 +173,7 @@ test('a benchmark response matches the original API exactly', async () => {
   );
 });
 
-test('the requested profiler is passed to the benchmark, and defaults to auto', async () => {
+test('a benchmark request passes its choice of profiler to the backend, and the default is auto', async () => {
   await using rest = await startRest();
   for (const profiler of ['auto', 'resctrl', 'cachegrind', 'wallclock'])
     assert.equal((await rest.call('POST', BENCHMARK, { ...body, profiler })).status, 200);
@@ -185,7 +185,7 @@ test('the requested profiler is passed to the benchmark, and defaults to auto', 
   assert.match(String(refused.json.message), /"profiler".*auto.*resctrl.*cachegrind.*wallclock/);
 });
 
-test('the execution limit is passed to the benchmark, and defaults to no limit', async () => {
+test('a benchmark request passes its limit on program executions to the backend, and the default is no limit', async () => {
   await using rest = await startRest();
   for (const executions of [2, 48, undefined])
     assert.equal((await rest.call('POST', BENCHMARK, { ...body, executions })).status, 200);
@@ -222,7 +222,7 @@ test('run and submit accept a max_slowdown from 1 to 100', async () => {
   }
 });
 
-test('a run response explains its number of ways', async () => {
+test("a run response explains how the run's number of cache ways was chosen", async () => {
   await using rest = await startRest();
   const choice = {
     needed: 3,
@@ -254,7 +254,7 @@ test('a run response explains its number of ways', async () => {
   assert.deepEqual(result.choice, shown);
 });
 
-test('a profiling run includes its measurement', async () => {
+test('the response for a profiling run includes the measured time and cache counters', async () => {
   await using rest = await startRest();
   const counts = { cycles: 1234, iRefs: 1000, l1Misses: 3, llMisses: 2 };
   const measured = aRun('m1', {
@@ -382,7 +382,7 @@ test('a benchmark whose program fails gets 422', async () => {
   assert.equal((await rest.call('POST', BENCHMARK, body)).status, 422);
 });
 
-test('the Idempotency-Key is checked and passed on', async () => {
+test('the Idempotency-Key header is validated and passed to the backend', async () => {
   await using rest = await startRest();
   const key = `a key ~${'x'.repeat(248)}`;
   assert.equal((await rest.call('POST', RUN, body, { 'idempotency-key': key })).status, 200);
@@ -410,7 +410,7 @@ test('a client disconnect aborts the wait for its run', async () => {
   await until(() => rest.backend.aborted.includes('run'), 'the abort');
 });
 
-test('a benchmark reports the mean time of the point with the most ways', async () => {
+test('a benchmark response reports the mean run time that was measured with the most cache ways', async () => {
   await using rest = await startRest();
   const times: readonly [number, string][] = [
     [0, '0us'],

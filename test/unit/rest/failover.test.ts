@@ -10,7 +10,7 @@ const RUN = '/controller/task/run';
 const body = { command: 'python3', task_id: 't1', input_size: 1 };
 const MiB = 1024 * 1024;
 
-test('if the master is lost before responding, its successor gets the request with the same key', async () => {
+test('if the master is lost before responding, the next master gets the request with the same idempotency key', async () => {
   await using first = await startRest();
   await using second = await startRest();
   await using follower = await startRest();
@@ -41,7 +41,7 @@ test('forwarding preserves the idempotency key of the client', async () => {
   assert.equal(master.backend.runRequests[0]?.idempotencyKey, 'mine');
 });
 
-test('a request to an unresponsive master is resent when another is elected', async () => {
+test('a request to an unresponsive master is resent when another master is elected', async () => {
   await using silent = await startRest();
   await using next = await startRest();
   await using follower = await startRest();
@@ -95,7 +95,7 @@ test('a request is resent to the next master if its stream breaks before anythin
   assert.equal((await pending).status, 200);
 });
 
-test('a node that becomes master serves its pending forwarded request itself, with the same key', async () => {
+test('a node that becomes master while forwarding a request serves the request itself, with the same idempotency key', async () => {
   await using first = await startRest();
   await using follower = await startRest();
   const old = other(first);
@@ -111,7 +111,7 @@ test('a node that becomes master serves its pending forwarded request itself, wi
   assert.deepEqual(follower.backend.runRequests, first.backend.runRequests);
 });
 
-test('a master that is deposed during a request resends it to its successor with the same key', async () => {
+test('a master that is deposed during a request resends the request to the next master with the same idempotency key', async () => {
   await using next = await startRest();
   await using old = await startRest({ electionGraceMs: 5_000 });
   const keys: unknown[] = [];
@@ -192,7 +192,7 @@ test('a request gets 503 with Retry-After if no master is elected in time', asyn
   assert.deepEqual([reply.status, reply.json.code, reply.headers['retry-after']], [503, 'NO_MASTER', '1']);
 });
 
-test('a non-repeatable request gets 503 when the master is lost', async () => {
+test('a forwarded request that cannot be resent, such as an upload, gets 503 when the master is lost', async () => {
   await using first = await startRest();
   await using follower = await startRest();
   const old = other(first);

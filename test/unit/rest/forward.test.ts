@@ -166,7 +166,7 @@ test('a 50 MiB download through a follower is streamed with back-pressure', asyn
   assert.equal(received, total);
 });
 
-test('followed output is relayed through a member without buffering', async () => {
+test('a member relays the live output of a run from the master without buffering', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master);
@@ -180,7 +180,7 @@ test('followed output is relayed through a member without buffering', async () =
   assert.equal((await reader.read()).done, true);
 });
 
-test('a client disconnect reaches the master', async () => {
+test('the master notices when the client of a forwarded request disconnects', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master);

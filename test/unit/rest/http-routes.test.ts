@@ -150,7 +150,7 @@ test('an event of payload format 2.0 contains the route key and the path paramet
   assert.equal(event.headers.cookie, undefined);
 });
 
-test('a request becomes an event of format 1.0', async () => {
+test("an HTTP request to a route becomes an event in API Gateway's payload format 1.0", async () => {
   const routes = [aRoute('ANY /items/{id}', V1), aRoute('GET /me', { ...V1, access: 'token' })];
   await using rest = await start(
     { routes, stage: 'Prod', binaryMediaTypes: ['image/*'] },
@@ -287,7 +287,7 @@ test("with CORS settings, preflights need no credentials and a function's CORS h
     assert.equal(corsOf(await rest.ask(line, { origin: PAGE }))['allow-origin'], PAGE);
 });
 
-test("a route's preflight settings apply only to preflights, and an OPTIONS route overrides them", async () => {
+test("a route's CORS preflight settings apply only to preflight requests, and an OPTIONS route overrides them", async () => {
   const preflight: Route['preflight'] = { allowOrigins: ['*'] };
   const routes = ['PUT /a', 'PUT /b', 'OPTIONS /b'].map((key) => aRoute(key, { preflight }));
   await using rest = await start({ routes });

@@ -9,7 +9,7 @@ const json = fc
   .map(([value, space]) => JSON.stringify(value, null, space));
 const space = fc.constantFrom('', ' ', '\r\n', '\t ');
 
-test('an object member is found as JSON.parse finds it, so the last duplicate wins', () => {
+test('the JSON source scanner finds the same object member as JSON.parse, so the last duplicate key wins', () => {
   const key = fc.oneof(fc.constantFrom('a', '__proto__', 'b"', '\\'), fc.string());
   const members = fc.array(fc.tuple(key, json, space), { maxLength: 6 });
   fc.assert(

@@ -44,7 +44,7 @@ test("a function has Lambda's defaults, and an update changes only the fields th
   assert.equal((await rest.json('PUT', `${F}/configuration`, { Environment: {} })).Environment, undefined);
 });
 
-test('an invalid request creates and changes nothing', async () => {
+test('an invalid Lambda request neither creates nor changes a function', async () => {
   await using rest = await startManaged();
   assert.equal(outcomeOf(await rest.create({ ...ZIP, FunctionName: 'a.b' })), '400 Validation');
   for (const fields of [

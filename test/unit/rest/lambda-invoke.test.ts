@@ -32,7 +32,7 @@ async function openStream(port: number, headers: Record<string, string> = {}) {
   return { headers: response.headers, events };
 }
 
-test('invalid access keys give the matching AWS exception, and large bodies are verified too', async () => {
+test('Invoke refuses an invalid access key with the matching AWS exception, and verifies signatures of large bodies', async () => {
   await using rest = await startLambda();
   const large = JSON.stringify('x'.repeat(300_000));
   assert.equal((await rest.send('POST', INVOKE, large)).text, large);
@@ -70,7 +70,7 @@ test('GetCallerIdentity responds in XML, and only to a POST that is signed for S
     assert.deepEqual([reply.status >= 400, reply.headers['x-amzn-requestid']], [true, undefined]);
 });
 
-test('Invoke reports $LATEST only for an unpublished version or an unqualified Lambda function', async () => {
+test('Invoke reports $LATEST only for an unpublished version, or for a Lambda function called without a qualifier', async () => {
   await using rest = await startLambda();
   for (const [state, qualifier, expected] of [
     [undefined, undefined, '2'],
@@ -91,7 +91,7 @@ test('Invoke reports $LATEST only for an unpublished version or an unqualified L
   }
 });
 
-test('a dry run starts nothing, and only a repeated invocation id counts as a retry', async () => {
+test('a DryRun invocation calls no function, and a call counts as a retry only if it repeats an SDK invocation id', async () => {
   await using rest = await startLambda();
   for (const path of [INVOKE, STREAM]) {
     rest.backend.invoker.calls.length = 0;

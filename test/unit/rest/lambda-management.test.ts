@@ -25,7 +25,7 @@ const refusal =
   (error: ApiError) =>
     error.headers['x-amzn-errortype'] === type && error.statusCode < 500 && error.message.includes(field);
 
-test('an unsupported field that would change behaviour is refused by name, but its neutral value is accepted', () => {
+test('an unsupported Lambda field is refused by name, unless its value would not change behaviour', () => {
   for (const [field, refused, neutral] of [
     ['Layers', ['arn'], []],
     ['VpcConfig', { SubnetIds: ['s'] }, { SubnetIds: [], Ipv6AllowedForDualStack: false }],
@@ -51,7 +51,7 @@ test('an unsupported field that would change behaviour is refused by name, but i
     assert.throws(() => create(fields), refusal('ValidationException', Object.keys(fields)[0]));
 });
 
-test('only a permission that makes a URL public without a condition is accepted', async () => {
+test('a Lambda permission is accepted only if it makes a function URL public unconditionally', async () => {
   const open = {
     StatementId: 's',
     Principal: '*',
@@ -69,7 +69,7 @@ test('only a permission that makes a URL public without a condition is accepted'
   }
 });
 
-test('a configured URL is public only with a permission, and never for a version that requires a token', () => {
+test("a URL configured through Lambda's API is public only with a permission, and never if the version needs a token", () => {
   const url = { label: 'f', authType: 'NONE', createdAtMs: 1, updatedAtMs: 1 } as const;
   const closed = { tenant: 'default', functionName: 'f', alias: null, tags: [], url, statements: [] };
   const open = { ...closed, statements: [{ id: 's', action: 'lambda:InvokeFunctionUrl' }] } as const;

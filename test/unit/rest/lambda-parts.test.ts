@@ -16,7 +16,7 @@ const MIB = 1024 ** 2;
 const RETURNED = { type: 'value', value: Buffer.from('1'), durationMs: 1.5 } as const;
 const FACTS = { requestId: 'r', version: '2', wantsLogTail: false };
 
-test('Invoke takes its qualifier from the name or the query, and refuses what it cannot honour', () => {
+test('Invoke takes the version or alias from the function name or the query, and refuses unsupported parameters', () => {
   const parse = (name: string, qualifier?: string, headers = {}, body = '') =>
     parseInvoke(name, qualifier, headers, Buffer.from(body));
   const event = Buffer.from('{}');
@@ -41,7 +41,7 @@ test('Invoke takes its qualifier from the name or the query, and refuses what it
     assert.throws(refused, { code: 'BAD_REQUEST' });
 });
 
-test("a failed call has Lambda's error type, and a log tail in Lambda's format with whole characters", () => {
+test("a failed call returns Lambda's error type, and a log tail in Lambda's format that splits no character", () => {
   const error = { type: 'KeyError', message: 'm', stack: 'a\n\nb\n' };
   for (const [failure, errorType] of [
     ['timeout', 'Sandbox.Timedout'],
@@ -97,7 +97,7 @@ test('request bodies have a size limit and count against a memory budget until t
   assert.deepEqual([await unfinished[0]?.outcome, await send(4 * MIB)], ['BAD_REQUEST', 4 * MIB]);
 });
 
-test('a collected stream cancels its handler once, at the first byte over the limit', () => {
+test('when Invoke buffers a streamed response, it cancels the handler once, at the first byte over the size limit', () => {
   const stream = new CollectedStream();
   let cancels = 0;
   stream.attach({ onCancel: () => void cancels++, onDrain: () => undefined } as never);
@@ -110,7 +110,7 @@ test('a collected stream cancels its handler once, at the first byte over the li
   });
 });
 
-test('an event stream notifies its handler when the client has caught up or has disconnected', () => {
+test('InvokeWithResponseStream notifies the handler when the client can take more data or has disconnected', () => {
   for (const [destroyed, expected] of [
     [false, ['drain', 'cancel']],
     [true, ['cancel', 'drain']],

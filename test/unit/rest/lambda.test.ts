@@ -71,7 +71,7 @@ test('a signature covers the path, query, body, headers and time', async () => {
   assert.equal((await later.call('POST', PATH, '[1]', SIGNED)).status, 403);
 });
 
-test('Invoke has a retryable status only until the call may have started', async () => {
+test('Invoke returns a status that SDKs retry only if the call has certainly not started', async () => {
   const refusals = ['QUEUE_FULL' as const, 'UNAVAILABLE' as const];
   await using rest = await start(async () => {
     const code = refusals.shift();
@@ -84,7 +84,7 @@ test('Invoke has a retryable status only until the call may have started', async
   }
 });
 
-test('an SDK retry takes over the call that its first attempt left in the queue', async () => {
+test("an SDK retry waits for the call that the SDK's first attempt queued, instead of starting another call", async () => {
   const guard = new RetryGuard<boolean>();
   const turn = Promise.withResolvers<void>();
   void guard.once(
@@ -130,7 +130,7 @@ test('the function URL listener serves only functions that enabled a URL, and tr
   }
 });
 
-test('a request becomes an event of payload format 2.0', async () => {
+test('a request to a function URL becomes an event in payload format 2.0', async () => {
   await using rest = await start();
   const url = `${rest.urlOf('open')}/%zz?a=1&a=2&__proto__=?`;
   const headers = {
@@ -198,7 +198,7 @@ test('a return value cannot break the HTTP response or affect other hosts', asyn
   }
 });
 
-test("after a rollback, a queued URL request is authorized with the earlier version's settings", async () => {
+test("after a rollback, a queued request to a function URL is authorized with the restored version's settings", async () => {
   await using rest = await start(async (task) => {
     rest.backend.invoker.resolve = async () => succeed({ ...task, settings: SETTINGS.locked });
     rest.backend.invoker.invoke = echo;
@@ -235,7 +235,7 @@ test("every endpoint reports a call's cache allocation in a header that the func
     }
 });
 
-test("calls beyond a function's connection share get 429 on every endpoint, but other calls succeed", async () => {
+test("calls beyond a function's share of the connections get 429 on every endpoint, but other calls succeed", async () => {
   const gate = Promise.withResolvers<void>();
   let waiting = 0;
   const invoke: Invoker['invoke'] = async (task, call) => {

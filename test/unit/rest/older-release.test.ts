@@ -44,7 +44,7 @@ test('a request for a route that the master lacks gets a 409 that names the memb
   }
 });
 
-test('a key that only an older master rejects gives 409, but a misspelt or misplaced key gives 400', async () => {
+test('a request key that only an older master rejects gives 409, but a misspelt or misplaced key gives 400', async () => {
   for (const [key, allowed, status] of [
     ['verify', 'sha256, file_name', 409],
     ['verfy', 'sha256, file_name', 400],
@@ -59,7 +59,7 @@ test('a key that only an older master rejects gives 409, but a misspelt or mispl
   }
 });
 
-test("a follower relays the 404 for a missing object and for the CLI's check for an older master", async () => {
+test("a follower relays the master's 404 for a missing object, and for routes that the CLI uses to detect old masters", async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master);
@@ -70,7 +70,7 @@ test("a follower relays the 404 for a missing object and for the CLI's check for
   assert.equal((await ofOlder.call('GET', '/functions/f')).status, 409);
 });
 
-test('a backup has a placeholder snapshot only if the CLI requests it and the feature level is above 3', async () => {
+test('a backup includes a placeholder snapshot for older CLIs only if a CLI requests it above feature level 3', async () => {
   await using rest = await startRest();
   const view = rest.backend.cluster();
   const backups = mock.method(rest.backend, 'backUp');

@@ -125,7 +125,7 @@ test('every JSON request and response schema is a named component', async () => 
     }
 });
 
-test('repeatable routes document the Idempotency-Key header', async () => {
+test('routes whose requests can safely be resent document the Idempotency-Key header', async () => {
   await using rest = await startRest();
   const keyed = operations(await load(rest)).filter(({ operation }) =>
     operation.parameters?.some(({ name }) => name === 'Idempotency-Key'),

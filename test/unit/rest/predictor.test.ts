@@ -4,7 +4,7 @@ import { fail } from '../../../protocols/schema/outcome.ts';
 import { NOW } from './fixtures.ts';
 import { other, startRest } from './harness.ts';
 
-test('the model endpoint lists the current version, all versions, their nodes and dropped models', async () => {
+test("the model endpoint lists the current and all other model versions, each node's version, and discarded models", async () => {
   await using rest = await startRest();
   const { json } = await rest.call('GET', '/predictor/model');
   const { versions, dropped, ...more } = json as { versions: { version: number }[]; dropped: object[] };
@@ -65,7 +65,7 @@ test('selecting a model accepts a known version, and returns 404 or 400 otherwis
   }
 });
 
-test('training returns 202 with a summary of its data, or 409 with the reason', async () => {
+test('a request to train the model returns 202 with a summary of the training data, or 409 with the reason', async () => {
   await using rest = await startRest();
   const reply = await rest.call('POST', '/predictor/model/train');
   assert.equal(reply.status, 202);
@@ -79,7 +79,7 @@ test('training returns 202 with a summary of its data, or 409 with the reason', 
   );
 });
 
-test("a prediction's explanation has the measured points, curve, uncertainty band and chosen ways", async () => {
+test("a prediction's explanation has the measured points, the curve, the uncertainty band and the chosen cache ways", async () => {
   await using rest = await startRest();
   const reply = await rest.call('GET', '/predictor/explain?task_id=t1&input_size=1024&max_slowdown=1.2');
   assert.equal(reply.status, 200);
@@ -131,7 +131,7 @@ test("a prediction's explanation has the measured points, curve, uncertainty ban
   assert.deepEqual(rest.backend.explainRequests.at(-1), byName);
 });
 
-test('an explanation is available as SVG, also through a follower', async () => {
+test("a prediction's explanation is available as SVG, also through a follower", async () => {
   await using rest = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(rest);
@@ -144,7 +144,7 @@ test('an explanation is available as SVG, also through a follower', async () => 
   }
 });
 
-test('explain refuses missing or invalid parameters', async () => {
+test('the endpoint that explains predictions refuses missing or invalid parameters', async () => {
   await using rest = await startRest();
   for (const query of [
     'input_size=1',

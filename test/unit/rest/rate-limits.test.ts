@@ -67,7 +67,7 @@ describe('rate limits', () => {
     assert.deepEqual(await statuses(rest, LIMIT, right), times(LIMIT, 200), 'from the same address');
   });
 
-  test('an unknown token counts once against the rate limit, before the wait for its replication', async () => {
+  test('an unknown token counts once against the rate limit, before the node waits for the token to replicate', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     let waited = 0;
     rest.backend.bearer = async (_token, mayWait) => {
@@ -93,7 +93,7 @@ describe('rate limits', () => {
     assert.deepEqual(await statuses(rest, LIMIT + 1, token, '/nowhere'), [...times(LIMIT, 404), 429]);
   });
 
-  test('malformed paths and overlong ids are authenticated, rate-limited and measured', async () => {
+  test('requests with malformed paths or overlong ids are authenticated, rate-limited and counted in the metrics', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
     const tokens = ['a', 'b', 'c'].map((letter) => rest.backend.addToken(letter.repeat(32), 'read'));
     for (const [path, index, status] of [
@@ -126,7 +126,7 @@ test('the rate limit can be changed while the server runs', async () => {
 });
 
 describe('rate limits of forwarded requests', () => {
-  test('a request counts against its caller at the entry node, and not again at the master', async () => {
+  test("a forwarded request counts against the caller's rate limit on the first node, and not again on the master", async () => {
     await using master = await startRest(FEW);
     const backend = new FakeBackend();
     await using node = await startRest({ rateLimit: null }, backend, { trusts: nobodyTrusted });

@@ -387,7 +387,7 @@ test('changing the log level of a member reaches the backend and is audited', as
   assert.equal((await rest.call('PUT', '/cluster/workers/x/log-level', { level: 'info' })).status, 404);
 });
 
-test('the cluster state and the generosity are reported', async () => {
+test("the API reports the cluster state and the predictor's generosity setting", async () => {
   await using rest = await startRest();
   const { json } = await rest.call('GET', '/cluster');
   const { members, ...rest_ } = json;
@@ -422,7 +422,7 @@ test('unknown paths get 404 and wrong methods get 405', async () => {
   assert.equal((await rest.call('POST', '/nope', '<x/>', { 'content-type': 'text/xml' })).status, 404);
 });
 
-test('local endpoints respond without a master and without waiting for one', async () => {
+test('endpoints that each node serves itself, such as /healthz, respond at once when there is no master', async () => {
   await using rest = await startRest();
   rest.backend.leader = null;
   rest.backend.authorityNow = { kind: 'none', reason: 'An election is going on.', retryAfterSeconds: 2 };

@@ -28,7 +28,7 @@ test('a signature is valid from five minutes before its time to five minutes aft
   }
 });
 
-test('a signature covers the query parameters sorted by name and then by value', () => {
+test('an AWS signature covers the query parameters sorted by name and then by value', () => {
   for (const [query, signature] of Object.entries(SIGNATURES)) {
     const headers = headersWith(signature);
     const accepts = (sent: string) =>

@@ -63,7 +63,7 @@ describe('a slow request body', () => {
     });
   }
 
-  test('a slow request body is aborted by the entry node while it is being forwarded', async () => {
+  test('a node that is forwarding a request to the master aborts the request if the body arrives too slowly', async () => {
     await using master = await startRest();
     const backend = new FakeBackend();
     backend.authorityNow = other(master);

@@ -27,7 +27,7 @@ function finished(enforcement: Enforcement, spec: Partial<RunSpec> = {}, ways = 
   return presentRunDetail({ run, stdout: null, stderr: null });
 }
 
-test('a run reports the ways that were chosen for the cache on which it was placed', () => {
+test('a run reports the number of cache ways that was chosen for the cache on which the run was placed', () => {
   const { choice, result, ways_reason: reason } = finished('enforced');
   assert.ok(choice);
   assert.deepEqual([choice.needed, choice.at_most, choice.guaranteed], [12, 1.04, true]);
@@ -36,7 +36,7 @@ test('a run reports the ways that were chosen for the cache on which it was plac
   assert.match(describeChoice(choice), /1\.04/);
 });
 
-test('an unenforced, shared, best-effort or undersized run shows no slowdown bound', () => {
+test('a run shows no slowdown bound if it is best-effort, or its cache ways are shared, too few or not enforced', () => {
   const runs = [
     finished('unenforced'),
     finished('shared'),
@@ -51,20 +51,20 @@ test('an unenforced, shared, best-effort or undersized run shows no slowdown bou
   assert.doesNotMatch(finished('unenforced').ways_reason ?? '', /%/);
 });
 
-test('a run is not reported as guaranteed if no partition meets its slowdown target', () => {
+test("a run's slowdown is not reported as guaranteed if no cache partition size meets the run's slowdown target", () => {
   const run = finished('enforced', {}, 12, { ...placed, expectedSlowdown: 1.08, atMost: 1.08 });
   assert.equal(run.choice?.guaranteed, false);
   assert.match(run.ways_reason ?? '', /^no partition.* 8 %/);
 });
 
-test('a prediction for an unenforced cache has no slowdown bound', () => {
+test('a prediction has no slowdown bound for a cache on which partitions are not enforced', () => {
   const shown = presentExplanation({ ...anExplanation, isEnforced: false });
   assert.deepEqual([shown.expected_slowdown, shown.at_most], [1.01, null]);
   assert.match(shown.why, /not enforced/);
   assert.doesNotMatch(describeExplanation(shown).join('\n'), /p90/);
 });
 
-test('a timing-only benchmark is shown without a curve or a slowdown bound', () => {
+test('a benchmark that measured only wall-clock time is shown without a slowdown curve or a slowdown bound', () => {
   const timed = {
     ...anExplanation,
     choice: null,

@@ -22,7 +22,7 @@ test('without a master, a node serves reads from local state if the client allow
   assert.equal((await rest.call('GET', '/runs', undefined, allows('max-stale=9999999999'))).status, 503);
 });
 
-test('writes ignore max-stale, and stale reads are not forwarded', async () => {
+test('a follower serves a read with max-stale itself, but forwards a write with max-stale to the master', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   follower.backend.authorityNow = other(master, 'master');

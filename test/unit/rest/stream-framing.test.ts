@@ -9,7 +9,7 @@ import { TASK } from '../state/fixtures.ts';
 
 const withPrelude = (json: string, body = ''): Buffer => Buffer.from(`${json}${'\0'.repeat(8)}${body}`);
 
-test('the prelude of a streamed response is parsed wherever the chunk boundaries fall', () => {
+test('the status and headers at the start of a streamed response are parsed wherever the chunk boundaries fall', () => {
   const bytes = withPrelude('{"statusCode":404,"headers":{"X-A":"1","Transfer-Encoding":"gzip"}}', '\0a');
   for (let at = 0; at < bytes.length - 2; at++) {
     const reader = new PreludeReader();
@@ -25,7 +25,7 @@ test('the prelude of a streamed response is parsed wherever the chunk boundaries
   }
 });
 
-test('an invalid or endless prelude of a streamed response is refused', () => {
+test('a streamed response is refused if its leading status and headers are invalid or never end', () => {
   for (const json of ['', '[]', '{', '{"statusCode":101}', '{"headers":{"a":"b\\nc"}}'])
     assert.equal(new PreludeReader().read(withPrelude(json))?.ok, false, json);
   assert.equal(new PreludeReader().read(Buffer.alloc(20_000, ' '))?.ok, false);

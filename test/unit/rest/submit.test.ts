@@ -76,7 +76,7 @@ test('a run reports its speculative attempt and which attempt won', async () => 
   assert.equal((await rest.call('GET', '/runs/r1')).json.rival_of, 'r0');
 });
 
-test('a batch is submitted in order, and a retry with its key is idempotent', async () => {
+test('a batch of runs is submitted in order, and a retry with the same idempotency key creates no duplicates', async () => {
   await using rest = await startRest();
   const sizes = Array.from({ length: 70 }, (_, index) => index);
   const runs = sizes.map((size) => ({ function_name: 'f', parameters: { input_size: size } }));
@@ -101,7 +101,7 @@ test('a batch is submitted in order, and a retry with its key is idempotent', as
   );
 });
 
-test('a full queue or unknown function fails single batch items, but a lost master fails the batch', async () => {
+test('a full queue or unknown function fails only the affected runs of a batch, but a lost master fails the batch', async () => {
   await using rest = await startRest();
   const runs = Array.from({ length: 100 }, () => ({ function_name: 'f' }));
   const batch = async (refusal: (count: number) => ApiFailure | null) => {
@@ -218,7 +218,7 @@ test('submit with wait returns 200 and the run if the run finishes in time, and 
   assert.equal((await rest.call('POST', '/submit?wait=1', { function_name: 'f' })).status, 202);
 });
 
-test('bad submissions are refused', async () => {
+test('an invalid request to submit a run is refused', async () => {
   await using rest = await startRest();
   const cases: readonly [string, unknown, RegExp][] = [
     ['/submit', {}, /missing in the body: function_name/],
@@ -241,7 +241,7 @@ test('bad submissions are refused', async () => {
   assert.equal((await rest.call('POST', '/submit', { function_name: 'f' })).status, 404);
 });
 
-test('routes of the first release accept unknown keys with a warning', async () => {
+test('routes that existed in the first release accept unknown request keys with a warning', async () => {
   await using rest = await startRest();
   const { status, json, headers } = await rest.call('POST', '/submit?wate=1', { function_name: 'f', 色: 1 });
   assert.equal(status, 202);

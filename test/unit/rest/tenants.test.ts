@@ -72,7 +72,7 @@ test('a tenant token cannot access other tenants or cluster-wide operations', as
   assert.equal((await call('DELETE', '/tasks/nothing')).status, 404);
 });
 
-test('retry, label and memory options reach the master if valid, and are refused otherwise', async () => {
+test("a run's retry, label and memory options reach the master if valid, and are refused otherwise", async () => {
   await using rest = await startRest();
   const submit = (body: object) => rest.call('POST', '/submit', { function_name: 'f', ...body });
   await submit({ retries: 3, retry_on: [75, 'timeout'], requires: ['gpu=a100'], memory_bytes: 2 ** 30 });

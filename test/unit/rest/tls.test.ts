@@ -139,7 +139,7 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
     assert.deepEqual(fine.logged, []);
   });
 
-  test('a certificate causes a warning two weeks before it expires, and before it becomes valid', async () => {
+  test('a TLS certificate causes a warning while it is not yet valid, and from two weeks before it expires', async () => {
     const pair = await loadTls(authority.issue({ days: 30 }));
     const at = (ms: number) => certificateWarning(pair, ms);
     assert.equal(at(pair.validToMs - 14 * DAY_MS - 1), null);
