@@ -1,4 +1,6 @@
-/** The tracing interface, which `otlp-tracing.ts` implements. Without a collector, that module is never loaded. */
+/**
+ * The tracing interface, which `otlp-tracing.ts` implements. Without a collector, `otlp-tracing.ts` is never loaded.
+ */
 import type { RunSpec } from '../../protocols/schema/run.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
 import type { Clock } from '../lib/ports.ts';

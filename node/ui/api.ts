@@ -54,8 +54,8 @@ export const knownToken = (): string | null => token;
 export const fsched = createFschedClient({ url: new URL('.', document.baseURI).href, fetch: send });
 
 /**
- * Without a master, a read is repeated against the node's local state. The `Age` header bounds the staleness of the
- * response.
+ * Sends a request. If the cluster has no master, a read is repeated against the node's local state. The `Age` header
+ * bounds the staleness of the response.
  */
 async function send(request: Request): Promise<Response> {
   try {

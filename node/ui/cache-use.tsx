@@ -1,4 +1,4 @@
-/** Shows the ways that a function can fill on one LLC domain, both as a row of cells and in words. */
+/** Shows the cache ways that a function can fill on one LLC domain, both as a row of cells and in words. */
 import type { CallCache } from '../../protocols/schema/invocation.ts';
 import { describeCache } from './shared/call-text.ts';
 import { hasWay } from './shared/way-owners.ts';

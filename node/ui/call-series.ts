@@ -3,8 +3,8 @@ import type { FunctionStats } from '../../client/index.ts';
 import type * as Activity from '../../protocols/schema/function-activity.ts';
 
 /**
- * Importing the constant itself would add the schema library to the page. The type annotation keeps this copy equal to
- * the original.
+ * Importing `Activity.INTERVAL_MS` would add the schema library to the page. The type annotation keeps this copy equal
+ * to the original.
  */
 const INTERVAL_MS: typeof Activity.INTERVAL_MS = 10_000;
 const MIN_SLOTS = 12;

@@ -1,4 +1,4 @@
-/** A function's slowdown with less cache: the prediction, the measurements and the chosen ways. */
+/** A function's slowdown with less cache: the prediction, the measurements and the chosen number of cache ways. */
 
 import { useEffect, useRef } from 'preact/hooks';
 import type { Explanation, TaskDetail } from '../../client/index.ts';
@@ -18,7 +18,7 @@ export interface CurvePartProps {
 }
 
 export function CurvePart({ task, sizes, size, onSize }: CurvePartProps) {
-  // Reload when a run finishes, because it may have changed the prediction.
+  // Reload when a run finishes, because that run may have changed the prediction.
   const lastFinished = runs.value.find(
     ({ task_id, finished_at }) => task_id === task.task_id && finished_at !== null,
   );

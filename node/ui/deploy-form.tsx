@@ -20,7 +20,7 @@ const STAGES = {
 /** `randomUUID` is missing on pages that are served over plain HTTP. */
 const newKey = (): string => crypto.getRandomValues(new Uint32Array(4)).join('-');
 
-/** Sends the deploy request. The form calls it again with the same headers to poll for progress. */
+/** Sends the deploy request. The form calls this function again with the same headers to poll for progress. */
 type Send = (
   headers: Readonly<Record<string, string>>,
   signal: AbortSignal,

@@ -138,7 +138,8 @@ export function RunForm({ task, size }: TaskFormProps) {
 
 export function BenchmarkForm({ task, size }: TaskFormProps) {
   const isHandler = task.deployment?.handler != null;
-  // Ignore unsized profiles: they have no real input size, so they must not match the guessed size of a handler's run.
+  // Ignore profiles that have no real input size. They must not match the input size that is guessed for a handler's
+  // run.
   const isMeasured = task.profiles.some(({ input_size, unsized }) => input_size === size && !unsized);
   const measure = async (form: FormData, signal: AbortSignal): Promise<ComponentChildren> => {
     const body: BenchmarkRequest = {

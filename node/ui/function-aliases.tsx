@@ -18,7 +18,10 @@ interface AliasesProps {
   readonly onChange: () => void;
 }
 
-/** Every change carries the revision that was shown, so it never overwrites a change that the user has not seen. */
+/**
+ * Lists and edits aliases. Each change carries the alias revision that was shown, and so cannot overwrite a change
+ * that the user has not seen.
+ */
 export function Aliases({ task, aliases, onChange }: AliasesProps) {
   /** The alias being edited, as it was when the form opened. */
   const [edited, setEdited] = useState<Alias | 'new' | null>(null);
@@ -105,7 +108,7 @@ export function Aliases({ task, aliases, onChange }: AliasesProps) {
 
 interface AliasFormProps {
   readonly task: Task;
-  /** Null for a new alias. */
+  /** The alias to edit, or null for a new alias. */
   readonly alias: Alias | null;
   readonly save: (name: string, body: AliasRequest) => Promise<void>;
 }

@@ -5,7 +5,10 @@ import { caller, tasks } from './state.ts';
 
 export const versionedName = ({ name, version }: Task): string => `${name}@${version}`;
 
-/** Names are unique only within a tenant. */
+/**
+ * Returns a key that identifies a function. The key includes the tenant, because names are unique only within a
+ * tenant.
+ */
 export const functionKey = ({ tenant, name }: Pick<Task, 'tenant' | 'name'>): string => `${tenant}/${name}`;
 
 /** The versions of each function, keyed by `functionKey`, newest first. */

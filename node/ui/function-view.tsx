@@ -55,8 +55,8 @@ function Details({ task }: { readonly task: TaskDetail }) {
   const aliases = listed.value?.aliases ?? [];
   const [chosenSize, setSize] = useState<number | null>(null);
   const sizes = [...new Set(task.profiles.map(({ input_size }) => input_size))].toSorted((a, b) => a - b);
-  // Without a benchmark, the default input size is that of a recent run. It is set only once, because a change of size
-  // resets the forms.
+  // Without a benchmark, the default input size is that of a recent run. The default is set only once, because a
+  // change of size resets the forms.
   const runSize = useRef<number | undefined>(undefined);
   runSize.current ??= page?.runs.find(
     (run) => run.task_id === task.task_id && run.purpose === 'run',

@@ -27,7 +27,7 @@ const TICK_MS = 1_000;
 const PAUSE = { firstMs: 250, longestMs: 4_000 };
 /** A node sends a heartbeat every 15 s, so a connection that is silent for this long is dead. */
 const IDLE_TIMEOUT_MS = 45_000;
-/** The event stream starts this many log entries in the past. */
+/** The event stream starts this many Raft log entries in the past. */
 const EARLIER_ENTRIES = 400;
 const MAX_EVENTS = 300;
 const MAX_RUNS = 400;

@@ -16,7 +16,7 @@ type Drawn = Pick<Domain, 'ways' | 'way_bytes' | 'masks' | 'runs'>;
 const isSame = (one: WayOwner, other: WayOwner): boolean =>
   one.kind === 'run' && other.kind === 'run' ? one.runId === other.runId : one.kind === other.kind;
 
-/** Returns the segments starting with way 0. */
+/** Returns the segments of one cache in order, starting at cache way 0. */
 export function segmentsOf(domain: Drawn): readonly Segment[] {
   const segments: { owner: WayOwner; from: number; ways: number }[] = [];
   for (const [way, owner] of wayOwners(domain).entries()) {
@@ -27,7 +27,10 @@ export function segmentsOf(domain: Drawn): readonly Segment[] {
   return segments.map((segment) => ({ ...segment, filled: filledOf(segment, domain) }));
 }
 
-/** Counts the allocated ways and the allocatable ways, which exclude the reserve and other programs' ways. */
+/**
+ * Counts the allocated and the allocatable cache ways. The node's reserved ways and those of other programs are not
+ * allocatable.
+ */
 export function wayAllocation(domains: readonly Pick<Domain, 'ways' | 'masks' | 'runs'>[]): {
   readonly allocated: number;
   readonly inAll: number;
@@ -51,7 +54,7 @@ function filledOf(
   return Math.min(1, counted.reduce((sum, bytes) => sum + bytes, 0) / (ways * way_bytes));
 }
 
-/** The range of ways that I/O devices also fill, or null if there are none. */
+/** The range of cache ways that I/O devices also fill, or null if there are none. */
 export function ioWays({
   ways,
   masks,

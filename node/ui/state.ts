@@ -1,4 +1,4 @@
-/** The page's state, as signals. A component that reads one is rendered again when it changes. */
+/** The page's state, as signals. A component that reads a signal is rendered again when that signal changes. */
 import { computed, signal } from '@preact/signals';
 import type { Caller, Cluster, Event, Run, Task, Tenant } from '../../client/index.ts';
 
@@ -46,7 +46,7 @@ export const mayOperate = computed(() => mayManage.value && caller.value?.tenant
 const names = computed(
   () => new Map((cluster.value?.members ?? []).map((member) => [member.id as string, member.name as string])),
 );
-/** A node that is no longer a member is shown by the end of its id. */
+/** Returns a node's display name. A node that is no longer a member is shown by the last characters of its id. */
 export const nodeName = (id: string): string => names.value.get(id) ?? `…${id.slice(-6)}`;
 
 /** The loaded runs by id. */

@@ -1,6 +1,6 @@
 /**
- * Lays out runs on a timeline. A run's width is its duration and its height is its ways, so its area is its cost, and
- * each lane shows the allocation of one cache over time. Pure.
+ * Lays out runs on a timeline, with one lane (row) per cache. A run's width is its duration and its height is its
+ * number of cache ways, so its area is its cost. Pure.
  */
 import type { Run } from '../../client/index.ts';
 
@@ -14,14 +14,16 @@ export interface Bar<R> {
   /** Milliseconds since the epoch, clipped to the visible window. */
   readonly fromMs: number;
   readonly toMs: number;
-  /** The bar's vertical position in the lane, in ways. It is unrelated to the run's cache mask. */
+  /**
+   * The bar's vertical position in its timeline row, in cache ways. The position is unrelated to the run's cache mask.
+   */
   readonly level: number;
 }
 
 export interface Lane<R> {
   /** The lane's key, in the form `NODE/DOMAIN`. */
   readonly key: string;
-  /** The height in ways, which is at least the domain's number of ways. */
+  /** The lane's height in cache ways. It is at least the number of ways that the LLC domain has. */
   readonly height: number;
   readonly bars: readonly Bar<R>[];
 }
@@ -84,7 +86,7 @@ function placeOf<R extends DrawnRun>(
   return [{ key: laneKey(node, domain), run, fromMs, toMs }];
 }
 
-/** The lowest level at which `ways` ways fit between the bars that are still active at `fromMs`. */
+/** The lowest level at which a bar of height `ways` fits between the bars that are still active at `fromMs`. */
 function lowestFree<R extends DrawnRun>(
   bars: readonly Bar<R>[],
   { fromMs, ways }: { readonly fromMs: number; readonly ways: number },

@@ -20,9 +20,12 @@ const SPANS = [
 const MAX_TICKS = 5;
 /** A label beyond this share of the axis would be cut off. */
 const LAST_TICK = 0.85;
-/** Runs that share ways can stack higher than the cache. Their lane is then scaled down. */
+/**
+ * The maximum height of one cache's row. Runs that share cache ways can stack higher than the cache has ways, and the
+ * row is then scaled down.
+ */
 const MAX_LANE_PIXELS = 120;
-/** The height of one way in pixels. It shrinks as the number of lanes grows. */
+/** The height of one cache way in pixels. It shrinks as the number of timeline rows grows. */
 const wayHeight = (lanes: number): number => (lanes <= 4 ? 5 : lanes <= 12 ? 3 : 2);
 /** The minimum height and share of the width at which a bar gets a label. */
 const LABEL = { pixels: 15, share: 0.045 };

@@ -17,7 +17,7 @@ const MEANINGS = [
   ['free', 'free'],
 ] as const;
 
-/** The legend, limited to the kinds of ways that are present. */
+/** The legend, limited to the kinds of cache ways that are present. */
 export function WaysLegend({ domains }: { readonly domains: readonly Domain[] }) {
   const segments = domains.flatMap(segmentsOf);
   const seen = new Set(segments.map(kindOf));
@@ -78,8 +78,8 @@ export function WaysBar({ domain, many }: { readonly domain: Domain; readonly ma
 }
 
 /**
- * Returns the name and link of the run or instance that holds some ways. An instance has no page of its own, so it
- * links to its function.
+ * Returns the name and link of the run or instance that holds some cache ways. An instance has no page of its own, so
+ * it links to its function.
  */
 function holderOf(id: string): { readonly name: string; readonly href: string } {
   const taskId = instancesById.value.get(id)?.task_id;

@@ -1,4 +1,4 @@
-/** The cache ways and the user that an attempt holds on this node. */
+/** The cache ways and the Unix user that an attempt holds on this node. */
 import type { CacheUse } from '../../protocols/schema/run.ts';
 import type { Logger } from '../lib/ports.ts';
 import type { Lease, Partitions } from '../llc/partitions/types.ts';
@@ -15,7 +15,7 @@ interface AllocationRefusal {
 interface AllocationDependencies {
   readonly partitions: Pick<Partitions, 'acquire' | 'enter' | 'observe' | 'release'>;
   readonly executor: Pick<Executor, 'allocateUser'>;
-  /** Called when the number of free ways has changed. */
+  /** Called when the number of free cache ways has changed. */
   readonly onChange: () => void;
   readonly logger: Logger;
 }
@@ -40,8 +40,8 @@ export class Allocation {
   }
 
   /**
-   * A function that moves a process into the partition. Null if the ways are not enforced, in which case the process
-   * can start without pausing.
+   * A function that moves a process into the attempt's cache partition. Null if the cache ways are not enforced, in
+   * which case the process can start without pausing.
    */
   get enter(): ((pid: number) => Promise<void>) | null {
     const lease = this.#lease;
@@ -72,8 +72,8 @@ export class Allocation {
   }
 
   /**
-   * Reads the partition's counters, which remain readable after its last process exits. Returns null if no counter has
-   * a value.
+   * Reads the cache partition's counters, which remain readable after its last process exits. Returns null if no
+   * counter has a value.
    */
   async cacheUse(): Promise<CacheUse | null> {
     if (this.#lease === null) return null;
@@ -91,7 +91,7 @@ export class Allocation {
   }
 
   /**
-   * Releases the ways and the user. Never rejects.
+   * Releases the attempt's cache ways and Unix user. Never rejects.
    * @param isClean true if the user is known to have no process or directory left
    */
   async release(isClean: boolean): Promise<void> {

@@ -26,12 +26,13 @@ export type AttemptEnding =
 const NOT_STARTED_STATUS = 127;
 
 export interface AttemptContext {
-  /** How the attempt's cache ways were enforced. */
+  /** Whether the attempt was really confined to its cache ways, and if not, why. */
   readonly standing: EnforcementStatus;
   /** The attempt's memory bandwidth limit, or null for none. */
   readonly bandwidthPercent: number | null;
   /**
-   * The number of ways that the attempt had for nearly all of its life, if it had spare ways. See `Lease.usualWays`.
+   * The number of cache ways that the attempt had for nearly all of its life, if it was given spare ways beyond its
+   * request. See `Lease.usualWays`.
    */
   readonly usualWays: number | null;
   /** The mean number of other programs that shared the cache (see `CoRunnerTracker`). */

@@ -1,4 +1,4 @@
-/** One attempt of a run, from the reservation of its ways to its report. */
+/** One attempt of a run, from the reservation of its cache ways to its report. */
 import type {
   AttemptReport,
   CapturedOutput,
@@ -45,8 +45,8 @@ export interface AttemptDependencies extends AttemptTraceDependencies {
 }
 
 /**
- * The start notice is delayed by this long, and skipped if the program ends first. Each notice costs a Raft commit,
- * and the final report includes the start time anyway.
+ * The worker waits this long before it tells the master that a program has started, and skips that message if the
+ * program ends first. Each message costs a Raft commit, and the final report includes the start time anyway.
  */
 export const START_NOTICE_DELAY_MS = 50;
 /** The longest delay that Node's timers support, about 24 days. A longer time limit is not enforced. */
@@ -64,7 +64,10 @@ export class Attempt {
   accepted: Promise<Outcome<void, DispatchRefusal>> | null = null;
   /** The attempt's cache ways and user, which the worker acquires and releases. */
   readonly allocation: Allocation;
-  /** The attempt's place in its lane, or null without a lane. The worker sets and ends the turn. */
+  /**
+   * The attempt's place in its lane (a queue of short runs that share one reservation), or null without a lane. The
+   * worker sets and ends the turn.
+   */
   turn: Turn | null = null;
   readonly trace: AttemptTrace;
   phase: 'running' | 'reporting' = 'running';
@@ -126,8 +129,8 @@ export class Attempt {
   }
 
   /**
-   * Reserves a resident process, or else a user for a new process. Acquire the ways first. Returns null on success, or
-   * else the reason for the refusal.
+   * Reserves a resident process, or else a Unix user for a new process. Acquire the cache ways first. Returns null on
+   * success, or else the reason for the refusal.
    */
   reserveProcess(): Promise<DispatchRefusal | null> {
     const { executor, pool, clock } = this.#deps;

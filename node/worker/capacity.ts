@@ -5,7 +5,7 @@ import type { Topology } from '../llc/types.ts';
 
 export type WorkerCapacity = Pick<CapacityNotice, 'domains' | 'runs'>;
 
-/** Reads one consistent snapshot, so that the free and the allocated ways add up to the total. */
+/** Reads one consistent snapshot, so that the free and the allocated cache ways add up to the total. */
 export function describeCapacity(
   topology: Pick<Topology, 'domains'>,
   partitions: Pick<Partitions, 'view'>,

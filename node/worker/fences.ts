@@ -1,12 +1,18 @@
 /** Remembers the newest dispatch of each run, in order to reject late dispatches and those of deposed masters. */
 
-/** Ordered by term and then by attempt, because two masters may use one attempt number for different dispatches. */
+/**
+ * Identifies a dispatch. Dispatches are ordered by Raft term and then by attempt, because two masters may use one
+ * attempt number for different dispatches.
+ */
 export interface Fence {
   readonly term: number;
   readonly attempt: number;
 }
 
-/** `same` means that this dispatch was already accepted. A rejected dispatch that is sent again is `newer` again. */
+/**
+ * `same` means that this dispatch was already accepted. A rejected dispatch that is sent again still counts as
+ * `newer`.
+ */
 export type FenceVerdict = 'newer' | 'same' | 'stale';
 
 export class Fences {
@@ -23,7 +29,10 @@ export class Fences {
     this.#limit = limit;
   }
 
-  /** Classifies a dispatch. A newer one makes all older ones stale. The first dispatch of a run is `newer`. */
+  /**
+   * Classifies a dispatch. A newer dispatch makes all older dispatches of its run stale. The first dispatch of a run
+   * is `newer`.
+   */
   judge(runId: string, fence: Fence): FenceVerdict {
     const seen = this.#seen.get(runId);
     const order = seen === undefined ? 1 : compare(fence, seen);
@@ -33,7 +42,9 @@ export class Fences {
     return 'newer';
   }
 
-  /** Records a dispatch as accepted, so that a repeat is `same`. Does nothing if a newer one has been seen since. */
+  /**
+   * Records a dispatch as accepted, so that a repeat is `same`. Does nothing if a newer dispatch has been seen since.
+   */
   accept(runId: string, fence: Fence): void {
     const seen = this.#seen.get(runId);
     if (seen === undefined || compare(fence, seen) >= 0) this.#put(runId, fence, true);

@@ -31,7 +31,7 @@ export class Interpreters {
   async start(): Promise<void> {
     const { names, searchPath } = this.#options;
     const missing: string[] = [];
-    // Check one at a time, because the Raft log needs the same small thread pool.
+    // Check one interpreter at a time, because the Raft log needs the same small thread pool.
     for (const name of names) if (!(await resolveProgram(name, searchPath, '/')).ok) missing.push(name);
     this.#missing = missing;
     if (!this.#isStopped) this.#cancel = this.#clock.after(PERIOD_MS, () => void this.start());

@@ -1,11 +1,17 @@
-/** Serializes the attempts of each lane, because the master reserved CPU, memory and ways for only one of them. */
+/**
+ * A lane is a worker's queue of short runs that share one reservation of CPU, memory and cache ways. The reservation
+ * covers only one attempt, so the attempts of a lane run one at a time.
+ */
 import type { Cancel, Clock } from '../lib/ports.ts';
 
-/** If one attempt holds the lane for this long, the attempts behind it go back to the master instead of waiting. */
+/**
+ * If one attempt of a lane (a queue of short runs) runs for this long, the attempts queued behind it go back to the
+ * master.
+ */
 export const MAX_TURN_MS = 500;
 /**
- * The limit on an attempt's total wait in a lane. It exceeds MAX_TURN_MS, because the master has no faster node to
- * offer when CPUs are contended.
+ * The limit on an attempt's total wait in a lane's queue. It exceeds MAX_TURN_MS, because the master has no faster
+ * node to offer when CPUs are contended.
  */
 export const MAX_LANE_WAIT_MS = 3000;
 

@@ -4,7 +4,7 @@ import { type BackOffRange, backOff, withJitter } from '../lib/back-off.ts';
 import { pause } from '../lib/pause.ts';
 import type { Clock, Logger, Random } from '../lib/ports.ts';
 
-/** `retry` means that no master was reachable, or that the node reached could not decide. */
+/** `retry` means that no master was reachable, or that the node that received the report could not decide. */
 export type Delivery = 'accepted' | 'stale' | 'retry';
 
 const RETRY: BackOffRange = { firstMs: 100, longestMs: 5000 };

@@ -50,7 +50,7 @@ export interface WorkerDependencies {
    * settles soon after `signal` aborts.
    */
   readonly taskFile: (dispatch: Dispatch, signal: AbortSignal) => Promise<string | null>;
-  /** Called when the free ways or the runs have changed. */
+  /** Called when the free cache ways or the runs have changed. */
   readonly onChange: () => void;
   /** Absent if tracing is off. */
   readonly tracing?: Tracing;
@@ -147,8 +147,8 @@ export class Worker implements AsyncDisposable {
 
   /**
    * Handles a dispatch from the master. Success means that the attempt is accepted and a report will follow. Repeating
-   * a dispatch has no effect, and a newer dispatch of the same run kills the older. The ways are released when the
-   * program ends, not when the report is delivered.
+   * a dispatch has no effect, and a newer dispatch of the same run kills the older. The cache ways are released when
+   * the program ends, not when the report is delivered.
    */
   dispatch(dispatch: Dispatch): Promise<Outcome<void, DispatchRefusal>> {
     const { runId, attempt: number, term } = dispatch;
@@ -182,8 +182,8 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Cancels this attempt or an older one, but never a newer one, which another master may have dispatched. Returns
-   * false if no such attempt is running here. A stopped attempt is reported as cancelled.
+   * Cancels the given attempt or an older attempt of the run, but never a newer attempt, which another master may have
+   * dispatched. Returns false if no such attempt is running here. A stopped attempt is reported as cancelled.
    * @param term null if unknown, in which case the attempt number must match exactly
    */
   cancel(runId: string, attempt: number, term: number | null = null): boolean {
@@ -220,7 +220,8 @@ export class Worker implements AsyncDisposable {
   /** Acquires what the attempt needs and starts it. The result is the response to the dispatch. */
   async #accept(attempt: Attempt, older: readonly Attempt[]): Promise<Outcome<void, DispatchRefusal>> {
     const { dispatch } = attempt;
-    // Two attempts of a run may have the same number, and therefore the same run directory.
+    // Wait for older attempts to end. Attempts of two terms may have the same number, and therefore the same run
+    // directory.
     await Promise.all(older.map((other) => other.gone));
     if (attempt.turn !== null && !(await attempt.turn.granted)) return this.#decline(attempt, LANE_BUSY);
     const noWays = attempt.abandoned.aborted
@@ -303,7 +304,7 @@ export class Worker implements AsyncDisposable {
     attempt.turn?.end();
   }
 
-  /** If attempts of two terms have the same number, this returns the one that was not abandoned. */
+  /** If attempts of two terms have the same number, this returns the attempt that was not abandoned. */
   #find(runId: string, attempt: number): Attempt | undefined {
     return this.#ofRun(runId).find((held) => held.dispatch.attempt === attempt);
   }

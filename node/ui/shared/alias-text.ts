@@ -6,7 +6,7 @@ interface Split {
   readonly canary: { readonly version: number; readonly weight: number } | null;
 }
 
-/** Rounding removes binary noise such as 7.000000000000001. */
+/** Formats the traffic weight of an alias. Rounding removes floating-point noise such as 7.000000000000001. */
 export const formatWeight = (weight: number): string => `${Number((100 * weight).toPrecision(10))}%`;
 
 export function describeSplit({ version, follows_latest, canary }: Split): string {

@@ -5,7 +5,7 @@ import { formatAge, plural } from '../../lib/format.ts';
 
 export type FunctionCalls = CallOverview['functions'][number];
 
-/** Significant digits keep a rare event from being rounded to zero. */
+/** Formats a rate with significant digits, so that a very low rate is not rounded to zero. */
 export const formatRate = (value: number): string =>
   value.toLocaleString('en', { maximumSignificantDigits: value < 1 ? 2 : 3 });
 
@@ -34,7 +34,10 @@ export function describeRejections(
   return `${rejected} of ${plural(calls + rejected, 'call')} rejected, most recently ${age === 'now' ? 'just now' : age}`;
 }
 
-/** Describes whether the calls with a slowdown limit had exclusive ways. Returns null if there were no such calls. */
+/**
+ * Describes whether the calls with a slowdown limit had exclusive cache ways. Returns null if there were no such
+ * calls.
+ */
 export function describeGuarantee({ enforced, emulated, missed }: FunctionCalls['guarantee']): string | null {
   const all = enforced + emulated + missed;
   if (all === 0) return null;

@@ -6,6 +6,6 @@ const MEANINGS = new Map([
   ['ASSISTED', 'predicted from other sizes or runs'],
 ]);
 
-/** A mode from a newer node is shown without an explanation. */
+/** Describes a mode. An unknown mode, sent by a newer node, is shown without an explanation. */
 export const describeMode = (mode: string): string =>
   MEANINGS.has(mode) ? `${mode} (${MEANINGS.get(mode)})` : mode;

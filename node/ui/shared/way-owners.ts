@@ -4,16 +4,16 @@ import type { Hold } from '../../../protocols/schema/capacity.ts';
 
 export type WayOwner =
   | { readonly kind: 'free' | 'reserve' | 'foreign' | 'pool' }
-  /** `hold` is `counted` if the run has a number of ways but no mask. */
+  /** `hold` is `counted` if the run has a number of cache ways but no mask that says which ways. */
   | { readonly kind: 'run'; readonly runId: string; readonly hold: Hold };
 
-/** Returns the owners starting with way 0. */
+/** Returns the owner of each cache way in order, starting at way 0. */
 export function wayOwners({ ways, masks, runs }: Pick<Domain, 'ways' | 'masks' | 'runs'>): WayOwner[] {
   const owners = Array.from({ length: ways }, (): WayOwner => ({ kind: 'free' }));
   const fill = (mask: number, owner: WayOwner): void => {
     for (let way = 0; way < ways; way++) if (hasWay(mask, way)) owners[way] = owner;
   };
-  /** Assigns the lowest free ways to an owner that has a way count but no mask. */
+  /** Assigns the lowest free cache ways to an owner that has a way count but no mask. */
   const count = (wanted: number, owner: WayOwner): void => {
     let left = wanted;
     for (let way = 0; way < ways && left > 0; way++) {
@@ -33,5 +33,5 @@ export function wayOwners({ ways, masks, runs }: Pick<Domain, 'ways' | 'masks' |
   return owners;
 }
 
-/** Masks have only 32 bits. */
+/** Whether a mask includes a cache way. Masks have only 32 bits. */
 export const hasWay = (mask: number, way: number): boolean => way < 32 && ((mask >>> way) & 1) === 1;

@@ -113,8 +113,8 @@ async function startNatively(
 }
 
 /**
- * Resolves with the pid once the program is in its partition and has started. A failed exec also counts as started,
- * because the failure is reported like any other exit.
+ * Resolves with the pid once the program is in its cache partition and has started. A failed exec also counts as
+ * started, because the failure is reported like any other exit.
  */
 async function waitForStart(
   program: NativeProgram,
@@ -143,7 +143,7 @@ async function waitForStart(
   }
 }
 
-/** Returns null once the process is in its partition, or else the launch failure. */
+/** Returns null once the process is in its cache partition, or else the launch failure. */
 export async function enterPartition(
   enter: (pid: number) => Promise<void>,
   pid: number,

@@ -235,7 +235,7 @@ export class ProcessExecutor implements Executor {
     if (this.#ready !== null) await clearSecrets(this.#ready.isolator.root);
     await this.#ready?.isolator[Symbol.asyncDispose]();
     const { directory, openDirectory = directory } = this.#options;
-    // Remove the open directory, which is empty by now, because its parent is shared with other nodes.
+    // Remove `openDirectory`, which is empty by now, because its parent is shared with other nodes.
     if (openDirectory !== directory) await rmdir(openDirectory).catch(() => undefined);
   }
 
@@ -251,7 +251,7 @@ export class ProcessExecutor implements Executor {
   async allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, string>> {
     const allocated = await this.#allocateUser(runId, attempt);
     if (allocated.ok || this.#warm === null) return allocated;
-    // A run takes precedence over idle pre-warmed processes, so free their users.
+    // A run takes precedence over idle pre-warmed processes, so free their uids.
     await this.#warm.evictIdle();
     return this.#allocateUser(runId, attempt);
   }
@@ -287,7 +287,10 @@ export class ProcessExecutor implements Executor {
     return launchResident(order, listener, kill, { ...this.#ready, starts: this.#starts });
   }
 
-  /** Starts a pre-warmed process for runs like this one. Returns null if that is not possible. */
+  /**
+   * Starts a pre-warmed process for later runs with the same task and settings as `order`. Returns null if that is not
+   * possible.
+   */
   async #warmUp(order: LaunchSpec, end: AbortSignal): Promise<NativeProcess | null> {
     this.#warmed += 1;
     const runId = `warm${this.#warmed}`;

@@ -74,8 +74,8 @@ export async function killAttempt(marks: AttemptMarks, dependencies: ReaperDepen
     const { entries } = list;
     const { members, hasGone } = await findMembers(entries, { marks, root, known });
     const living = members.filter((entry) => entry.alive);
-    // A process that keeps forking and exiting can slip through a scan, so one clean scan suffices only if nothing
-    // changed. A zombie of the dedicated user is evidence of such a process.
+    // A process that keeps forking and exiting can slip through a scan, so one empty scan suffices only if no process
+    // came or went. A zombie of the run's dedicated user is a sign of such a process.
     const moved = list.torn || hasGone || known.size > 0 || (marks.user !== null && members.length > 0);
     if (living.length === 0 && (clean || !moved)) return true;
     clean = living.length === 0;
@@ -246,7 +246,8 @@ function isMarked(
   onRead(environment?.length ?? 0);
   if (environment === null || !environment.includes(`FSCHED_RUN_ID=${marks.runId}\0`)) return false;
   if (!environment.includes(`FSCHED_ATTEMPT=${marks.attempt}\0`)) return false;
-  // Another daemon on this machine may run the same attempt for the master of another term.
+  // Another daemon on this machine may run the same run id and attempt number for the master of another term. Compare
+  // HOME to tell that daemon's processes from ours.
   const name = marks.directory.slice(marks.directory.lastIndexOf('/'));
   const home = /(?:^|\0)HOME=([^\0]*?)(?:\/work|\/tmp)?\0/.exec(environment.toString('latin1'))?.[1];
   return (

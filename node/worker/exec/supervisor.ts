@@ -47,7 +47,7 @@ export class ProcessSupervisor {
       owner: isolator.ownerOf(order.user),
       setPaused: order.resident?.setPaused,
     });
-    // Resident and pre-warmed processes get their work later.
+    // Resident and pre-warmed processes have no run or call yet. Their work is registered when it arrives.
     if (order.resident === undefined && !program.isWarm) this.priority.begin(workOf(order));
     order.resident?.attach(group);
     const full = new AbortController();

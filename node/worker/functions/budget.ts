@@ -8,8 +8,8 @@ import type { Budget, Excess } from './types.ts';
 export interface BudgetRules {
   readonly concurrency: number;
   /**
-   * Whether a quota or concurrency limit applies. Such limits count only active blocks of processes, so only active
-   * blocks may take calls.
+   * Whether a quota or concurrency limit applies. Such limits count only the processes of active instance records, so
+   * only those processes may take calls.
    */
   readonly isLimited: boolean;
   /** Whether each active process has CPU reserved. */
@@ -19,7 +19,7 @@ export interface BudgetRules {
 export const sumProcesses = (records: readonly Instance[]): number =>
   records.reduce((sum, record) => sum + processesOf(record), 0);
 
-/** Whether all processes in this block (an instance record) may take calls. */
+/** Whether all processes that this instance record covers may take calls. */
 export const takesCalls = ({ state }: Instance, { isLimited, isReserved }: BudgetRules): boolean =>
   state === 'active' || (state !== 'draining' && !isLimited && !isReserved);
 
@@ -37,7 +37,8 @@ export function budgetOf(records: readonly Instance[], rules: BudgetRules, hasCa
   );
   return {
     processes,
-    // A full cluster still serves a function that reserves CPU, from one process without a reservation.
+    // If the cluster has no free CPU to reserve for the function, one process without a reservation still serves
+    // calls.
     busy: active === 0 && !rules.isLimited ? Math.min(1, processes) : active,
     loaded: blocks.filter((each) => each.processes === undefined).length,
     concurrency: rules.concurrency,
@@ -46,8 +47,8 @@ export function budgetOf(records: readonly Instance[], rules: BudgetRules, hasCa
 }
 
 /**
- * Returns the records in `wantedBack` that are no longer in use. The remaining records cover what the site still runs
- * beyond its budget, so the master never counts fewer processes than the node runs.
+ * Returns the instance records in `wantedBack` that are no longer in use. The other records are retained for processes
+ * that still run beyond the budget, so the master never counts fewer processes than the node runs.
  */
 export function returnable(wantedBack: readonly Instance[], budget: Budget, excess: Excess): Instance[] {
   let { processes, busy } = excess;

@@ -1,4 +1,7 @@
-/** Executes the calls of one site in the site's cache class, and samples the CPU time of a few calls. */
+/**
+ * Executes the calls of one site (a function version on one LLC domain) in the site's cache ways, and samples the CPU
+ * time of a few calls.
+ */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { type CallSample, MAX_CALL_SAMPLES } from '../../../protocols/schema/instance.ts';
 import type { CallResult } from '../../../protocols/schema/invocation.ts';
@@ -91,7 +94,7 @@ export class CallRunner {
 
   /**
    * Whether to measure this call. A measurement is useful only for a warm call that has its process to itself, and
-   * only if the function has a predicted curve or a guarantee.
+   * only if the function has a predicted slowdown curve or guaranteed cache ways.
    */
   #isSampled(
     { session }: HandlerProcess,

@@ -63,7 +63,10 @@ interface Waiting extends QueuedCall {
   readonly resolve: (result: CallResult) => void;
 }
 
-/** The state that exists once the site has received its dispatch. */
+/**
+ * The state that exists once the site has received its dispatch, the master's description of how to start the
+ * function.
+ */
 interface Running {
   order: Dispatch;
   readonly cpus: readonly number[];
@@ -107,7 +110,8 @@ export class FunctionSite implements Site {
   get capacity(): number {
     const { busy, concurrency } = this.#budget;
     const useful = Math.min(busy, this.#running?.scaler.useful ?? 1);
-    // A process that is lent to a gateway can be recalled, so at least one process always counts towards the capacity.
+    // Processes that are lent to a gateway reduce the capacity, but never below one process, because the site can take
+    // a lent process back.
     return Math.min(useful, Math.max(1, useful - (this.#running?.loans.count ?? 0))) * concurrency;
   }
 
@@ -219,8 +223,8 @@ export class FunctionSite implements Site {
     const { order, processes, scaler } = this.#running;
     const idleMs = Math.max(MIN_IDLE_MS, scalingOf(order).idleTimeoutMs);
     processes.expire(this.#deps.clock.monotonicMs() - idleMs, this.#budget.loaded);
-    // If a durable run took one of the site's minimum processes, adopt that process again so that it does not expire
-    // in the pool.
+    // If a durable run took one of the processes that the site must keep loaded, take that process back once it is
+    // idle. Otherwise the process would expire in the pool.
     if (processes.all.length < this.#budget.loaded) processes.adopt(order);
     scaler.review(order);
     this.#pump();

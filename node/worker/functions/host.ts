@@ -35,7 +35,7 @@ export interface HostDependencies extends Omit<PlacedSiteDependencies, 'onLog' |
 interface HostedFunction {
   readonly task: Task;
   readonly log: LogWriter;
-  /** The function's sites, by LLC domain. */
+  /** The function's sites (call queues with their processes), by LLC domain. */
   readonly sites: Map<number, PlacedSite>;
 }
 

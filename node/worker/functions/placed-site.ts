@@ -1,6 +1,6 @@
 /**
- * Keeps one site in sync with its instance records. It fetches the dispatch from the master, sets the budget, and
- * tells the master which records the site has released.
+ * Keeps one site (a function version on one LLC domain) in sync with its instance records. It fetches the dispatch
+ * from the master, sets the budget, and tells the master which records the site has released.
  */
 import { fenceOf, type Instance, isGuarantee } from '../../../protocols/schema/instance.ts';
 import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
@@ -32,14 +32,14 @@ export class PlacedSite {
   readonly site: Site;
   mode: Mode = 'INOP';
   readonly #deps: PlacedSiteDependencies;
-  /** The records whose release has been reported to the master, or is being reported. */
+  /** The ids of the instance records whose release has been reported to the master, or is being reported. */
   readonly #confirmed = new Set<string>();
   #records: readonly Instance[] = [];
   #rules: BudgetRules = { concurrency: 1, isLimited: true, isReserved: false };
   #budget = NO_BUDGET;
   /**
-   * The state of the site's dispatch. `stalled` means that the master has failed to provide one so far, so calls
-   * should go elsewhere.
+   * The state of the site's dispatch. `stalled` means that the master has failed to provide a dispatch so far, so
+   * calls should go elsewhere.
    */
   #order: 'missing' | 'stalled' | 'present' = 'missing';
   #isFetching = false;
@@ -71,7 +71,7 @@ export class PlacedSite {
     return this.#blocks().length > 0;
   }
 
-  /** Whether no record and no call is left. */
+  /** Whether the site has no instance record and no call left. */
   get isFinished(): boolean {
     return this.#records.length === 0 && this.site.calls === 0;
   }

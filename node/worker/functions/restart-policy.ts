@@ -1,4 +1,4 @@
-/** Decides when a site may start its next process after a crash or a load failure. */
+/** Decides when a function may start its next process after a crash or a load failure. */
 import { backOff } from '../../lib/back-off.ts';
 import type { Fault } from '../handlers/faults.ts';
 

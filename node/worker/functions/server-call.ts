@@ -152,8 +152,8 @@ export class ServerCall implements StreamProducer {
   }
 
   #onTimeLimit(): void {
-    // A server that does not respond to a complete request may be stuck, so retire it. A long stream or a slow upload
-    // is no sign of a stuck server.
+    // A server that does not respond to a complete request may be stuck, so retire its process. A long stream or a
+    // slow upload is no sign of a stuck server.
     if (this.#state === 'waiting' && this.#request?.writableEnded) this.#process.retire();
     this.#finish(timedOut(this.#context.timeLimitMs));
   }

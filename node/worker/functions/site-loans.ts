@@ -1,5 +1,6 @@
 /**
- * Lends the processes of one site to gateways, which then call them without the daemon.
+ * Lends the processes of one site (a function version on one LLC domain) to gateways, which then call the processes
+ * without the daemon.
  *
  * A loan occupies all slots of its process, so budgets and quotas hold as if the daemon made the calls. Calls that
  * queue at the site take precedence: the site recalls a loan for them, and lends fewer processes for a while.
@@ -14,13 +15,16 @@ import type { CallRunner } from './call-runner.ts';
 import type { SiteProcesses } from './site-processes.ts';
 import type { Borrower, Budget, Loan, LogChunk } from './types.ts';
 
-/** A request waits this long for an idle process, which is long enough for the scaler to start one. */
+/**
+ * A gateway's request to borrow a process waits this long for an idle process, which is long enough for the scaler to
+ * start one.
+ */
 export const LOAN_WAIT_MS = 100;
-/** For this long after a recall, the number of loans may not exceed the number that remained after the recall. */
+/** After the site recalls a process from a gateway, the number of lent processes may not grow for this long. */
 export const CEILING_MS = 250;
 /**
  * The minimum time between recalls. A process that is not returned within this time is busy with a long call, so
- * another is recalled.
+ * another process is recalled.
  */
 const RECALL_GAP_MS = 10;
 
@@ -41,8 +45,9 @@ interface Request {
 }
 
 /**
- * Whether a site may lend its processes. It may not if the function has a predicted curve or a guarantee, because the
- * daemon must measure those calls. Nor may it lend a web server, which takes no calls through pipes.
+ * Whether a function's processes may be lent to gateways. The daemon must measure the calls of a function with a
+ * predicted slowdown curve or guaranteed cache ways, so such a function is excluded. So is a web server, which takes
+ * no calls through pipes.
  */
 export const mayLend = (order: Dispatch, budget: Budget): boolean =>
   budget.busy > 0 && budget.guarantee === null && order.slowdowns === undefined && !isServer(order);
@@ -66,7 +71,7 @@ export class SiteLoans {
     return this.#open.size;
   }
 
-  /** When the oldest waiting request came. */
+  /** When the oldest waiting request for a process arrived. */
   get waitingSinceMs(): number | undefined {
     return this.#requests[0]?.sinceMs;
   }
@@ -77,7 +82,9 @@ export class SiteLoans {
     return new Promise((resolve) => this.#requests.push({ borrower, sinceMs, resolve }));
   }
 
-  /** Serves the requests that came before `beforeMs`, and refuses those that cannot be served. */
+  /**
+   * Lends processes for the requests that arrived before `beforeMs`, and refuses the requests that cannot be served.
+   */
   grant(order: Dispatch, budget: Budget, beforeMs: number): void {
     const { processes, runner, clock } = this.#deps;
     for (let first = this.#requests[0]; first !== undefined; first = this.#requests[0]) {
@@ -93,7 +100,7 @@ export class SiteLoans {
     }
   }
 
-  /** Frees a process for calls that queue at the site. */
+  /** Takes one lent process back from its gateway, to serve the calls that are queued at the site. */
   recallOne(): void {
     const nowMs = this.#deps.clock.monotonicMs();
     const [process] = this.#open.keys();
@@ -127,8 +134,8 @@ export class SiteLoans {
       report: ({ logs, ...activity }) => {
         process.addActivity(activity);
         for (const chunk of logs) onLog(chunk);
-        // The borrower reports the cache allocation in the loan terms to its callers, so recall the loan if the
-        // allocation has changed.
+        // The gateway tells its callers the cache allocation that it was given with the loan. Recall the process if
+        // that allocation has changed.
         if (!isSameCache(member.cache, terms.cache)) this.#recall(process);
       },
       kill: (fault) => process.kill(fault),

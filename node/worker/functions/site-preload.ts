@@ -1,4 +1,4 @@
-/** Loads the processes of one site before its first call, for a master that polls the result. */
+/** Loads the processes of one function on one LLC domain before its first call. The master polls for the result. */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
 import { NO_MEMORY } from '../handlers/process-pool.ts';

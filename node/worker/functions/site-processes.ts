@@ -1,4 +1,7 @@
-/** The processes of one site: how they are obtained, limited while they load, logged between calls and replaced. */
+/**
+ * The processes of one site (a function version on one LLC domain). This module obtains and replaces them, limits
+ * their load time, and logs their output between calls.
+ */
 
 import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.ts';
 import { isServer } from '../../../protocols/schema/function.ts';
@@ -46,16 +49,17 @@ export interface SiteProcessesDependencies {
 }
 
 interface Held {
-  /** The process ids that have been moved into the cache class. */
+  /** The process ids that have been moved into the function's cache class (its resctrl group). */
   readonly pids: Set<number>;
-  /** True while the process is being moved into the cache class. */
+  /** True while the process is being moved into the function's cache class. */
   isMoving: boolean;
   /** The last part of the output that the process wrote before its first call. */
   initOutput: Uint8Array | null;
   background: CallLog | null;
   cancelInitLimit: Cancel | null;
   /**
-   * The cache class treats loading as a call in progress. Otherwise it would release its ways while the process loads.
+   * Registers loading as a call in progress with the function's cache class. Otherwise the class would release its
+   * cache ways while the process loads.
    */
   loadSpan: Promise<CallSpan> | null;
 }
@@ -111,7 +115,10 @@ export class SiteProcesses implements Owner {
     return output;
   }
 
-  /** Takes over an idle process that a durable run has left. Returns false if there is none. */
+  /**
+   * Takes over an idle process from the pool, such as one whose durable run has finished. Returns false if no suitable
+   * process exists.
+   */
   adopt(order: Dispatch): boolean {
     const process = this.#deps.pool.find(
       order,
@@ -163,7 +170,7 @@ export class SiteProcesses implements Owner {
     this.#endLoading(process);
     this.restarts.recordLoad();
     this.lastStart = { atMs: this.#deps.clock.monotonicMs(), result: 'loaded' };
-    // The session accepts calls only after this notification.
+    // Defer the event, because the session accepts calls only after `onReady` has returned.
     queueMicrotask(() => this.#deps.onChange('ready'));
   }
 

@@ -1,4 +1,7 @@
-/** Applies `processesToStart` to one site: it measures the processes, starts more, and preloads the minimum. */
+/**
+ * Applies `processesToStart` to one site (a function version on one LLC domain). It measures the processes, starts
+ * more, and preloads the minimum number of processes.
+ */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Clock } from '../../lib/ports.ts';
 import type { ProcessPool } from '../handlers/process-pool.ts';

@@ -1,4 +1,7 @@
-/** Tracks the open sites of this node and the resource usage of their functions. */
+/**
+ * Tracks the open sites of this node (one per function version and LLC domain) and the resource usage of their
+ * functions.
+ */
 
 import { MAX_INSTANCES } from '../../../protocols/schema/function.ts';
 import { type FunctionUse, MAX_REPORTED } from '../../../protocols/schema/instance.ts';

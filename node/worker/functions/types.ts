@@ -58,7 +58,7 @@ export const NO_BUDGET: Budget = { processes: 0, busy: 0, loaded: 0, concurrency
 export interface Excess {
   readonly processes: number;
   readonly busy: number;
-  /** Whether the ways of an earlier guarantee have yet to be returned. */
+  /** Whether the site still holds cache ways from an earlier cache guarantee. */
   readonly hasOldWays: boolean;
 }
 
@@ -95,8 +95,8 @@ export interface Site {
   readonly capacity: number;
   readonly excess: Excess;
   /**
-   * Sets the dispatch from which processes are started. Calls wait until the site has a dispatch. A process that does
-   * not match a new dispatch finishes its calls and stops.
+   * Sets the dispatch (the master's launch settings) from which processes are started. Calls wait until the site has a
+   * dispatch. A process that does not match a new dispatch finishes its calls and stops.
    */
   setOrder(order: Dispatch): void;
   /** Applies a new budget. This never fails a call in progress. */

@@ -1,5 +1,5 @@
 /**
- * Executes a durable run as one call on a resident process. To the attempt, it looks like a dedicated process.
+ * Executes a durable run as one call on a resident process. To the attempt, the call looks like a dedicated process.
  *
  * A call can only be stopped by killing the process. Other runs in that process then end without a result. So do all
  * runs in a shared process that crashes. The master requeues those runs, and their later attempts get a process to
@@ -63,8 +63,8 @@ export class BorrowedRun {
 
   /** Reserves a process, and starts one if none is free. The caller must call `release`. */
   constructor(dispatch: Dispatch, placement: Placement, pool: ProcessPool, clock: Clock) {
-    // A process can be in only one partition, so a cache-sensitive run with enforced ways needs its own process. A
-    // retried run always gets its own process.
+    // A process can be in only one cache partition, so a cache-sensitive run with enforced cache ways needs its own
+    // process. A retried run always gets its own process.
     const isExclusive = dispatch.attempt > 1 || (dispatch.sensitive && placement.enter !== null);
     const limit = isExclusive ? 1 : scalingOf(dispatch).concurrency;
     const found = pool.find(dispatch, ({ cpus, uses, owner, startupMs, resident }) => {
@@ -91,7 +91,7 @@ export class BorrowedRun {
     return user.ok ? null : { code: 'FULL', message: user.error };
   }
 
-  /** Idempotent. */
+  /** Releases the reserved process. It may be called more than once. */
   release(): void {
     this.#endWork?.();
     if (this.#use === null) return;
@@ -197,7 +197,8 @@ export class BorrowedRun {
 
   async #judge(ending: Ending, process: ResidentProcess): Promise<Verdict | null> {
     if (this.#stops.killed || this.#stops.terminated) {
-      // Only release the process, so that other stopped runs in it keep the rest of their grace period.
+      // Release the process without killing it, so that other stopped runs in the process keep the rest of their grace
+      // period.
       this.release();
       if (this.#process.state === 'killed') await this.#process.gone;
       const exit =

@@ -18,7 +18,7 @@ const FREEZE_AFTER_MS = { runs: 50, calls: 1000 };
 
 export interface Placement {
   readonly cpus: readonly number[];
-  /** Moves a process into the partition or class. Null if no ways are enforced. */
+  /** Moves a process into its cache partition or cache class. Null if no cache ways are enforced. */
   readonly enter: ((pid: number) => Promise<void>) | null;
   readonly forCalls?: true;
 }
@@ -51,7 +51,8 @@ export type Use = 'call' | 'run' | 'exclusive-run';
 
 /**
  * Totals since the handler was loaded. A call counts from when it is sent until its response. The node's overhead,
- * such as the move into a partition, is excluded, because it would make a CPU-bound handler appear to wait for I/O.
+ * such as the move into a cache partition, is excluded, because that time would make a CPU-bound handler appear to
+ * wait for I/O.
  */
 export interface Activity {
   /** Time during which at least one call was executing. */
@@ -249,13 +250,14 @@ export class HandlerProcess {
     this.release('call');
   }
 
-  /** Moves the process and its descendants into a partition. Returns the reason for a failure, or null. */
+  /** Moves the process and its descendants into a cache partition. Returns the reason for a failure, or null. */
   async place({ enter }: Pick<Placement, 'enter'>): Promise<string | null> {
     const started = await this.started;
     if (!started.ok) return started.error.message;
     if (enter === null) return null;
     try {
-      // A child inherits its parent's partition. The second pass moves children forked before their parent was moved.
+      // A child inherits its parent's cache partition. The second pass moves children forked before their parent was
+      // moved.
       const first = await started.value.members();
       for (const pid of first) await enter(pid);
       for (const pid of await started.value.members()) if (!first.includes(pid)) await enter(pid);
@@ -300,7 +302,8 @@ export class HandlerProcess {
     if (!this.isUnused) return;
     if (this.state === 'retired') this.kill();
     if (this.state !== 'serving' || this.#resident === null || this.#cancelFreeze !== null) return;
-    // A new use leaves the timer running, so that a busy process does not start a timer for every call.
+    // A new call does not reset the freeze timer, which avoids one timer per call. When the timer fires, the remaining
+    // time is computed again.
     const leftMs =
       this.#usedAtMs + FREEZE_AFTER_MS[this.#owner ? 'calls' : 'runs'] - this.#clock.monotonicMs();
     if (leftMs <= 0) this.#resident.freeze();

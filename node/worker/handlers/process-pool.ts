@@ -1,4 +1,7 @@
-/** All resident processes of a node. It finds one to reuse, admits new ones by memory, and evicts unused ones. */
+/**
+ * All resident processes of a node. The pool finds a process to reuse, starts new processes if memory allows, and
+ * evicts unused processes.
+ */
 import { hash } from 'node:crypto';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { DEFAULT_SCALING, type Scaling } from '../../../protocols/schema/function.ts';
@@ -107,7 +110,7 @@ export class ProcessPool {
   }
 
   /**
-   * Whether memory allows one more process of the function. Only a function's first process may use the node's
+   * Whether memory allows one more process of the function. Only a function's first process may use the node's memory
    * reserve. If memory is short, this evicts unused processes of other functions, so that a later try may succeed.
    */
   makeRoom(order: Where): boolean {
@@ -117,8 +120,8 @@ export class ProcessPool {
     const isFirst = !own?.processes.keys().some(({ takesWork }) => takesWork);
     let missingBytes = sizeOf(own) - memory.availableBytes;
     if (!isFirst) missingBytes += memory.totalBytes * MIN_AVAILABLE_SHARE;
-    // Allow for new processes growing to the size of the function's other processes, which the kernel's figure does
-    // not show yet.
+    // New processes will grow to the size of their function's other processes. The kernel's figure for available
+    // memory does not include that growth yet, so add it.
     for (const family of this.#families.values())
       for (const process of family.processes.keys())
         if (process.takesWork && process.session.served === 0)

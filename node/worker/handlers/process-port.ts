@@ -25,7 +25,10 @@ export interface ProcessSample {
   readonly isRunnable: boolean;
 }
 
-/** Connects to a web server. The process must be ready and in use, so that it is not frozen. */
+/**
+ * Connects to a function's web server. The server's process must be ready and marked as in use, because an unused
+ * process may be frozen.
+ */
 export interface ServerPort {
   /**
    * Opens a new connection to the server's port, with half-close allowed. A failure appears as an `error` event, or as
@@ -38,7 +41,7 @@ export interface ServerPort {
   readonly agent: Agent;
 }
 
-/** One of the daemon's descriptors. The inode shows that the number has not been reused. */
+/** One of the daemon's descriptors. The inode shows that the descriptor number has not been reused. */
 export interface PipeReference {
   readonly fd: number;
   readonly inode: string;

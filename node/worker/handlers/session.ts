@@ -58,7 +58,7 @@ export const protocolError = (message: string): HandlerException => ({
 export class Session implements ProcessListener {
   /** The number of calls that got a response. */
   served = 0;
-  /** Whether V8 has said that its heap is full. It then aborts, before the process reaches its memory limit. */
+  /** Whether V8 has said that its heap is full. V8 then aborts, before the process reaches its memory limit. */
   hasFullHeap = false;
   readonly #events: SessionEvents;
   readonly #reader = new FrameReader();
@@ -166,7 +166,7 @@ export class Session implements ProcessListener {
       if (call === undefined) this.#events.onOutput(kind, body);
       else call.onOutput(kind, body, true);
     } else if (kind === 'head' || kind === 'data' || kind === 'end') {
-      // An abandoned call may still be writing.
+      // An abandoned call may still send stream frames, which are ignored.
       const isExpected = this.#offsets.has(id) && (call === undefined || call.onStream?.(kind, body));
       if (!isExpected) return invalid('has an unexpected stream frame');
     } else {

@@ -9,14 +9,14 @@ const MEMORY_MS = 2000;
 /** The kernel updates its totals only every few milliseconds, so less busy time gives no usable estimate. */
 const MIN_BUSY_MS = 30;
 /**
- * The time until the daemon reads a response looks as if the handler were waiting. A handler therefore counts as
- * CPU-bound unless its wait per call exceeds this value plus a multiple of the daemon's mean event loop delay.
+ * Any delay before the daemon reads a response is measured as waiting time of the handler. A handler therefore counts
+ * as CPU-bound unless its wait per call exceeds this value plus a multiple of the daemon's mean event loop delay.
  */
 const MIN_WAIT_MS = 2;
 const LOOP_DELAYS = 4;
 /**
- * Limits how many processes durable runs may start per usage report: as many as the CPUs can load in the duration of
- * this many calls.
+ * Limits how many processes may be started for durable runs between two usage reports. The limit is the number of
+ * processes that the CPUs can load in the time that this many calls take.
  */
 const GROWTH_CALLS = 4;
 const MIN_SHARE = 0.001;

@@ -3,7 +3,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readProcess } from '../../os/procfs.ts';
 
-/** `own` lists this process, its descendants, and the wrapper that started it if the system's Node is too old. */
+/**
+ * Lists the pids in a cgroup. `own` has this process and its descendants. If the system's Node is too old, a wrapper
+ * starts the daemon, and `own` includes that wrapper too.
+ */
 export function readCgroupMembers(group: string): { own: number[]; foreign: number[] } {
   const isWrapped = process.execArgv.some((word) => word.endsWith('/with-launcher.mjs'));
   const root = isWrapped ? process.ppid : process.pid;

@@ -24,8 +24,8 @@ export class RunCgroup {
     const { memoryBytes, processes, cpus } = limits;
     if (memoryBytes !== null && controllers.includes('memory')) {
       this.#write('memory.max', String(memoryBytes));
-      // Kill the whole run when it is out of memory. A run can rarely continue after losing a process, and this way
-      // the report can give the cause.
+      // Kill the whole run when it is out of memory. A run can rarely continue after losing a process, and killing all
+      // of it lets the report give the cause.
       this.#write('memory.oom.group', '1');
       // There is no such file without swap.
       orNull(() => this.#write('memory.swap.max', '0'));

@@ -331,7 +331,10 @@ function readSettingsVersion(): string {
   return ['/etc', '/etc/alternatives'].map((path) => orNull(() => lstatSync(path).mtimeMs)).join();
 }
 
-/** On current systems, most of these directories are links into /usr. */
+/**
+ * Returns the options that expose one top-level system directory. On current systems, most such directories are links
+ * into /usr.
+ */
 function showRootDirectory(path: string): string[] {
   const found = orNull(() => lstatSync(path));
   if (found === null) return [];

@@ -100,8 +100,9 @@ export class SharedDirectories {
 }
 
 /**
- * Removes the user's files with that user's privileges. That includes files that others put into its directories and
- * may no longer be able to reach. `-execdir` runs in the containing directory, so no parent can be swapped for a link.
+ * Removes the user's files with that user's privileges. That includes files that other users put into this user's
+ * directories and may no longer be able to reach. `-execdir` runs in the containing directory, so no parent can be
+ * swapped for a link.
  */
 async function remove(user: Ids, places: readonly string[]): Promise<void> {
   await findAs(user, places, ['-prune', '-execdir', 'rm', '-rf', '--', '{}', '+']);

@@ -80,7 +80,10 @@ export class UidClaims {
     this.#leaveIfDone();
   }
 
-  /** Claims that are still held stay valid until they are withdrawn, or this process ends. */
+  /**
+   * Closes this daemon's set of claims. Claims that are still held stay valid until they are withdrawn or this process
+   * ends.
+   */
   close(): void {
     this.#isClosed = true;
     this.#leaveIfDone();

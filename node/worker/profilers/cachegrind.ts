@@ -107,7 +107,8 @@ class CachegrindInstrument implements Instrument {
   ): Promise<readonly [string, ...string[]]> {
     const folder = join(directory, FOLDER);
     await mkdir(folder, { mode: 0o700 });
-    // Valgrind writes as the program's user. With that owner, the cleanup also finds the directory if it is moved.
+    // Valgrind writes as the program's user. If that user owns the directory, the cleanup finds the directory even
+    // after the program has moved it.
     if (owner !== null) await chown(folder, owner.uid, owner.gid);
     return [
       this.#valgrind,
@@ -142,7 +143,7 @@ class CachegrindInstrument implements Instrument {
         if (names.push(name) > MAX_FILES) throw new Error(`it started more than ${MAX_FILES / 2} processes`);
       }
       const summaries: CachegrindSummary[] = [];
-      // Read one at a time, because a script may have started thousands of processes.
+      // Read one file at a time, because a script may have started thousands of processes.
       for (const name of names.filter((each) => each.endsWith('.out'))) {
         const ends = await readEnds(join(inside, name));
         const summary = ends && parseSummary(ends);

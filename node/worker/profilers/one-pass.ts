@@ -1,5 +1,5 @@
 /**
- * Measures Cachegrind's results for every number of ways in one execution, with our own Valgrind tool
+ * Measures Cachegrind's results for every number of cache ways in one execution, with our own Valgrind tool
  * (`predictor/onepass/`). That takes as long as one Cachegrind execution. Cachegrind is the fallback if the tool is
  * unavailable.
  */
@@ -32,7 +32,7 @@ const COUNTS_FD = 4;
 
 export interface OnePassDependencies {
   readonly tool: () => Promise<Outcome<OnePassTool, string>>;
-  /** The fallback, which measures a single number of ways. */
+  /** The fallback instrument, which measures only one number of cache ways per execution. */
   readonly substitute: Instrument;
 }
 

@@ -58,7 +58,7 @@ export const wallclockProfiler: Profiler = {
   instrument: () => stopwatch,
 };
 
-/** Times programs inside their partitions. It is available only on nodes that enforce partitions. */
+/** Times programs inside their cache partitions. It is available only on nodes that enforce partitions. */
 export const resctrlProfiler = (options: { readonly enforces: () => boolean }): Profiler => ({
   name: 'resctrl',
   available: async () =>

@@ -56,7 +56,8 @@ interface Reading {
 
 const POLL_MS = 250;
 /**
- * The disk usage of runs is scanned at least this often, because space that others free can hide what a run consumed.
+ * The disk usage of runs is scanned at least this often, because space that other programs free can hide what a run
+ * consumed.
  */
 const COUNT_MS = 10_000;
 /** The scan interval for idle processes. They are stopped, but could have left a child that writes. */
@@ -255,7 +256,8 @@ export class DiskWatch {
     } catch (error) {
       this.#deps.logger.warn({ err: error }, 'disk usage of runs could not be counted');
     } finally {
-      // Reset the runs that this scan did not reach. The other runs may already be part of a later scan.
+      // Clear the in-progress marker of the runs that this scan did not reach. The other runs may already be part of a
+      // later scan.
       for (const entry of entries.values())
         if (entry.countedSinceMs === now.atMs) entry.countedSinceMs = null;
     }

@@ -4,7 +4,7 @@
  * The shim loads installed modules in the order of a cold start, up to the first statement of the task that is not an
  * import. None of the task's own code runs. An import can still depend on the run: it reads the run's variables,
  * argument or input, prints, fails, or imports a module of the task. The shim then executes itself again, and stops
- * before that one.
+ * before that import.
  *
  * The shim imports only `os` and built-in modules, so that a task can have a `json.py` or `token.py` of its own.
  */

@@ -20,8 +20,8 @@ export interface WarmPoolOptions {
 
 export interface WarmPoolDependencies {
   /**
-   * Starts a process for runs like this one, and kills it when `end` aborts. Resolves with null if that is not
-   * possible.
+   * Starts a process for later runs with the same task and settings as `order`, and kills the process when `end`
+   * aborts. Resolves with null if that is not possible.
    */
   readonly start: (order: LaunchSpec, end: AbortSignal) => Promise<NativeProcess | null>;
   /** The environment variables that describe a run to its program. */
@@ -97,7 +97,7 @@ export class WarmPool {
     return succeed({ ...process, isWarm: true, preparedAtMs, startedAtMs: clock.nowMs() });
   }
 
-  /** Called after a launch. Starts processes until the task has as many as it requests. */
+  /** Called after a launch. Starts processes until the task has as many pre-warmed processes as it requests. */
   refill(order: LaunchSpec): void {
     const nowMs = this.#deps.clock.monotonicMs();
     const key = keyOf(order);

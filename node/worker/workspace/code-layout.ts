@@ -56,7 +56,8 @@ export async function showCode(
       join(parent, entry.name),
       entry,
     ]);
-  // A Node server starts from this directory, and would load a module twice if it had a second real path here.
+  // A Node server starts from the working directory. Mounting its code directories would give a module a second real
+  // path, and Node would load that module twice.
   const isNodeServer = isServer(order) && requirementOf(order.deployment)?.runtime === 'node';
   const showsDirectories = order.deployment?.handler != null && !isNodeServer;
   const links: string[] = [];
@@ -70,7 +71,7 @@ export async function showCode(
       if (!outputs.has(name)) for (const child of await list(name)) pending.push(child);
       continue;
     }
-    // Node resolves a link to its target, and so loads a package once.
+    // Leave `node_modules` as a link. Node resolves a link to its target, and so loads each package only once.
     const isWalked = entry.isDirectory() && entry.name !== 'node_modules' && showsDirectories;
     const children =
       isWalked && !isSandboxed && pending.length < MAX_MIRRORED_ENTRIES ? await list(name) : null;

@@ -118,7 +118,8 @@ async function findByPath(
     order.inputs?.some((input) => join(cwd, input.name) === path)
   )
     return resolveProgram(name, '', cwd, (each) => isolator.allows(order.user, each, directory));
-  // The links in the working directory only resolve inside the sandbox.
+  // Look the program up in the bundle itself, because the links in the working directory resolve only inside the
+  // sandbox.
   const inside = relative(base, path);
   const found = await resolveProgram(`./${inside}`, '', code);
   if (found.ok) return succeed(join(plan.codeDirectory, inside));

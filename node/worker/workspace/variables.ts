@@ -73,8 +73,8 @@ function merge(ofRuntime: Variables, ofTask: Variables): Variables {
 }
 
 /**
- * The variables of a resident process. The run id and attempt mark the process for the reaper. The variables of each
- * run arrive later, with that run's call.
+ * The variables of a resident process. The run id and attempt let `reaper.ts` recognize the process during cleanup.
+ * The variables of each run arrive later, with that run's call.
  */
 const residentVariables = ({ runId, attempt, taskId, scaling = DEFAULT_SCALING }: LaunchSpec): Variables => ({
   FSCHED_RUN_ID: runId,

@@ -60,7 +60,7 @@ function modelNode({ cpuCount = 2, canRaise = true } = {}) {
       await settled();
     }
   }
-  /** The CPUs that each group uses once the floor has settled. */
+  /** Returns the CPUs that each group of programs uses once the priorities have settled. */
   async function cpusOf(...groups: readonly Program[][]): Promise<number[]> {
     const total = (group: Program[]): number => group.reduce((sum, { cpuMs }) => sum + cpuMs, 0);
     await pass(3000);

@@ -1,4 +1,7 @@
-/** `latch.test.ts` starts this process and kills it while a program waits at the latch. */
+/**
+ * `latch.test.ts` starts this process and kills it while a program waits in the start latch, the shell that delays its
+ * start.
+ */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock } from '../../../node/os/adapters.ts';
@@ -8,7 +11,7 @@ import { silentLogger } from '../../support/silent-logger.ts';
 const directory = process.argv[2] as string;
 const filePath = join(directory, 'source');
 await writeFile(filePath, `: > ${join(directory, 'mark')}`);
-// Without util-linux, only the latch itself can make the shell exit.
+// Without util-linux, no parent-death signal is set, so the waiting shell must notice the daemon's death by itself.
 const executor = new ProcessExecutor(
   { directory: join(directory, 'work'), searchPath: '/nowhere' },
   { clock: systemClock, logger: silentLogger },

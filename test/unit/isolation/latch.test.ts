@@ -1,4 +1,7 @@
-/** A program must not run before it is in its partition, and no shell may be left waiting at the latch. */
+/**
+ * Tests the start latch, a shell that holds a program back until it is in its cache partition. No such shell may be
+ * left waiting.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

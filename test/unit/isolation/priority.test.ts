@@ -1,6 +1,6 @@
 /**
- * Checks the scheduling policy and autogroup that the kernel reports for real programs. The programs sleep, so the CPU
- * floor never raises their priority.
+ * Checks the scheduling policy and autogroup that the kernel reports for real programs. The programs sleep, so their
+ * priority is never raised to give them their minimum CPU share.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';

@@ -33,7 +33,7 @@ export interface LaunchBenchOptions {
   readonly outputLimitBytes?: number;
   readonly searchPath?: string;
   readonly isolation?: Partial<IsolationOptions>;
-  /** @default ways are only accounted for */
+  /** @default cache ways are counted but not enforced */
   readonly partitions?: Partitions;
   /** Paths that no program may see. @default [] */
   readonly hidden?: readonly string[];

@@ -28,7 +28,7 @@ exports.handler = async (event, context) => { n++; return eval(event); };
 
 export const scaled = (changes: Partial<Scaling>) => ({ scaling: { ...DEFAULT_SCALING, ...changes } });
 
-/** A site that may run one process. */
+/** Opens a site (a function's call queue and processes) that may run one process. */
 export function openSite(
   sites: Sites,
   order: Dispatch,
@@ -69,7 +69,7 @@ export async function residentBench(options: LaunchBenchOptions) {
   async function open(order: Dispatch) {
     const logs: LogChunk[] = [];
     const site = openSite(node.bench.worker.sites, order, (chunk) => logs.push(chunk));
-    /** Like a router, it resends a call that was queued but not started. */
+    /** Makes a call. Like a router, this resends a call that was queued but not started. */
     const call = async (code: string, requestId: string = randomUUID()): ReturnType<Site['call']> => {
       const result = await site.call({
         requestId,

@@ -12,7 +12,7 @@ import { makeWorkDirectory } from '../../../node/worker/workspace/work-directory
 
 const NOBODY = 65534;
 
-/** Keeps swapping a directory with a link to another one (renameat2 with RENAME_EXCHANGE). */
+/** Keeps swapping a directory with a link to another directory (renameat2 with RENAME_EXCHANGE). */
 const SWAPPER = `
 import ctypes, os, sys
 libc = ctypes.CDLL(None, use_errno=True)

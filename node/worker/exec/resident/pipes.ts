@@ -54,8 +54,8 @@ function openReader(path: string, buffer: Buffer, onData: (bytes: Buffer) => voi
   let paidAtMs = 0;
   let isLent = false;
   /**
-   * The pipe counts as throttled until this time. That is later than the end of the pause, because polling does not
-   * resume immediately.
+   * The pipe counts as throttled until this time. The time is later than the end of the pause, because polling does
+   * not resume immediately.
    */
   let throttledUntilMs = 0;
   const callback = (length: number): boolean => {
@@ -163,7 +163,10 @@ function inodeOf(fd: number): string {
   return `${dev}:${ino}`;
 }
 
-/** Opens the pipes that the daemon has lent to this process. @throws if the daemon has closed them since */
+/**
+ * Opens the pipes of a handler that the daemon has lent to this gateway process. @throws if the daemon has closed them
+ * since
+ */
 export function openLentPipes(
   daemonPid: number,
   references: readonly PipeReference[],

@@ -1,6 +1,6 @@
 /**
- * The daemon's connections to a function's web server. They go through a Unix socket, from which the bridge relays
- * them to the server.
+ * The daemon's connections to a function's web server. They go through a Unix socket, from which a bridge process
+ * relays them to the server.
  */
 import { closeSync, constants, fstatSync, openSync } from 'node:fs';
 import { Agent } from 'node:http';

@@ -44,7 +44,10 @@ export async function openStreams(
     readonly input: string | null;
     /** The user who must be able to reopen the streams by name, as in /dev/stdout. */
     readonly owner: Owner;
-    /** Whether descriptor 3 is the pipe of the start latch. */
+    /**
+     * Whether descriptor 3 is the pipe of the start latch, a shell that delays the program until the daemon releases
+     * it.
+     */
     readonly latched: boolean;
     /**
      * The descriptor of the seccomp filter. It is passed as FILTER_DESCRIPTOR and closed with the other descriptors.

@@ -1,6 +1,6 @@
 /**
  * The fallback driver for nodes without the native launcher. It starts a program through a chain of tools that each
- * exec the next, behind a start latch if needed, and supervises it until it is cleaned up.
+ * exec the next, and supervises the program until it is cleaned up.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
@@ -28,7 +28,9 @@ import { StartLatch, withLatch } from './start-latch.ts';
 
 interface StartDependencies extends SupervisorDependencies {
   readonly pipes: PipePool;
-  /** The path of the shell that serves as the start latch. */
+  /**
+   * The path of the shell that holds a program back until it is in its cgroup and cache partition (the start latch).
+   */
   readonly shell: string;
 }
 
@@ -81,8 +83,8 @@ async function startProgram(
 }
 
 /**
- * Spawns the process. It waits at a start latch if it must join a cgroup or a partition before the program's first
- * instruction.
+ * Spawns the process. If the process must join a cgroup or a cache partition before the program's first instruction,
+ * it first waits in a shell (the start latch).
  */
 async function spawnProgram(
   { order, directory, program, environment, access, input }: ProcessSpec,
@@ -120,7 +122,7 @@ async function spawnProgram(
   }
 }
 
-/** Returns null once the process is in its cgroup and partition, or else the launch failure. */
+/** Returns null once the process is in its cgroup and cache partition, or else the launch failure. */
 async function enter(
   order: LaunchSpec,
   { pid, group }: Spawned,

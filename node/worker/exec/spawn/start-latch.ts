@@ -1,7 +1,7 @@
 /**
- * Holds a process before the program's first instruction, so that it can be moved into its partition and cgroup. A
- * shell waits for a line on descriptor 3 and then execs the program. If the daemon dies first, the read fails and the
- * shell exits.
+ * Holds a process before the program's first instruction, so that it can be moved into its cache partition and cgroup.
+ * A shell waits for a line on descriptor 3 and then execs the program. If the daemon dies first, the read fails and
+ * the shell exits.
  */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -22,7 +22,7 @@ export async function findLatchShell(searchPath: string): Promise<string> {
   return '/bin/sh';
 }
 
-/** Wraps a command in a latch. */
+/** Wraps a command in a shell that waits for the daemon's go-ahead before it executes the command. */
 export function withLatch(shell: string, words: readonly string[]): readonly [string, ...string[]] {
   return [shell, '-c', SCRIPT, 'latch', ...words];
 }
@@ -33,7 +33,8 @@ export class StartLatch {
   /** `child` must have a pipe as descriptor 3. */
   constructor(child: ChildProcess) {
     this.#pipe = child.stdio[DESCRIPTOR] as Writable;
-    // The pipe breaks if the waiting shell is killed. The exit of the process reports that.
+    // The pipe breaks if the waiting shell is killed. Ignore the error, because the shell's exit is reported
+    // separately.
     this.#pipe.on('error', () => undefined);
   }
 

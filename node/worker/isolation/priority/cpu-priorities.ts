@@ -52,7 +52,7 @@ export class CpuPriorities {
     });
     this.#expire();
     this.#processes.add(process);
-    // A process that is started for direct calls means that a call is waiting for it to load.
+    // A process is started for direct calls only when a call is waiting, so count the start as a call.
     if (order.forCalls) this.#noteCall();
     this.#schedule(TICK_MS);
     return process;

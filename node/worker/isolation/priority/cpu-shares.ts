@@ -1,7 +1,10 @@
 /** Divides CPUs among tenants by hierarchical weighted max-min fairness. Pure. */
 
 export interface Claim {
-  /** From the outermost level to the claim itself. Claims compete at the first level where their names differ. */
+  /**
+   * The claim's position in the tenant hierarchy, from the outermost level to the claim itself. Claims compete at the
+   * first level where their names differ.
+   */
   readonly path: readonly { readonly name: string; readonly weight: number }[];
   /** The CPUs that the claim could use. The value may be infinite. */
   readonly wantedCpus: number;

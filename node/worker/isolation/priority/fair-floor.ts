@@ -11,13 +11,14 @@ import { type Claim, divideCpus } from './cpu-shares.ts';
 import type { Work } from './types.ts';
 
 /**
- * The floor as a fraction of the fair share. The remainder allows for the daemon and other programs, so that moderate
- * call traffic keeps its priority.
+ * The guaranteed minimum CPU (the floor) as a fraction of the fair share. The remainder leaves room for the daemon and
+ * other programs, so that moderate call traffic keeps its priority.
  */
 const FLOOR_OF_SHARE = 0.8;
 /**
- * The lags at which runs get normal priority and at which calls are held back. Lag is measured as the equivalent time
- * without any CPU. A burst of calls that is shorter than this never loses its priority.
+ * The lags at which runs get normal priority and at which calls are throttled. Lag is the shortfall from the
+ * guaranteed minimum CPU, expressed as the equivalent time without any CPU. A burst of calls that is shorter than this
+ * never loses its priority.
  */
 const RAISE_AT_LAG_MS = 500;
 const HOLD_AT_LAG_MS = 1000;
@@ -57,7 +58,7 @@ const demandOf = ({ usedCpus, runnable }: Load): number => Math.max(usedCpus, ru
 
 export class FairFloor {
   readonly #cpus: number;
-  /** The lag of each account. Accounts without lag have no entry. */
+  /** The lag (accumulated CPU shortfall) of each account. Accounts without lag have no entry. */
   #lagsMs = new Map<string, { readonly ms: number; readonly tenant: string; readonly isCalls: boolean }>();
 
   constructor(cpus: number) {
@@ -68,7 +69,8 @@ export class FairFloor {
     const accounts = accountsOf(loads);
     const reserved = sum(loads, ({ work, usedCpus }) => (work === 'reserved' ? usedCpus : 0));
     const shares = divideCpus(Math.max(this.#cpus - reserved, this.#cpus * MIN_DIVIDED_SHARE), accounts);
-    // An idle account keeps its lag for a while. Otherwise each of a series of short runs would starve again.
+    // An idle account keeps its lag (CPU shortfall) for a while. Otherwise each of a series of short runs would starve
+    // again.
     const lags = new Map([...this.#lagsMs].map(([key, lag]) => [key, { ...lag, ms: lag.ms - elapsedMs }]));
     for (const [{ key, tenant, isCalls, usedCpus, runnable }, share] of shares) {
       const floor = FLOOR_OF_SHARE * Math.min(share, runnable);
@@ -112,8 +114,8 @@ function accountsOf<L extends Load>(loads: readonly L[]): Account<L>[] {
         wantedCpus: sum(members, demandOf),
       };
     });
-  // Treat the busiest caller's demand as unlimited. Runs must not be promised the CPU that it leaves unused, because
-  // the daemon needs some CPU to serve its calls.
+  // Treat the busiest caller's demand as unlimited. Runs must not be promised the CPU that this caller leaves unused,
+  // because the daemon needs some CPU to serve the calls.
   const [busiest, ...others] = of('call').sort((a, b) => b.wantedCpus - a.wantedCpus);
   const calls =
     busiest === undefined ? [] : [{ ...busiest, wantedCpus: Number.POSITIVE_INFINITY }, ...others];
@@ -121,8 +123,8 @@ function accountsOf<L extends Load>(loads: readonly L[]): Account<L>[] {
 }
 
 /**
- * Picks processes to hold back until the demand fits the share. Those that used the most CPU go first, so they take
- * turns.
+ * Picks processes to throttle until the remaining CPU demand fits the share. The processes that used the most CPU are
+ * picked first, which makes them take turns.
  */
 function excessOf<L extends Load>(loads: readonly L[], share: number): L[] {
   let demand = sum(loads, demandOf);

@@ -3,7 +3,7 @@
  * (sched(7)).
  *
  * Both are needed. Where autogroups apply, the kernel first divides the CPU among sessions, and each program has its
- * own. The nice value alone does not make the kernel treat a CPU as free when a call wakes up.
+ * own session. The nice value alone does not make the kernel treat a CPU as free when a call wakes up.
  */
 import { writeFileSync } from 'node:fs';
 import type { LauncherClient } from '../../../launcher/launcher-client.ts';

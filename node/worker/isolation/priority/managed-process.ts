@@ -92,8 +92,8 @@ export class ManagedProcess implements ProcessPriority {
     this.setYielding(false);
     if (this.#life !== 'running') return;
     this.#life = 'ending';
-    // If the priority cannot be raised, register best-effort work, so that the CPU floor lets even an idle process
-    // exit.
+    // If the priority cannot be raised, register best-effort work. Such work is guaranteed a minimum of CPU time,
+    // which lets even an idle process exit.
     if (this.isStuckLow) this.begin('best-effort');
   }
 

@@ -8,7 +8,10 @@
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import type { Cancel } from '../../../lib/ports.ts';
 
-/** A `reserved` run has a guarantee or CPUs of its own, or is a benchmark or a build. Its priority never changes. */
+/**
+ * A `reserved` run has guaranteed cache ways or CPUs of its own, or is a benchmark or a build. Its priority never
+ * changes.
+ */
 export type Work = 'call' | 'best-effort' | 'reserved';
 
 /** The CPU priority of one process and its descendants, which is derived from the work in that process. */

@@ -61,7 +61,7 @@ export const REFUSED_CALLS: Readonly<Record<string, Numbers>> = {
   kexec_file_load: call(320, 294),
   lookup_dcookie: call(212, 18),
   syslog: call(103, 116),
-  // Ways to bypass the protection of memory and I/O.
+  // Calls that bypass the protection of memory and I/O.
   userfaultfd: call(323, 282),
   memfd_secret: onBoth(447),
   io_uring_setup: onBoth(425),

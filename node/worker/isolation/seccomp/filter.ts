@@ -5,7 +5,10 @@
 import { assemble, type Statement } from './bpf.ts';
 import { type Architecture, CONDITIONAL_CALLS, LAST_CALL, REFUSED_CALLS } from './calls.ts';
 
-/** The descriptor from which bubblewrap reads the filter. Descriptor 3 belongs to the start latch. */
+/**
+ * The descriptor from which bubblewrap reads the filter. Descriptor 3 belongs to the shell that delays the program's
+ * start (`start-latch.ts`).
+ */
 export const FILTER_DESCRIPTOR = 4;
 
 /** Offsets in `struct seccomp_data` (linux/seccomp.h). Only the lower half of the first argument is read. */
