@@ -80,7 +80,7 @@ function assertNear(actual: number | undefined, expected: number): void {
   );
 }
 
-test("CPUs are divided by weight at each level, and one claim's surplus goes to the other claims", () => {
+test('CPUs are divided by weight at each tenant level, and CPUs that one tenant does not need go to the rest', () => {
   const claim = (wantedCpus: number, levels: Record<string, number>) => ({
     wantedCpus,
     path: Object.entries(levels).map(([name, weight]) => ({ name, weight })),
@@ -154,7 +154,7 @@ describe('a best-effort run', () => {
     assert.deepEqual([run.isLow, run.changes], [false, 2]);
   });
 
-  test('a low-priority process gets normal priority as soon as a call or a reserved run begins in it', async () => {
+  test('a low-priority process gets normal priority once it starts a call or a run with reserved CPUs', async () => {
     const { start, pass } = modelNode();
     start('call', 0);
     const shared = start('best-effort', 1);
@@ -187,7 +187,7 @@ for (const canRaise of [true, false]) {
       [[1, 3], 3],
       [[3, 1], 1],
     ] as const) {
-      test(`the CPU floor gives runs their share against 20 busy handlers, with weights ${weights}`, async () => {
+      test(`best-effort runs get their CPU share against 20 busy handlers, with weights ${weights}`, async () => {
         const { many, cpusOf } = modelNode({ cpuCount: 4, canRaise });
         const calls = many(20, 'call', 1, 'a', [weights[0]]);
         const [ofRuns, ofCalls] = await cpusOf(many(4, 'best-effort', 1, 'b', [weights[1]]), calls);
@@ -197,13 +197,13 @@ for (const canRaise of [true, false]) {
       });
     }
 
-    test("the CPU floor gives a tenant's runs half of that tenant's share", async () => {
+    test("a tenant's best-effort runs get half of its minimum CPU share while it has busy calls", async () => {
       const { many, cpusOf } = modelNode({ canRaise });
       many(2, 'call', 1);
       assertNear((await cpusOf(many(2, 'best-effort', 1)))[0], 0.8);
     });
 
-    test('the CPU floor takes only what runs can use, and only from the tenant above its share', async () => {
+    test('best-effort runs take only the CPU they can use, and only from a tenant above its share', async () => {
       const { start, many, cpusOf } = modelNode({ cpuCount: 16, canRaise });
       const [greedy, modest] = [many(40, 'call', 1, 'a'), start('call', 1, 'c')];
       const [ofRun = 0, ofCalls = 0] = await cpusOf([start('best-effort', 1, 'b')], [...greedy, modest]);
@@ -212,7 +212,7 @@ for (const canRaise of [true, false]) {
       assert.equal(modest.changes, 0);
     });
 
-    test('the CPU floor stops holding back calls when the runs end', async () => {
+    test('calls that were throttled for best-effort runs get normal priority when those runs end', async () => {
       const { start, pass, priorities } = modelNode({ cpuCount: 1, canRaise });
       const [call, run] = [start('call', 9, 'a'), start('best-effort', 1, 'b')];
       await pass(5000);
@@ -222,7 +222,7 @@ for (const canRaise of [true, false]) {
       assert.deepEqual([call.isLow, call.isPaused], [false, false]);
     });
 
-    test('the CPU floor gives a killed process enough CPU time to exit', async () => {
+    test('a killed low-priority process gets enough CPU time to exit', async () => {
       const { start, pass } = modelNode({ cpuCount: 1, canRaise });
       start('call', 1);
       const run = start('best-effort', 0);

@@ -72,7 +72,7 @@ async function withExecutor(
 }
 
 describe('the latch', () => {
-  test('a latched program starts only in its partition, with the same pid, environment and descriptors', () =>
+  test('a program is delayed until it is in its cache partition, and keeps its pid, variables and descriptors', () =>
     withExecutor(async (launch, directory) => {
       const mark = join(directory, 'mark');
       let entered = 0;
@@ -114,7 +114,7 @@ describe('the latch', () => {
       );
     }));
 
-  test('the start latch starts nothing and leaves no shell if the process cannot enter its partition', () =>
+  test('a program never starts, and no waiting shell remains, if it cannot enter its cache partition', () =>
     withExecutor(async (launch, directory) => {
       const mark = join(directory, 'mark');
       let entered = 0;
@@ -129,7 +129,7 @@ describe('the latch', () => {
       assert.equal(existsSync(mark), false);
     }));
 
-  test('the start latch does not start a program that is killed while it waits', () =>
+  test('a program never starts if it is killed while it waits to enter its cache partition', () =>
     withExecutor(async (launch, directory) => {
       const mark = join(directory, 'mark');
       const kill = new AbortController();
@@ -139,7 +139,7 @@ describe('the latch', () => {
       assert.equal(existsSync(mark), false);
     }));
 
-  test('the start latch exits without starting the program when the daemon dies', async () => {
+  test("the shell that delays a program's start exits without starting the program when the daemon dies", async () => {
     const directory = await mkdtemp(join(tmpdir(), 'fsched-latch-'));
     const host = spawn(process.execPath, [HOST, directory], { stdio: ['ignore', 'pipe', 'inherit'] });
     try {

@@ -63,7 +63,7 @@ async function withUsers(
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('per-run user allocation', () => {
-  test('a user that is released twice while several runs wait for it is cleaned up only once', () =>
+  test('a uid that is released twice while several runs wait for it is cleaned up only once', () =>
     withUsers(1, async ({ users, sweeps, claims }) => {
       const first = await users.allocate('/work/a-1');
       assert.ok(first !== null);

@@ -112,7 +112,7 @@ describe('the cleanup of world-writable directories', () => {
         assert.deepEqual(await readdir(place), []);
       }));
 
-    test('the cleanup reports a leftover file that only root can still see', () =>
+    test("the cleanup reports a user as not clean if one of its files is in another user's private directory", () =>
       withPlace(async ({ place, shared, x, y }) => {
         as(y, 'mkdir d && chmod 777 d', place);
         as(x, 'echo > d/file', place);

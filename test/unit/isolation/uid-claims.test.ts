@@ -101,7 +101,7 @@ describe('claims on user ids', () => {
       assert.deepEqual(await swept(others), []);
     }));
 
-  test('uid claims stay valid after close() until they are withdrawn, even if their directory has a long path', () =>
+  test('a uid claim stays valid after close() until it is withdrawn, even in a directory with a long path', () =>
     withClaims(async ({ mine, others, directory }) => {
       await mine.claim(claim(7));
       mine.close();

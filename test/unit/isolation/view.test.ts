@@ -54,7 +54,7 @@ print(before, sent() != '0')`;
       }
     });
 
-    test('a result names the tool that built the sandbox, and a missing mount template is reported', async () => {
+    test("a run's result names its sandbox tool, and the launcher reports an unusable mount template", async () => {
       await using worker = await bench();
       const { result } = await worker.run('true', { command: 'sh' });
       assert.equal(result?.isolation?.sandbox, HAS_LAUNCHER ? 'launcher' : 'bubblewrap');

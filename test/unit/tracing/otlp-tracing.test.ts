@@ -78,7 +78,7 @@ test('a failing collector causes one warning, and does not block shutdown', asyn
   assert.deepEqual(warnings, ['trace export failed']);
 });
 
-test('a step is traced whether it succeeds, fails or throws, and still runs without a trace', async () => {
+test('a step gets a span whether it succeeds, fails or throws, and still runs if there is no trace', async () => {
   const told: Pick<Span, 'name' | 'error'>[] = [];
   const tracing = {
     within: () => CLIENT,

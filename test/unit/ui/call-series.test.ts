@@ -11,7 +11,7 @@ test('the call rate of a steady load is correct mid-interval, and zero a minute 
   assert.equal(callRate(intervals, 163_000), 0);
 });
 
-test('a chart has a slot for each interval without calls', () => {
+test('a call chart also has slots for the intervals that had no calls', () => {
   const slots = slotsOf([interval(100, 5), interval(120, 7)], 303_000);
   assert.deepEqual(
     slots.slice(0, 3).map((slot) => slot.interval?.calls),

@@ -25,7 +25,7 @@ const drawn = (domain: Pick<Domain, 'ways' | 'masks' | 'runs'>) =>
     filled,
   ]);
 
-test('adjacent ways of one owner form one segment with their measured occupancy', () => {
+test('adjacent cache ways with the same owner are drawn as one segment with their measured occupancy', () => {
   const runs = [
     run('a', { mask: 0b11, occupancy_bytes: 50 }),
     run('b', { mask: 0b1100, occupancy_bytes: 900 }),
@@ -40,7 +40,7 @@ test('adjacent ways of one owner form one segment with their measured occupancy'
   ]);
 });
 
-test('a run without a mask is drawn on free ways', () => {
+test('a run without a cache mask is drawn on free cache ways', () => {
   const runs = [run('a', { hold: 'counted', ways: 3 }), run('b', { mask: 0b10 })];
   assert.deepEqual(drawn({ ways: 5, masks, runs }), [
     ['a', 0, 1, null],
@@ -50,12 +50,12 @@ test('a run without a mask is drawn on free ways', () => {
   ]);
 });
 
-test('the ways that I/O devices use are reported as a first way and a number of ways', () => {
+test('the cache ways that I/O devices use are reported as a start index and a count', () => {
   assert.deepEqual(ioWays({ ways: 8, masks: { ...masks, io: 0b1100_0000 } }), { from: 6, ways: 2 });
   assert.equal(ioWays({ ways: 8, masks }), null);
 });
 
-test('the allocatable ways exclude the reserve and the ways of other programs', () => {
+test('cache ways that the node reserves or that other programs use do not count as allocatable', () => {
   const full = { ways: 8, masks: { ...masks, pool: 0b1, reserve: 0b1000_0000, foreign: 0b100_0000 } };
   assert.deepEqual(
     wayAllocation([

@@ -19,7 +19,7 @@ const drawn = (runs: readonly DrawnRun[]) =>
     bars.map((bar) => [bar.run.run_id, bar.fromMs / 1000, bar.toMs / 1000, bar.level]),
   );
 
-test('the timeline stacks concurrent runs, and a later run reuses a freed level', () => {
+test('the timeline stacks concurrent runs, and a later run reuses the position of a finished run', () => {
   const runs = [
     run('late', 3, 16, null),
     run('small', 2, 11, 15),
@@ -41,7 +41,7 @@ test('the timeline clips runs to the window or drops them, without moving the ot
   ]);
 });
 
-test('a timeline lane is as high as its cache has ways, unless more ways were allocated at once', () => {
+test('a timeline row is one unit high per cache way, and grows if more ways were allocated at once', () => {
   const heights = (runs: readonly DrawnRun[]) => layOut(runs, domains, window).map(({ height }) => height);
   assert.deepEqual(heights([]), [8]);
   assert.deepEqual(heights([run('a', 5, 11, 12), run('b', 5, 11, 12)]), [10]);

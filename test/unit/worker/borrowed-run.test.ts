@@ -50,7 +50,7 @@ describe('durable runs on resident processes', () => {
     assert.equal((await run(order, 'n')).value, 1);
   });
 
-  test('incompatible runs get a new process, and deleting a function stops its processes', async () => {
+  test('a run with different settings gets a new process, and deleting a function stops its processes', async () => {
     const order = await node.define('python');
     await run(order, 'n');
     const inputs = [{ name: 'data', ...(await node.store('x')) }];
@@ -69,7 +69,7 @@ describe('durable runs on resident processes', () => {
     await eventually('its process ends', () => !isAlive(pid));
   });
 
-  test("an instance adopts a run's process, and later runs can use the process only while it is idle", async () => {
+  test("direct calls reuse a finished run's process, and later runs use that process only if it is idle", async () => {
     const order = await node.define('python');
     await run(order, 'n');
     await using instance = await node.open(order);

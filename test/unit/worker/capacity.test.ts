@@ -8,7 +8,7 @@ import { Rig, take } from '../llc/partitions-rig.ts';
 const MiB = 1024 ** 2;
 
 for (const emulated of [false, true]) {
-  test(`capacity lists each run's ways, the masks and the cache occupancy, ${emulated ? 'emulated' : 'enforced'}`, async () => {
+  test(`gossip lists each run's cache ways, mask and occupancy, ${emulated ? 'emulated' : 'enforced'}`, async () => {
     await using rig = new Rig({
       machine: { shareableBits: 0xc00, closids: 4 },
       manager: { emulated },
@@ -54,7 +54,7 @@ for (const emulated of [false, true]) {
   });
 }
 
-test('a node without cache allocation reports the ways of its runs as counted but not enforced', async () => {
+test("a node that cannot partition its cache reports its runs' cache ways as counted but not enforced", async () => {
   const topology = { domains: [{ id: 0, cpus: [0], ways: 8, wayBytes: 1 }] };
   await using partitions = new UnenforcedPartitions({ reason: 'no CAT here' }, { topology });
   await partitions.acquire({ runId: 'r', attempt: 1, domain: 0, ways: 3, sensitive: true });

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { CoRunnerTracker } from '../../../node/worker/co-runners.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
-test("the number of co-runners is averaged over a program's lifetime, including co-runners that start later", () => {
+test("the number of programs that share a cache with a program is averaged over that program's lifetime", () => {
   const clock = new FakeClock();
   const coRunners = new CoRunnerTracker(clock);
   const [long, elsewhere] = [coRunners.enter(0), coRunners.enter(1)];

@@ -74,7 +74,7 @@ test('a sandbox has the code at /var/task and its own /tmp, and does not expose 
   assert.match(stderr, /Read-only/);
 });
 
-test('a handler run yields a value, a blob or an exception, and succeeds only with a response', async () => {
+test("a handler's run reports its return value or exception, and fails if the handler sends no response", async () => {
   await using node = await functionBench({ isolation });
   const code = await node.deploy({
     'app.mjs': 'export const handler = async (event, context) => eval(event);',
@@ -99,7 +99,7 @@ test('a handler run yields a value, a blob or an exception, and succeeds only wi
   assert.match(silent.error ?? '', /before the handler returned/);
 });
 
-test('a single-use process flushes its output files, and fails on a load error or corrupt frames', async () => {
+test('a single-use handler process flushes output files, and fails on a load error or corrupt response', async () => {
   await using node = await functionBench({ isolation });
   const call = async (source: string) =>
     node.run({

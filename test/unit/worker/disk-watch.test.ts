@@ -123,7 +123,7 @@ describe('runs on a disk with free space', () => {
     assert.equal(bench.ended.length, 1, 'once');
   });
 
-  test('many runs are scanned in turns, but all at once after enough disk space is consumed', async () => {
+  test('a large number of runs are scanned a few at a time, but all at once after free disk space drops', async () => {
     const bench = new Bench();
     for (let index = 0; index < 48; index++) bench.run(`r${index}`);
     await bench.clock.pass(300);

@@ -58,7 +58,7 @@ test("a stream's sender pauses at the receiver's window, and resumes once the cl
   }
 });
 
-test('a disconnect cancels an open stream, and the call is overdue only if the handler does not return', () => {
+test('a client disconnect cancels a response stream, and a handler that then hangs is reported as overdue', () => {
   const { stream, seen } = open();
   stream.receive('head', TYPE);
   stream.onCancel();

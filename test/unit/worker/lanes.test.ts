@@ -8,7 +8,7 @@ const started = (bench: WorkerBench) => bench.executor.programs.map(({ order }) 
 const send = (bench: WorkerBench, ...ids: string[]) =>
   ids.map((runId) => bench.dispatch({ runId, lane: 'l' }));
 
-test('a lane executes one attempt at a time, without waiting for a master to accept each report', async () => {
+test('attempts that share a reservation run one at a time, without waiting for reports to be accepted', async () => {
   await using bench = await WorkerBench.create();
   bench.answer = async () => 'retry';
   send(bench, 'a', 'b', 'c');
@@ -27,7 +27,7 @@ test('a lane executes one attempt at a time, without waiting for a master to acc
   );
 });
 
-test('an attempt that is cancelled while it waits never starts, and does not free the lane', async () => {
+test('a cancelled queued attempt never starts, and the next attempt still waits for the running attempt', async () => {
   await using bench = await WorkerBench.create();
   const [, cancelled] = send(bench, 'a', 'b', 'c');
   bench.worker.cancel('b', 1);
@@ -38,7 +38,7 @@ test('an attempt that is cancelled while it waits never starts, and does not fre
   assert.deepEqual(started(bench), ['a', 'c']);
 });
 
-test('attempts that wait behind a slow attempt in a lane are refused', async () => {
+test('the worker refuses attempts that are queued behind a slow attempt with the same reservation', async () => {
   await using bench = await WorkerBench.create();
   const answers = send(bench, 'a', 'b', 'c');
   await bench.clock.pass(MAX_TURN_MS);
@@ -48,7 +48,7 @@ test('attempts that wait behind a slow attempt in a lane are refused', async () 
   assert.deepEqual(started(bench), ['a']);
 });
 
-test('attempts keep waiting in a slowly advancing lane, up to a total time limit', async () => {
+test('attempts keep waiting in a slowly advancing queue on the worker, up to a total time limit', async () => {
   await using bench = await WorkerBench.create();
   const turnMs = MAX_TURN_MS - 100;
   const served = Math.ceil(MAX_LANE_WAIT_MS / turnMs);

@@ -38,7 +38,7 @@ describe('a #! line', () => {
       await assertPrints(node, name, source, '1\n');
   });
 
-  test('a #! line selects an interpreter that exists, and never one for another language', async (t) => {
+  test("a #! line's interpreter is used if it exists, and no other language's is substituted for it", async (t) => {
     await using node = await functionBench({ searchPath });
     const python = join(directoryWith(t, {}), 'python');
     symlinkSync('/usr/bin/python3', python);

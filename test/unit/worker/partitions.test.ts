@@ -65,7 +65,7 @@ class RecordingPartitions extends UnenforcedPartitions {
 }
 
 describe('a run in its partition', () => {
-  test('a run enters its partition before it starts, reports the enforcement, and releases the ways', async () => {
+  test('a run starts inside its cache partition, reports whether that was enforced, and releases it', async () => {
     const partitions = new RecordingPartitions();
     await using bench = await LaunchBench.create({ partitions });
     const slowdowns = [2, 1];
@@ -80,7 +80,7 @@ describe('a run in its partition', () => {
     assert.equal(freeWaysOf(partitions, 0), 64);
   });
 
-  test('a run fails with the reason if its process cannot enter the partition, and releases the ways', async () => {
+  test('a run that cannot enter its cache partition fails with the reason and releases its cache ways', async () => {
     const partitions = new RecordingPartitions();
     partitions.failure = new Error('the group has vanished');
     await using bench = await LaunchBench.create({ partitions });

@@ -7,7 +7,7 @@ import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { FakeResident } from '../../support/fake-resident.ts';
 import { FakeExecutor } from './fakes.ts';
 
-test('a process is busy from a call until its response, not while the node prepares or ends the run', async () => {
+test('a handler process counts as busy from a call to its response, and not during setup or cleanup', async () => {
   const clock = new FakeClock(0);
   const launched = Promise.withResolvers<FakeResident>();
   const process = new HandlerProcess(

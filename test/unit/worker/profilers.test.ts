@@ -85,7 +85,7 @@ describe("cachegrind's output", () => {
     });
   });
 
-  test("a direct-mapped cache in cachegrind's output is read as one way", () => {
+  test("a direct-mapped cache in cachegrind's output is read as having one cache way", () => {
     const head = HEAD.replace('393216 B, 64 B, 3-way associative', '131072 B, 64 B, direct-mapped');
     assert.equal(parseSummary({ head, tail: TAIL })?.llWays, 1);
   });
@@ -239,7 +239,7 @@ describe('the profilers of a node', () => {
     assert.match(partition.ok ? '' : partition.error, /does not enforce cache partitions/);
   });
 
-  test('resctrl is the first profiler if ways are enforced, and wallclock reports the execution time', async () => {
+  test('the resctrl profiler comes first if cache ways are enforced, and wallclock reports run time', async () => {
     const set = new ProfilerSet([wallclockProfiler, resctrlProfiler({ enforces: () => true })], {
       logger: silentLogger,
     });

@@ -86,7 +86,7 @@ test('response frames are decoded correctly however the stream is split', () => 
   }
 });
 
-test('a process enters its cache class once, and again with its children only after a run used it', async () => {
+test("a process joins its function's cache ways once, and rejoins with its children after serving a run", async () => {
   await using node = await setUp();
   await node.call('first');
   await node.pass(1000);
@@ -153,7 +153,7 @@ test('loading a handler has a time limit, and after a failure calls fail at once
   assert.equal(await node.call('third'), 'value');
 });
 
-test('memory pressure evicts the least recently used process, and idle processes of runs expire', async () => {
+test("memory pressure evicts the least recently used process, and finished runs' processes expire", async () => {
   await using node = await setUp(1);
   const busy = node.call('hang');
   for (const id of ['old', 'new']) {
@@ -170,7 +170,7 @@ test('memory pressure evicts the least recently used process, and idle processes
   assert.deepEqual(node.states(), ['frozen', 'ended', 'ended']);
 });
 
-test('a run takes the user id of an idle process, and not that of an active one', async () => {
+test('a run takes its uid from an idle process, and never from a process that is serving a call', async () => {
   await using node = await setUp();
   const lend = node.executor.allocateUser.bind(node.executor);
   node.executor.allocateUser = async (...name) =>

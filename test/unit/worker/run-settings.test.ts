@@ -52,7 +52,7 @@ test("a run's network access follows the function's setting, as far as the node 
   }
 });
 
-test("a run under the daemon's user is not trusted on loopback, but that user's other processes are", {
+test("a run's loopback connection is not trusted as the daemon's user, unlike that user's other processes", {
   skip: NO_SANDBOX,
 }, async () => {
   const guard = new LoopbackGuard({ sockets: new SocketOwners(), clock: systemClock });

@@ -76,7 +76,7 @@ describe('the event loop is blocked only briefly', () => {
     }
   });
 
-  test('a helper process removes large directories, so the event loop is not blocked', async (context) => {
+  test('a large directory is removed by a helper process, without blocking the event loop', async (context) => {
     const root = await promises.mkdtemp(join(tmpdir(), 'fsched-slices-'));
     const tree = join(root, 'r-1');
     await promises.mkdir(join(tree, 'inside'), { recursive: true });

@@ -10,7 +10,7 @@ import { NO_SANDBOX } from '../isolation/machine.ts';
 import { sandboxed } from './function-bench.ts';
 import { HAS_LAUNCHER, LaunchBench } from './launch-bench.ts';
 
-test('a series of runs gets one spare directory per concurrent run and layout, until the series ends', async () => {
+test('runs in quick succession reuse one directory per concurrent run and layout, until runs stop coming', async () => {
   using root = mkdtempDisposableSync(join(tmpdir(), 'fsched-spare-'));
   const clock = new FakeClock(0);
   const spares = new SpareDirectories(root.path, clock);

@@ -60,7 +60,7 @@ test("the usage meter does not count the daemon's event loop delay as the handle
   assert.equal(metered(10).work(1000, 1, 10), 0.01);
 });
 
-test('durable runs may start many processes at once only if their calls are long', () => {
+test("many processes may be started at once for durable runs only if the handler's calls take long", () => {
   const runsOnTwoCpus = (callMs: number, concurrency = 1): number => {
     const { meter, work } = metered();
     work(1000, 1000 / callMs, 1);
@@ -98,7 +98,7 @@ test('the event loop delay weights stalls by their length, decays over time, and
   assert.equal(timers.length, 0);
 });
 
-test('a process that has not had a CPU yet is not counted as waiting', () => {
+test('time that a process spends waiting for its first CPU slice is not counted as waiting for I/O', () => {
   const { sample, work } = metered();
   sample.isRunnable = true;
   assert.deepEqual([work(100, 0, 0), work(100, 0, 20, 180)], [null, 1]);

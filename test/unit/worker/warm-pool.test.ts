@@ -72,7 +72,7 @@ test("a run gets a pre-warmed process of its task, which receives the run's requ
   assert.deepEqual(tasks(), []);
 });
 
-test('a pre-warmed process that cannot enter its partition is killed, and the launch fails', async () => {
+test('a pre-warmed process that cannot enter its cache partition is killed, and the launch fails', async () => {
   const { pool, refill, living } = setUp();
   await refill(orderOf('a', { warm: 1 }));
   const enter = async () => {

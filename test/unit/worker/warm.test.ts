@@ -94,7 +94,7 @@ describe('a run in a pre-warmed process', () => {
   });
 
   const skip = process.geteuid?.() === 0 ? false : 'only root can give runs users of their own';
-  test('an idle pre-warmed process releases its user when another run needs a user and none is free', {
+  test('an idle pre-warmed process releases its uid when another run needs a uid and none is free', {
     skip,
   }, async () => {
     const { first } = randomUidRange();

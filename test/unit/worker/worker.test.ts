@@ -28,7 +28,7 @@ describe('Worker', () => {
     assert.deepEqual(named, [['r2', 'reporting']], 'it stays listed until the master is told');
   });
 
-  test('the worker sends a start notice only for a program that does not finish quickly', async () => {
+  test("the worker tells the master of a program's start only if the program does not finish quickly", async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch({ runId: 'short' });
     await bench.dispatch({ runId: 'long' });
@@ -89,7 +89,7 @@ describe('Worker', () => {
     assert.deepEqual(bench.clock.pending(), [], 'the time limit is no longer counted');
   });
 
-  test('the worker holds a user for each attempt until cleanup, and refuses a dispatch without one', async () => {
+  test('the worker holds a uid for each attempt until cleanup, and refuses a dispatch if no uid is free', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ ways: 1 }), 'ok');
     assert.deepEqual([...bench.executor.users], ['r1-1']);
@@ -105,7 +105,7 @@ describe('Worker', () => {
     assert.deepEqual([...bench.executor.users], []);
   });
 
-  test('the worker reserves ways until the program ends, and refuses a dispatch that does not fit', async () => {
+  test('the worker reserves cache ways until the program ends, and refuses a dispatch that does not fit', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ ways: 5 }), 'ok');
     assert.deepEqual(bench.free(), [3, 4]);
@@ -130,7 +130,7 @@ describe('Worker', () => {
     );
   });
 
-  test('the worker never allocates more ways than it has, however many dispatches arrive at once', async () => {
+  test('the worker never allocates more cache ways than it has, however many dispatches arrive at once', async () => {
     await using bench = await WorkerBench.create();
     const outcomes = await Promise.all(
       Array.from({ length: 10 }, (_, index) => bench.dispatch({ runId: `r${index}`, ways: 3 })),
@@ -160,7 +160,7 @@ describe('Worker', () => {
     assert.deepEqual([bench.worker.held(), bench.reports, bench.free()], [[], [], [8, 4]]);
   });
 
-  test('a dispatch with an unknown domain, invalid ways or no file is refused and reserves nothing', async () => {
+  test('a dispatch with a bad LLC domain or cache way count, or no file, is refused and reserves nothing', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ domain: 1 }), 'UNKNOWN_DOMAIN');
     for (const ways of [0, -1, 1.5, Number.NaN, 9]) assert.equal(await bench.dispatch({ ways }), 'FULL');
@@ -188,7 +188,7 @@ describe('Worker', () => {
     assert.equal(bench.reports.length, 1);
   });
 
-  test('the worker refuses stale dispatches, comparing the term first and then the attempt', async () => {
+  test('the worker refuses stale dispatches, comparing the Raft term first and then the attempt number', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ term: 3, attempt: 2 }), 'ok');
     assert.equal(await bench.dispatch({ term: 3, attempt: 1 }), 'STALE');
@@ -199,7 +199,7 @@ describe('Worker', () => {
     assert.equal(bench.executor.programs.length, 1);
   });
 
-  test('a newer attempt of a run kills the older one, gets its ways, and is the only one reported', async () => {
+  test('a newer attempt of a run kills the older attempt, gets its cache ways, and alone is reported', async () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ ways: 8 }), 'ok');
     const older = bench.executor.last;
@@ -254,7 +254,7 @@ describe('Worker', () => {
     assert.equal(bench.reports[0]?.state, 'succeeded');
   });
 
-  test('the worker cancels the named attempt or an older one, but never a newer one', async () => {
+  test('a cancel request stops the named attempt or an older attempt, but never a newer attempt', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch({ term: 6, attempt: 2 });
     assert.equal(bench.worker.cancel('r1', 2, 5), false, 'the same number, dispatched by a newer master');
@@ -264,7 +264,7 @@ describe('Worker', () => {
     assert.equal(bench.executor.last.kill.aborted, true);
   });
 
-  test('the worker cancels an attempt that is running or being prepared, and no other', async () => {
+  test('a cancel request stops an attempt that is running or being prepared, and no other attempt', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch();
     assert.equal(bench.worker.cancel('r1', 2), false);
