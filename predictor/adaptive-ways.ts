@@ -1,12 +1,13 @@
 import { mean } from '../protocols/schema/statistics.ts';
 /**
- * Chooses the way count that a benchmark measures next, so that it needs fewer executions than one per way. Pure.
+ * Chooses the number of cache ways that a benchmark measures next, so that the benchmark need not measure every way
+ * count. Pure.
  *
  * More cache never slows a program down, because an LRU cache of k ways contains everything that a cache of k - 1 ways
  * contains (Mattson et al., 1970). The true time between two measured points therefore lies between their times, which
  * bounds the error of linear interpolation. Flat parts need no further points, and a cliff is found by bisection. By
- * that bound alone a slope would need every point, so an interval also counts as resolved if it is collinear with its
- * neighbours and its bound is small.
+ * that bound alone, a gradual slope would have to be measured at every point. An interval therefore also counts as
+ * resolved if it is collinear with its neighbours and its error bound is small.
  */
 
 export interface SampledPoint {
@@ -16,13 +17,13 @@ export interface SampledPoint {
 }
 
 export interface AdaptiveOptions {
-  /** True if the profiler always gives the same result, so that no execution needs repeating. */
+  /** True if the profiler always gives the same result, in which case no execution needs repeating. */
   readonly deterministic: boolean;
   /** The acceptable relative error of the curve. @default 0.03 */
   readonly tolerance?: number;
-  /** The execution limit for the whole curve. @default 48 */
+  /** The most program executions to spend on the whole curve. @default 48 */
   readonly maxExecutions?: number;
-  /** The execution limit for one point. @default 5 */
+  /** The most program executions to spend on one point of the curve. @default 5 */
   readonly maxSamples?: number;
 }
 
@@ -34,8 +35,8 @@ const MIN_SAMPLES = 3;
  */
 const MAX_BOUND_TOLERANCES = 6;
 /**
- * If the ratio of an interval's way counts exceeds this, the interval is split at its geometric mean, because curves
- * bend most at low way counts.
+ * If an interval's upper way count is more than this many times its lower way count, the interval is split at its
+ * geometric mean, because curves bend most at low way counts.
  */
 const WIDE = 4;
 /** The default slowdown limit of a run. */

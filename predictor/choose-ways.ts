@@ -1,10 +1,11 @@
-/** Chooses a number of ways from a predicted curve. Pure. */
+/** Chooses a number of cache ways from a predicted slowdown curve. Pure. */
 import { expectedAbove, probabilityAbove } from './slowdown-tail.ts';
 import { allocatableTarget, reserveSlowdown } from './system-reserve.ts';
 import type { Prediction } from './types.ts';
 
 /**
- * `generosity` treats a cluster with fewer free ways as if it had this many. The value is from the original Fsched.
+ * `generosity` treats a cluster with fewer free cache ways than this as if it had exactly this many. The value is from
+ * the original Fsched.
  */
 const SCARCE_WAYS = 20;
 /** The slowdown limit, relative to the time with the full cache, for a request that does not set a limit. */
@@ -31,30 +32,36 @@ export function generosity(freeWays: number): number {
 export interface ChoiceOptions {
   /** The slowdown limit, which must be at least 1. @default DEFAULT_MAX_SLOWDOWN */
   readonly maxSlowdown?: number;
-  /** The slope that justifies a spare way (see `generosity`). @default no spare ways */
+  /**
+   * The curve's slope (slowdown per way) that justifies adding a cache way beyond those needed. See `generosity`.
+   * @default no spare ways
+   */
   readonly price?: number;
   /** The cost of exceeding the slowdown limit, in units of the whole cache. Must be above 1. @default DEFAULT_RISK */
   readonly risk?: number;
   /** The confidence level of `atMost`, in (0, 1). @default DEFAULT_CONFIDENCE */
   readonly confidence?: number;
-  /** The most ways to choose. Used for functions whose run time is the only thing known. @default no limit */
+  /** The most cache ways to choose. Used for functions of which only the run time is known. @default no limit */
   readonly most?: number;
   /**
-   * The ways of the system reserve. `maxSlowdown`, `expected` and `atMost` are relative to a cache that also includes
-   * these ways. @default 0
+   * The cache ways that the node reserves for the rest of the system. `maxSlowdown`, `expected` and `atMost` are
+   * relative to a cache that also includes these ways. @default 0
    */
   readonly reservedWays?: number | undefined;
 }
 
 export interface WayChoice {
   readonly ways: number;
-  /** The ways that are predicted to be necessary to meet the slowdown limit. */
+  /** The number of cache ways that are predicted to be necessary to meet the slowdown limit. */
   readonly needed: number;
   /** Expected slowdown with `ways`. */
   readonly expected: number;
   /** An upper bound on the slowdown that holds with probability `confidence`. Equals `expected` for an exact curve. */
   readonly atMost: number;
-  /** The probability that the slowdown with `ways` exceeds the target. It is 0 or 1 if no uncertainty is known. */
+  /**
+   * The probability that the slowdown with `ways` exceeds the target. It is 0 or 1 if the prediction has no estimate
+   * of uncertainty.
+   */
   readonly risk: number;
   /** A human-readable explanation. */
   readonly why: string;
@@ -147,7 +154,9 @@ function leastCost(prediction: PredictedCurve, maxSlowdown: number, risk: number
   return best.ways;
 }
 
-/** Adds ways as long as the steepest remaining segment of the curve saves at least `price` per way. */
+/**
+ * Adds cache ways to `needed` as long as the steepest remaining segment of the curve saves at least `price` per way.
+ */
 function addSpareWays(slowdown: readonly number[], needed: number, price: number): number {
   for (let ways = needed; ; ) {
     let steepest = { ways, slope: 0 };

@@ -1,9 +1,10 @@
 /**
  * Turns a task's benchmarks and run times into curves for the predictor. Pure, and independent of the input order.
  *
- * The times of runs with enforced ways become points of cache curves (`run`). The times of other runs give only the
- * duration (`wallclock`). After a change of behaviour (see `change.ts`), earlier measurements lose weight with every
- * run and every day, until they are dropped. Times from before and after a change never share a curve.
+ * If a run was restricted to its cache ways (the ways were enforced), its time becomes a point of a cache curve
+ * (`run`). The times of other runs give only the duration (`wallclock`). After a change of behaviour (see
+ * `change.ts`), earlier measurements lose weight with every run and every day, until they are dropped. Times from
+ * before and after a change never share a curve.
  */
 import { type Change, changeOf } from '../protocols/schema/change.ts';
 import { withoutOutliers } from './outliers.ts';
@@ -17,7 +18,7 @@ export interface EvidenceProfile extends Pick<MeasuredCurve, 'hierarchy' | 'reus
   readonly cpuModel: string;
   readonly measuredAtMs: number;
   readonly points: MeasuredCurve['points'];
-  /** Simulated points with more ways than the cache has. */
+  /** Points that were simulated for larger caches, with more ways than the real cache has. */
   readonly beyond?: MeasuredCurve['points'];
   /** The memory pages that the program faulted in without profiling. Absent if unknown. */
   readonly pages?: number;
@@ -32,7 +33,9 @@ export interface Drift extends Change {
 
 export interface Evidence {
   readonly curves: readonly MeasuredCurve[];
-  /** The latest drift. Null if there is none, or if the task has been benchmarked again since. */
+  /**
+   * The latest shift in the task's run times. Null if there is none, or if the task was benchmarked after the shift.
+   */
   readonly drift: Drift | null;
 }
 
@@ -53,11 +56,14 @@ const HALF_LIFE_RUNS = 16;
 /** Curves with less weight than this are dropped. */
 const MIN_WEIGHT = 1 / 8;
 /**
- * The minimum weight of cache curves after a drift that was seen without enforced ways. Other runs that share the
- * cache may have caused such a drift.
+ * The minimum weight that cache curves retain after a drift in the times of runs whose cache ways were not enforced.
+ * Other runs that share the cache may have caused such a drift, so the curves may still be right.
  */
 const MIN_UNENFORCED_CACHE_WEIGHT = 1 / 2;
-/** An input size that has this many runs without drifting is considered unaffected by a drift at another size. */
+/**
+ * When run times drift at one input size, another input size counts as unaffected if it has this many runs with no
+ * drift.
+ */
 const UNCHANGED_RUNS = 3;
 /**
  * Handler calls shorter than this are not compared with their benchmark. A run's time includes the round trip to the
@@ -65,7 +71,10 @@ const UNCHANGED_RUNS = 3;
  */
 const MIN_COMPARED_CALL_SECONDS = 0.05;
 
-/** Returns the profiler whose times are comparable to a run's time. `held` is whether the run's ways were enforced. */
+/**
+ * Returns the profiler whose times are comparable to a run's time. `held` is whether the run was restricted to its
+ * cache ways.
+ */
 const profilerFor = (held: boolean): string => (held ? 'resctrl' : 'wallclock');
 
 /**
@@ -200,7 +209,8 @@ interface AgedCurve extends Pick<MeasuredCurve, 'hierarchy' | 'reuse'> {
 }
 
 /**
- * Duration-only curves sort last, however new they are, because every input size that has run produces such a curve.
+ * Whether a curve gives only a duration, and nothing about the cache. Such curves sort last, however new they are,
+ * because every input size that has run produces one.
  */
 const isDurationOnly = ({ origin, profiler }: AgedCurve): number =>
   Number(origin === 'run' && !seesCache({ profiler }));
@@ -225,7 +235,9 @@ function agedProfile(profile: EvidenceProfile, decay: Decay | null): AgedCurve {
   return { inputSize, profiler, wayBytes, points, ...simulation, origin: 'benchmark', weight, atMs };
 }
 
-/** Caches the curves of each set of runs, with the time of the change at which they were split. */
+/**
+ * Caches the curves of each set of runs, with the time of the behaviour change that splits the runs into old and new.
+ */
 const agedCache = new WeakMap<
   GroupedRuns,
   { readonly sinceMs: number | null; readonly curves: readonly AgedCurve[] }

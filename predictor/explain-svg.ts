@@ -1,4 +1,6 @@
-/** Draws a prediction and its evidence as a self-contained SVG figure, with light and dark themes. Pure. */
+/**
+ * Draws a prediction and the measurements behind it as a self-contained SVG figure, with light and dark themes. Pure.
+ */
 import { quantileCurve } from './choose-ways.ts';
 import { dotLabel, type MeasuredDot, measuredDots } from './measured-dots.ts';
 import { escapeXml } from './svg-page.ts';
@@ -12,7 +14,7 @@ export interface ExplainedPicture {
   readonly curves: readonly MeasuredCurve[];
   readonly slowdown: Prediction['slowdown'];
   readonly quantiles: Prediction['quantiles'];
-  /** Null if the ways were not chosen from the curve. */
+  /** The chosen number of cache ways. Null if the number was not chosen from the curve. */
   readonly chosenWays: number | null;
   readonly maxSlowdown: number;
 }

@@ -33,7 +33,8 @@ export function guidedWays(
     const uncertain = risk > CERTAIN && risk < 1 - CERTAIN;
     return uncertain && i + 1 < risks.length && !measured.has(i + 1) ? [i + 1] : [];
   });
-  // The bounds of the open range: `below` is certainly too few ways, and `above` is certainly enough.
+  // The undecided way counts lie between these bounds: `below` is certainly too few ways, and `above` is certainly
+  // enough.
   const below = risks.findLastIndex((risk) => risk >= 1) + 1;
   const above = risks.findIndex((risk) => risk <= 0) + 1;
   const settles = (ways: number): boolean =>

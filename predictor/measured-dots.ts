@@ -18,8 +18,8 @@ export interface DotsQuestion {
 }
 
 /**
- * Returns the cache-dependent points at this input size, as slowdowns. The time with the full cache is derived from
- * the point with the most ways and the predicted slowdown at that point.
+ * Returns the points at this input size whose times depend on the cache, converted to slowdowns. The time with the
+ * full cache is derived from the point with the most ways and the predicted slowdown at that point.
  */
 export function measuredDots({ curves, geometry, inputSize, slowdown }: DotsQuestion): MeasuredDot[] {
   return curves

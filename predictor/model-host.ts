@@ -8,7 +8,8 @@ export interface ModelHost extends Predictor {
   /** Switches back to the bundled weights (version 0). */
   loadShipped(): PredictorInfo;
   /**
-   * Trains new weights, starting from the current weights, and does not switch to them. Settles soon after an abort.
+   * Trains new weights, starting from the current weights, and does not switch to them. The promise settles soon after
+   * `signal` aborts.
    */
   train(request: TrainingRequest, signal: AbortSignal): Promise<Outcome<TrainingResult, string>>;
   /**

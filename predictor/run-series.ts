@@ -5,7 +5,10 @@ export interface EvidenceTime {
   readonly seconds: number;
   readonly ways: number;
   readonly llc: { readonly ways: number; readonly wayBytes: number; readonly cpuModel: string };
-  /** How the run's ways were enforced. Only the value `enforced` means that the run had exactly `ways` ways. */
+  /**
+   * How the node restricted the run to its cache ways. Only the value `enforced` means that the run had exactly `ways`
+   * ways.
+   */
   readonly enforcement: string;
   readonly atMs: number;
 }
@@ -26,7 +29,10 @@ export interface EvidenceRuns {
 
 export const isPositive = (value: number): boolean => Number.isFinite(value) && value > 0;
 
-/** Run times that share a machine, a way count and whether the ways were enforced (`held`), oldest first. */
+/**
+ * Times of runs on the same machine with the same number of cache ways, oldest first. Either all or none of the runs
+ * were restricted to their ways (`held`).
+ */
 export interface RunSeries {
   readonly machine: string;
   readonly llc: EvidenceTime['llc'];
@@ -44,7 +50,7 @@ export interface GroupedRuns {
 }
 
 /**
- * Caches `groupRuns` by object identity. Every run reads all of its task's evidence, and usually only one input size
+ * Caches `groupRuns` by object identity. Every run reads all of its task's run times, and usually only one input size
  * has changed since the previous run.
  */
 const groupedCache = new WeakMap<EvidenceRuns, GroupedRuns>();

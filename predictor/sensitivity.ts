@@ -9,9 +9,9 @@ import {
 import type { Prediction } from './types.ts';
 
 /**
- * Whether a function benefits from dedicated cache. It is false only if one way meets the slowdown limit with the
- * requested confidence. A curve without quantiles is trusted only at its measured input size. A function that was
- * never benchmarked is assumed to benefit.
+ * Whether a function benefits from dedicated cache. The result is false only if a single cache way meets the slowdown
+ * limit with the requested confidence. A curve without quantiles is trusted only at its measured input size. A
+ * function that was never benchmarked is assumed to benefit.
  * @param prediction must come from profiles that depend on the cache
  */
 export function gainsFromCache(
@@ -22,8 +22,8 @@ export function gainsFromCache(
   if (prediction.mode === 'INOP' || !isSure) return true;
   const { confidence = DEFAULT_CONFIDENCE, maxSlowdown = DEFAULT_MAX_SLOWDOWN } = options;
   const aimed = aimedSlowdown(maxSlowdown, prediction);
-  // The target and the quantiles both include a margin for the uncertain cost of a miss. The tail does not, so using
-  // the tail applies the margin only once, as `chooseWays` does.
+  // The target and the quantiles both include a margin for the uncertain cost of a miss. `tail` has no such margin, so
+  // comparing `tail` with the target applies the margin only once, as `chooseWays` does.
   if (prediction.tail) return (exceedProbabilities(prediction, aimed)[0] ?? 1) > 1 - confidence;
   const [oneWay] = quantileCurve(prediction, confidence);
   return oneWay === undefined || oneWay > aimed;

@@ -4,11 +4,11 @@
  */
 
 export interface SlowdownTail {
-  /** Ascending, and all above 1. */
+  /** Slowdown thresholds in ascending order, all above 1. */
   readonly thresholds: readonly number[];
   /**
-   * The probabilities of exceeding, indexed by way count (1 to all) and then by threshold. They never rise along
-   * either index.
+   * The probabilities that the slowdown exceeds a threshold, indexed by way count (1 to all) and then by threshold.
+   * They never rise along either index.
    */
   readonly exceeds: readonly (readonly number[])[];
 }

@@ -1,6 +1,9 @@
-/** What a run loses because a node reserves some ways for the rest of the system. Pure. */
+/** Estimates how much a run slows down because its node reserves some cache ways for the rest of the system. Pure. */
 
-/** The slope is averaged over this many ways, because a single step of a timed curve is mostly noise. */
+/**
+ * The curve's final slope is averaged over this many cache ways, because a single step of a timed curve is mostly
+ * noise.
+ */
 const SLOPE_WAYS = 3;
 
 /**

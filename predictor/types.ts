@@ -16,10 +16,11 @@ export interface MeasuredCurve {
   readonly inputSize: number;
   readonly points: readonly { readonly ways: number; readonly seconds: readonly number[] }[];
   /**
-   * The profiler, or `run` for runs with enforced ways. `wallclock` times do not depend on ways. @default wallclock
+   * The profiler that measured the curve, or `run` for ordinary runs that were restricted to their cache ways.
+   * `wallclock` times do not depend on ways. @default wallclock
    */
   readonly profiler?: string;
-  /** The size of one way on the machine that measured the curve. */
+  /** The size of one cache way on the machine that measured the curve. */
   readonly wayBytes: number;
   /**
    * Whether the curve comes from a benchmark or from runs. Only a benchmark makes a size `BENCHMARKED`. @default
@@ -59,7 +60,8 @@ export interface CacheGeometry {
   /** Whether the last-level cache keeps a copy of every line in L2. Absent if unknown. */
   readonly inclusive?: boolean;
   /**
-   * Further ways, not included in `ways`, that the node reserves for the rest of the system. Absent if there are none.
+   * Further cache ways, not included in `ways`, that the node reserves for the rest of the system. Absent if there are
+   * none.
    */
   readonly reservedWays?: number;
 }
@@ -71,13 +73,15 @@ export interface Quantile {
   readonly slowdown: readonly number[];
 }
 
-/** The estimated real price of a miss, for a simulated curve. */
+/** An estimate of what a cache miss really costs, which corrects a simulated curve. */
 export interface Calibration {
   /** The ratio of the real cost of a miss to the simulated cost. */
   readonly price: number;
-  /** The fraction of the allowed slowdown to target, in (0, 1], because the price may be higher than estimated. */
+  /**
+   * The fraction of the allowed slowdown to aim for, in (0, 1]. It leaves a margin in case `price` is underestimated.
+   */
   readonly aim: number;
-  /** The number of runs with enforced ways behind the estimate. */
+  /** The number of runs with enforced cache ways that the estimate is based on. */
   readonly runs: number;
 }
 
@@ -88,7 +92,10 @@ export interface Prediction {
   readonly slowdown: readonly number[];
   /** Sorted by level. Empty if the method does not estimate uncertainty. */
   readonly quantiles: readonly Quantile[];
-  /** The distribution behind the quantiles, at the most likely price of a miss. Null or absent without uncertainty. */
+  /**
+   * The distribution behind the quantiles, at the most likely cost of a miss. Null or absent if the prediction has no
+   * estimate of uncertainty.
+   */
   readonly tail?: SlowdownTail | null;
   /** Expected seconds with the full cache; null when unknown. */
   readonly fullCacheSeconds: number | null;
@@ -98,7 +105,7 @@ export interface Prediction {
   readonly calibration?: Calibration | null;
 }
 
-/** The prediction for a task without evidence. */
+/** The prediction for a task without benchmarks or run times. */
 export const NOTHING_KNOWN: Prediction = {
   mode: 'INOP',
   slowdown: [],
@@ -122,7 +129,7 @@ export interface Predictor {
   predict(known: readonly MeasuredCurve[], inputSize: number, geometry: CacheGeometry): Prediction;
 }
 
-/** The evidence of one of the cluster's tasks, as training data. */
+/** The measured curves of one of the cluster's tasks, as training data. */
 export interface TrainingTask {
   readonly taskId: string;
   readonly curves: readonly MeasuredCurve[];

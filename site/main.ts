@@ -32,7 +32,10 @@ function isInstalled(): boolean {
   return existsSync(noted) && statSync(noted).mtimeMs >= statSync(join(SITE, 'package-lock.json')).mtimeMs;
 }
 
-/** Stages the documents again when they change. An error is printed, and watching continues. */
+/**
+ * Watches the documents, and regenerates the site's pages when a document changes. After an error, it prints the error
+ * and keeps watching.
+ */
 function followDocuments(): void {
   let due: NodeJS.Timeout | undefined;
   const restage = () => {

@@ -11,7 +11,7 @@ export interface FunctionCurve {
   readonly inputSize: number;
   /** Sorted by ways. Some way counts may be missing. */
   readonly points: readonly CurvePoint[];
-  /** Simulated points with more ways than the cache has. */
+  /** Points that were simulated for larger caches, with more ways than the real cache has. */
   readonly beyond?: readonly CurvePoint[];
   /** The memory pages that the program uses. Absent if unknown. */
   readonly pages?: number;

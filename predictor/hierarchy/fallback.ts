@@ -10,7 +10,7 @@ const CAPACITY_TOLERANCE = 0.03;
 
 /**
  * Returns a single cache for cachegrind whose capacity is that of the LLC ways plus any non-inclusive L2. The set
- * count is halved and the way count raised until the capacity is within `CAPACITY_TOLERANCE`.
+ * count is halved and the way count raised until the capacity error is within `CAPACITY_TOLERANCE`.
  */
 export function cachegrindCache(geometry: CacheGeometry): { readonly bytes: number; readonly ways: number } {
   const capacity = geometry.ways * geometry.wayBytes + privateBytes(geometry);

@@ -18,7 +18,8 @@ export const BIN_BYTES = Float64Array.from(
   (_, bin) => NEAREST_BYTES * 2 ** (bin / BINS_PER_DOUBLING),
 );
 /**
- * The assumed L2 associativity. Servers have 8 to 20 ways. The lowest value is safe, as it gives the most conflicts.
+ * The assumed L2 associativity. Servers have 8 to 20 ways. Assuming 8 is conservative, because the fewest ways give
+ * the most conflict misses.
  */
 const L2_WAYS = 8;
 const MAX_TABLES = 256;
@@ -28,14 +29,15 @@ export const binOf = (bytes: number): number =>
   Math.min(BIN_BYTES.length - 1, Math.log2(Math.max(1, bytes / NEAREST_BYTES)) * BINS_PER_DOUBLING);
 
 /**
- * Fills in defaults. An LLC of unknown kind is treated as inclusive, so that the ways needed are never underestimated.
+ * Fills in the defaults of a cache hierarchy. An LLC of unknown kind is treated as inclusive, so that the ways needed
+ * are never underestimated.
  */
 export const hierarchyOf = ({ l2Bytes = 0, inclusive = true }: Partial<Hierarchy>): Hierarchy => ({
   l2Bytes,
   inclusive,
 });
 
-/** The capacity that a core has in addition to its LLC ways. */
+/** Returns the L2 bytes that a core can use in addition to its LLC ways. */
 export function privateBytes(geometry: Partial<Hierarchy>): number {
   const { l2Bytes, inclusive } = hierarchyOf(geometry);
   return inclusive ? 0 : l2Bytes;

@@ -54,7 +54,7 @@ export class Simulation {
     return this.#estimate(this.#odds.llc(ways));
   }
 
-  /** The estimate for one fully associative cache of this size. */
+  /** Returns the program's estimated time with one fully associative cache of this size. */
   withBytes(bytes: number): CycleEstimate {
     const firstMissing = Math.round(binOf(bytes));
     return this.#estimate(BIN_BYTES.map((_, bin) => Number(bin >= firstMissing)));

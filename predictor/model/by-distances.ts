@@ -9,7 +9,7 @@ import { scaleSlowdown } from './scales.ts';
  * which misses would cost at most that much.
  */
 const EDGES = [0.5, 0.2, 0.1, 0.05, 0.02, 0.01, 0.003, 0.001];
-/** Powers of the input size by which distances may grow. */
+/** Powers of the input size by which reuse distances may grow. */
 const POWERS = [0.5, 0.85, 1, 1.15, 2];
 /**
  * The histogram bins that are network inputs, as log2 offsets from a row's way count. Distances are assumed to grow
@@ -19,9 +19,12 @@ const WINDOW = Array.from({ length: 12 }, (_, i) => i / 2 - 2);
 /** A single bin's cost is small, so the cost is multiplied by this factor before `scaleSlowdown` is applied. */
 const GAIN = 10;
 
-/** The numbers of columns for one curve: those shared by all rows, and those that depend on the way count. */
+/**
+ * The numbers of network input columns for one curve: those shared by all rows, and those that depend on the way
+ * count.
+ */
 const CURVE_COLUMNS = { shared: 1 + EDGES.length, byWays: POWERS.length + 2 + WINDOW.length } as const;
-/** The numbers of columns for the two reference curves together. */
+/** The numbers of network input columns for both measured curves that a prediction is based on. */
 export const DISTANCE_COLUMNS = {
   shared: 2 * CURVE_COLUMNS.shared,
   byWays: 2 * CURVE_COLUMNS.byWays,

@@ -8,10 +8,11 @@ import type { KnownCurve } from './known-curve.ts';
 import type { ReferenceCurves } from './reference-curves.ts';
 import { clamp, scaleSlowdown } from './scales.ts';
 
-/** Powers of the input size by which distances may grow. */
+/** Powers of the input size by which reuse distances may grow. */
 const POWERS = [0.5, 0.85, 1, 1.15, 2];
 /**
- * Shares of the run time. A share's "edge" is the reuse distance beyond which misses could cost at most that share.
+ * Fractions of the run time. A fraction's "edge" is the reuse distance beyond which all accesses together would cost
+ * at most that fraction if they missed.
  */
 const EDGES = [0.2, 0.05, 0.01];
 const MIN_WORK = 0.05;

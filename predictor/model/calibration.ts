@@ -17,15 +17,19 @@ import { KnownCurve } from './known-curve.ts';
 import { widened } from './widen.ts';
 
 /**
- * The prior standard deviation of the log of a miss's price. It lets the price vary by about two orders of magnitude.
+ * The prior standard deviation of the log price, where a miss's price is its real cost divided by its simulated cost.
+ * This value lets the price vary by about two orders of magnitude.
  */
 const SPREAD = 1.2;
 /**
- * The smallest standard deviation of the log price. More runs cannot reduce it, because the price of a miss varies
- * along a curve and between input sizes.
+ * The lower limit of the uncertainty (standard deviation) of a miss's log price. More runs cannot go below this limit,
+ * because the price of a miss varies along a curve and between input sizes.
  */
 const MIN_SPREAD = 0.25;
-/** The grid of log prices: steps of a tenth of `SPREAD`, up to three times `SPREAD` on either side. */
+/**
+ * The candidate values for the log of a miss's price: steps of a tenth of `SPREAD`, up to three times `SPREAD` on
+ * either side.
+ */
 const LOG_PRICES = Array.from({ length: 61 }, (_, i) => (SPREAD * (i - 30)) / 10);
 /** The relative noise of one run's time, and the systematic error that does not average out over many runs. */
 const NOISE = 0.01;
@@ -35,7 +39,9 @@ const UNCALIBRATED: Calibration = { price: 1, aim: 0.5, runs: 0 };
 const CAUTION = -Math.log(UNCALIBRATED.aim) / SPREAD;
 /** Runs with less weight than this predate a change of behaviour, and are ignored. */
 const MIN_WEIGHT = 0.5;
-/** A repriced time is at least this fraction of the time with the whole cache. */
+/**
+ * After `repriced` has rescaled the cost of misses, a time is at least this fraction of the time with the whole cache.
+ */
 const MIN_TIME = 0.05;
 
 interface Point {
@@ -47,8 +53,8 @@ interface Point {
 }
 
 /**
- * Estimates the price of a miss from runs with enforced ways. Returns null if the price is irrelevant: no curve was
- * simulated, or the runs show that ways are not enforced.
+ * Estimates the price of a miss (real cost divided by simulated cost) from runs with enforced cache ways. Returns null
+ * if the price is irrelevant: no curve was simulated, or the runs show that ways are not enforced.
  */
 export function calibrationOf(known: readonly MeasuredCurve[], geometry: CacheGeometry): Calibration | null {
   const simulated = known.filter(isSimulated);
@@ -118,7 +124,10 @@ const isEnforced = ({ profiler, wayBytes, weight = 1 }: MeasuredCurve, geometry:
 const isUnenforced = ({ profiler, origin }: MeasuredCurve): boolean =>
   origin === 'run' && profiler === 'wallclock';
 
-/** Pairs each point of `held` with the simulated time at the same ways. Empty if that input size was not simulated. */
+/**
+ * Pairs each point of the timed curve `held` with the simulated time at that point's way count. The result is empty if
+ * that input size was not simulated.
+ */
 function pointsOf(
   held: MeasuredCurve,
   simulated: readonly MeasuredCurve[],

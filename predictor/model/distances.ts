@@ -11,9 +11,12 @@ import { clamp } from './scales.ts';
 const NEAREST = -2;
 const BINS_PER_DOUBLING = 4;
 const MAX_BINS = 12 * BINS_PER_DOUBLING;
-/** The Richardson-Lucy iterations. Each one sharpens the histogram. */
+/** The number of Richardson-Lucy deconvolution iterations. Each iteration sharpens the reuse distance histogram. */
 const ROUNDS = 40;
-/** A step between two way counts ignores a bin if it turns less than this share of the bin's accesses into hits. */
+/**
+ * The step from one way count to the next ignores a histogram bin if the added ways turn less than this share of the
+ * bin's accesses into hits.
+ */
 const MIN_SHARE = 1e-3;
 /** Distances are estimated only from curves with at least this many points. With fewer, the estimate adds nothing. */
 const MIN_POINTS = 8;
@@ -53,14 +56,14 @@ export class Distances {
     return (ways) => Math.log((this.#work + this.#lost(ways, doublings)) / full);
   }
 
-  /** The cost if all accesses at this distance or further miss. */
+  /** Returns the relative time lost if all accesses with at least this reuse distance miss. */
   beyond(distance: number): number {
     const at = clamp((distance - this.#nearest) * BINS_PER_DOUBLING, 0, this.#costs.length);
     const bin = Math.floor(at);
     return (this.#beyond[bin] ?? 0) - (at - bin) * (this.#costs[bin] ?? 0);
   }
 
-  /** The distance beyond which misses cost at most `cost` in total. */
+  /** Returns the reuse distance beyond which misses cost at most `cost` in total. */
   edge(cost: number): number {
     const bin = this.#beyond.findLastIndex((each) => each > cost);
     if (bin < 0) return this.#nearest;
@@ -112,8 +115,8 @@ function stepsOf({ ways, wayShare, levels }: KnownCurve, bins: number): Step[] {
 }
 
 /**
- * Returns the bin costs that explain the time saved by each step between way counts. Each round scales up the bins of
- * the steps that saved more time than the current costs predict.
+ * Returns the bin costs that explain the time saved by each step between way counts. If a step saved more time than
+ * the current costs predict, the next round scales up the bins that the step affects.
  */
 function sharpened(curve: KnownCurve): Float64Array {
   const furthest = Math.log2((curve.ways.at(-1) ?? 1) / curve.wayShare);

@@ -34,15 +34,18 @@ export interface Example {
 const FEWEST_WAYS = 8;
 /** An example's cache may have up to this many times the ways of the measured cache, if the curves extend that far. */
 const LARGEST = 2;
-/** The share of examples that include a run, and thus a footprint, at the requested size. */
+/** The share of examples that include a run, and thus a memory footprint, at the requested size. */
 const RAN_SHARE = 0.6;
 /**
  * The share of examples with memory footprints. Real curves lack a footprint if they are imported or use huge pages.
  */
 const FOOTPRINT_SHARE = 0.7;
-/** The share of one-pass curves that keep their reuse distances. Profiles from earlier releases have no distances. */
+/**
+ * The share of simulated (one-pass) curves whose reuse distances an example includes. Profiles from earlier releases
+ * have no distances.
+ */
 const STALLS_SHARE = 0.7;
-/** A curve counts as known between two points whose log times differ by at most this. */
+/** If the log times of two measured points differ by at most this, the curve between the points counts as known. */
 const TIGHT = 0.03;
 
 /** Returns up to `count` random examples from the families. */
@@ -159,7 +162,7 @@ function amplify(curve: MeasuredCurve, geometry: CacheGeometry, amplitude: numbe
   return { ...curve, points, stalls: curve.stalls?.map((seconds) => amplitude * seconds) };
 }
 
-/** A one-pass benchmark reveals every way count, including those beyond the cache. */
+/** A one-pass benchmark simulates every way count in one execution, including more ways than the cache has. */
 const ONE_PASS = 'one pass';
 
 /**

@@ -22,16 +22,22 @@ export const FEATURE_VERSION = 5;
 const POWERS = [0, 0.5, 1, 1.5, 2, 3];
 const LINE_POWERS = [0, 1, 2];
 /**
- * Log slowdowns, relative to the largest measured cache. For each, one input is the cache size needed to stay below
- * it.
+ * Log slowdown thresholds, relative to the largest measured cache. For each threshold, the network gets the cache size
+ * that keeps the slowdown below that threshold.
  */
 const NEEDS = [0.02, 0.05, 0.2];
 const OUTLINE = 3 * NEEDS.length + 2;
 
-/** The numbers of columns that all rows share: for the first curve, and for the second curve and the pair. */
+/**
+ * The numbers of input columns that all rows share. The first constant covers the first measured curve. The second
+ * covers the second curve and the comparison of the two curves.
+ */
 const SHARED_COLUMNS = 11 + OUTLINE + 1;
 const SHARED_PAIR_COLUMNS = OUTLINE + POWERS.length + 5;
-/** The numbers of columns that depend on the way count: for the first curve, and for the second curve and the pair. */
+/**
+ * The numbers of input columns that depend on the way count. The first constant covers the first measured curve. The
+ * second covers the second curve and the comparison of the two curves.
+ */
 const WAY_COLUMNS = 3 * POWERS.length + DECIDING + 4 + 2 * LINE_POWERS.length;
 const WAY_PAIR_COLUMNS = 3 * POWERS.length + DECIDING + 6;
 /**
@@ -41,7 +47,10 @@ const WAY_PAIR_COLUMNS = 3 * POWERS.length + DECIDING + 6;
 export const FEATURE_COUNT_2 = SHARED_COLUMNS + SHARED_PAIR_COLUMNS + WAY_COLUMNS + WAY_PAIR_COLUMNS;
 export const FEATURE_COUNT_3 = FEATURE_COUNT_2 + FOOTPRINT_COLUMNS;
 const FEATURE_COUNT_4 = DISTANCE_COLUMNS.shared + FEATURE_COUNT_3 + DISTANCE_COLUMNS.byWays;
-/** Version 5 appended the sharpness of both curves, the hierarchy and the first curve's own footprint. */
+/**
+ * The current number of input columns. Version 5 appended columns for the sharpness of both measured curves, the cache
+ * hierarchy and the first curve's own memory footprint.
+ */
 export const FEATURE_COUNT = FEATURE_COUNT_4 + 2 + HIERARCHY_COLUMNS + OWN_FOOTPRINT_COLUMNS;
 const OLDER_COUNTS: Readonly<Record<number, number>> = {
   2: FEATURE_COUNT_2,
@@ -51,7 +60,7 @@ const OLDER_COUNTS: Readonly<Record<number, number>> = {
 
 /**
  * Converts weights of feature versions 2 to 4 to the current version. The newer columns get zero weight, so
- * predictions are unchanged and training can continue. Other weights are returned as they are.
+ * predictions are unchanged and training can continue. Weights of other versions are returned as they are.
  */
 export function upgraded(weights: ModelWeights): ModelWeights {
   const { featureVersion, mean, deviation, ensemble } = weights;
@@ -283,7 +292,7 @@ function shiftedBy(
   };
 }
 
-/** The distances to the nearest measured points on both sides, as fractions of the cache. */
+/** Returns the distances from `ways` to the nearest measured way counts below and above, as fractions of the cache. */
 function gaps({ ways: measured }: KnownCurve, ways: number, all: number): number[] {
   const right = measured.find((each) => each >= ways) ?? measured.at(-1) ?? ways;
   const left = measured.findLast((each) => each <= ways) ?? measured[0] ?? ways;

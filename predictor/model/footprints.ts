@@ -13,7 +13,7 @@ export const FOOTPRINT_COLUMNS = 10;
 /** A working set is assumed never to shrink below this fraction of what the curve shows. */
 const MIN_SHARE = 0.05;
 
-/** Footprints are extrapolated up to this factor beyond the sizes that have run. */
+/** Memory footprints are extrapolated only to input sizes within this factor of the input sizes that have run. */
 const FURTHEST = 2;
 
 /**
@@ -49,7 +49,8 @@ export function byFootprints(
   if (pages === null || first.pages === null || first.inputSize === size) return null;
   const [known, asked] = [Math.log2(first.pages * PAGE_BYTES), Math.log2(pages * PAGE_BYTES)];
   const cache = Math.log2(all * wayBytes);
-  // The growth of the footprint, in ways. Taking the difference removes constant parts, such as an interpreter.
+  // The growth of the footprint, in ways. Subtracting the two footprints removes constant parts, such as an
+  // interpreter.
   const more = ((pages - first.pages) * PAGE_BYTES) / wayBytes;
   const needed = Math.max(MIN_SHARE, 1 + more / first.waysFor(0.05));
   const shared = [

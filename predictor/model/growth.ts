@@ -1,6 +1,6 @@
 /**
- * Estimates how a working set grows, as a power of the input size. It finds the exponent that fits two curves, and the
- * exponent at which a way count would become too small. Pure.
+ * Estimates how a working set grows, as a power of the input size. The module finds the exponent that fits two
+ * measured curves, and the exponent at which the working set would outgrow a number of cache ways. Pure.
  */
 import type { KnownCurve } from './known-curve.ts';
 import { clamp, scaleSlowdown } from './scales.ts';
@@ -39,7 +39,7 @@ export function decidingPowers(curve: KnownCurve, ratio: number, all: number): n
 
 export interface Growth {
   readonly power: number;
-  /** The difference between the curves that remains after the best shift. */
+  /** The difference that remains between the two curves after the first is shifted by the best-fitting exponent. */
   readonly mismatch: number;
   /** The width of the range of exponents that fit nearly as well as the best exponent. */
   readonly width: number;
@@ -51,7 +51,7 @@ const COMPARED_STEP = 1.3;
 /** Two mismatches that differ by less than this count as equal. */
 const NEARLY = 0.05;
 
-/** Finds the power that best shifts the first curve onto the second. */
+/** Finds the growth exponent that best maps the first curve onto the second, by a shift along the cache size axis. */
 export function growthBetween(first: KnownCurve, second: KnownCurve, all: number): Growth {
   const step = second.inputSize / first.inputSize;
   const compared: { ways: number; level: number }[] = [];
@@ -70,7 +70,7 @@ export function growthBetween(first: KnownCurve, second: KnownCurve, all: number
   return { power, mismatch, width: (near.at(-1) ?? power) - (near[0] ?? power) };
 }
 
-/** Log slowdowns relative to the most cache. A separate power is fitted for each. */
+/** Log slowdown levels, relative to the largest cache. A separate growth exponent is fitted for each level. */
 const LEVELS = [1.003, 1.01, 1.02, 1.03, 1.05, 1.08, 1.15, 1.25, 1.5, 2, 3, 5, 8].map(Math.log);
 
 /**

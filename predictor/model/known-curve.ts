@@ -14,10 +14,13 @@ export interface Level {
   readonly fromRight: number;
 }
 
-/** With fewer ways than were measured, the log slowdown may exceed that of the first point by this much. */
+/** Below the smallest measured way count, the log slowdown may exceed the first point's log slowdown by this much. */
 const UNMEASURED = 1;
 
-/** If even the smallest measured way count is enough, the program is assumed to need this fraction of that count. */
+/**
+ * If even the smallest measured way count meets a slowdown target, the program is assumed to need this fraction of
+ * that count.
+ */
 const UNSEEN_SHARE = 0.7;
 
 export class KnownCurve {
@@ -124,7 +127,7 @@ export class KnownCurve {
     while ((levels[right] ?? end) - end > level) right += 1;
     const to = this.ways[right] ?? 1;
     const above = levels[right - 1];
-    // Even the fewest measured ways are enough.
+    // Even the smallest measured way count stays within `level`.
     if (above === undefined) return UNSEEN_SHARE * to;
     const from = this.ways[right - 1] ?? to;
     return from * (to / from) ** ((above - end - level) / (above - (levels[right] ?? end)));
@@ -170,7 +173,7 @@ const flat = (level: number): Level => ({
 /** Whether a value is positive, and neither so small nor so large that quotients would be meaningless. */
 const isPositive = (value: number): boolean => value >= 1e-12 && value <= 1e18;
 
-/** The closest non-increasing sequence (pool adjacent violators: Ayer et al., 1955). */
+/** Returns the non-increasing sequence that is closest to `values` (pool adjacent violators: Ayer et al., 1955). */
 function fallingFit(values: readonly number[]): number[] {
   const pools: { sum: number; count: number }[] = [];
   for (const value of values) {

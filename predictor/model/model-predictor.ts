@@ -1,4 +1,4 @@
-/** Predicts a task's curve from its evidence, with the neural network. */
+/** Predicts a task's slowdown curve from its benchmarks and run times, with the neural network. */
 
 import { probabilityAbove } from '../slowdown-tail.ts';
 import {
@@ -14,7 +14,10 @@ import { postprocess } from './postprocess.ts';
 import { chooseReferenceCurves, type ReferenceCurves } from './reference-curves.ts';
 import type { ModelWeights } from './weights-file.ts';
 
-/** A task without a benchmark still gets a prediction if this share of the ways is very likely to be enough. */
+/**
+ * A task without a benchmark still gets a prediction if this share of the cache is very likely to meet the default
+ * slowdown limit.
+ */
 const SURE_SHARE = 0.5;
 const SURE = 0.95;
 const ALLOWED = 1.05;
@@ -38,7 +41,7 @@ export class ModelPredictor {
   predict(known: readonly MeasuredCurve[], inputSize: number, geometry: CacheGeometry): Prediction {
     if (!Number.isInteger(geometry.ways) || geometry.ways < 1 || !(geometry.wayBytes > 0))
       return NOTHING_KNOWN;
-    // Runs without enforced ways give a duration, but almost no information about the cache.
+    // Runs that were not restricted to their cache ways give a duration, but almost no information about the cache.
     if (!known.some((curve) => isBenchmark(curve) || seesCache(curve))) return NOTHING_KNOWN;
     const references = chooseReferenceCurves(known, inputSize, geometry);
     if (references === null) return NOTHING_KNOWN;

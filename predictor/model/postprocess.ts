@@ -23,7 +23,7 @@ export function postprocess(
   const within = (slowdown: number, ways: number): number => {
     if (facts === null || ways === all) return slowdown;
     const { low, high } = facts.at(ways);
-    // Below the fewest measured ways, the measurements give no upper bound.
+    // Below the smallest measured way count, the measurements give no upper bound on the slowdown.
     const top = ways < (facts.ways[0] ?? 1) ? slowdown : Math.exp(high);
     return Math.max(1, Math.exp(low), Math.min(top, slowdown));
   };

@@ -7,7 +7,7 @@ import type { CacheGeometry } from '../types.ts';
 const MIB = 2 ** 20;
 const SMALL_SHARE = 0.45;
 const BY_ADDRESS_SHARE = 0.35;
-/** Way sizes of server caches, from 1 to 32 MiB. They give caches of 11 to 640 MiB. */
+/** The sizes of one cache way on servers, from 1 to 32 MiB. They give caches of 11 to 640 MiB. */
 const SERVER_WAY_BYTES = Array.from({ length: 16 }, (_, step) => Math.round(MIB * 2 ** (step / 3)));
 
 export interface SyntheticCache {
@@ -39,7 +39,8 @@ export function drawCache(random: () => number): SyntheticCache {
 
 /**
  * Returns the miss probability per distance bin when sets are selected by address. Contiguous memory fills all sets
- * evenly, so hits turn into misses within one way. A scattered heap spreads that transition over more ways.
+ * evenly, so one cache way fewer can turn all hits into misses. A scattered heap spreads that transition over more
+ * ways.
  */
 function cliff(geometry: CacheGeometry, scatter: number): Float64Array {
   const { ways, wayBytes } = geometry;

@@ -1,8 +1,8 @@
 /**
  * Generates synthetic functions: random reuse distance histograms that resemble those of real programs, at several
  * input sizes. The network would memorize a mere hundred measured functions, but synthetic functions can be generated
- * in any number, for caches of any size (prior-fitted networks: Müller et al., ICLR 2022). Each part's distances grow
- * with their own power of the input size (Ding and Zhong, PLDI 2003). Pure.
+ * in any number, for caches of any size (prior-fitted networks: Müller et al., ICLR 2022). The reuse distances of each
+ * memory region grow with their own power of the input size (Ding and Zhong, PLDI 2003). Pure.
  */
 import { BIN_BYTES, BINS_PER_DOUBLING, binOf, weighted } from '../hierarchy/miss-odds.ts';
 import { normalFrom, pick, randomFrom } from '../random.ts';
@@ -25,13 +25,13 @@ interface Part {
   readonly bytes: number;
   readonly growth: number;
   /**
-   * The share of accesses that fall in a fraction x of the region is x to this power: 1 is uniform, and less is
-   * skewed.
+   * The skew of the accesses. A fraction x of the region receives x ** `shape` of the accesses, so 1 is uniform and a
+   * smaller value is skewed.
    */
   readonly shape: number;
   /** The time lost if all accesses to the region miss, relative to the cache-independent work. */
   readonly cost: number;
-  /** The cost grows with the data to this power. */
+  /** The exponent with which `cost` grows with the function's data size. */
   readonly drift: number;
 }
 
@@ -45,7 +45,7 @@ interface Program {
   readonly parts: readonly Part[];
   /** An interpreter's start-up. `work` is relative to the function's work when its data fills the cache. */
   readonly start: { readonly work: number; readonly part: Part };
-  /** The work of the function grows with its data to this power. */
+  /** The exponent with which the function's work grows with its data size. */
   readonly effort: number;
   /** The bytes that the program touches for each byte of its data. */
   readonly touched: number;

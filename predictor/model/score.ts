@@ -6,7 +6,7 @@ import type { Example } from './examples.ts';
 import { ModelPredictor } from './model-predictor.ts';
 import type { ModelWeights } from './weights-file.ts';
 
-/** Probabilities are clamped, so that one confident mistake cannot dominate the loss. */
+/** Probabilities are clamped to at least this value, so that one confident mistake cannot dominate the loss. */
 const MIN_PROBABILITY = 1e-3;
 
 export function scoreOf(weights: ModelWeights, questions: readonly Example[]): ModelScore {

@@ -1,6 +1,7 @@
 /**
  * Trains the network in three stages: from scratch on synthetic functions, which is slow and is done once; then on the
- * measured data set; and finally on a cluster's own measurements. Each stage replays data from the earlier ones.
+ * measured data set; and finally on a cluster's own measurements. Each stage also trains on data from the earlier
+ * stages.
  */
 import { projected } from '../hierarchy/simulation.ts';
 import { hash, randomFrom } from '../random.ts';
@@ -19,7 +20,7 @@ export interface PriorOptions {
    * The number of times that a fresh set of synthetic functions is drawn, so that the network cannot memorize them.
    */
   readonly lessons: number;
-  /** The number of examples per draw. */
+  /** The number of training examples from each fresh set of synthetic functions. */
   readonly questions: number;
   readonly fit: FitOptions;
 }
@@ -56,8 +57,8 @@ const MEASURED: TrainOptions = {
   fit: { steps: 2000, batchSize: 512, learningRate: 7e-4, weightDecay: 1e-4 },
 };
 /**
- * Fine-tuning on a cluster is shorter, has a lower learning rate and mostly replays known data, so that the network
- * does not forget its earlier training.
+ * Fine-tuning on a cluster is shorter, has a lower learning rate and mostly repeats earlier training data, so that the
+ * network does not forget its earlier training.
  */
 const FURTHER: FurtherOptions = {
   questions: 2000,
@@ -217,8 +218,8 @@ function momentsOf({ inputs }: TrainingData): {
     let squares = 0;
     for (let row = 0; row < rows; row++) squares += ((values[row * columns + column] ?? 0) - centre) ** 2;
     mean[column] = centre;
-    // Add an offset, so that a column that is constant in training does not get huge normalized values if it varies
-    // later.
+    // A column may be constant in training and vary later. The offset keeps such a column's normalized values from
+    // becoming huge.
     deviation[column] = Math.sqrt(squares / rows) + 1e-3;
   }
   return { mean, deviation };

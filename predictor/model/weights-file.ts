@@ -47,7 +47,7 @@ interface Header {
   readonly featureVersion: number;
   readonly thresholds: readonly number[];
   readonly inputs: number;
-  /** Outputs of each layer, for each network. */
+  /** The number of outputs of each layer, for each network. */
   readonly layers: readonly (readonly number[])[];
 }
 

@@ -11,9 +11,9 @@ export function typicalCall<Call>(calls: readonly Call[], costOf: (call: Call) =
 }
 
 /**
- * Returns the records of a typical call and of the processes that ended during that call, or all records if no call
- * was marked. A process that outlives the calls, such as a pool worker, may have done work for the calls and is
- * counted in full.
+ * Returns the records of a typical call and of the processes that ended during that call. Returns all records if the
+ * runtime marked no handler calls. A process that outlives the calls, such as a pool worker, may have done work for
+ * the calls and is counted in full.
  * @param records in the order in which they were written
  */
 export function measuredPart(records: readonly ProcessCounts[]): {

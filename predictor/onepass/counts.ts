@@ -40,7 +40,10 @@ const ProcessCounts = Type.Object({
     Type.Literal(true, { description: 'The process failed after an illegal instruction.' }),
   ),
 });
-/** The counts of one process. A process that calls exec has a separate record for each program. */
+/**
+ * The instruction and cache access counts of one process. A process that calls exec has a separate record for each
+ * program.
+ */
 export type ProcessCounts = Value<typeof ProcessCounts>;
 
 export const ILLEGAL_INSTRUCTION =
@@ -117,7 +120,9 @@ function missesWhere(
   return sum(misses);
 }
 
-/** Each distance below this value has its own bucket. Larger distances have eight buckets per doubling. */
+/**
+ * Each reuse distance below this value has its own histogram bucket. Larger distances have eight buckets per doubling.
+ */
 const EXACT = 16;
 export const BUCKETS_PER_DOUBLING = 8;
 

@@ -43,7 +43,7 @@ export interface ProfileSummary {
   readonly touchedBytes: number;
   /** The smallest cache with which the program takes at most 5 % longer than with an unlimited cache. */
   readonly workingSetBytes: number;
-  /** Sorted by size. */
+  /** The slowdown at each cache size, sorted by size. */
   readonly curve: readonly SizePoint[];
   readonly steps: readonly Step[];
   /** The slowdown on this machine with 1, 2, … ways, relative to the time with all ways. */
@@ -91,7 +91,7 @@ export function summarizeProfile(
 export const byInputSize = (a: ProfileSummary, b: ProfileSummary): number =>
   (a.inputSize ?? 0) - (b.inputSize ?? 0);
 
-/** The cache sizes that the distance buckets can distinguish. */
+/** Returns the cache sizes that the reuse distance histogram can distinguish. */
 function sizesUpTo(largest: number): number[] {
   const sizes: number[] = [];
   for (let bucket = 0; (sizes.at(-1) ?? 0) < largest; bucket += 1) {

@@ -67,7 +67,7 @@ export interface OnePassTool {
 }
 
 /**
- * Finds the tool in the cache, and builds it if it is missing.
+ * Finds the `onepass` tool in the directory `cache`, and builds the tool if it is missing.
  * @param valgrind valgrind's path with symlinks resolved, because the libraries are searched relative to that path
  * @param cache a directory for built tools
  * @returns the tool, or an error that gives the cause and the remedy

@@ -1,7 +1,10 @@
-/** Finds the optimal division of ways among functions or groups, each of which gets dedicated ways. Pure. */
+/** Finds the optimal division of cache ways among functions or groups, each of which gets dedicated ways. Pure. */
 
 export interface Shares {
-  /** The ways assigned to each curve, in the order of the curves. Each curve gets at least one way. */
+  /**
+   * The number of cache ways assigned to each cost curve, in the order of the curves. Each curve gets at least one
+   * way.
+   */
   readonly shares: readonly number[];
   readonly cost: number;
 }
@@ -22,7 +25,7 @@ export function bestShares(curves: readonly ArrayLike<number>[], ways: number): 
   for (const [i, curve] of curves.entries()) {
     const next = new Float64Array(ways + 1).fill(Number.POSITIVE_INFINITY);
     const chosen = new Uint16Array(ways + 1);
-    // For the last curve, only the result with all ways is needed.
+    // No later step builds on the last curve's results, so compute only its result for the full number of ways.
     for (let all = i === curves.length - 1 ? ways : 1; all <= ways; all += 1) {
       for (let share = 1; share <= Math.min(all, curve.length); share += 1) {
         const cost = (least[all - share] as number) + (curve[share - 1] as number);

@@ -18,7 +18,10 @@ export interface Demand {
   readonly maxSlowdown: number;
   /** See `waitingShare`. @default 0 */
   readonly waiting?: number;
-  /** The function's guaranteed ways. It gets its own partition with at least this many ways. @default no guarantee */
+  /**
+   * The cache ways guaranteed to the function, which gets its own partition with at least this many ways.
+   * @default no guarantee
+   */
   readonly promised?: number;
 }
 
@@ -37,7 +40,10 @@ export interface Share {
 }
 
 export interface Divided {
-  /** Each function is in exactly one share, and the shares fit in the cache. */
+  /**
+   * The groups of functions that share cache ways. Each function is in exactly one group, and the groups fit in the
+   * cache.
+   */
   readonly shares: readonly Share[];
   /** The sum of the expected slowdowns and of the costs of exceeded limits. Lower is better. */
   readonly cost: number;
@@ -60,7 +66,8 @@ const THOROUGH_ROUNDS = 2;
 const FAVOURITES = 3;
 
 /**
- * Divides the cache among `demands`. Returns null if the guarantees need more ways or classes of service than exist.
+ * Divides the cache among `demands`. Returns null if the functions with guaranteed ways need more ways or classes of
+ * service than exist.
  */
 export function divideWays(demands: readonly Demand[], options: DivideOptions): Divided | null {
   const { ways, classes = Number.POSITIVE_INFINITY, promise = DEFAULT_VIOLATION_COST } = options;
@@ -107,7 +114,7 @@ export function divideWays(demands: readonly Demand[], options: DivideOptions): 
 
 const without = (members: readonly number[], one: number): number[] => members.filter((each) => each !== one);
 
-/** Forbids the way counts below a guarantee, by giving them an infinite cost. */
+/** Forbids the way counts below a function's guaranteed number of ways, by giving them an infinite cost. */
 const from =
   (promised: number) =>
   (cost: number, index: number): number =>

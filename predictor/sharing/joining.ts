@@ -15,7 +15,7 @@ export interface BestEffortRun extends CacheBehaviour {
 }
 
 export interface Newcomer extends CacheBehaviour {
-  /** The dedicated ways that the new run needs, or null for a best-effort run. */
+  /** The number of dedicated cache ways that the new run needs, or null for a best-effort run. */
   readonly promised: number | null;
 }
 

@@ -24,7 +24,7 @@ export function costsTogether(members: readonly UtilityCurve[], ways: number): A
   return costs;
 }
 
-/** A function's predicted curve, and how much it streams (see `waitingShare`). */
+/** A function's predicted curve, and how much the function streams through memory (see `waitingShare`). */
 export interface CacheBehaviour {
   readonly predictedCurve: PredictedCurve;
   /** @default 0 */
@@ -33,8 +33,8 @@ export interface CacheBehaviour {
 
 /**
  * Returns the total throughput of the members when they share `ways` ways, in units of one function with the whole
- * cache. This is a lower bound on the real throughput, because a node partitions the ways only if that does at least
- * as well as sharing.
+ * cache. This is a lower bound on the real throughput, because a node splits the ways into partitions only if the
+ * split gives at least the throughput of sharing.
  */
 export function progressTogether(members: readonly CacheBehaviour[], ways: number): number {
   if (members.length === 0 || ways < 1) return 0;
@@ -50,8 +50,8 @@ export function progressTogether(members: readonly CacheBehaviour[], ways: numbe
 const utilities = new WeakMap<PredictedCurve, Map<number, UtilityCurve>>();
 
 /**
- * Returns the utility curve without any cost for exceeded limits. Predictions are immutable, so it is cached by
- * identity.
+ * Returns the utility curve without any cost for exceeded limits. Predictions are immutable, so the result is cached
+ * per prediction object.
  */
 function utilityCurveFor({ predictedCurve, waiting = 0 }: CacheBehaviour): UtilityCurve {
   const known = utilities.get(predictedCurve) ?? new Map<number, UtilityCurve>();
@@ -84,7 +84,7 @@ function fill(
   }
 }
 
-/** Interpolates linearly between steps. */
+/** Returns the cost at a fractional index into `costs`, by linear interpolation. */
 function at(costs: Float64Array, step: number): number {
   const below = Math.floor(step);
   const from = costs[below] as number;

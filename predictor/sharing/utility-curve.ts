@@ -9,19 +9,22 @@ import type { Prediction } from '../types.ts';
 export type PredictedCurve = Pick<Prediction, 'slowdown' | 'quantiles' | 'tail'>;
 
 export interface UtilityCurve {
-  /** The function's cost by its effective capacity, at 0, 1/4, 2/4 … ways. */
+  /**
+   * The function's cost when its data occupies 0, 1/4, 2/4 … cache ways. The cost is the expected slowdown plus a
+   * penalty for the risk of exceeding the slowdown limit.
+   */
   readonly costs: Float64Array;
-  /** The rate at which the function inserts cache lines, by its effective capacity. */
+  /** The rate at which the function inserts cache lines when its data occupies 0, 1/4, 2/4 … cache ways. */
   readonly flows: Float64Array;
   /** The function's cost with 1..all dedicated ways. */
   readonly alone: readonly number[];
 }
 
-/** The number of capacity steps per way. */
+/** The number of entries per cache way in `costs` and `flows`. */
 export const STEPS = 4;
 /** The minimum insertion rate, because every function inserts at least some cache lines. */
 const MIN_FLOW = 1e-6;
-/** Below one way, a curve is assumed to be this many times as steep as between one and two ways. */
+/** Below one cache way, a slowdown curve is assumed to be this many times as steep as between one and two ways. */
 const STEEPER = 2;
 
 /**
@@ -44,7 +47,10 @@ export function utilityCurveOf(
   return { costs, flows, alone };
 }
 
-/** Resamples a curve that is indexed by way count (1..all) so that it is indexed by effective capacity, from zero. */
+/**
+ * Resamples a curve that is indexed by way count (1..all) so that it is indexed by the cache space that the function
+ * can really use (see `effectiveCapacity`), starting at zero.
+ */
 function byCapacity(curve: readonly number[]): Float64Array {
   const [one = 1, two = one] = curve;
   const none =
@@ -61,7 +67,10 @@ function byCapacity(curve: readonly number[]): Float64Array {
   return found;
 }
 
-/** For each capacity step, the fractional way count that has this effective capacity. */
+/**
+ * Returns, for each quarter way of usable cache space, the fractional way count of a partition that provides that much
+ * space (see `effectiveCapacity`).
+ */
 function scaleOf(all: number): Float64Array {
   const known = scales[all];
   if (known !== undefined) return known;

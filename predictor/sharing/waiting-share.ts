@@ -3,10 +3,10 @@ import { chooseReferenceCurves } from '../model/reference-curves.ts';
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 
 /**
- * Returns the fraction of its time that a function stalls on misses that only a cache larger than the whole cache
- * would avoid. The slowdown curve does not show these misses, but they evict other functions' lines from a shared
- * cache. The estimate uses the nearest measured input size and assumes linear growth. It is 0 without data on larger
- * caches.
+ * Returns the fraction of its time that a function stalls on misses that occur even with all cache ways, but that a
+ * larger cache would avoid. The slowdown curve does not show these misses, but they evict other functions' lines from
+ * a shared cache. The estimate uses the nearest measured input size and assumes linear growth. The result is 0 without
+ * data on larger caches.
  */
 export function waitingShare(
   known: readonly MeasuredCurve[],

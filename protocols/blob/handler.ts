@@ -12,7 +12,7 @@ export interface BlobHandlerDependencies extends BlobClientDependencies {
   readonly gate: PushGate;
 }
 
-/** Serves one stream opened by the peer `from`. @throws WireError */
+/** Serves one blob push or fetch on a stream opened by the peer `from`. @throws WireError */
 export async function serveBlob(
   stream: Stream,
   from: string,

@@ -15,7 +15,7 @@ export const BLOB_PROTOCOL = '/fsched/blob/1.0.0';
 export const MAX_FRAME_BYTES = 4096;
 /** A transfer, including the final sync to disk, is aborted if it makes no progress for this long. */
 export const IDLE_LIMIT_MS = 30_000;
-/** An unfinished transfer that moves fewer bytes than this within the idle limit counts as stalled. */
+/** An unfinished transfer counts as stalled if it moves fewer bytes than this within `IDLE_LIMIT_MS`. */
 export const MIN_PROGRESS_BYTES = 4 * 1024 ** 2;
 
 /** The part of a node's blob store that transfers use. */

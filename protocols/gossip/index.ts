@@ -11,7 +11,9 @@ import type { Value } from '../schema/fields.ts';
 import { decode } from '../wire/codec.ts';
 import { WireError } from '../wire/error.ts';
 
-/** The largest message that is sent or accepted. A notice with 1,024 runs takes about 120 KiB. */
+/**
+ * The largest message that is sent or accepted. A node's capacity message that lists 1,024 runs takes about 120 KiB.
+ */
 export const MAX_MESSAGE_BYTES = 512 * 1024;
 
 export const capacityTopic = (clusterId: string): string => `fsched/1/${clusterId}/capacity`;

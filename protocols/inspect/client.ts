@@ -17,7 +17,7 @@ export interface InspectClientOptions {
 
 /**
  * Requests the peer's view of itself over a new stream, and closes the stream. The view is only displayed, so it is
- * not validated. It is an `Inspection` if the peer runs this version.
+ * not validated. The view is an `Inspection` if the peer runs the same fsched version as this node.
  * @throws WireError
  */
 export async function requestInspection(

@@ -19,7 +19,8 @@ export const InvokeResponse = Type.Object({ id: whole(), result: CallResult });
 export type Soon = (task: () => void) => void;
 
 /**
- * Returns a send function that combines the frames of one event loop turn, because each write is encrypted separately.
+ * Returns a send function that combines the frames of one event loop turn into one write, because each write has its
+ * own encryption overhead.
  */
 export function batchWriter(stream: Stream, soon: Soon): (message: Uint8Array) => void {
   const frames: Uint8Array[] = [];

@@ -23,8 +23,8 @@ export interface JoinClientOptions {
 export interface JoinAnswer {
   readonly response: JoinResponse;
   /**
-   * For an invitation, the id of the token that the invited node proved. Null if the dialler proved its own
-   * credential.
+   * For an invitation, the id of the join token that the invited node proved it has. Null if the dialler proved its
+   * own credential.
    */
   readonly tokenId: TokenId | null;
 }

@@ -12,7 +12,7 @@ import { finishWriting } from '../wire/writer.ts';
 import { MAX_FRAME_BYTES, PROOF_LIMIT_MS, purposeOf, RESPONSE_LIMIT_MS } from './index.ts';
 
 export interface JoinHandlerOptions {
-  /** The token with which this node can be invited. Null if it is not waiting for an invitation. */
+  /** The token with which this node can be invited. Null if this node is not waiting for an invitation. */
   readonly credential: TokenCredential | null;
   readonly lookUp: CredentialLookup;
   readonly self: string;
@@ -26,7 +26,10 @@ export interface JoinHandlerDependencies {
   readonly onRequest: (request: JoinRequest, proof: ShownProof | null) => Promise<JoinResponse>;
 }
 
-/** Serves one stream. Returns true if the token was proved and a response was sent. @throws WireError */
+/**
+ * Serves one stream. Returns true if authentication with the join token succeeded and a response was sent.
+ * @throws WireError
+ */
 export async function serveJoin(
   stream: Stream,
   options: JoinHandlerOptions,

@@ -9,17 +9,17 @@ import { encode } from '../wire/codec.ts';
 export const JOIN_PROTOCOL = '/fsched/join/2.0.0';
 /** Large enough for the member list of a cluster with thousands of members. */
 export const MAX_FRAME_BYTES = 2 * 1024 * 1024;
-/** The time limit from opening the stream to the end of the proof. */
+/** The time limit from opening the stream until both ends have proved that they know the join token. */
 export const PROOF_LIMIT_MS = 10_000;
 /**
- * The time limit from the end of the proof to the response. The response is sent only after the new member is
- * committed.
+ * The time limit from the end of authentication to the join response. The response is sent only after the new member
+ * is committed.
  */
 export const RESPONSE_LIMIT_MS = 30_000;
 
 /**
- * Returns the data that a proof signs for this request, so that a member that forwards the request to the master
- * cannot alter it.
+ * Returns the data that the proof of the join token signs for this request. The signature prevents a member from
+ * altering the request while forwarding it to the master.
  */
 export const purposeOf = (
   request: JoinRequest,

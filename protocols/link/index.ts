@@ -1,6 +1,6 @@
 /**
- * Long-lived, one-way streams that carry consensus frames from one member to another. Each end opens its own. A frame
- * consists of a length prefix, one byte for its kind, and the payload:
+ * Long-lived, one-way streams that carry consensus frames from one member to another. Each member opens its own stream
+ * for sending. A frame consists of a length prefix, one byte for its kind, and the payload:
  *
  *     RAFT   bytes that are opaque to this module
  *     PING   8 bytes, which the peer echoes on its own stream

@@ -18,8 +18,9 @@ import { type CredentialLookup, MAX_FRAME_BYTES, type ProofParties, type TokenCr
 import { isMac, isSignature, macOf, publicKeyOf, signatureOf, transcriptOf } from './signature.ts';
 
 /**
- * Decides the response to a proof. Given whether the proof was valid, it returns the refusal to send, or null,
- * possibly after a delay. It is not called for a valid proof of a token that is revoked, expired or used up.
+ * A callback that decides the response to a dialler's proof of its token. Given whether the proof was valid, the
+ * callback returns the refusal to send, or null, possibly after a delay. The callback is not called for a valid proof
+ * of a token that is revoked, expired or used up.
  */
 export type ProofJudge = (isValid: boolean) => Promise<ProofRefusal | null>;
 
@@ -27,8 +28,8 @@ export type ProofJudge = (isValid: boolean) => Promise<ProofRefusal | null>;
 type Ends = Pick<ProofParties, 'dialler' | 'answerer'>;
 
 /**
- * A public key whose private key is unknown. A proof from an unknown bearer is verified against this key, so that
- * verification takes as long as for a known bearer.
+ * A public key whose private key is unknown. A proof for an unknown credential is verified against this key, so that
+ * verification takes as long as for a known credential.
  */
 const DUMMY_KEY = Uint8Array.from(
   Buffer.from('c24eadc79b70a8fabdd5bf32f4536d90f0f718dce45b59487a8b8cc5bec1b243', 'hex'),

@@ -49,7 +49,7 @@ export interface Credential {
 /** A credential that is derived from a join token. */
 export type TokenCredential = Credential & { readonly bearer: Extract<Bearer, { readonly type: 'token' }> };
 
-/** The cluster's record of a bearer's credential. */
+/** The cluster's record of the credential with which a peer authenticates. */
 export interface KnownCredential {
   /** The 32-byte Ed25519 public key. */
   readonly key: Uint8Array;
@@ -58,7 +58,7 @@ export interface KnownCredential {
 }
 
 /**
- * Looks up a bearer's credential. Returns null for an unknown bearer, and `not-ready` while this node's state lags
- * behind the cluster's.
+ * Looks up the credential of a bearer (the holder of a join token or a peer key). Returns null for an unknown bearer,
+ * and `not-ready` while this node's state lags behind the cluster's.
  */
 export type CredentialLookup = (bearer: Bearer) => KnownCredential | null | 'not-ready';

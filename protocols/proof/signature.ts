@@ -44,11 +44,11 @@ export function transcriptOf(role: Role, parties: ProofParties, nonces: ProofNon
   return Buffer.concat(parts);
 }
 
-/** The bearer's proof. */
+/** Signs the transcript, which proves that the sender has the credential. */
 export const signatureOf = ({ seed }: Credential, transcript: Uint8Array): Uint8Array =>
   Uint8Array.from(sign(null, transcript, privateKeyOf(seed)));
 
-/** A member's proof that it knows the bearer's public key. */
+/** Returns a MAC of the transcript, with which a member proves that it knows the token holder's public key. */
 export const macOf = (key: Uint8Array, transcript: Uint8Array): Uint8Array =>
   createHmac('sha256', key).update(transcript).digest();
 

@@ -39,7 +39,10 @@ export type AliasUrl = Value<typeof AliasUrl>;
 
 export const Alias = Type.Object({
   ...AliasKey.properties,
-  /** The main version. If null, the alias always follows the function's newest version and has no canary. */
+  /**
+   * The version that gets all calls except the canary's share. If null, the alias always follows the function's newest
+   * version and has no canary.
+   */
   taskId: nullable(TaskId),
   canary: Type.Optional(Type.Object({ taskId: TaskId, weight: CanaryWeight })),
   description: AliasDescription,
@@ -55,8 +58,8 @@ export type Alias = Value<typeof Alias>;
 export const ALIAS_COMMANDS = [
   /**
    * Creates or updates an alias. Fails with `STALE` unless the stored alias has the revision `replaces` (null means
-   * that no alias is stored), with `NOT_FOUND` unless its versions belong to its function, and with `FULL` if the
-   * function has too many aliases.
+   * that no alias is stored), with `NOT_FOUND` unless the alias's versions belong to the alias's function, and with
+   * `FULL` if the function has too many aliases.
    */
   Type.Object({ type: Type.Literal('alias-put'), alias: Alias, replaces: nullable(AliasRevision) }),
   /** Fails with `STALE` unless the stored alias has this revision. */

@@ -47,7 +47,7 @@ export const ArchiveChange = Type.Object({
   runIds: listOf(RunId, MAX_SEGMENT_RUNS),
   /** The sum of the runs' revisions. A mismatch reveals that a run changed after the master read it. */
   revisions: whole(),
-  /** The archived runs that stay in memory as pinned copies, because unfinished runs depend on them. */
+  /** The archived runs of which a copy stays in memory (is pinned), because unfinished runs depend on them. */
   pin: listOf(RunId, MAX_SEGMENT_RUNS),
   remove: nullable(Sha256),
   /** The new segment, whose blob is already stored on a quorum. It takes the position of the removed segment. */

@@ -113,7 +113,7 @@ export const ARRAY_COMMANDS = [
     state: oneOf(['failed', 'timed_out']),
     error: sentence(),
   }),
-  /** Ends the pending items. The master then cancels the runs. */
+  /** Ends the items that have no run yet. The master then cancels the runs of the other items. */
   command('array-cancel', {}),
   /** Makes failed items pending again. Fails with `STALE` while the array is being cancelled. */
   command('array-retry', { key: Key, taskId: TaskId, includeCancelled: Type.Boolean() }),

@@ -1,6 +1,6 @@
 /**
- * The messages about an attempt: the master's dispatch, the worker's record and the worker's report. All are fenced by
- * (term, attempt).
+ * The messages about an attempt: the master's dispatch, the worker's record and the worker's report. Each message
+ * carries the Raft term and the attempt number, so that stale messages can be refused.
  */
 
 import Type from 'typebox';
@@ -52,7 +52,7 @@ export const Dispatch = Type.Object({
   taskId: TaskId,
   fileName: FileName,
   sha256: Sha256,
-  /** Copied from the task. */
+  /** The program to start in the task's archive, copied from the task. */
   entry: Type.Optional(ArchivePath),
   environment: Type.Optional(Variables),
   deployment: Type.Optional(Deployment),
@@ -70,13 +70,19 @@ export const Dispatch = Type.Object({
   graceMs: FunctionSettings.properties.graceMs,
   /** The function's scaling settings. If absent, DEFAULT_SCALING applies. */
   scaling: FunctionSettings.properties.scaling,
-  /** The run may use a resident process. Never set for a benchmark, or for a run with secrets of its own. */
+  /**
+   * The run may reuse a process that stays alive between runs. Never set for a benchmark, or for a run with secrets of
+   * its own.
+   */
   reuseProcess: Type.Optional(Type.Boolean()),
   build: Type.Optional(BuildStep),
   command: Command,
   inputSize: InputSize,
   parameters: nullable(Type.String({ maxLength: MAX_PARAMETERS_BYTES })),
-  /** The task's and the run's secrets, decrypted, so that only members that can become master need the key. */
+  /**
+   * The task's and the run's secrets, decrypted, so that workers do not need the cluster key. Only members that can
+   * become master need that key.
+   */
   secrets: listOf(Secret, 2 * MAX_SECRETS + MAX_SECRET_VARIABLES),
   timeLimitMs: TimeLimitMs,
   domain: DomainId,
@@ -85,7 +91,7 @@ export const Dispatch = Type.Object({
   measure: nullable(Measure),
   /** The attempt's trace context, which is passed to the program. Absent if it is not traced. */
   traceparent: Type.Optional(TraceParent),
-  /** Whether the run benefits from dedicated cache. If not, it uses the shared pool. */
+  /** Whether the run benefits from dedicated cache. If not, it uses the shared pool of cache ways. */
   sensitive: Type.Boolean(),
   /** The task's number of pre-warmed processes. */
   warm: Type.Optional(Warm),
@@ -101,23 +107,23 @@ export const Dispatch = Type.Object({
    */
   tenant: Type.Optional(Type.Object({ name: TenantName, weights: listOf(Tenant.properties.weight, 4) })),
   /**
-   * Attempts with the same lane id execute one at a time. The worker responds to each dispatch when that attempt's
-   * turn comes.
+   * The id of the attempt's lane: a worker's queue of runs that share one reservation and execute one at a time. The
+   * worker responds to each dispatch when that attempt's turn comes.
    */
   lane: Type.Optional(RunId),
   /** The memory bandwidth that the run may need. Absent if unknown. */
   bandwidthBytesPerSecond: Type.Optional(amount()),
-  /** Expected slowdowns with 1, 2, … ways, relative to the whole cache. Absent if more ways would not help. */
+  /** Expected slowdowns with 1, 2, … cache ways, relative to the whole cache. Absent if more ways would not help. */
   slowdowns: Type.Optional(listOf(amount(), MAX_WAYS)),
   /** The run needs its own cache partition. The node refuses the run rather than putting it in the shared pool. */
   exclusive: Type.Optional(Type.Boolean()),
   /**
-   * Present for a best-effort run, which shares its ways when cache is scarce. If absent, the run's ways are
-   * dedicated.
+   * Present for a best-effort run, which shares its cache ways with other runs when cache is scarce. If absent, the
+   * run's ways are dedicated.
    */
   yields: Type.Optional(
     Type.Object({
-      /** The ways that the run would get if enough were free. */
+      /** The number of cache ways that the run would get if enough were free. */
       wanted: Ways,
       /** The fraction of its time that the run stalls on memory even with the whole cache. */
       waiting: amount({ maximum: 1 }),
@@ -161,7 +167,7 @@ export const AttemptReport = Type.Object({
   elsewhere: Type.Optional(Type.Literal(true)),
   atMs: moment(),
 });
-/** The outcome of one attempt. The worker resends it until a master accepts it. */
+/** The outcome of one attempt. The worker resends the report until a master accepts it. */
 export type AttemptReport = Value<typeof AttemptReport>;
 
 export const OutputStream = oneOf(['stdout', 'stderr']);

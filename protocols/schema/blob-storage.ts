@@ -29,7 +29,7 @@ export const BucketLocation = Type.Object({
    * A random folder name below the prefix. Only one cluster ever writes to the folder, and the name is never reused.
    */
   namespace: Type.String({ pattern: '^[0-9a-z]{1,64}$' }),
-  /** The namespace was chosen offline, and the master has yet to create it. */
+  /** Set if the folder `namespace` was chosen offline, and the master has yet to create the folder in the bucket. */
   isPlanned: Type.Optional(Type.Literal(true)),
 });
 export type BucketLocation = Value<typeof BucketLocation>;
@@ -73,7 +73,8 @@ export const usesVoters = ({ current, sources }: BlobStorage): boolean =>
   current === QUORUM || sources.includes(QUORUM);
 
 export function beginMigration(storage: BlobStorage, target: BlobLocation): BlobStorage {
-  // Drop planned namespaces. They were never created, so they have no objects and would never pass a check.
+  // Drop bucket folders that were only planned. They were never created, so they have no objects and would never pass
+  // a check.
   const sources = [storage.current, ...storage.sources].filter(
     (source) => source !== target && (source === QUORUM || !source.isPlanned),
   );

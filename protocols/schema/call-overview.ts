@@ -15,8 +15,8 @@ import { CallCache } from './invocation.ts';
 import { TenantName } from './tenant.ts';
 
 /**
- * These limits, with the limits of each entry's fields, keep an overview below the codec's limit of values per
- * message.
+ * The codec limits the number of values in a message. These limits, with the limits on each entry's fields, keep an
+ * overview below that number.
  */
 export const MAX_OVERVIEW_FUNCTIONS = 1024;
 export const MAX_OVERVIEW_CLASSES = 4096;

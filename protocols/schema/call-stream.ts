@@ -10,7 +10,7 @@ import { listOf, whole } from './fields.ts';
  * KiB.
  */
 const Field = Type.String({ maxLength: 65_536 });
-/** End-to-end headers only. */
+/** HTTP headers as name and value pairs, without hop-by-hop headers. */
 const Headers = listOf(Type.Tuple([Field, Field]), 8192);
 export type Header = readonly [name: string, value: string];
 
@@ -56,7 +56,8 @@ export interface CallStream {
   /** The HTTP request, which a web server function receives instead of an event. Null for a handler. */
   readonly request: RequestHead | null;
   /**
-   * When the client got the head of the response, in monotonic time. Known only on the node where the call entered.
+   * When the client got the head of the response, in monotonic time. Known only on the node that the client is
+   * connected to.
    */
   readonly beganAtMs?: number | undefined;
   /**

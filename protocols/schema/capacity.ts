@@ -146,7 +146,8 @@ export const CapacityNotice = Type.Refine(
       node: NodeId,
       name: name(64),
       /**
-       * Increases with each notice, and starts over when the daemon restarts. A new `startedAtMs` reveals a restart.
+       * Increases with each capacity message that the node gossips, and starts over when the daemon restarts. A new
+       * `startedAtMs` reveals a restart.
        */
       sequence: whole(),
       startedAtMs: moment(),
@@ -155,13 +156,13 @@ export const CapacityNotice = Type.Refine(
       /** The highest feature level that the node supports. Absent at level 1. */
       featureLevel: Type.Optional(FeatureLevel),
       ...legacyFlags,
-      /** The largest memory limit that a run can have on the node. Null: unlimited. Older versions omit it. */
+      /** The largest memory limit that a run can have on the node. Null: unlimited. Older versions omit this field. */
       mostMemoryBytes: Type.Optional(nullable(whole())),
       /** The labels that the operator gave the node. Older versions omit them. */
       labels: Type.Optional(NodeLabels),
-      /** The common interpreters that the node lacks. Older versions omit it. */
+      /** The common interpreters that the node lacks. Older versions omit this field. */
       missingInterpreters: Type.Optional(listOf(name(32), 32)),
-      /** The platform of each language runtime. Older versions omit it. */
+      /** The platform of each language runtime. Older versions omit this field. */
       platforms: Type.Optional(Platforms),
       /** All interpreters on the node, with each language's default first. Absent below feature level 4. */
       interpreters: Type.Optional(listOf(OfferedInterpreter, MAX_OFFERED_INTERPRETERS)),
@@ -214,7 +215,7 @@ export const ClusterDigest = Type.Object({
   versions: TableVersions,
   queued: whole(),
   running: whole(),
-  /** Older versions omit it. */
+  /** A checksum of the replicated state. Older versions omit this field. */
   checksum: Type.Optional(TableChecksum),
 });
 /** The master's summary of the cluster, which the master gossips to all members. */

@@ -14,7 +14,10 @@ export const Change = Type.Object({
   /** The time of the first run after the shift. */
   sinceMs: moment(),
   ways: Ways,
-  /** Whether the ways were enforced. If they were, the shift also casts doubt on the task's cache profile. */
+  /**
+   * Whether the runs were restricted to their cache ways. If they were, the shift also casts doubt on the task's cache
+   * profile.
+   */
   held: Type.Boolean(),
   /** The median run time before and after the shift. */
   beforeSeconds: amount(),
@@ -22,7 +25,10 @@ export const Change = Type.Object({
 });
 export type Change = Value<typeof Change>;
 
-/** Run times that are comparable, because they have the same machine, ways and enforcement. */
+/**
+ * Times of comparable runs. The runs had the same machine and number of cache ways, and either all or none of them
+ * were restricted to those ways (`held`).
+ */
 export interface Series {
   readonly ways: number;
   readonly held: boolean;
@@ -40,7 +46,10 @@ interface Rule {
 }
 
 const ENFORCED_RULE: Rule = { recent: 5, believed: 5, share: 0.25 };
-/** Without enforcement, other runs can slow a program down for a while, so the rule demands more evidence. */
+/**
+ * If cache ways are not enforced, other runs can slow a program down for a while. This rule therefore requires more
+ * runs and a larger shift.
+ */
 const UNENFORCED_RULE: Rule = { recent: 10, believed: 10, share: 0.5 };
 /** Differences within this many standard deviations count as noise. */
 const NOISE_DEVIATIONS = 3;

@@ -90,8 +90,8 @@ const isRequired = (shape: Shape, key: string): boolean =>
   (shape as { readonly required?: readonly string[] }).required?.includes(key) ?? false;
 
 /**
- * Returns the union variant that the value was meant to match: the null variant, the only non-null variant, or the
- * variant with the value's tag.
+ * Returns the union variant that an invalid value was probably meant to match: the null variant, the only non-null
+ * variant, or the variant with the value's tag.
  */
 function variantOf(variants: readonly Shape[], value: unknown): Shape | undefined {
   const isNull = (shape: Shape): boolean => shape.type === 'null';

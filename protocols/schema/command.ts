@@ -50,7 +50,8 @@ export const Command = Type.Union([
   /** Adds the cluster's first member, or updates the name or addresses of an existing member. */
   command('member-put', { member: Member }),
   /**
-   * Admits a node that proved a join token, and counts a use of the token. Fails if the token is not valid at `atMs`.
+   * Admits a node that proved it has a join token, and counts a use of the token. Fails if the token is not valid at
+   * `atMs`.
    */
   command('member-admit', {
     member: Member,
@@ -64,8 +65,8 @@ export const Command = Type.Union([
   }),
   /**
    * Raises the feature level. `members` lists the members known to support the new level. Fails with `STALE` if the
-   * level would not rise, or if another member was admitted first. A stale command has no effect on any node,
-   * including nodes that cannot decode it.
+   * level would not rise, or if a member that is not in `members` was admitted first. A stale command has no effect on
+   * any node, including nodes that cannot decode it.
    */
   command('feature-level', { level: FeatureLevel, members: listOf(NodeId, MAX_MEMBERS) }),
   /** Removes a member. Also revokes the join token that the member used, so that the node cannot rejoin by itself. */
@@ -88,7 +89,7 @@ export const Command = Type.Union([
   command('audit', { entry: AuditEntry }),
   /** Creates or updates a tenant. */
   command('tenant-put', { tenant: Tenant }),
-  /** Fails with `IN_USE` while the tenant has sub-tenants, tasks or runs. */
+  /** Deletes a tenant. Fails with `IN_USE` while the tenant has sub-tenants, tasks or runs. */
   command('tenant-delete', { name: TenantName }),
   /**
    * Records that a majority has the new cluster key on disk. `removals` is the count of member removals when the key
@@ -96,8 +97,8 @@ export const Command = Type.Union([
    */
   command('cluster-key-put', { id: KeyId, removals: whole() }),
   /**
-   * Fails with `STALE` if the secrets are not sealed under the current cluster key, as does `run-create`.
-   * `replacesStaged` needs the feature `verifiedDeploys`.
+   * Creates a task. Like `run-create`, it fails with `STALE` if the secrets are not encrypted with the current cluster
+   * key. `replacesStaged` needs the feature `verifiedDeploys`.
    */
   command('task-create', { task: Task, replacesStaged: Type.Optional(Type.Literal(true)) }),
   /**
@@ -126,8 +127,8 @@ export const Command = Type.Union([
   command('run-files-delete', { runId: RunId }),
   command('profile-put', { profile: Profile }),
   /**
-   * For a speculative attempt, fails with `STALE` if the original run is no longer placed or already has such an
-   * attempt.
+   * Creates a run. Creating a speculative attempt fails with `STALE` if the original run is no longer placed on a
+   * node, or already has a speculative attempt.
    */
   command('run-create', { spec: RunSpec, assignment: nullable(Assignment) }),
   command('run-assign', { runId: RunId, assignment: Assignment }),
@@ -180,8 +181,8 @@ export const Command = Type.Union([
    */
   command('runs-forget', { endedBeforeMs: moment(), keep: whole() }),
   /**
-   * Fails with `STALE` if a run or segment changed after the master read it. This command and the next two need the
-   * feature `runHistory`.
+   * Applies one change to the run archive. Fails with `STALE` if a run or archive segment changed after the master
+   * read it. This command and the next two need the feature `runHistory`.
    */
   command('runs-archive', ArchiveChange.properties),
   /** Brings a copy of an archived run into memory, for runs that depend on it. */
@@ -189,12 +190,16 @@ export const Command = Type.Union([
   command('runs-unpin', { runIds: listOf(RunId, MAX_SEGMENT_RUNS) }),
   /**
    * Fails with `EXISTS` if the name is taken. Older builds reject the schedule commands as malformed, so every member
-   * must support them. A `run-create` with an occurrence's idempotency key also marks that occurrence as settled.
+   * must support them. A `run-create` with an occurrence's idempotency key also marks that occurrence of the schedule
+   * as handled (settled).
    */
   command('schedule-put', { schedule: Schedule }),
   /** `paused: false` resumes the schedule, and drops the occurrences before `atMs`. */
   command('schedule-pause', { id: ScheduleId, paused: Type.Boolean(), atMs: moment() }),
-  /** Marks a schedule's occurrence as settled without creating a run. Fails with `STALE` if it is already settled. */
+  /**
+   * Marks a schedule's occurrence as handled (settled) without creating a run. Fails with `STALE` if it is already
+   * settled.
+   */
   command('schedule-skip', { id: ScheduleId, dueAtMs: moment(), reason: sentence() }),
   command('schedule-delete', { id: ScheduleId }),
   /** Fails with `EXISTS` if the name is taken, and with `STALE` if the secret is not sealed under the current key. */
@@ -221,12 +226,15 @@ export const Command = Type.Union([
   ...LAMBDA_COMMANDS,
   ...BLOB_STORAGE_COMMANDS,
   /**
-   * Fails with `STALE` unless the instance has the next generation. This command and the next two need the feature
-   * `instances`.
+   * Creates or updates a function instance. Fails with `STALE` unless `instance` has the next generation number. This
+   * command and the next two need the feature `instances`.
    */
   command('instance-put', { instance: Instance, atMs: moment() }),
   command('instance-remove', { ...InstanceFence.properties, atMs: moment() }),
-  /** Records the usage of direct calls. Also charges tenants for the ways of all allocated instances up to `atMs`. */
+  /**
+   * Records the usage of direct calls. Also charges tenants for the cache ways of all allocated instances up to
+   * `atMs`.
+   */
   command('call-usage', { usage: LoadReport.properties.usage, atMs: moment() }),
   command('call-times', { series: listOf(CallTimes, MAX_CALL_SERIES) }),
 ]);

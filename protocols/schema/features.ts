@@ -5,8 +5,8 @@
 import { whole } from './fields.ts';
 
 /**
- * The feature level of release 6155459, which does not advertise a level. Earlier releases use another wire format and
- * cannot connect.
+ * The feature level of the release built from commit 6155459, whose nodes do not advertise a level. Earlier releases
+ * use another wire format and cannot connect.
  */
 export const BASE_LEVEL = 1;
 /** The highest level that this build supports. */
@@ -59,8 +59,8 @@ export const upgradeAdvice = (nodeLevel: number, clusterLevel: number): string =
   `the node supports feature level ${nodeLevel}, but the cluster is at level ${clusterLevel}; upgrade fsched on the node`;
 
 /**
- * A master of release 6155459 disables a feature unless every member gossips that feature's flag. Never add to this
- * list.
+ * Feature flags for masters built from commit 6155459. Such a master disables a feature unless every member gossips
+ * that feature's flag. Never add to this list.
  */
 export const LEGACY_FLAGS = Object.freeze({
   keepsBandwidth: true,

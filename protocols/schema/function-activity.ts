@@ -57,7 +57,7 @@ export const LogGap = Type.Object({
     description:
       'dropped: the node could not write fast enough, or its disk was full. deleted: by the limits on age and size. damaged: by a crash or a disk fault. unread: the node ran out of time; ask for a shorter range. not_stored: the node runs an older release, which has only recent data.',
   }),
-  /** The gap's position in the node's log sequence. 0 if the gap covers all entries before `atMs`. */
+  /** The position of the missing entries in the node's log sequence. 0 if the gap covers all entries before `atMs`. */
   sequence: whole(),
   atMs: nullable(moment({ description: 'The gap ends at about this time.' })),
   count: nullable(whole({ description: 'The number of records that were dropped.' })),
@@ -174,7 +174,10 @@ export const MAX_LISTED_VERSIONS = 64;
 /** One node's part of a function's statistics. Nodes of feature level 3 send only the intervals. */
 export const NodeStats = Type.Object({
   intervals: listOf(CallInterval, KEPT_INTERVALS),
-  /** The list's limit allows for every combination of cache class, ways and enforcement. */
+  /**
+   * The list's limit allows for every combination of cache class, number of cache ways and enforcement mode (whether
+   * and how the ways were enforced).
+   */
   cache: Type.Optional(listOf(CacheCount, 2048)),
   guarantee: Type.Optional(GuaranteeCounts),
   /** The sum of each version's intervals, for the most recently called versions. */

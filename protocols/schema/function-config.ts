@@ -22,8 +22,8 @@ import { ArchivePath, MaxRunning, type Task } from './task.ts';
 export const CONFIG_FILE = 'fsched.json';
 
 /**
- * Settings that say what to start. Inspecting the uploaded bundle resolves them to the task's handler, entry and
- * command.
+ * Settings that say which program or handler to start. Inspecting the uploaded bundle resolves them to the task's
+ * handler, entry and command.
  */
 const START_SETTINGS = {
   handler: setting(

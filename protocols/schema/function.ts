@@ -66,7 +66,7 @@ export const MAX_PLATFORMS = 32;
 
 export const Dependencies = Type.Object({
   runtime: Runtime,
-  /** Hash of the declared dependencies. Versions with the same hash share a lock. */
+  /** Hash of the declared dependencies. Function versions with the same hash share a lock file. */
   manifest: Sha256,
   /** The lock file with the resolved dependency versions. */
   lock: BlobRef,

@@ -26,7 +26,8 @@ import { Assignment, RunSpec } from './run.ts';
 import { TenantName } from './tenant.ts';
 
 /**
- * Once the instance's node confirms the step, a `releasing` instance becomes `idle` and a `draining` one is removed.
+ * A `releasing` instance becomes `idle` once its node confirms that it has freed the CPU and cache ways. A `draining`
+ * instance is removed once its node confirms that the instance has stopped.
  */
 export const InstanceState = oneOf(['active', 'releasing', 'idle', 'draining'], {
   description:
@@ -43,7 +44,7 @@ export const Instance = Type.Object({
   /** Starts at 1 and rises with every change. A command or message about another generation is refused. */
   generation: whole({ minimum: 1 }),
   state: InstanceState,
-  /** Whether the CPU and ways of the assignment count as allocated. */
+  /** Whether the CPU and cache ways of the instance's assignment count as allocated. */
   isAllocated: Type.Boolean(),
   /**
    * The number of processes that the record allows, which never changes. If absent, the instance is one preloaded
@@ -56,7 +57,10 @@ export type Instance = Value<typeof Instance>;
 export const processesOf = ({ processes = 1 }: Pick<Instance, 'processes'>): number => processes;
 export const isGuarantee = ({ processes }: Pick<Instance, 'processes'>): boolean => processes === 0;
 
-/** An instance as the replicated state stores it. Its ways have been charged to the tenant up to `chargedAtMs`. */
+/**
+ * An instance as the replicated state stores it. The instance's cache ways have been charged to the tenant up to
+ * `chargedAtMs`.
+ */
 export const InstanceRecord = Type.Object({ ...Instance.properties, chargedAtMs: moment() });
 export type InstanceRecord = Value<typeof InstanceRecord>;
 
@@ -71,8 +75,8 @@ export const CallUsage = Type.Object({
   calls: whole({ maximum: 1e12 }),
   callMs: whole({ maximum: 1e12 }),
   /**
-   * The cache usage (ways times milliseconds) of calls whose ways no instance record reserves. Needs the feature
-   * `budgets`.
+   * The cache usage (ways times milliseconds) of calls that used cache ways which were not reserved by any instance
+   * record. Needs the feature `budgets`.
    */
   wayMs: Type.Optional(whole({ maximum: 1e14 })),
 });
@@ -82,7 +86,7 @@ export const FunctionLoad = Type.Object({
   taskId: TaskId,
   /** The recent peak of calls that were queued or in progress at the reporting node. */
   concurrency: whole({ maximum: 1e7 }),
-  /** The input size of a sampled event, or null if the size is unknown. */
+  /** The input size of one sampled call's event, or null if the size is unknown. */
   inputSize: nullable(InputSize),
 });
 export type FunctionLoad = Value<typeof FunctionLoad>;
@@ -131,8 +135,8 @@ export const LoadReport = Type.Object({
   loads: listOf(FunctionLoad, MAX_REPORTED),
   usage: listOf(CallUsage, MAX_REPORTED),
   /**
-   * The functions that were busy on the sender since it last sent this field. The field is sent at most twice a
-   * second.
+   * The functions that were busy on the sender since the sender last sent this field. The field is sent at most twice
+   * a second.
    */
   uses: Type.Optional(listOf(FunctionUse, MAX_REPORTED)),
 });

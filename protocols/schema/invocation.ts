@@ -1,4 +1,6 @@
-/** Direct invocations: calls that go from any node to a resident instance without a commit. */
+/**
+ * Direct invocations: calls that go from any node to a running function instance, without a commit to the Raft log.
+ */
 import Type from 'typebox';
 import { Qualifier } from './alias.ts';
 import type { CallStream } from './call-stream.ts';
@@ -52,7 +54,7 @@ export const CallEnforcement = oneOf(['enforced', 'shared', 'emulated', 'unenfor
 export type CallEnforcement = Value<typeof CallEnforcement>;
 
 /**
- * The cache allocation of a call. If the allocation changed during the call, this is the smallest allocation it had.
+ * The cache allocation of a call. If the allocation changed during the call, this is the call's smallest allocation.
  */
 export const CallCache = Type.Object({
   class: CacheClass,
@@ -72,7 +74,7 @@ const executed = {
   cache: Type.Optional(CallCache),
   /**
    * How many simultaneous calls of the function the node can usefully serve. If absent, the node can serve as many
-   * calls as its process budget allows.
+   * calls as its allowed number of processes permits.
    */
   capacity: Type.Optional(whole({ minimum: 1 })),
 };

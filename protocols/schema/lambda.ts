@@ -18,8 +18,8 @@ export const Description = Type.String({ maxLength: 256 });
  */
 export const LambdaVersion = Type.Object({
   /**
-   * Absent if fsched's own update or rollback created the version and copied the other fields. Such a version counts
-   * as published.
+   * The version's publication state. Absent if fsched's own update or rollback created the version, and copied the
+   * other Lambda fields from an earlier version. Such a version counts as published.
    */
   state: Type.Optional(oneOf(['unpublished', 'published', 'superseded'])),
   role: name(2048),

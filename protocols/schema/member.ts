@@ -30,7 +30,8 @@ export const Member = Type.Object({
   addresses: Addresses,
   mayVote: Type.Boolean({ description: 'Whether the node can become a voter.' }),
   /**
-   * The join token that the member proved. Null if the member created the cluster, or joined before tokens had ids.
+   * The id of the token with which the member joined. Null if the member created the cluster, or joined before tokens
+   * had ids.
    */
   joinedBy: nullable(TokenId),
   joinedAtMs: moment(),

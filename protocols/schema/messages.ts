@@ -59,7 +59,10 @@ const nonce = bytes(NONCE_BYTES, NONCE_BYTES);
 export const Bearer = Type.Union([message('token', { id: TokenId }), message('peer', { id: NodeId })]);
 export type Bearer = Value<typeof Bearer>;
 
-/** A bearer's signature, with everything that another node needs to verify it (see ../proof). */
+/**
+ * The signature with which a node proves that it has a credential, with everything that another node needs to verify
+ * it (see ../proof).
+ */
 export const ShownProof = Type.Object({
   bearer: Bearer,
   dialler: nonce,
@@ -89,7 +92,7 @@ const ofTenant = { within: nullable(TenantName) };
 export const ControlRequest = Type.Union([
   /** To the master: the sending member's address or name has changed. */
   message('admit', { member: NewMember }),
-  /** To the master: admit this new node. The sender forwards the proof that it received from that node. */
+  /** To the master: admit this new node. The sender forwards the new node's proof that it has a join token. */
   message('admit-joiner', { ...applicant, proof: ShownProof }),
   /** To the master: an attempt has started. */
   message('started', StartedNotice.properties),
@@ -120,8 +123,8 @@ export const ControlRequest = Type.Union([
   /** From the master to any member: change the log level. Older versions cannot decode this. */
   message('log-level', { level: LogLevel, ...order }),
   /**
-   * To a refused process whose key is already used by an older process: the addresses of that older process. The
-   * message is sent only to peers that report their start time, because older versions cannot decode it.
+   * To a daemon that is refused because an older daemon already uses the same peer key: the addresses of the older
+   * daemon. The message is sent only to peers that report their start time, because older versions cannot decode it.
    */
   message('twin', { addresses: Addresses }),
   /**
@@ -130,13 +133,13 @@ export const ControlRequest = Type.Union([
   message('instance-load', LoadReport.properties),
   /** To the master, from an instance's node: requests the instance's secrets, limits and ways. */
   message('instance-order', InstanceFence.properties),
-  /** To the master: the instance has released its CPU and ways or, if it was draining, has stopped. */
+  /** To the master: the instance has released its CPU and cache ways or, if it was draining, has stopped. */
   message('instance-released', InstanceFence.properties),
-  /** The node cannot start the instance's process. */
+  /** To the master: the sending node cannot start the instance's process. */
   message('instance-unfit', { ...InstanceFence.properties, reason: sentence() }),
   /**
-   * From the master: preload a version. The node responds once it has a result, or after a second. Needs the feature
-   * `verifiedDeploys`.
+   * From the master: preload a version. The receiver responds once the load has a result, or after one second at most.
+   * Needs the feature `verifiedDeploys`.
    */
   message('version-load', PreloadRequest.properties),
   /** To any member: return the log entries that the member has retained for the task's function. */
@@ -150,7 +153,10 @@ export const ControlRequest = Type.Union([
     only: Type.Optional(listOf(TaskId, 2)),
     range: Type.Optional(StatsRange),
   }),
-  /** To any member. Nodes of feature level 3 reset the stream for this and the next two requests. */
+  /**
+   * To any member: return a summary of its direct calls. Nodes of feature level 3 reset the stream for this and the
+   * next two requests.
+   */
   message('call-overview', ofTenant),
   message('process-list', ofTenant),
   /** From the master: stop a process. The response is a `process-list` with the killed process, if there was one. */

@@ -32,7 +32,7 @@ interface Field<Name extends string> {
   readonly description: string;
 }
 
-/** An option with one REST field. */
+/** Declares a run option that has one REST field. */
 function single<Name extends string, S extends TSchema, In extends TSchema, Out extends TSchema>(
   { name, level, description }: Field<Name>,
   schemas: { readonly stored: S; readonly request: In; readonly response: Out },

@@ -23,8 +23,8 @@ export const Project = Type.Object({
   /** The function versions that the project deployed. They may have been replaced or deleted since. */
   functions: listOf(Type.Object({ name: FunctionName, taskId: TaskId }), MAX_PROJECT_FUNCTIONS),
   /**
-   * `paused` is the value in the deployment. If an operator later pauses or resumes the schedule, that state lasts
-   * until a deployment changes the schedule.
+   * The project's schedules. `paused` is the value that the deployment specified. If an operator later pauses or
+   * resumes the schedule, that state lasts until a deployment changes the schedule.
    */
   schedules: listOf(Type.Object({ id: ScheduleId, paused: Type.Boolean() }), MAX_PROJECT_SCHEDULES),
   hasRoutes: Type.Boolean(),
@@ -41,7 +41,7 @@ export const PROJECT_COMMANDS = [
     type: Type.Literal('project-put'),
     project: Project,
     replaces: nullable(Revision),
-    /** Only the new versions, schedules and aliases. */
+    /** This command lists only the function versions, schedules and aliases that are new in the deployment. */
     tasks: listOf(Task, MAX_PROJECT_FUNCTIONS),
     schedules: listOf(Schedule, MAX_PROJECT_SCHEDULES),
     aliases: listOf(Alias, MAX_PROJECT_FUNCTIONS),

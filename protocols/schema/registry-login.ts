@@ -29,7 +29,10 @@ export const RegistryLogin = Type.Object({
   username: RegistryCredentials.properties.username,
   /** The password. */
   secrets: SealedSecrets,
-  /** Changes with every login, so that resealing an old password cannot overwrite a newer password. */
+  /**
+   * Changes with every login, so that re-encrypting an old password with a new cluster key cannot overwrite a newer
+   * password.
+   */
   revision: Type.String({ maxLength: 64 }),
   updatedAtMs: moment(),
 });

@@ -27,8 +27,8 @@ const after = option({
     /** Whether all the runs that this run waits for have to succeed. */
     succeeded: Type.Boolean(),
     /**
-     * The runs to wait for besides `runId`. The list is emptied when this run finishes, and `RunSpec.afterDigest` then
-     * identifies it.
+     * The runs to wait for besides `runId`. The list is emptied when this run finishes, and the hash
+     * `RunSpec.afterDigest` then identifies the original list.
      */
     others: Type.Optional(listOf(RunId, MAX_AFTER - 1)),
   }),

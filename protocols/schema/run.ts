@@ -61,7 +61,7 @@ export type RunState = Value<typeof RunState>;
 
 const terminal: ReadonlySet<RunState> = new Set(TERMINAL_STATES);
 export const isTerminal = ({ state }: { readonly state: RunState }): boolean => terminal.has(state);
-/** Whether the run has ways allocated on a node. */
+/** Whether the run is currently placed on a node, with cache ways allocated to it. */
 export const isPlaced = ({ state }: { readonly state: RunState }): boolean =>
   state === 'assigned' || state === 'running';
 
@@ -193,10 +193,11 @@ export const executed = {
   executionTimeNs: whole({ description: 'Wall time of the program.' }),
   measurement: nullable(Measurement),
   /**
-   * When the run's directory, file, user and ways were ready. Absent if the run never started. Older versions omit it.
+   * When the run's directory, file, user and cache ways were ready. Absent if the run never started. Older versions
+   * omit it.
    */
   preparedAtMs: Type.Optional(moment()),
-  /** Older versions omit it. */
+  /** Older fsched versions omit this field. */
   warm: Type.Optional(Type.Boolean({ description: 'Whether the run used a pre-started process.' })),
   /** When the program started. It ended `executionTimeNs` later. */
   startedAtMs: moment(),
@@ -275,14 +276,17 @@ export const RunChoice = Type.Object(
 export type RunChoice = Value<typeof RunChoice>;
 
 export const Assignment = Type.Object({
-  /** Runs in one lane execute one at a time and share one reservation. Needs the feature `pipelining`. */
+  /**
+   * The id of the run's lane: a worker's queue of runs that share one reservation and execute one at a time. Needs the
+   * feature `pipelining`.
+   */
   lane: Type.Optional(RunId),
   node: NodeId,
   domain: DomainId,
   ways: Ways,
   /**
-   * The choice of ways for this placement. It replaces `spec.choice`, which may have been made for another cache.
-   * Needs the feature `cachePlacement`.
+   * The choice of how many cache ways the run gets in this placement. It replaces `spec.choice`, which may have been
+   * made for another cache. Needs the feature `cachePlacement`.
    */
   choice: Type.Optional(RunChoice),
   /** The CPUs that the run reserves, overriding the amount that its spec implies. Needs the feature `budgets`. */
@@ -324,7 +328,7 @@ export const RunSpec = Type.Object({
   secrets: SealedSecrets,
   purpose: oneOf(['run', 'benchmark', 'build']),
   mode: Mode,
-  /** The requested ways. Placement clamps them to the largest domain. */
+  /** The requested number of cache ways. Placement clamps the number to the size of the largest LLC domain. */
   ways: Ways,
   choice: nullable(RunChoice),
   /**
@@ -332,16 +336,16 @@ export const RunSpec = Type.Object({
    */
   pinnedTo: nullable(Type.Object({ node: NodeId, domain: DomainId })),
   /**
-   * Whether the run benefits from dedicated cache. If not, it uses the shared pool and is charged its share of the
-   * pool.
+   * Whether the run benefits from dedicated cache. If not, it uses the shared pool of cache ways and is charged its
+   * share of the pool.
    */
   sensitive: Type.Boolean(),
   /**
-   * Marks a best-effort run, which has no slowdown guarantee. When ways are scarce, the run gives up its own ways and
-   * shares cache with the other best-effort runs. If absent, the run's ways are dedicated.
+   * Marks a best-effort run, which has no slowdown guarantee. When cache ways are scarce, the run gives up its own
+   * ways and shares cache with the other best-effort runs. If absent, the run's ways are dedicated.
    */
   yields: Type.Optional(Type.Literal(true)),
-  /** How to profile the run, or null. This does not change the reservation, which is `ways`. */
+  /** How to profile the run, or null. A profiled run still reserves `ways` cache ways. */
   measure: nullable(Measure),
   timeLimitMs: TimeLimitMs,
   /** Absent for the default tenant, and in runs from older versions. */
@@ -356,7 +360,9 @@ export const RunSpec = Type.Object({
   rivalOf: Type.Optional(SpeculationOrigin),
   inputs: Type.Optional(listOf(RunInput, MAX_RUN_FILES)),
   outputs: Type.Optional(OutputPaths),
-  /** Present when `inputSize` is only a guess. `field` is the event field that probably holds the size. */
+  /**
+   * Present when `inputSize` is only a guess. `field` is the field of the call's event that probably holds the size.
+   */
   sizeGuess: Type.Optional(Type.Object({ field: nullable(name(255)) })),
   /** The alias or version that the submission named, for the invoked ARN. Needs the feature `aliases`. */
   qualifier: Type.Optional(Qualifier),
@@ -463,8 +469,9 @@ export const Run = Type.Object({
 export type Run = Value<typeof Run>;
 
 /**
- * A run as snapshots and pinned copies store it. `error` has a higher limit, because the state machine appends the
- * number of attempts to a reason that may already have the maximum length.
+ * A run as it is stored in snapshots and in the in-memory (pinned) copies of archived runs. `error` has a higher
+ * limit, because the state machine appends the number of attempts to a reason that may already have the maximum
+ * length.
  */
 export const KeptRun = Type.Object({ ...Run.properties, error: nullable(sentence({ maxLength: 131_072 })) });
 
@@ -474,10 +481,10 @@ export const KeptRun = Type.Object({ ...Run.properties, error: nullable(sentence
 export const outputFiles = ({ spec, result }: Run): readonly RunFile[] =>
   spec.build === undefined ? (result?.files ?? []) : [];
 
-/** The duration of one successful run, used as evidence for predictions. */
+/** The duration of one successful run, used as input for predictions. */
 export const RunTime = Type.Object({
   seconds: amount(),
-  /** The allocated ways. `enforcement` says whether they were enforced. */
+  /** The number of allocated cache ways. `enforcement` says whether the run was really restricted to those ways. */
   ways: Ways,
   llc: Llc,
   enforcement: Enforcement,

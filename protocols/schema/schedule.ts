@@ -82,7 +82,10 @@ export const ScheduleState = Type.Object({
 });
 export type ScheduleState = Value<typeof ScheduleState>;
 
-/** The prefix of the idempotency keys of scheduled runs. Clients cannot send it, because header values are ASCII. */
+/**
+ * The prefix of the idempotency keys of scheduled runs. Clients cannot send a key with this prefix, because HTTP
+ * header values are ASCII.
+ */
 const KEY_PREFIX = '⏱';
 
 /** The idempotency key of the run for one occurrence. */

@@ -1,4 +1,7 @@
-/** Function secrets: their plaintext form, their sealed form in the log, and the cluster key that seals them. */
+/**
+ * Function secrets: their plaintext form, their encrypted (sealed) form in the log, and the cluster key that encrypts
+ * them.
+ */
 import Type from 'typebox';
 import { bytes, listOf, nullable, type Value, whole } from './fields.ts';
 
@@ -40,7 +43,7 @@ export const Secret = Type.Object({ name: StoredName, value: bytes(MAX_SECRET_BY
 export type Secret = Value<typeof Secret>;
 
 export const KEY_BYTES = 32;
-/** The key is never written to the log; only its id is. */
+/** The key that encrypts the cluster's secrets. The key is never written to the log; only its id is. */
 export const ClusterKey = bytes(KEY_BYTES, KEY_BYTES);
 
 /** The id of a cluster key. It is derived from the key, so it identifies exactly one key. */

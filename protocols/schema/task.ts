@@ -89,7 +89,7 @@ export const Task = Type.Object(
     entry: Type.Optional(ArchivePath),
     /** Absent if the task has no environment variables. */
     environment: Type.Optional(Variables),
-    /** Resealed when the cluster key changes. */
+    /** The task's encrypted secrets. They are encrypted again when the cluster key changes. */
     secrets: SealedSecrets,
     createdAtMs: moment(),
     warm: Type.Optional(Warm),
@@ -109,8 +109,8 @@ export const Task = Type.Object(
     deployment: Type.Optional(Deployment),
     settings: Type.Optional(FunctionSettings),
     /**
-     * Set while a deployment is still building or loading this version. The function's name does not resolve to it
-     * yet, and `version` is the number that it is expected to get.
+     * Set while a deployment is still building or loading this version. The function's name does not resolve to this
+     * version yet, and `version` is only the expected version number.
      */
     staged: Type.Optional(Type.Literal(true)),
     lambda: Type.Optional(LambdaVersion),

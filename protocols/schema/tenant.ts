@@ -1,6 +1,6 @@
 /**
  * Tenants share the cluster, and each task, run and token belongs to one tenant. `acme.web` is a sub-tenant of `acme`:
- * it gets a part of acme's share, and its usage counts towards acme's limits.
+ * it gets a part of acme's share of the cluster, and its usage counts towards acme's limits.
  */
 import Type from 'typebox';
 import { moment, nullable, type Value, whole } from './fields.ts';

@@ -59,7 +59,8 @@ const common = {
 export const JoinToken = Type.Object({
   ...common,
   /**
-   * The Ed25519 public key that verifies the holder's signature. It is derived from the token and does not reveal it.
+   * The Ed25519 public key that verifies the holder's signature. The key is derived from the token, and does not
+   * reveal the token.
    */
   key: bytes(KEY_BYTES, KEY_BYTES),
   role: MemberRole,
@@ -85,7 +86,7 @@ export const ApiToken = Type.Object({
   ...common,
   sha256: Sha256,
   scope: Scope,
-  /** The tenant that the token is bound to. Absent: it is valid for all tenants. */
+  /** The tenant that the token is bound to. If absent, the token is valid for all tenants. */
   tenant: Type.Optional(TenantName),
   accessKey: Type.Optional(AccessKeyVerifier),
 });

@@ -47,7 +47,10 @@ export type TriggerSettings = Value<typeof TriggerSettings>;
 const credentials = {
   /** The user name and the password. */
   secrets: SealedSecrets,
-  /** Counts changes of the credentials, so that resealing old credentials cannot overwrite newer credentials. */
+  /**
+   * Counts changes of the credentials, so that re-encrypting old credentials with a new cluster key cannot overwrite
+   * newer credentials.
+   */
   revision: whole(),
 };
 

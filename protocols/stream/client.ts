@@ -1,6 +1,6 @@
 /**
- * The calling side of the stream protocol, on the node where calls enter. It acts as the producer of each client's
- * `CallStream`, in place of the remote process.
+ * The calling side of the stream protocol, on the node that receives the clients' calls. It acts as the producer of
+ * each client's `CallStream`, in place of the remote process.
  */
 import type { Readable } from 'node:stream';
 import type { Stream } from '@libp2p/interface';
@@ -68,7 +68,8 @@ class RemoteCall implements StreamProducer {
     this.#send = send;
     this.#resolve = resolve;
     this.#response = new ReceiveWindow((bytes) => send({ id, type: 'ack', bytes }));
-    // A web server's call can be cancelled from the start. A handler's call attaches only when it begins to stream.
+    // Attach a web server's call to the client's stream at once, so that the client can cancel the call from the
+    // start. A handler's call is attached only when it begins to stream.
     if (stream.request !== null) stream.attach(this);
   }
 

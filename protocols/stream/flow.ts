@@ -10,8 +10,8 @@
 export const WINDOW_BYTES = 256 * 1024;
 export const MAX_CHUNK_BYTES = 64 * 1024;
 /**
- * Each chunk also uses this much of the window, to cover its memory overhead. Otherwise a window full of one-byte
- * chunks would take a hundred megabytes.
+ * Each chunk also uses this many bytes of the flow control window, to cover the chunk's memory overhead. Otherwise a
+ * window full of one-byte chunks would take a hundred megabytes.
  */
 const CHUNK_OVERHEAD_BYTES = 256;
 

@@ -17,8 +17,8 @@ import { CallerMessage, HostMessage } from './index.ts';
 type Send = (message: HostMessage) => void;
 
 /**
- * The limit for one call's buffered input. A sender exceeds its window by at most one read from its source, which is
- * far less than this limit.
+ * The limit for one call's buffered input. A well-behaved sender stays far below this limit, because it exceeds its
+ * flow control window by at most one read from its source.
  */
 const MAX_HELD_BYTES = 16 * WINDOW_BYTES;
 

@@ -16,11 +16,14 @@ const MAX_LENGTH_BYTES = 5;
 
 export class StreamReader {
   readonly #stream: Stream;
-  /** The peer's byte budget. Null if the reader has no budget, or has already returned its bytes to the budget. */
+  /**
+   * The peer's allowance of buffered bytes, shared by all of its streams. Null if the reader has no budget, or has
+   * already returned its bytes to the budget.
+   */
   #budget: ByteBudget | null;
   #chunks: Uint8Array[] = [];
   #buffered = 0;
-  /** The bytes that the current read needs. The stream is never paused while fewer are buffered. */
+  /** The bytes that the current read needs. The stream is never paused while fewer bytes are buffered. */
   #wanted = 0;
   #resuming = false;
   #remoteDone: boolean;

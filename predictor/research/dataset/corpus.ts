@@ -28,8 +28,8 @@ export const onReferenceCache = (executions: readonly CountedExecution[]): Curve
 });
 
 /**
- * Returns the curve sets to train on. Training samples all entries equally, so a set is repeated to give it more
- * weight.
+ * Returns the curve sets to train on. The trainer draws from every list entry equally often, so a set is repeated to
+ * give it more weight.
  */
 export function trainingSets(executions: readonly CountedExecution[]): CurveSet[] {
   return [

@@ -21,7 +21,8 @@ export const ENVIRONMENT: Readonly<Record<string, string>> = {
 };
 
 /**
- * The cache geometries for which each access's LRU stack depth is recorded. Their 128 ways exceed any real way count.
+ * The cache geometries for which each access's LRU stack depth is recorded. Each geometry has 128 ways, which is more
+ * than any real cache has.
  */
 export const STACKS: readonly CacheGeometry[] = [128, 256].map((kib) => ({
   ways: 128,

@@ -46,7 +46,7 @@ async function report(isHeldOut: boolean, file: URL | null): Promise<void> {
     const families = trainingSets(executions.filter(({ name }) => names.has(name))).flatMap(toFamilies);
     return trainModel(await readWeights(PRIOR_FILE), { families, seed }, { backend: await openBackend() });
   };
-  // All suites have the same folds, so each fold is trained once.
+  // All suites use the same cross-validation folds, so one model per fold serves every suite.
   const methods = learnedAt([DEFAULT_RISK], train);
   const scenarios = (['assisted-1', 'assisted-2'] as const).map((mode) => ({
     mode,

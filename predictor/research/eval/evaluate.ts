@@ -14,7 +14,7 @@ export interface EvaluationOptions {
   /** The training set, or null to cross-validate on `test`. */
   readonly train: CurveSet | null;
   readonly test: CurveSet;
-  /** The true curves, if they differ from those that benchmarks measure. @default test */
+  /** The true curves, if they differ from the curves that benchmarks measure. @default test */
   readonly truth?: CurveSet;
   readonly methods: readonly Method[];
   /** @default 1 */
@@ -144,7 +144,7 @@ function splitsFor(
   return splitsOf(test, leftOut ?? 'functions', training === 'light' ? 'all' : folds, seed);
 }
 
-/** All questions of an evaluation, in order, with the true curves. */
+/** All questions (prediction requests) of an evaluation, in order, with the true curves. */
 interface QuestionSet {
   readonly test: CurveSet;
   readonly truths: ReadonlyMap<FunctionCurve, Truth>;

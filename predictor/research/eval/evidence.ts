@@ -5,7 +5,10 @@ import { isWithin, levelAt } from './truth.ts';
 
 export interface Evidence {
   readonly inputSize: number;
-  /** At least one point. Ways are those of the target cache, so they may be fractional. */
+  /**
+   * The measured points, of which there is at least one. Way counts are converted to the target cache, so they may be
+   * fractional.
+   */
   readonly points: readonly { readonly ways: number; readonly seconds: number }[];
 }
 

@@ -31,7 +31,7 @@ function ask(
   known: readonly MeasuredCurve[],
 ): ScoredAnswer {
   const geometry = { ways: cycles.length, wayBytes };
-  // A time below the time with all ways is noise, so clamp it.
+  // A time below the time with all cache ways is noise, so raise it to the time with all ways.
   const points = cycles.map((time, i) => ({ ways: i + 1, seconds: Math.max(time, cycles.at(-1) ?? 0) }));
   const truth = truthOf({ name, inputSize: 1, points }, geometry) as Truth;
   const prediction = model.predict(known, 1, geometry);

@@ -11,8 +11,8 @@ export interface HardwareCurve {
 
 const COLUMNS = ['BENCH', 'NR_WAYS', 'ipc', 'llcrpki', 'llcmpki'];
 /**
- * The share of measured points whose slowdown should be at most twice the simulated slowdown. That factor is the
- * safety margin of the choice of ways before calibration.
+ * The share of measured points whose slowdown should be at most twice the simulated slowdown. Before calibration,
+ * `chooseWays` applies a safety margin of the same factor of two.
  */
 const COVERED = 0.9;
 /** Slowdowns below this value do not affect the choice of ways, and are mostly noise. */

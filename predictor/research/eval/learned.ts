@@ -45,7 +45,8 @@ async function weightsOf(train: CurveSet, { shipped, seed, signal }: FitOptions)
 
 function fitted(predictor: ModelPredictor, risk: number, { onMachines }: FitOptions): Fitted {
   return {
-    // With a small budget, the model picks the way count whose measurement most improves the choice.
+    // If a benchmark has few executions, the model picks the way count whose measurement most improves the final
+    // choice of ways.
     sampling: {
       exhaustive: true,
       looksBeyond: true,

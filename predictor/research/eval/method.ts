@@ -1,7 +1,7 @@
 /**
  * The interface of the methods under evaluation.
  *
- *     method     a way to answer questions; some are first trained on the curves of other functions
+ *     method     a technique for answering questions; some are first trained on the curves of other functions
  *     question   a task's measured curves, and the input size and cache to predict for
  *     answer     a way count, and the predicted curve if the method has one
  *     sampling   the way counts that a method wants a benchmark to measure
@@ -26,7 +26,7 @@ export interface Answer {
 }
 
 export interface Sampling {
-  /** Whether a benchmark without a budget measures every way count, without calling `next`. */
+  /** Whether a benchmark without an execution limit measures every way count, without calling `next`. */
   readonly exhaustive: boolean;
   /** Whether the method uses simulated points beyond the cache's way count. @default false */
   readonly looksBeyond?: boolean;

@@ -1,4 +1,4 @@
-/** Simulates the evidence from unprofiled runs, which some scenarios add to the benchmarks. Pure. */
+/** Simulates the measurements from unprofiled runs, which some scenarios add to the benchmarks. Pure. */
 import type { FunctionCurve } from '../../curves/types.ts';
 import { unprofiledRun } from '../../model/examples.ts';
 import { hash, normalFrom, randomFrom } from '../../random.ts';
@@ -23,7 +23,7 @@ export function plainRuns(
   });
 }
 
-/** Simulates two runs with enforced ways: one run with a single way, and one with all ways. */
+/** Simulates two runs with enforced cache ways: the first run has a single way, and the second has all ways. */
 function enforcedRuns(
   { name, inputSize }: FunctionCurve,
   slowdown: readonly number[],

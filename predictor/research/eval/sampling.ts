@@ -8,7 +8,10 @@ import { isWithin } from './truth.ts';
 /** The number of executions that one benchmark may use. */
 export type Budget = number | 'all' | 'one pass';
 
-/** The first tolerance is the daemon's. Any remaining executions refine the curve to the smaller tolerances. */
+/**
+ * Acceptable relative errors of a curve. The daemon uses the first value. Any remaining executions refine the curve to
+ * the smaller tolerances.
+ */
 const TOLERANCES = [0.03, 0.01, 0.001];
 
 /** The product's adaptive benchmark. */

@@ -1,4 +1,4 @@
-/** The evaluation scenarios, and the questions that each one generates. Pure. */
+/** The evaluation scenarios, and the questions (prediction requests) that each scenario generates. Pure. */
 import type { CurveSet, FunctionCurve } from '../../curves/types.ts';
 import { hash, randomFrom } from '../../random.ts';
 import type { Budget } from './sampling.ts';
@@ -42,7 +42,7 @@ export const QUICK_SCENARIOS: readonly Scenario[] = SCENARIOS.filter(
   ({ points }) => points === 3 || points === 'one pass',
 );
 
-/** These scenarios use only one-pass benchmarks, as the product does. */
+/** Like the daemon, these scenarios use only one-pass benchmarks, which simulate all way counts in one execution. */
 export const FURTHER_SCENARIOS: readonly Scenario[] = [
   ...HALF_MODES,
   ...RAN_MODES,

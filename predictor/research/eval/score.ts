@@ -1,4 +1,4 @@
-/** Scores one answer against the true curve. Pure. */
+/** Scores a method's prediction and its choice of cache ways against the true curve. Pure. */
 import { quantileCurve } from '../../choose-ways.ts';
 import type { Answer } from './method.ts';
 import { isWithin, type Truth } from './truth.ts';
@@ -12,14 +12,16 @@ export interface Verdict {
   readonly ways: number;
   readonly oracle: number;
   /**
-   * The slowdown with the chosen ways minus the slowdown with the oracle's ways, or 0 if the difference is negative.
+   * The slowdown with the chosen ways minus the slowdown with the optimal (oracle) ways, or 0 if the difference is
+   * negative.
    */
   readonly regret: number;
   /** Whether the true slowdown at the chosen ways is at most 5 %. */
   readonly within: boolean;
   /**
-   * How often the 5 to 95 % prediction interval contains the true slowdown. It is counted over all measured way
-   * counts, and over those where the interval has a non-zero width. Null if the answer has no interval.
+   * How often the 5 to 95 % prediction interval contains the true slowdown. There are two tallies: one over all
+   * measured way counts, and one over the way counts where the interval has a non-zero width. Null if the answer has
+   * no interval.
    */
   readonly band: Band | null;
 }

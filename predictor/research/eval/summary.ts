@@ -4,7 +4,7 @@ import { randomFrom } from '../../random.ts';
 import type { Verdict } from './score.ts';
 
 /**
- * A value and its 95 % confidence interval. The bootstrap resamples whole functions, because the questions about one
+ * A value and its 95 % confidence interval. The bootstrap resamples whole functions, because the predictions for one
  * function are not independent.
  */
 export interface Estimate {
@@ -19,15 +19,15 @@ export interface Summary {
   /** The mean relative error of the slowdown, over all measured way counts. Null if the method predicts no curves. */
   readonly error: Estimate | null;
   readonly errorP95: number | null;
-  /** The mean absolute difference between the chosen ways and the oracle's. */
+  /** The mean absolute difference between the chosen number of cache ways and the optimal (oracle) number. */
   readonly errorWays: Estimate;
   /** The mean slowdown beyond that of the oracle's choice. 0.01 is 1 % of the time with the full cache. */
   readonly regret: Estimate;
   /** The share of choices whose time is within 5 % of the time with the full cache. */
   readonly within: Estimate;
-  /** The sum of the chosen ways, divided by the sum of the oracle's ways. */
+  /** The sum of the chosen way counts, divided by the sum of the optimal (oracle) way counts. */
   readonly waysRatio: Estimate;
-  /** The mean, over all choices, of the chosen ways divided by the oracle's ways. */
+  /** The mean, over all choices, of the chosen way count divided by the optimal (oracle) way count. */
   readonly meanWaysRatio: Estimate;
   /** The mean number of benchmark executions per question. Null for the oracle. */
   readonly executions: number | null;

@@ -8,7 +8,7 @@ interface TradeOff {
   readonly risk: number;
   /** The share of choices that meet the slowdown limit. */
   readonly within: number;
-  /** The chosen ways, divided by the fewest that meet the limit. */
+  /** The chosen number of cache ways, divided by the smallest number that meets the slowdown limit. */
   readonly waysRatio: number;
 }
 

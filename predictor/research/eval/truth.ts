@@ -9,7 +9,7 @@ const EPSILON = 1e-9;
 export interface Truth {
   /** The slowdown for 1..ways ways, relative to the most ways measured. Missing points are interpolated linearly. */
   readonly slowdown: readonly number[];
-  /** The measured way counts. Predicted slowdowns are scored only at these. */
+  /** The measured way counts. Predicted slowdowns are scored only at these way counts. */
   readonly measured: readonly number[];
   /** The smallest way count such that it and all larger counts stay within 5 % of the time with the full cache. */
   readonly oracle: number;

@@ -11,16 +11,19 @@ import { fromCounts, fromTimes, type Workload } from './workload.ts';
 
 export interface BenchmarkOptions {
   readonly curves: CurveSet;
-  /** The raw counts behind the curves. Without them, streaming functions are identified by their times. */
+  /**
+   * The raw access counts behind the curves. Without counts, functions that stream through memory are identified by
+   * their times.
+   */
   readonly counts: readonly CountedExecution[];
   /**
-   * The model's training set, from which the functions of `curves` are removed. If it is null or nothing remains, the
-   * model is cross-validated on `curves`.
+   * The model's training set, from which the functions of `curves` are removed. If the set is null or no function
+   * remains in it, the model is cross-validated on `curves`.
    */
   readonly train: CurveSet | null;
   readonly folds: number;
   readonly seed: number;
-  /** The number of mixes per scenario. */
+  /** The number of random sets of functions (mixes) to draw per scenario. */
   readonly mixes: number;
   /** @default SCENARIOS */
   readonly scenarios?: readonly Scenario[];

@@ -33,7 +33,10 @@ export interface Row extends Metrics {
   readonly scenario: Scenario;
   readonly policy: string;
   readonly knows: Knowledge;
-  /** Throughput relative to UCP with the true curves, and half of its 95 % confidence interval over the mixes. */
+  /**
+   * Throughput relative to utility-based cache partitioning (UCP) with the true curves. `spread` is half the width of
+   * the 95 % confidence interval over the mixes of functions.
+   */
   readonly ofUcp: { readonly value: number; readonly spread: number };
 }
 

@@ -14,7 +14,7 @@ export interface Tenant {
   readonly predictedCurve: PredictedCurve;
   /** See `waitingShare`. */
   readonly waiting: number;
-  /** The ways that other predictors request, by predictor name. */
+  /** The number of cache ways that other systems' predictors request for the function, by predictor name. */
   readonly asked: ReadonlyMap<string, number>;
   readonly maxSlowdown: number;
 }
@@ -28,7 +28,7 @@ export interface Cache {
 export interface Policy {
   readonly name: string;
   divide(tenants: readonly Tenant[], cache: Cache): Division;
-  /** Assigns functions to caches, with at most `most` on each. @default round robin */
+  /** Assigns functions to caches, with at most `most` functions on each cache. @default round robin */
   place?(
     tenants: readonly Tenant[],
     caches: number,

@@ -21,7 +21,10 @@ export const SCENARIOS: readonly Scenario[] = [
   { functions: 16, caches: 4, classes: MANY },
 ];
 
-/** Draws mixes of functions, each at a random size. A function repeats within a mix only if there are too few. */
+/**
+ * Draws mixes of functions, each function at a random input size. A function repeats within a mix only if there are
+ * too few distinct functions.
+ */
 export function mixesOf(
   curves: readonly FunctionCurve[],
   { functions, caches, classes }: Scenario,

@@ -15,13 +15,16 @@ import { PARTS, type Workload } from './workload.ts';
 export interface Class {
   readonly members: readonly number[];
   readonly ways: number;
-  /** The ways that each member may use, if their masks overlap only partly. @default all */
+  /** The number of cache ways that each member may use, if the members' way masks overlap only partly. @default all */
   readonly most?: readonly number[];
   /** The index of the cache that this class belongs to. @default 0 */
   readonly cache?: number;
 }
 
-/** Each function of a mix is in exactly one class, and the classes of a cache fit in its ways. */
+/**
+ * A division of caches into classes of service. Each function is in exactly one class, and a cache's classes together
+ * use at most that cache's ways.
+ */
 export type Division = readonly Class[];
 
 /** The iteration stops when the slowdowns change by less than `AGREED`, or after `MAX_ROUNDS` if they oscillate. */
@@ -81,7 +84,7 @@ function keptWithin(
     for (let i = 0; i < count; i += 1) {
       const own = (footprints[i] as number) + (waits[i] as number) / (slowdowns[i] as number) / all;
       footprints[i] = own;
-      // A function that is limited to some ways cannot fill the remaining ways.
+      // A function that is limited to some of its class's cache ways cannot fill the remaining ways.
       filled += Math.min(own, (most[i] as number) * PARTS);
     }
     for (let i = 0; i < count; i += 1) {
@@ -103,8 +106,8 @@ const HALF = 0.5;
 const losses: Float64Array[] = [];
 
 /**
- * Returns the probability that a `ways`-way cache has evicted a line after other lines worth 0, 1/8, 2/8 … ways
- * entered.
+ * Returns the probabilities that a cache with `ways` ways has evicted a line, indexed by the amount of other data that
+ * has entered the cache since: 0, 1/8, 2/8 … ways.
  */
 function oddsOfLoss(ways: number): Float64Array {
   const known = losses[ways];

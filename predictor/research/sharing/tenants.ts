@@ -16,8 +16,8 @@ import { fromSlowdown, type Workload, waitingAlone } from './workload.ts';
 type FunctionKnowledge = Omit<Tenant, 'maxSlowdown'>;
 
 /**
- * The original Fsched's formula, fitted to relative times. Fitted to seconds, it would give nearly every function one
- * way.
+ * The original Fsched's formula, fitted to relative times. If it were fitted to seconds, it would give nearly every
+ * function a single cache way.
  */
 const ORIGINAL = originalFit('original', 'relative');
 /** Other systems' predictors, whose requests are granted unchanged. */

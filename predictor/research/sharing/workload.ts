@@ -53,7 +53,7 @@ const MIN_WAITING = 1e-3;
 
 /**
  * Builds a workload from a slowdown curve, by mapping way counts to effective capacity. The value at zero ways is
- * extrapolated from those at one and two.
+ * extrapolated from the values at one and two ways.
  * @param alone the slowdown with 1, 2, … ways
  * @param streaming the fraction of the time that the function stalls even with the whole cache
  */
@@ -65,8 +65,8 @@ export function fromSlowdown(alone: readonly number[], streaming: number): Workl
 }
 
 /**
- * Builds a workload from measured times. Streaming can be told from computation only if the curve has points with more
- * ways than the cache has.
+ * Builds a workload from measured times. Stalls from streaming through memory can be distinguished from computation
+ * only if the curve has points with more ways than the cache has.
  */
 export function fromTimes({ points, beyond = [] }: FunctionCurve, { ways }: CacheGeometry): Workload {
   const times = points.map((point) => ({ ways: point.ways, level: point.seconds }));

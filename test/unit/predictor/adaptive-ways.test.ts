@@ -38,7 +38,7 @@ function errorOf(points: readonly SampledPoint[], truth: Curve, ways: number): n
   return worst;
 }
 
-/** The fewest evenly spread points that give the same error. */
+/** Returns the fewest evenly spaced points whose interpolation error is at most `error`. */
 function evenSpreadFor(error: number, truth: Curve, ways: number): number {
   for (let count = 2; count < ways; count += 1) {
     const spread = Array.from({ length: count }, (_, i) => Math.round(1 + ((ways - 1) * i) / (count - 1)));

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { chooseWays, generosity, quantileCurve } from '../../../predictor/choose-ways.ts';
 
 const sure = (slowdown: readonly number[]) => ({ slowdown, quantiles: [] });
-/** A linear fall to 1 at all ways. */
+/** A slowdown curve that falls linearly from `from` with a single cache way to 1 with all ways. */
 const slope = (from: number, ways = 16): number[] =>
   Array.from({ length: ways }, (_, i) => 1 + ((from - 1) * (ways - 1 - i)) / (ways - 1));
 const cliff = (at: number, height: number, ways = 16): number[] =>
@@ -42,7 +42,10 @@ describe('chooseWays', () => {
     assert.equal(chooseWays(sure([2])).ways, 1);
   });
 
-  /** A prediction from the probabilities of exceeding 1.05, by way count. Exceeding 2 is half as likely. */
+  /**
+   * Builds a prediction from the probability, for each way count, that the slowdown exceeds 1.05. A slowdown above 2
+   * is half as likely.
+   */
   const unsure = (...risks: number[]) => ({
     slowdown: risks.map((risk) => 1 + risk),
     quantiles: [],
@@ -77,10 +80,11 @@ describe('chooseWays', () => {
     const { ways, needed } = chooseWays(sure(slope(1.15)), { price: generosity(200) });
     assert.deepEqual([ways, needed], [16, 11], 'each saves 1 %, and 200 ways are free');
     assert.equal(chooseWays(sure(slope(1.15)), { price: generosity(100) }).ways, 11);
-    // Spare ways are added across a flat part if the drop after it saves at least the price for each added way.
+    // Spare ways are added across a flat part of the curve if the drop that follows saves at least `price` per added
+    // way.
     assert.equal(chooseWays(sure([1.04, 1.04, 1.04, 1]), { price: -0.013 }).ways, 4);
     assert.equal(chooseWays(sure([1.04, 1.04, 1.04, 1]), { price: -0.014 }).ways, 1);
-    // The flat part after a drop is worth nothing, however steep the drop was.
+    // No spare ways are added for the flat part after a drop, however steep the drop was.
     assert.equal(chooseWays(sure([1.04, 1, 1, 1, 1, 1]), { price: -0.01 }).ways, 2);
   });
 

@@ -1,6 +1,6 @@
 /**
  * Checks that the product cannot import research code. A Biome override replaces the import patterns of earlier
- * overrides, so each override must repeat that rule.
+ * overrides, so each override must repeat the ban on research imports.
  */
 import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';

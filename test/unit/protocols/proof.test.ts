@@ -155,7 +155,7 @@ test('the public key of a token is not enough to forge a proof', () => {
   assert.ok(isProof(key, PARTIES, { ...nonces, signature: signatureOf(BEARER, transcript) }));
 });
 
-/** Sends the dialler's hello by hand. */
+/** Sends the dialler's first proof message directly, without the client code. */
 async function hello(stream: Stream, nonce: Uint8Array) {
   const { purpose, about } = PARTIES;
   await writeFrame(stream, encodeCbor({ nonce, purpose, about, bearer: BEARER.bearer }));

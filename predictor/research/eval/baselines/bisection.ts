@@ -3,8 +3,8 @@ import { untrained } from '../method.ts';
 import { BISECTION } from '../sampling.ts';
 
 /**
- * A baseline that finds only the curve's knee, by bisection. An unmeasured input size gets the knee of the nearest
- * measured size.
+ * A baseline that uses bisection to find only the curve's knee: the fewest cache ways within 5 % of the time with the
+ * full cache. An unmeasured input size gets the knee of the nearest measured size.
  */
 export const bisection = untrained('bisection', BISECTION, ({ known, inputSize, geometry }) => {
   const [nearest] = nearestFirst(known, inputSize, geometry);

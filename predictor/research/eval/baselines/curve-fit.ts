@@ -27,8 +27,8 @@ const MIN_SECONDS = 1e-9;
 const shape = (ways: number): number => 1 / (1 + Math.sqrt(Math.max(ways, 1) - 1));
 
 /**
- * Accepts benchmarks, and runs with enforced ways at two or more way counts, which give a slope. The times of other
- * runs carry no information about the cache.
+ * Whether a curve can be fitted. It must come from a benchmark, or from runs with enforced cache ways at two or more
+ * way counts. The times of other runs carry no information about the cache.
  */
 const isUsable = ({ origin = 'benchmark', profiler, points }: MeasuredCurve): boolean =>
   origin === 'benchmark' || (profiler === 'run' && points.length > 1);

@@ -2,7 +2,7 @@
  * The original Fsched's predictor, without its bugs. It fits `time = a + b / (1 + sqrt(ways - 1))` to each training
  * function and input size, and matches a benchmarked task to the curve with the smallest squared error. For another
  * input size it uses that function's nearest size, scaled by the ratio of the sizes. It chooses the ways at which the
- * curve's slope reaches the generosity.
+ * curve's slope flattens to a threshold, which the original calls generosity.
  */
 import { mean } from '../../../../protocols/schema/statistics.ts';
 import type { CurveSet, FunctionCurve } from '../../../curves/types.ts';
@@ -11,7 +11,10 @@ import { allOf, byDifference, clamped, type Evidence, nearestFirst } from '../ev
 import type { Answer, Method, Question } from '../method.ts';
 import { ADAPTIVE } from '../sampling.ts';
 
-/** The generosity, in time per way, with twenty or fewer free ways in the cluster. */
+/**
+ * The slope, in time per cache way, at which the original Fsched stops adding ways if the cluster has twenty or fewer
+ * free ways.
+ */
 const GENEROSITY = -0.1;
 
 interface Formula {

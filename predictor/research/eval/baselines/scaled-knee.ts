@@ -3,7 +3,10 @@ import { allOf, clamped, interpolated, nearestFirst } from '../evidence.ts';
 import { untrained } from '../method.ts';
 import { ADAPTIVE } from '../sampling.ts';
 
-/** Scales the knee of the nearest benchmarked size by the ratio of the sizes, as if working sets grew linearly. */
+/**
+ * A baseline that takes the cache ways needed at the nearest benchmarked input size (the curve's knee), and scales
+ * them by the ratio of the input sizes, as if working sets grew linearly.
+ */
 export const scaledKnee = untrained('scaled knee', ADAPTIVE, ({ known, inputSize, geometry }) => {
   const [nearest] = nearestFirst(known, inputSize, geometry);
   if (nearest === undefined) return allOf(geometry);

@@ -1,6 +1,6 @@
 /**
- * KPart (El-Sayed et al., HPCA 2018): repeatedly merges the two clusters whose misses grow least when they share, and
- * divides the ways among the clusters. Pure.
+ * KPart (El-Sayed et al., HPCA 2018): repeatedly merges the two clusters of functions whose misses grow least when
+ * they share cache ways, and divides the ways among the clusters. Pure.
  */
 import { type Policy, type Tenant, throughputOf } from '../policy.ts';
 import type { Division } from '../shared-cache.ts';
@@ -66,7 +66,10 @@ export function* clusterings(tenants: readonly Pick<Tenant, 'workload'>[]): Gene
   }
 }
 
-/** The area between two clusters' combined miss curves when they share and when they are partitioned. */
+/**
+ * Returns the area between two combined miss curves of the two clusters: the curve with shared cache ways, and the
+ * curve with separate partitions.
+ */
 function distanceOf(one: readonly number[], other: readonly number[]): number {
   const together = shared(one, other);
   const apart = together.map((_, ways) =>

@@ -8,14 +8,17 @@ import { waitingAlone } from '../workload.ts';
 import { clusterings, divideAmong } from './kpart.ts';
 import { lookAhead } from './look-ahead.ts';
 
-/** A function is sensitive if its slowdown with one way exceeds this. */
+/** A function is sensitive if its slowdown with a single cache way exceeds this. */
 const SENSITIVE = 1.05;
 /** A function is streaming if it stalls for this fraction of its time with the whole cache, at 100 cycles per miss. */
 const STREAMING = 0.1;
 /** The number of streaming functions per way, and the maximum number of ways for all streaming functions together. */
 const STREAMS_PER_WAY = 5;
 const MAX_STREAMING_WAYS = 2;
-/** The number of light functions that fit in each unused slot for a streaming function. */
+/**
+ * How many light functions (neither cache-sensitive nor streaming) can take the place of one streaming function in a
+ * cache way.
+ */
 const LIGHT_FOR_STREAM = 2;
 
 type Kind = 'sensitive' | 'streaming' | 'light';

@@ -1,4 +1,4 @@
-/** The best division that a local search finds with the true curves. Pure. */
+/** The best division of the cache that a local search finds with the true curves. Pure. */
 import type { Cache } from '../policy.ts';
 import { type Class, type Division, slowdownsWithin } from '../shared-cache.ts';
 import type { Workload } from '../workload.ts';
@@ -9,9 +9,9 @@ export const ORACLE = 'oracle';
 const TIE = 1e-6;
 
 /**
- * Hill-climbs from the best division that any policy found. A move shifts one way or one function to another class of
- * its cache, gives a function its own class, or swaps two functions between caches. An exhaustive search is too slow:
- * eight functions have 4,140 groupings, each with many divisions of the ways.
+ * Hill-climbs from the best division that any policy found. A move shifts one cache way or one function to another
+ * class of service of the same cache, gives a function its own class, or swaps two functions between caches. An
+ * exhaustive search is too slow: eight functions have 4,140 groupings, each with many divisions of the ways.
  */
 export function improve(mix: readonly Workload[], found: readonly Division[], { classes }: Cache): Division {
   const known = new Map<string, number>();
@@ -81,7 +81,10 @@ function* changes(division: Division, classes: number): Generator<Change> {
   }
 }
 
-/** Moves a function to another class. If the function was alone in its old class, that class's ways move with it. */
+/**
+ * Moves a function to another class of service. If the function was alone in its old class, the new class also gets
+ * the old class's cache ways.
+ */
 function moved(from: Class, to: Class, member: number): Division {
   const left = from.members.filter((each) => each !== member);
   const joined = { ...to, members: [...to.members, member] };

@@ -21,8 +21,8 @@ export const EQUAL: Policy = {
 
 /**
  * Returns a policy that gives each function the ways that the named predictor requests, regardless of other functions.
- * If the requests exceed the cache, the masks overlap so that all ways are equally loaded. CASY allocates like this,
- * and the original Fsched does not reserve ways either.
+ * If the requests exceed the cache, the masks overlap so that all ways are equally loaded. The CASY scheduler
+ * allocates like this, and the original Fsched does not reserve ways either.
  */
 export const asAsked = (name: string): Policy => ({
   name,

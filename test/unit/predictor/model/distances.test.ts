@@ -5,7 +5,10 @@ import { KnownCurve } from '../../../../predictor/model/known-curve.ts';
 import { poissonTail, simulatedWayCounts } from '../../../../predictor/onepass/counts.ts';
 import { GEOMETRY } from './fixtures.ts';
 
-/** The time of a program that scans `swept` ways repeatedly, and takes twice as long if every access misses. */
+/**
+ * The time of a program that repeatedly scans data the size of `swept` cache ways, and takes twice as long if every
+ * access misses.
+ */
 const timeOf = (swept: number) => (ways: number) => 1 + poissonTail(ways, swept);
 
 function known(
@@ -17,7 +20,9 @@ function known(
   return KnownCurve.of({ inputSize: 1, profiler: 'cachegrind', wayBytes, points }, GEOMETRY) ?? assert.fail();
 }
 
-/** The largest difference from the log slowdowns of a scan over eight ways. */
+/**
+ * Returns the largest difference between `level` and the true log slowdowns of a scan over eight cache ways of data.
+ */
 function errorOf(level: (ways: number) => number): number {
   const time = timeOf(8);
   return Math.max(

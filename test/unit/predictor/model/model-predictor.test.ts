@@ -64,7 +64,7 @@ describe('the shipped model', () => {
   });
 
   test('the bundled model chooses the necessary ways for a fully measured curve', () => {
-    // 800,000 bytes are 6.1 ways; with 6 of them 1.7 % of the accesses miss.
+    // The working set of 800,000 bytes fills 6.1 cache ways. With 6 ways, 1.7 % of the accesses miss.
     const curve = curveOf(50_000, bytesAt);
     assert.equal(chooseWays(predictor.predict([curve], 50_000, GEOMETRY)).ways, 6);
     const flat = curveOf(50_000, bytesAt, undefined, 0);

@@ -93,7 +93,8 @@ describe('the neural model', () => {
   });
 
   /**
-   * The bundled weights cut to the columns of an older version. With `isPadded`, the later columns are zero instead.
+   * The bundled weights, reduced to the input columns of an older feature version. With `isPadded`, the newer columns
+   * are set to zero instead of removed.
    */
   const formerWeights = (version: 2 | 3, isPadded = false) => {
     const inputs = version === 2 ? FEATURE_COUNT_2 : FEATURE_COUNT_3;

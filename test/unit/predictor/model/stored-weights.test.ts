@@ -1,6 +1,6 @@
 /**
- * By feature version, the slowdowns that earlier commits predicted with the weights that they wrote (see
- * compat/record-weights.ts).
+ * Checks weights files that earlier commits wrote, one per feature version, against the slowdowns that those commits
+ * predicted (see compat/record-weights.ts).
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
