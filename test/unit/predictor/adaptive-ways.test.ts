@@ -80,13 +80,13 @@ const falling = fc.integer({ min: 1, max: 32 }).chain((ways) =>
 );
 
 describe('the order of measurements', () => {
-  test('nextWays resolves a flat curve by measuring only the highest and the lowest way count', () => {
+  test('nextWays measures only the highest and the lowest cache way count if the curve is flat', () => {
     assert.deepEqual(explore(() => 5, 16, DETERMINISTIC).order, [16, 1]);
     assert.deepEqual(explore(() => 5, 1, DETERMINISTIC).order, [1]);
     assert.deepEqual(explore((w) => 3 - w, 2, DETERMINISTIC).order, [2, 1]);
   });
 
-  test('nextWays narrows a cliff down to two adjacent way counts', () => {
+  test('nextWays locates a sharp drop in the curve between two adjacent cache way counts', () => {
     for (let edge = 2; edge <= 20; edge += 1) {
       const { points, order } = explore((w) => (w < edge ? 3 : 1), 20, DETERMINISTIC);
       const measured = points.map((point) => point.ways);
@@ -128,7 +128,7 @@ describe('properties of adaptive sampling', () => {
     assert.ok(errorOf(points, truth, 29) <= 6 * 0.03 + 1e-9);
   });
 
-  test('adaptive sampling meets its error bound on the worst step functions that fit the measured points', () => {
+  test('adaptive sampling meets its error bound even for the worst step-shaped curve through its points', () => {
     fc.assert(
       fc.property(falling, (times) => {
         const { points } = explore((w) => times[w - 1] ?? 1, times.length, DETERMINISTIC);

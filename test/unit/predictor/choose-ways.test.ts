@@ -14,26 +14,26 @@ describe('with a system reserve', () => {
   /** Each missing way makes the function 1 % slower. */
   const falling = Array.from({ length: 14 }, (_, i) => 1.01 ** (13 - i));
 
-  test('chooseWays adds ways to compensate for the system reserve if the curve is still falling at its end', () => {
+  test('chooseWays compensates for system-reserved cache ways if the curve still falls at its end', () => {
     assert.equal(chooseWays(sure(falling)).ways, 10);
     const { ways, expected, atMost } = chooseWays(sure(falling), { reservedWays: 2 });
     assert.equal(ways, 12);
     for (const slowdown of [expected, atMost]) assert.ok(Math.abs(slowdown - 1.01 ** 4) < 1e-9);
   });
 
-  test('chooseWays adds no ways for the system reserve if the curve is flat at its end', () => {
+  test('chooseWays does not compensate for system-reserved cache ways if the curve is flat at its end', () => {
     const { ways, expected } = chooseWays(sure(cliff(13, 1.8, 14)), { reservedWays: 2 });
     assert.deepEqual([ways, expected], [13, 1]);
   });
 
-  test('chooseWays picks all ways and reports the real slowdown if the reserve makes the limit unreachable', () => {
+  test('chooseWays picks all ways and reports the real slowdown if reserved ways put the limit out of reach', () => {
     const { ways, expected } = chooseWays(sure(falling), { reservedWays: 2, maxSlowdown: 1.01 });
     assert.deepEqual([ways, expected.toFixed(4)], [14, '1.0201']);
   });
 });
 
 describe('chooseWays', () => {
-  test('chooseWays picks the fewest ways that meet the slowdown limit', () => {
+  test('chooseWays picks the fewest cache ways that meet the slowdown limit', () => {
     assert.equal(chooseWays(sure(new Array(16).fill(1))).ways, 1);
     assert.equal(chooseWays(sure(cliff(6, 1.8))).ways, 6);
     assert.equal(chooseWays(sure(cliff(6, 1.8)), { maxSlowdown: 2 }).ways, 1);
@@ -52,7 +52,7 @@ describe('chooseWays', () => {
     tail: { thresholds: [1.05, 2], exceeds: risks.map((risk) => [risk, risk / 2]) },
   });
 
-  test('chooseWays weighs the cost of another way against the risk of exceeding the slowdown limit', () => {
+  test('chooseWays weighs the cost of another cache way against the risk of exceeding the slowdown limit', () => {
     assert.equal(chooseWays(unsure(0.5, 0.4, 0.01, 0)).ways, 3);
     // A small risk is not worth another quarter of the cache.
     assert.equal(chooseWays(unsure(0.05, 0.05, 0.05, 0)).ways, 1);
@@ -62,7 +62,7 @@ describe('chooseWays', () => {
     assert.ok(Math.abs(chooseWays(unsure(0.05, 0.05, 0.05, 0)).risk - 0.05) < 1e-9);
   });
 
-  test('chooseWays never chooses a way count that is certainly too slow, even at the lowest risk cost', () => {
+  test('chooseWays never chooses a cache way count that is certainly too slow, even with the lowest `risk`', () => {
     assert.equal(chooseWays(unsure(1, 1, 1, 0), { risk: 1.01 }).ways, 4);
     assert.equal(chooseWays(unsure(1, 0, 0, 0)).ways, 2);
   });
@@ -76,7 +76,7 @@ describe('chooseWays', () => {
     assert.deepEqual([choice.ways, choice.expected, choice.atMost], [6, 1, 1.8]);
   });
 
-  test('chooseWays adds spare ways only if each way saves at least the given price', () => {
+  test('chooseWays adds spare cache ways only if each way reduces the slowdown by at least `price`', () => {
     const { ways, needed } = chooseWays(sure(slope(1.15)), { price: generosity(200) });
     assert.deepEqual([ways, needed], [16, 11], 'each saves 1 %, and 200 ways are free');
     assert.equal(chooseWays(sure(slope(1.15)), { price: generosity(100) }).ways, 11);
@@ -94,7 +94,7 @@ describe('chooseWays', () => {
     assert.match(chooseWays(unsure(0.05, 0.05, 0.05, 0)).why, /\(5 % risk.*\)/);
   });
 
-  test('chooseWays picks between the needed ways and all ways, and spare ways never lower the choice', () => {
+  test('chooseWays picks at least the needed cache ways, and allowing spare ways never lowers the number', () => {
     const curves = fc
       .array(fc.double({ min: 0, max: 3, noNaN: true }), { minLength: 1, maxLength: 20 })
       .map((falls) => falls.map((_, i) => 1 + falls.slice(i + 1).reduce((sum, fall) => sum + fall, 0)));

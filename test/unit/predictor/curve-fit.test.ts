@@ -15,7 +15,7 @@ function curve(inputSize: number, time: (ways: number) => number, wayBytes = MIB
 const original = (ways: number): number => 1 + 2 / (1 + Math.sqrt(ways - 1));
 
 describe('the curve-fit baseline', () => {
-  test('the curve-fit baseline reports INOP for a task without usable measurements', () => {
+  test('the curve-fit baseline makes no prediction (INOP) for a task without usable measurements', () => {
     assert.equal(predictor.predict([], 10, geometry).mode, 'INOP');
     const hollow = {
       inputSize: 10,
@@ -37,7 +37,7 @@ describe('the curve-fit baseline', () => {
     assert.equal(predictor.predict(known, 2, geometry).slowdown[0], 1);
   });
 
-  test('the curve-fit baseline prefers the cache-aware profile of an input size, and averages its samples', () => {
+  test('the curve-fit baseline prefers a profile whose times depend on the cache, and averages its samples', () => {
     const blind = { ...curve(5, () => 1), profiler: 'wallclock' };
     const points = curve(5, original).points.map(({ ways, seconds: [time = 0] }) => ({
       ways,
@@ -63,7 +63,7 @@ describe('the curve-fit baseline', () => {
       assert.ok(Math.abs(value - original(i + 1) / original(16)) < 1e-9);
   });
 
-  test('the curve-fit baseline chooses the same ways for a short function as for a long function', () => {
+  test('the curve-fit baseline chooses as many cache ways for a short function as for a long function', () => {
     const long = predictor.predict([curve(5, (ways) => 60 * original(ways))], 5, geometry);
     const short = predictor.predict([curve(5, (ways) => 0.001 * original(ways))], 5, geometry);
     assert.equal(chooseWays(long).ways, chooseWays(short).ways);

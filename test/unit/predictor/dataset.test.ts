@@ -221,7 +221,7 @@ describe('the dataset', () => {
     }
   });
 
-  test('no curve in the data set gets slower with more ways', () => {
+  test('no curve in the data set gets slower with more cache ways', () => {
     for (const curve of [...tables.values()].flatMap(({ curves }) => curves)) {
       const seconds = curve.points.map((point) => point.seconds);
       assert.deepEqual(
@@ -232,7 +232,7 @@ describe('the dataset', () => {
     }
   });
 
-  test('the CSV tables can be derived from the raw counts', async () => {
+  test('the CSV tables of the data set can be derived from its raw cache access counts', async () => {
     const lines = (await readFile(join(DATA, 'counts.jsonl'), 'utf8')).trim().split('\n');
     const counted = lines.map((line) => JSON.parse(line));
     for (const name of TABLES) {
@@ -246,7 +246,7 @@ describe('the dataset', () => {
     }
   });
 
-  test('formatting the parsed tables reproduces the files', async () => {
+  test('parsing and then formatting the CSV tables of the data set reproduces the files', async () => {
     for (const [name, table] of tables) {
       assert.equal(formatCurves(table), await readFile(join(DATA, `${name}.csv`), 'utf8'));
     }

@@ -82,7 +82,7 @@ describe('evaluate', () => {
     );
   });
 
-  test('methods that differ only in their risk cost share one training per fold', async () => {
+  test('evaluate trains one model per fold for methods that differ only in their `risk` setting', async () => {
     const decoded = decodeWeights(await shippedWeights());
     assert.ok(decoded.ok);
     let trainings = 0;
@@ -105,7 +105,7 @@ describe('evaluate', () => {
     assert.match(picture, /one &lt;other&gt;/);
   });
 
-  test('evaluate allows the bundled weights only if the whole training set is used', async () => {
+  test('evaluate lets a method use the bundled weights only if no training curve is held out', async () => {
     const told: boolean[] = [];
     const spy: Method = {
       ...answering(() => ({})),
@@ -139,7 +139,7 @@ describe('evaluate', () => {
     assert.equal(stopped, 1);
   });
 
-  test('evaluate adds a footprint in the -ran scenarios, and two timed runs in the -held scenarios', async () => {
+  test('evaluate gives methods a memory footprint in "-ran" scenarios and two run times in "-held" ones', async () => {
     const curves = SET.curves.map((each) => ({ ...each, pages: 100 * each.inputSize }));
     const told = new Map<string, MeasuredCurve[]>();
     const listening = (mode: Scenario['mode']) =>
@@ -249,7 +249,7 @@ function assertFinite(value: unknown): void {
   else if (typeof value === 'object' && value !== null) Object.values(value).forEach(assertFinite);
 }
 
-test('onMachine gives each function its own miss cost, and gives streamed misses a small fixed cost', () => {
+test('onMachine gives each function its own cache miss cost, and prefetched misses a small fixed cost', () => {
   const counted = (name: string, streamed: number, scattered: number): CountedExecution => ({
     ...{ name, inputSize: 1, format: 1, instructions: 1000, accesses: 1, codeMisses: 0, dataMisses: 0 },
     ...{ lines: 1, stacks: [] },

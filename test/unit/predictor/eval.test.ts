@@ -24,7 +24,7 @@ import { cliff, curve, flat, GEOMETRY, LIGHT, rowOf, SET } from './eval-fixture.
 describe('truth', () => {
   const oracleOf = (each: FunctionCurve): number => (truthOf(each, GEOMETRY) as Truth).oracle;
 
-  test('the oracle picks the smallest way count that, like all larger counts, is at most 5 % slower', () => {
+  test('the oracle picks the fewest cache ways for which that count and all larger ones are within 5 %', () => {
     assert.equal(oracleOf(curve('f', 1, flat(3))), 1);
     assert.equal(oracleOf(curve('f', 1, cliff(7, 2))), 7);
     assert.equal(oracleOf(curve('f', 1, cliff(16, 2))), 16);
@@ -46,7 +46,7 @@ describe('scoring an answer', () => {
   const truth = truthOf(curve('f', 1, cliff(5, 2)), GEOMETRY) as Truth;
   const one = new Array(16).fill(1);
 
-  test('scoreAnswer computes the errors and the regret from the true curve', () => {
+  test('scoreAnswer computes the prediction errors, and the extra slowdown over the optimal choice', () => {
     const low = scoreAnswer({ slowdown: one, quantiles: [], ways: 4 }, truth);
     assert.deepEqual([low.within, low.regret, low.oracle], [false, 1, 5]);
     assert.deepEqual(low.errors, [0.5, 0.5, 0.5, 0.5, ...new Array(12).fill(0)]);
@@ -141,7 +141,7 @@ describe('replayed benchmarks', () => {
     assert.deepEqual(await waysOf(curve('f', 1, cliff(6, 2)), NONE, 'all'), []);
   });
 
-  test('bisection finds every knee in five executions', async () => {
+  test('the bisection baseline finds the needed number of cache ways within five executions', async () => {
     for (let knee = 1; knee <= 16; knee++) {
       const ways = await waysOf(curve('f', 1, cliff(knee, 2)), BISECTION);
       assert.ok(ways.length <= 5 && ways.includes(knee), `${knee}: ${ways}`);
@@ -159,7 +159,7 @@ describe('replayed benchmarks', () => {
 });
 
 describe('questions', () => {
-  test('casesOf yields each input size, each ordered pair of sizes, or two random pairs per size, by mode', () => {
+  test('casesOf pairs each target input size with the benchmarked sizes that the scenario mode specifies', () => {
     assert.equal(casesOf('benchmarked', SET, 1).length, 9);
     assert.equal(casesOf('assisted-1', SET, 1).length, 18);
     const fromMiddle = casesOf('assisted-middle', SET, 1);
@@ -188,7 +188,7 @@ describe('questions', () => {
     assert.deepEqual(casesOf('assisted-2', sizes, 5), casesOf('assisted-2', sizes, 5));
   });
 
-  test('casesOf adds a half-size benchmark in -half modes, and filters by size ratio in distance modes', () => {
+  test('casesOf can add a benchmark at half the input size, and can filter cases by input size ratio', () => {
     const sizes = { ...SET, curves: [1, 2, 4, 8, 16, 32].map((size) => curve('f', size, flat(1))) };
     const sizesOf = (mode: Scenario['mode']): (readonly number[])[] =>
       casesOf(mode, sizes, 1).map(({ asked, known }) => [asked, ...known].map(({ inputSize }) => inputSize));
@@ -222,7 +222,7 @@ describe('questions', () => {
 describe('methods', () => {
   const report = evaluate({ train: null, test: SET, methods: LIGHT, resamples: 50 });
 
-  test('the oracle always meets the slowdown limit with the fewest possible ways', async () => {
+  test('the oracle always meets the slowdown limit with the fewest possible cache ways', async () => {
     const { rows } = await report;
     for (const { method, within, regret, waysRatio, meanWaysRatio, errorWays, error } of rows) {
       if (method !== ORACLE) continue;
@@ -234,7 +234,7 @@ describe('methods', () => {
     assert.equal(rows.filter(({ method }) => method === ORACLE).length, 2 * SCENARIOS.length);
   });
 
-  test('the full-cache baseline always meets the limit, and the equal-share baseline picks four ways', async () => {
+  test('the full-cache baseline meets the slowdown limit, and the equal-share baseline picks 4 ways', async () => {
     const full = rowOf(await report, 'always full', 'assisted-1', 3);
     const spent = SET.curves.reduce((sum, each) => sum + (truthOf(each, GEOMETRY) as Truth).oracle, 0);
     assert.deepEqual([full.within.value, full.regret.value, full.executions], [1, 0, 0]);
@@ -263,7 +263,7 @@ describe('methods', () => {
     assert.deepEqual([scaled?.within.value, scaled?.waysRatio.value, scaled?.errorWays.value], [1, 1, 0]);
   });
 
-  test('the original formula gives short functions one way unless times are relative', async () => {
+  test('the original Fsched formula gives short functions one cache way if fitted to absolute seconds', async () => {
     const formula = (scale: number) => (ways: number) => scale * (1 + 10 / (1 + Math.sqrt(ways - 1)));
     const train = { ...SET, curves: [curve('long', 1, formula(1)), curve('short', 1, formula(0.001))] };
     const choose = async (seconds: number, unit: 'seconds' | 'relative'): Promise<number> => {
@@ -281,7 +281,7 @@ describe('methods', () => {
     assert.equal(await choose(0.001, 'relative'), await choose(1, 'relative'));
   });
 
-  test('baselines convert ways between caches with different way sizes', async () => {
+  test('baselines convert way counts between caches with different way sizes', async () => {
     const half = await benchmark(curve('f', 5, cliff(8, 2)), GEOMETRY, ADAPTIVE, 'all');
     const fitted = await interpolation.fit(SET, {
       seed: 1,

@@ -44,7 +44,7 @@ const runs = (list: readonly EvidenceTime[], over: Partial<EvidenceRuns> = {}): 
 const many = (count: number, seconds: number): number[] => Array<number>(count).fill(seconds);
 
 describe('evidence', () => {
-  test('evidenceOf turns a profile into a curve that is sorted by ways', () => {
+  test('evidenceOf turns a profile into a curve that is sorted by the number of cache ways', () => {
     const { curves, drift } = evidenceOf([profile()], [], 5);
     assert.deepEqual(curves, [
       {
@@ -62,7 +62,7 @@ describe('evidence', () => {
     assert.equal(drift, null);
   });
 
-  test('evidenceOf attaches footprints from benchmarks and runs to the curves of the same input size', () => {
+  test('evidenceOf attaches memory footprints from benchmarks and runs to the curves of the same input size', () => {
     const plain = times([5], { enforcement: 'unenforced' });
     const { curves } = evidenceOf(
       [profile({ pages: 70 }), profile({ inputSize: 7 })],
@@ -81,7 +81,7 @@ describe('evidence', () => {
     );
   });
 
-  test('runs with enforced ways form a cache curve, and other runs give only a duration', () => {
+  test('evidenceOf builds a cache curve from runs with enforced cache ways, and only a duration from others', () => {
     const list = [
       ...times([2, 2.1], { ways: 4 }),
       ...times([1.5], { ways: 8 }),
@@ -122,7 +122,7 @@ describe('evidence', () => {
 
   const change = { sinceMs: 10_000, ways: 4, held: true, beforeSeconds: 1, afterSeconds: 2 };
 
-  test('measurements from before a change of behaviour lose weight gradually, but one benchmark is kept', () => {
+  test('evidenceOf phases out measurements from before a shift in run times, but retains one benchmark', () => {
     const since = times(many(4, 2), { atMs: 10_001 });
     const weightAt = (nowMs: number, count = 4): number | undefined => {
       const after = [...since, ...times(many(count - 4, 2), { atMs: 10_002 })];
@@ -143,7 +143,7 @@ describe('evidence', () => {
     assert.equal(again.drift, null, 'it was benchmarked again');
   });
 
-  test('a change of behaviour in runs without enforced ways at most halves the weight of cache curves', () => {
+  test('cache curves retain at least half their weight if run times shift while cache ways are not enforced', () => {
     const unheld = { ...change, held: false };
     const list = times(many(60, 2), { atMs: 10_001, enforcement: 'unenforced' });
     const known = [profile(), profile({ profiler: 'wallclock' })];
@@ -154,7 +154,7 @@ describe('evidence', () => {
     );
   });
 
-  test('run times from before and after a change of behaviour form separate curves', () => {
+  test('evidenceOf puts run times from before and after a change of behaviour in separate curves', () => {
     const list = [...times([1, 1], { ways: 8 }), ...times([1, 1]), ...times([2, 2], { atMs: 10_000 })];
     const { curves, drift } = evidenceOf([], [runs(list, { change })], 10_010);
     assert.deepEqual(
@@ -171,7 +171,7 @@ describe('evidence', () => {
     assert.match(describeDrift({ ...change, inputSize: 100 }), /size 100\D+4 ways\D+2 times.*slow/);
   });
 
-  test('a drift at one input size lowers the weight of other sizes, unless their run times are unchanged', () => {
+  test('a run time shift at one input size lowers the weight of other sizes, unless their times are stable', () => {
     const changed = runs(times(many(5, 2), { atMs: 10_000 }), { change });
     const other = profile({ inputSize: 7 });
     const weightOf = (more: readonly EvidenceRuns[]): number | undefined =>
@@ -181,7 +181,7 @@ describe('evidence', () => {
     assert.equal(weightOf([runs(times([1, 1, 1], { atMs: 10_001 }), { inputSize: 7 })]), 1);
   });
 
-  test('evidenceOf detects drift by comparing runs with a timed profile, but not with a simulated profile', () => {
+  test('evidenceOf detects a shift in run times against a timed profile, but not against a simulated one', () => {
     const slow = runs(times(many(5, 2)));
     const points = [{ ways: 4, seconds: [1, 1.02, 0.98] }];
     assert.equal(evidenceOf([profile({ points })], [slow], 2_000).drift, null);

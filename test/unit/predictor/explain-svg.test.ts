@@ -87,7 +87,7 @@ describe('an explanation as SVG', () => {
     assert.doesNotMatch(svg, /class="(line|band|chosen|dot)"/);
   });
 
-  test('measured points are converted to the ways and slowdowns of the predicted cache', () => {
+  test('measured points are converted to the way counts and slowdowns of the cache in the prediction', () => {
     assert.deepEqual(measuredDots(PICTURE), [
       { ways: 1, slowdown: 2, profiler: 'cachegrind' },
       { ways: 4, slowdown: 1, profiler: 'cachegrind' },

@@ -10,7 +10,7 @@ const predictionOf = (risks: readonly number[]) => ({
 });
 
 describe('guidedWays', () => {
-  test('guidedWays picks the way count whose measurement most improves the final choice', () => {
+  test('guidedWays picks the cache way count whose measurement most improves the final choice of ways', () => {
     // A cliff at 4 ways is very likely, so the open question is whether 4 are enough.
     const risks = [0.97, 0.97, 0.97, 0.04, 0.03, 0.03, 0.02, 0.02, 0.02, 0.01, 0.01, 0];
     assert.equal(guidedWays(predictionOf(risks), new Set([12]), { executionsLeft: 1 }), 4);
@@ -22,7 +22,7 @@ describe('guidedWays', () => {
     assert.equal(guidedWays(predictionOf([0]), new Set(), { executionsLeft: 3 }), null);
   });
 
-  test('guidedWays finds every cliff if the executions suffice for a bisection, whatever the model predicts', () => {
+  test('guidedWays finds a sharp drop in the curve for any prediction, if enough executions are left', () => {
     const model = fc.array(fc.double({ min: 0.001, max: 0.999, noNaN: true }), {
       minLength: 15,
       maxLength: 15,

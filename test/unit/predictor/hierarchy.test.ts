@@ -92,26 +92,26 @@ describe('the cache hierarchy', () => {
     }
   });
 
-  test('a loop that fits the L2 needs one way, unless the LLC is inclusive', async () => {
+  test('a loop that fits the L2 needs only one LLC way, unless the LLC is inclusive', async () => {
     const profiles = [profileOf(loop(400 * KIB), 1)];
     assert.equal(chooseWays(await predict(profiles, 1, ZEN)).ways, 1);
     assert.ok(chooseWays(await predict(profiles, 1, { ...ZEN, inclusive: true })).ways > 1);
   });
 
-  test('a profile from a large cache predicts a small cache exactly as a local profile does', async () => {
+  test('profiles taken on a large and on a small cache give the same prediction for the small cache', async () => {
     const [own, foreign] = [ZEN, LARGE].map((cache) => predict([profileOf(loop(6 * MIB), 1, cache)], 1, ZEN));
     assert.deepEqual(await foreign, await own);
     assert.ok(((await own)?.slowdown[1] ?? 0) > 1.3);
   });
 
-  test('profiles whose working sets fit in one way predict a large input on a 300 MiB cache', async () => {
+  test('the model predicts for a large input on a 300 MiB cache from inputs that fit in one cache way', async () => {
     const profiles = [4, 8].map((mib) => profileOf(loop(mib * MIB), mib * 16_000, LARGE));
     const { ways } = chooseWays(await predict(profiles, 64 * 16_000, LARGE));
     const truth = new Simulation(loop(64 * MIB), LARGE);
     assert.ok(truth.withWays(ways).seconds < 1.05 * truth.withWays(20).seconds && ways <= 15, `${ways} ways`);
   });
 
-  test('an old profile without a cache hierarchy keeps its curve when a new profile is added', async () => {
+  test('predictions from an old-format profile do not change when a profile at a distant size is added', async () => {
     const points = [2, 1.5, 1.25, 1].map((time, i) => ({ ways: i + 1, seconds: [time] }));
     const cache = { ...ZEN, ways: 4 };
     const old = {
@@ -141,7 +141,7 @@ describe('the cache hierarchy', () => {
 });
 
 describe('the cost of a miss', () => {
-  test('the cost model charges less for streamed misses and for misses that are close together', () => {
+  test('the cost model charges less for sequential (prefetched) misses and for misses that are close together', () => {
     const [streamed = 0, scattered = 0] = (['streamed', 'scattered'] as const).map((kind) => {
       const simulation = new Simulation(loop(8 * MIB, kind), ZEN);
       return simulation.withWays(1).seconds - simulation.withWays(16).seconds;
@@ -150,7 +150,7 @@ describe('the cost of a miss', () => {
     assert.ok(scatteredCycles(100, 1e7) > 2 * scatteredCycles(100, 1e3));
   });
 
-  test('fitCosts recovers the instruction cost, and halves the miss cost because chooseWays doubles it', () => {
+  test('fitCosts finds the true instruction cost, and half the miss cost, as chooseWays has a 2x margin', () => {
     const curves = [1, 4, 16, 64].map((scale) => {
       const counters = {
         name: 'a',
@@ -188,7 +188,7 @@ test('measuredPart selects the median warm call, with its child processes and an
   assert.deepEqual(measuredPart([record(1, 5)]), { records: [record(1, 5)], calls: 0 });
 });
 
-test('every program in the catalogue has measurements in its own split and in no other split', async () => {
+test('every program in the catalogue has measurements only in its own split (training or held-out)', async () => {
   for (const split of ['training', 'held-out'] as const) {
     const byName = Map.groupBy(await readSplit(split), ({ name }) => name);
     for (const { name, sizes, split: own } of PROGRAMS)

@@ -62,7 +62,7 @@ describe('counts of one pass', () => {
     assert.ok(truth && truth.oracle > 10 && truth.oracle <= 16, String(truth?.oracle));
   });
 
-  test('placedByAddress needs LRU stacks that were recorded for the same way size', () => {
+  test('placedByAddress needs LRU stack depths that were recorded for the way size of the requested cache', () => {
     const stacks = [{ sets: 2048, depth: 128, hits: [7, 5, 3], misses: 2 }];
     const execution = { ...sweepOf(1000, 11, { stacks }), name: 'sweep', inputSize: 1000 };
     const { curves } = placedByAddress([execution], { ways: 4, wayBytes: 128 * KIB });
@@ -101,7 +101,7 @@ describe('counts of one pass', () => {
 describe('the profile summary of a program', () => {
   const cache = { ways: 16, wayBytes: 128 * KIB };
 
-  test('summarizeProfile finds the cache size at which the data fits, and the necessary ways', () => {
+  test('summarizeProfile finds the cache size at which the data fits, and the number of cache ways needed', () => {
     const summary = summarizeProfile(5, [sweepOf(1000, 11)], cache);
     assert.equal(summary.steps.length, 1);
     const { workingSetBytes, touchedBytes, neededWays, ways } = summary;
@@ -111,7 +111,7 @@ describe('the profile summary of a program', () => {
     assert.ok((ways[0] ?? 0) > 1.8 && ways.at(-1) === 1);
   });
 
-  test('summarizeProfile reports one way for a program that does not benefit from cache', () => {
+  test('summarizeProfile reports a single cache way for a program that does not benefit from cache', () => {
     const { neededWays, steps } = summarizeProfile(5, [sweepOf(8, 2, { instructions: 1e9 })], cache);
     assert.deepEqual([neededWays, steps], [1, []]);
   });

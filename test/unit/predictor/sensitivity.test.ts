@@ -5,7 +5,7 @@ import { gainsFromCache } from '../../../predictor/sensitivity.ts';
 const curve = (slowdown: readonly number[], changes: object = {}) =>
   ({ mode: 'BENCHMARKED', slowdown, quantiles: [], ...changes }) as const;
 
-test('a function benefits from cache unless one way meets its slowdown limit', () => {
+test('gainsFromCache is true if the slowdown with a single cache way exceeds the slowdown limit', () => {
   assert.equal(gainsFromCache(curve([1.05, 1])), false);
   assert.equal(gainsFromCache(curve([1.06, 1])), true);
   assert.equal(gainsFromCache(curve([1.06, 1]), { maxSlowdown: 1.1 }), false);
@@ -24,7 +24,7 @@ test('gainsFromCache uses the quantile at the requested confidence, and not the 
   );
 });
 
-test('a function is assumed to benefit from cache at an unmeasured size', () => {
+test('gainsFromCache assumes that a function benefits from cache at an unmeasured input size', () => {
   assert.equal(gainsFromCache(curve([], { mode: 'INOP' })), true);
   assert.equal(gainsFromCache(curve([1, 1], { mode: 'ASSISTED' })), true, 'not at this input size');
 });

@@ -21,7 +21,7 @@ test('incomplete frames on all streams share one byte budget, and a stream that 
   assert.equal(budget.held, 0, 'a closed stream releases its bytes');
 });
 
-test('reading a frame returns its bytes to the budget', async () => {
+test('the bytes of a frame stop counting against the buffer budget once the frame has been read', async () => {
   const budget = new ByteBudget(100);
   const stream = new FakeStream();
   const reader = new StreamReader(stream.stream, budget);

@@ -18,7 +18,7 @@ const describeChange = (change: Change | null): string =>
     ? 'none'
     : `since ${change.sinceMs}: ${change.beforeSeconds} to ${change.afterSeconds}${change.held ? ' held' : ''}`;
 
-test('change detection (rule 1) still gives its pinned results for known series of run times', () => {
+test('the frozen rule for detecting shifts in run times gives the expected results for known series', () => {
   for (const [held, seconds, expected] of [
     [true, steps([5, 1], [5, 1.26]), 'since 1005: 1 to 1.26 held'],
     [true, steps([5, 1], [5, 1.25]), 'none'],
@@ -36,7 +36,7 @@ test('change detection (rule 1) still gives its pinned results for known series 
   assert.equal(describeChange(changeOf(series(true, many(5, 2)), [1])), 'since 1000: 1 to 2 held');
 });
 
-test('mergeChanges (rule 1) still gives its pinned results', () => {
+test('mergeChanges merges shifts in run times with the results that the replicated state depends on', () => {
   const change = (changes: Partial<Change>): Change => ({
     sinceMs: 10,
     ways: 4,

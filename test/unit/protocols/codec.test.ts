@@ -217,14 +217,14 @@ test('a gossip message is accepted only from the member that it describes', () =
   assert.equal(validateDigest('b', encode(ClusterDigest, digest), members).verdict, 'reject');
 });
 
-test('a capacity notice with 1,024 runs fits in a gossip message', () => {
+test('the capacity report of a node with 1,024 runs fits in a gossip message', () => {
   const [share] = notice('a', 1).runs;
   assert.ok(share);
   const runs = Array.from({ length: 1024 }, (_, at) => ({ ...share, runId: String(at).padStart(32, '0') }));
   assert.ok(encode(CapacityNotice, { ...notice('a', 1), runs }).length < MAX_MESSAGE_BYTES);
 });
 
-test('a command starts with its format version, and an unknown version or a truncation decodes to null', () => {
+test('a log command starts with its format version, and decodes to null if truncated or of unknown version', () => {
   const command = { type: 'model-select', version: 1 } as const;
   const bytes = encodeCommand(command);
   assert.equal(bytes[0], 2);

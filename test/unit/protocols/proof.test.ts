@@ -65,7 +65,7 @@ async function proof(
   return [dialled, answered.ok ? null : answered.error];
 }
 
-test('the holder of a token and a member that knows its key authenticate each other', async () => {
+test('the holder of a join token and a member with the matching public key authenticate each other', async () => {
   assert.deepEqual(await proof({}), [null, null]);
 });
 
@@ -196,7 +196,7 @@ test('a replayed proof is refused, because the responder uses a new nonce', asyn
   }
 });
 
-test("a responder that reflects the dialler's proof is refused", async () => {
+test("the dialler refuses a responder that sends the dialler's own proof back", async () => {
   const [near, far] = await streamPair();
   const reader = new StreamReader(far);
   const dialled = proveAsDialler(near, new StreamReader(near), BEARER, PARTIES);
@@ -265,7 +265,7 @@ test('the signed transcript of a proof depends on every field, and its field bou
   assert.ok(!isMac(key, bytes, new Uint8Array(31)) && !isSignature(key, bytes, new Uint8Array(31)));
 });
 
-test('a hello with a nonce of the wrong length is malformed', async () => {
+test('the first message of a proof is refused as malformed if its nonce has the wrong length', async () => {
   for (const nonce of [new Uint8Array(), new Uint8Array(31), new Uint8Array(64)]) {
     const [near, far] = await streamPair();
     const answered = answer(far, knows(TOKEN));

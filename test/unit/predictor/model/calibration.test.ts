@@ -28,7 +28,7 @@ const ran = (
 });
 
 describe('calibration', () => {
-  test('calibration estimates the cost of a miss from two enforced runs, and more runs add certainty', () => {
+  test('calibration estimates the miss cost from runs with enforced cache ways, and more runs add certainty', () => {
     for (const price of [0.1, 0.5, 1, 4]) {
       const found = calibrationOf([simulated, ran(price, [1, 16])], GEOMETRY);
       assert.ok(found !== null && Math.abs(found.price / price - 1) < 0.15, `${price}: ${found?.price}`);
@@ -43,7 +43,7 @@ describe('calibration', () => {
     assert.ok(few && many && few.aim < many.aim);
   });
 
-  test('calibration aims at half of the allowed slowdown until there are comparable runs at two way counts', () => {
+  test('calibration targets half the allowed slowdown until runs were timed at two cache way counts', () => {
     const others = [
       [],
       [ran(4, [16])],
@@ -55,13 +55,13 @@ describe('calibration', () => {
       assert.deepEqual(calibrationOf([simulated, ...runs], GEOMETRY), { price: 1, aim: 0.5, runs: 0 });
   });
 
-  test('calibrationOf returns null if no curve is simulated, or if ways are not enforced', () => {
+  test('calibrationOf returns null if no curve is simulated, or if cache ways are not enforced', () => {
     assert.equal(calibrationOf([], GEOMETRY), null);
     assert.equal(calibrationOf([ran(1, [1, 16])], GEOMETRY), null);
     assert.equal(calibrationOf([simulated, ran(1, [16], { profiler: 'wallclock' })], GEOMETRY), null);
   });
 
-  test('calibration changes the chosen ways, and the explanation states the stricter slowdown target', () => {
+  test('calibration changes the chosen cache ways, and the explanation states the stricter slowdown target', () => {
     const first = {
       predict: ([curve]: readonly MeasuredCurve[]): Prediction => {
         const seconds = curve?.points.map((point) => point.seconds[0] ?? 0) ?? [];

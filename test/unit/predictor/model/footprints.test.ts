@@ -8,7 +8,7 @@ const ran = (inputSize: number, pages?: number) => ({
   ...(pages !== undefined && { pages }),
 });
 
-test('the footprint at a size is the measured one, or is interpolated between the nearest sizes', () => {
+test('pagesAt returns the measured memory footprint, or interpolates between the nearest input sizes', () => {
   const known = [ran(1000, 400), ran(100, 200), ran(4000, 800), ran(50)];
   assert.equal(pagesAt(known, 1000), 400);
   assert.equal(Math.round(pagesAt(known, 2000) ?? 0), 566);

@@ -31,7 +31,7 @@ describe('how a working set grows', () => {
     });
   }
 
-  test('decidingPowers returns the growth exponent at which the working set fills the given ways', () => {
+  test('decidingPowers returns the growth exponent at which the working set fills the given cache ways', () => {
     // 8 ways hold 1 MiB. At twice the input size, the working set fills 12 ways once the growth exponent reaches 0.58.
     // 4 ways were too few even at the measured size.
     const powers = decidingPowers(

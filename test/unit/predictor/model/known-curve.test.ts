@@ -29,7 +29,7 @@ describe('KnownCurve', () => {
     close(known.at(99).middle, 0);
   });
 
-  test('KnownCurve extrapolates from the points on each side of a way count, within their bounds', () => {
+  test('KnownCurve extrapolates an unmeasured slowdown from each side, clamped to the neighbouring points', () => {
     const known = KnownCurve.of(curve({ 1: [5], 4: [4], 12: [1], 16: [1] }), geometry);
     close(known?.at(6).fromLeft, Math.log(4 - 2 / 3));
     close(known?.at(11).fromLeft, Math.log(4 - 7 / 3));

@@ -63,7 +63,7 @@ describe('the shipped model', () => {
     }
   });
 
-  test('the bundled model chooses the necessary ways for a fully measured curve', () => {
+  test('the bundled model chooses exactly the needed number of cache ways for a fully measured curve', () => {
     // The working set of 800,000 bytes fills 6.1 cache ways. With 6 ways, 1.7 % of the accesses miss.
     const curve = curveOf(50_000, bytesAt);
     assert.equal(chooseWays(predictor.predict([curve], 50_000, GEOMETRY)).ways, 6);
@@ -71,7 +71,7 @@ describe('the shipped model', () => {
     assert.equal(chooseWays(predictor.predict([flat], 50_000, GEOMETRY)).ways, 1);
   });
 
-  test('the bundled model is less certain at an unmeasured size, and gives larger inputs no fewer ways', () => {
+  test('the bundled model is less certain at unmeasured input sizes, and never gives larger inputs less cache', () => {
     const known = [curveOf(50_000, bytesAt)];
     const spread = ({ quantiles }: Prediction): number =>
       (quantiles.at(-1)?.slowdown ?? []).reduce((sum, high, i) => {
@@ -97,7 +97,7 @@ describe('the shipped model', () => {
     }
   });
 
-  test('the bundled model reports INOP without evidence, or if it has only runs without enforced ways', () => {
+  test('the bundled model makes no prediction (INOP) from no data, or from runs with unenforced cache ways', () => {
     assert.equal(predictor.predict([], 1, GEOMETRY).mode, 'INOP');
     const run: MeasuredCurve = {
       inputSize: 50_000,
@@ -109,7 +109,7 @@ describe('the shipped model', () => {
     assert.equal(predictor.predict([run], 50_000, GEOMETRY).mode, 'INOP');
   });
 
-  test('the bundled model predicts for a task without a benchmark only if the runs are conclusive', () => {
+  test('the bundled model predicts without a benchmark only if the runs show that little cache is enough', () => {
     const runs = (missCost: number): MeasuredCurve => ({
       ...curveOf(50_000, bytesAt, [1, 2, 16], missCost),
       profiler: 'resctrl',
@@ -120,7 +120,7 @@ describe('the shipped model', () => {
     assert.equal(predictor.predict([once], 50_000, GEOMETRY).mode, 'INOP');
   });
 
-  test('the bundled model returns a valid prediction or INOP for any input', () => {
+  test('the bundled model returns a valid prediction, or no prediction (INOP), for any input', () => {
     const anyNumber = fc.oneof(
       fc.double(),
       fc.double({ min: 1e-9, max: 1e3, noNaN: true }),

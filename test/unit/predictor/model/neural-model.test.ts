@@ -36,7 +36,7 @@ const otherWeights = (): Promise<Uint8Array> =>
   }));
 
 describe('the neural model', () => {
-  test('NeuralModel starts with the bundled weights, and reports INOP without evidence', async () => {
+  test('NeuralModel starts with the bundled weights, and makes no prediction (INOP) without data', async () => {
     await using model = await NeuralModel.open();
     const { name, version, sha256 } = model.info();
     assert.deepEqual([name, version], ['neural', 0]);
@@ -76,7 +76,7 @@ describe('the neural model', () => {
     assert.deepEqual(model.predict([curve], 80_000, GEOMETRY), before);
   });
 
-  test('NeuralModel keeps the bundled weights if a cluster has weights for feature version 1', async () => {
+  test('NeuralModel refuses weights for version 1 of the input features, and keeps the bundled weights', async () => {
     await using model = await NeuralModel.open();
     const shipped = model.predict([curve], 80_000, GEOMETRY);
     const former = await weightsWith(({ thresholds }) => ({
@@ -116,7 +116,7 @@ describe('the neural model', () => {
     }));
   };
 
-  test('weights for feature version 3 predict as if the later columns had zero weight', async () => {
+  test('weights for version 3 of the input features predict as if newer features had zero weight', async () => {
     await using model = await NeuralModel.open();
     assert.ok(model.load(4, await formerWeights(3, true)).ok);
     const expected = model.predict([curve], 80_000, GEOMETRY);
@@ -124,7 +124,7 @@ describe('the neural model', () => {
     assert.deepEqual(model.predict([curve], 80_000, GEOMETRY), expected);
   });
 
-  test('weights for feature version 2 load, and ignore footprints', async () => {
+  test('NeuralModel loads weights for version 2 of the input features, which ignore memory footprints', async () => {
     await using model = await NeuralModel.open();
     const former = await formerWeights(2);
     const known = { ...curve, pages: 200 };
@@ -138,7 +138,7 @@ describe('the neural model', () => {
     assert.deepEqual(slowdownOf(known, grown), slowdown);
   });
 
-  test('NeuralModel chooses more ways if the memory footprint at the requested input size is larger', async () => {
+  test('NeuralModel chooses more cache if the memory footprint at the requested input size is larger', async () => {
     await using model = await NeuralModel.open();
     const known = { ...curve, pages: 200 };
     const waysWith = (pages: number): number => {

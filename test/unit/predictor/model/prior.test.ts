@@ -26,7 +26,7 @@ test('most synthetic functions need more cache for larger inputs, and some do no
   assert.ok(growing.length > 0.5 * FUNCTIONS && growing.length < 0.9 * FUNCTIONS, `${growing.length}`);
 });
 
-test('weights trained only on synthetic functions choose ways well for measured functions', async () => {
+test('a model trained only on synthetic functions chooses good cache way counts for real functions', async () => {
   const score = scoreOf(await readWeights(PRIOR_FILE), makeExamples(await shippedFamilies(), 500, 1));
   assert.ok(score.within > 0.95 && score.loss < 0.16, JSON.stringify(score));
 });

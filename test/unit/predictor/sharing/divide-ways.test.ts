@@ -45,7 +45,7 @@ describe('dividing scarce ways', () => {
     );
   });
 
-  test('divideWays gives each guaranteed function its own class and ways, if the guarantees fit the cache', () => {
+  test('divideWays gives each function with guaranteed cache ways its own partition, if all of them fit', () => {
     fc.assert(
       fc.property(demands, (all) => {
         const found = divideWays(
@@ -65,7 +65,7 @@ describe('dividing scarce ways', () => {
     );
   });
 
-  test('divideWays confines streaming functions to one way', () => {
+  test('divideWays confines functions that stream through memory to a single cache way', () => {
     const stream = demand(flat, { waiting: 0.9 });
     const found = divideWays([stream, demand(cliff(5)), demand(cliff(5)), stream], { ways: WAYS });
     const shut = found?.shares.find(({ members }) => members.includes(0));
@@ -73,13 +73,13 @@ describe('dividing scarce ways', () => {
     assert.equal(shut?.ways, 1);
   });
 
-  test('divideWays gives two functions the ways that they need if the cache has enough for both', () => {
+  test('divideWays gives two functions the cache ways that they need if the cache has enough for both', () => {
     const found = divideWays([demand(cliff(11)), demand(cliff(5))], { ways: WAYS });
     assert.equal(found?.cost, 2);
     assert.ok((found?.shares.find(({ members }) => members.includes(0))?.ways ?? 0) >= 11);
   });
 
-  test('if two functions gain equally, divideWays gives the ways to the function that would exceed its limit', () => {
+  test('divideWays breaks a tie for cache ways in favour of the function that would exceed its slowdown limit', () => {
     // Nine more ways help both functions equally, but only one function needs the ways to meet its limit.
     const [kept, broken] = [cliff(10, 1.5), cliff(10, 1.5)];
     const all = [demand(broken, { maxSlowdown: 1.6 }), demand(kept)];
@@ -92,7 +92,7 @@ describe('dividing scarce ways', () => {
     }
   });
 
-  test('divideWays returns null if the guarantees need more classes of service than exist', () => {
+  test('divideWays returns null if functions with guaranteed cache ways need too many classes of service', () => {
     const all = [demand(flat, { promised: 1 }), demand(flat, { promised: 1 }), demand(flat)];
     assert.equal(divideWays(all, { ways: WAYS, classes: 2 }), null);
     assert.notEqual(divideWays(all, { ways: WAYS, classes: 3 }), null);
@@ -123,7 +123,7 @@ describe('bestShares', () => {
     );
   });
 
-  test('bestShares leaves ways free if no function gains from them, and needs at least one way per function', () => {
+  test('bestShares leaves useless cache ways unassigned, and requires at least one way per function', () => {
     assert.deepEqual(bestShares([cliff(3), cliff(2)], WAYS)?.shares, [3, 2]);
     assert.equal(bestShares([flat, flat, flat], 2), null, 'each needs a way');
   });

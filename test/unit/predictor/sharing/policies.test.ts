@@ -32,14 +32,14 @@ const streams = tenant(() => 1, 0.8);
 const computes = tenant(() => 1);
 
 describe('the baseline policies', () => {
-  test("UCP's lookahead finds a cliff after a flat part", () => {
+  test("the UCP policy's lookahead finds a sharp drop that follows a flat part of a cost curve", () => {
     const cliff = [9, 9, 9, 9, 1, 1, 1, 1];
     const slope = [9, 8, 7, 6.5, 6, 5.5, 5, 4.5];
     assert.deepEqual(lookAhead([cliff, slope], 8), [5, 3]);
     assert.deepEqual(lookAhead([cliff, slope], 5), [1, 4], 'the cliff is out of reach');
   });
 
-  test('LFOC confines streaming and light functions to one way', () => {
+  test('the LFOC policy confines streaming functions and functions that need little cache to one cache way', () => {
     const division = LFOC.divide([gains, streams, computes, gains], CACHE);
     assert.deepEqual(
       division.find(({ members }) => members.includes(1)),
@@ -48,12 +48,12 @@ describe('the baseline policies', () => {
     assert.equal(division.length, 3);
   });
 
-  test('KPart makes no more clusters than there are classes', () => {
+  test('the KPart policy makes no more groups of functions than there are classes of service', () => {
     const division = KPART.divide([gains, streams, computes, gains], { ways: WAYS, classes: 1 });
     assert.equal(division.length, 1);
   });
 
-  test('the asAsked policy grants the requested ways, and overlaps the masks if the requests exceed the cache', () => {
+  test('the asAsked policy grants the requested cache ways, and overlaps them if the cache is too small', () => {
     const policy = asAsked('CASY');
     const [few, many] = [tenant(() => 1, 0, 3), tenant(() => 1, 0, 14)];
     assert.deepEqual(

@@ -14,7 +14,7 @@ const near = (actual: number | undefined, expected: number, tolerance: number): 
   assert.ok(Math.abs((actual ?? 0) - expected) <= tolerance, `${actual} is not about ${expected}`);
 
 describe('functions that share a cache', () => {
-  test('the shared-cache model reproduces the curve of a lone function, from counts or from times', async () => {
+  test('the shared-cache model reproduces the curve of a lone function, from access counts or run times', async () => {
     const { curves, geometry } = await loadCurves(TABLE);
     const counts = await loadCounts(TABLE);
     for (const [i, curve] of curves.entries()) {
@@ -51,7 +51,7 @@ describe('functions that share a cache', () => {
     assert.deepEqual(slowdownsOf([one, stream], apart), [slope[14], 1]);
   });
 
-  test('a function that is limited to some ways leaves the remaining ways to the other functions', () => {
+  test('in the shared-cache model, a function that is limited to some cache ways does not occupy the rest', () => {
     const one = fromSlowdown(slope, 0.1);
     const [capped, other] = slowdownsOf([one, one], [{ members: [0, 1], ways: WAYS, most: [4, 16] }]);
     const even = slowdownsOf([one, one], [{ members: [0, 1], ways: WAYS }]);
