@@ -1,8 +1,9 @@
 /**
  * Measures the latency that each layer of the worker adds to a program, with and without the native launcher. It
  * compares a bare spawn with the time from dispatch to report: without isolation, pinned, in a partition, with limits,
- * as another user, and in the sandbox. The partition is emulated and responds at once, so it measures only the latch.
- * The variants are interleaved, so that noise affects all of them equally. Run: `npm run bench:launch -- [ROUNDS]`.
+ * as another user, and in the sandbox. The partition is emulated and responds at once, so that variant measures only
+ * the cost of pausing the program until it is in its partition. The variants are interleaved, so that noise affects
+ * all of them equally. Run: `npm run bench:launch -- [ROUNDS]`.
  */
 import { spawn } from 'node:child_process';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -24,7 +25,8 @@ import { silentLogger } from '../support/silent-logger.ts';
 import { printHead, printRow, summarize } from './statistics.ts';
 
 /**
- * Fake partitions that accept every process, so that each program waits at the start latch as it would with resctrl.
+ * Fake cache partitions that accept every process. As with resctrl, each program is paused at a latch until it has
+ * been moved into its partition.
  */
 class LatchedPartitions extends UnenforcedPartitions {
   override view(): PartitionsView {

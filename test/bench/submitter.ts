@@ -1,6 +1,6 @@
 /**
- * A client that repeats one request to one node over keep-alive connections. It competes for CPU with the measured
- * nodes, and uses less than `fetch` would.
+ * A client that repeats one request to one node over keep-alive connections. The client competes for CPU with the
+ * measured nodes, so it avoids `fetch`, which would use more CPU.
  */
 import { once } from 'node:events';
 import { Agent, request } from 'node:http';

@@ -11,10 +11,10 @@ import { eventually } from '../support/eventually.ts';
 
 const BUNDLE = join(import.meta.dirname, '../../dist/fsched.js');
 const OPTIONS = ['--llc', 'emulated', '--llc-geometry', '16x128KiB', '--background-profiling', 'idle'];
-/** Two of the sixteen ways are reserved for the rest of the system. */
+/** Two of the sixteen cache ways are reserved for the rest of the system. */
 const WAYS = 14;
 
-/** The fewest ways with which the program is within 5 % of its time with all ways. */
+/** Returns the fewest cache ways with which the program is within 5 % of its run time with the whole cache. */
 function fewestWays({ points }: { points: readonly { ways: number; mean_seconds: number }[] }): number {
   const best = points.at(-1)?.mean_seconds ?? 0;
   return points.find((point) => point.mean_seconds <= 1.05 * best)?.ways ?? 0;

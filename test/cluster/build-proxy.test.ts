@@ -33,7 +33,8 @@ const skip = NO_NAMESPACE || noCertificates || (RUN_AS.length > 0 && 'builds do 
 const options = { file: import.meta.filename, prepare: async () => {}, skip };
 
 testOnLoopback('a build reaches only public addresses and registries', options, async (t) => {
-  // These addresses are local routes, because the node would treat addresses of an interface as its own.
+  // These addresses are added as local routes. If they were assigned to an interface, the node would treat them as its
+  // own addresses.
   for (const address of [PUBLIC, PRIVATE, LISTED])
     execFileSync('ip', ['route', 'add', 'local', address, 'dev', 'lo']);
   using authority = new Authority();

@@ -24,8 +24,8 @@ test('if two nodes share an identity, the newer one exits with a reason, and hea
   assert.equal(copy.isUp, false);
   assert.ok(await isHealthy());
 
-  // Now start the copy first. Its address is not the one that the voter last used, so the voter's own check finds
-  // nothing there. The members detect the duplicate instead.
+  // Now start the copy first. At startup, the voter looks for a duplicate only at its own previous address, and the
+  // copy listens elsewhere. So the other members must detect the duplicate.
   await voter.kill('SIGTERM');
   await copy.start();
   await eventually('the copy to be accepted as the voter at a new address', isHealthy);

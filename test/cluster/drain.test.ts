@@ -56,7 +56,7 @@ test('a stopping node waits for its runs, and a second signal returns them to th
   const master = await cluster.master();
   const leaver = await cluster.follower();
   await master.upload('sleeper.mjs', SLEEPER, { command: NODE });
-  // One run per CPU of the cluster, so that returned runs find no capacity elsewhere and stay queued.
+  // Submit one run per CPU of the cluster, so that requeued runs find no capacity elsewhere and stay queued.
   const ids = await submit(master, 3 * availableParallelism());
   const there = await runsOn(leaver, master, ids);
   assert.ok(there.length > 0, 'nothing ran on the node');

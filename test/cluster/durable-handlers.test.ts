@@ -47,7 +47,8 @@ test('each run in a backlog gets its own result, although a few processes serve 
   user.write({ 'echo/app.py': 'def handler(event, context):\n    return event["n"]\n' });
   await user.ok('deploy', 'echo');
   const { size } = await expectEchoes('echo', 100);
-  // Normally there is one process per CPU. The margin allows for an extreme stall, which looks like a waiting handler.
+  // Normally there is one process per CPU. The margin allows for an extreme stall of the machine, which the node
+  // mistakes for a handler that waits for I/O.
   assert.ok(size <= availableParallelism() + 20, `${size} processes`);
 });
 

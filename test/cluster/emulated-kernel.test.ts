@@ -100,7 +100,7 @@ class Node implements AsyncDisposable {
     return this.end(await this.submit(1));
   }
 
-  /** Returns the `hold` field of each run in the cluster view, which says how the run's ways are enforced. */
+  /** Returns the `hold` field of each run in the cluster view. It says how the run's cache ways are enforced. */
   async holds(): Promise<string[]> {
     const { llc } = (await this.call('/cluster')).members[0];
     return llc.flatMap(({ runs }: { runs: { hold: string }[] }) => runs.map(({ hold }) => hold)).sort();
@@ -110,7 +110,7 @@ class Node implements AsyncDisposable {
     return (await this.kernel.list('')).filter((name) => name.startsWith('fsched-'));
   }
 
-  /** Asserts that no fsched group is left in the kernel, and that all ways are free again. */
+  /** Asserts that no fsched group is left in the kernel, and that all cache ways are free again. */
   async assertClean(freeWays: number): Promise<void> {
     await eventually('all ways free', async () => (await this.freeWays()) === freeWays);
     assert.deepEqual(await this.groups(), []);
@@ -148,7 +148,7 @@ describe('a node whose kernel', () => {
     const [group] = await node.groups();
     assert.ok(group !== undefined && !group.endsWith('pool'), group);
     const result = await node.end(second);
-    // The result records the weakest enforcement that the run had.
+    // The second run ended up alone in the partition, but its result reports that it shared the partition earlier.
     assert.match(result.enforcement_reason, /would be shared/);
     await node.assertClean(free);
   });

@@ -76,7 +76,7 @@ test('the examples are deployed, benchmarked and run, and survive kill -9 of the
     await t.test(example.name, async () => {
       const { name, benchmark } = example;
       assert.equal(await user.ok('deploy', name), `${name}@1`);
-      // One simulated benchmark covers that path; each takes tens of seconds.
+      // Only one example is benchmarked with cachegrind, because each such benchmark takes tens of seconds.
       const profiler = name === 'matmul' && has('valgrind', '--version') ? 'cachegrind' : 'wallclock';
       const { profile } = await user.json(
         'benchmark',

@@ -123,7 +123,7 @@ test('a node whose disk was filled by another program reports it, refuses work, 
   assert.equal(waiting.status, 202, JSON.stringify(waiting.json));
   const runId = waiting.json.run_id;
 
-  // With the reserve filled too, log writes block, but the node stays up.
+  // Once the reserved disk space is filled too, writes to the Raft log block, but the node stays up.
   await fill(hog);
   void node.post('/submit', large).catch(() => undefined);
   await eventually('log writes to block', async () =>
@@ -133,7 +133,7 @@ test('a node whose disk was filled by another program reports it, refuses work, 
   assert.equal((await health(node)).status, 'disk_full');
   assert.equal(await node.kill('SIGTERM'), 0, 'the blocked node stops cleanly');
 
-  // A node starts on a full disk if it can delete its ballast.
+  // A node starts on a full disk if it can free space by deleting its ballast file.
   await rm(hog);
   await node.start();
   await eventually('the ballast again', async () => existsSync(join(node.dataDir, 'ballast')));

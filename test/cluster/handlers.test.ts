@@ -1,4 +1,7 @@
-/** Tests deployed handlers through the CLI, REST and the typed client. All use a node that forwards to the master. */
+/**
+ * Tests deployed handlers through the CLI, REST and the typed client. Every client talks to a follower, which forwards
+ * to the master.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { createFschedClient } from '../../client/index.ts';

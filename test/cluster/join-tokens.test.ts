@@ -90,7 +90,7 @@ test('a removed member cannot rejoin by invitation, with its old data or with an
   await using _ = cluster;
   const { first } = cluster;
   const leaver = await joining('one');
-  // A node learns of its removal from the log, so it must be receiving the log by then.
+  // A node learns of its removal from the Raft log, so wait until every node receives the log before removing one.
   await cluster.untilStatesAreEqual();
   const removed = await first.request(`/cluster/workers/${leaver.peer}`, { method: 'DELETE' });
   assert.equal(removed.status, 200, JSON.stringify(removed.json));

@@ -1,4 +1,4 @@
-/** Durable runs on resident processes, with emulated cache partitions. */
+/** Durable runs on resident processes, which stay loaded between runs, with emulated cache partitions. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readProcess } from '../../node/os/procfs.ts';
@@ -19,8 +19,8 @@ test("a resident process enters each run's partition, gets no secrets, and ends 
   await using cluster = await TestCluster.of(1, ['--llc', 'emulated']);
   using user = new FunctionUser(await cluster.master());
   user.write({ 'counter.py': COUNTER, key: 'secret' });
-  // Verification is skipped, because it counts as a direct call, and runs would share their ways with calls for a
-  // while.
+  // The deployment's verification is skipped, because it counts as a direct call. For a while after a direct call,
+  // runs of the function share their cache ways with calls.
   const { task_id } = await user.json('deploy', 'counter.py', '--no-verify');
   const run = async (...flags: string[]) =>
     (await user.json('submit', 'counter', '{}', '--wait', '5m', '--max-slowdown', '1.01', ...flags)).result;

@@ -37,7 +37,8 @@ for (const node of cluster.nodes) {
     const unread = await getUrl(`${feed}/bytes/1000`);
     await new Promise((resolve) => setTimeout(resolve, 300));
     unread.destroy();
-    // The same process answers, so the handler has returned.
+    // The process that streamed also serves this request, so a response proves that the abandoned handler has
+    // returned.
     const produced = Number(await text(await getUrl(`${feed}/produced`)));
     assert.ok(produced > 0 && produced < 40, `${produced} MiB`);
   });

@@ -162,12 +162,13 @@ test('tenants that use the same idempotency key each get exactly one run of thei
   }
   for (const [key, start] of Object.entries({ submit, batch, run }))
     for (const party of callers) await check(start, party, key);
-  // The operator and a parent tenant first use the key for another tenant's task, by id.
+  // The operator and a parent tenant first use an idempotency key for another tenant's task, addressed by id. Then
+  // they use the same key for their own function.
   for (const party of [operator, red]) {
     await check(run, { ...party, v2: web.v2 }, 'by-id');
     await check(submit, party, 'by-id');
   }
-  // This key equals the stored form of red's key.
+  // The operator's idempotency key here equals the hash under which the key of the tenant `red` is stored.
   await check(submit, operator, createHash('sha256').update('red\nsubmit').digest('hex'));
 });
 

@@ -17,7 +17,7 @@ test('two tenants stay isolated, and a limit of one run holds when the master is
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify(body),
     });
-  // Members report their support for tenants only with their next capacity notice.
+  // Retry, because members report their support for tenants only in their next gossiped status message.
   await eventually('a tenant', async () => (await put('acme', { limits: { runs: 1 } })).status === 200);
   const made = await first.post('/tokens', { kind: 'api', scope: 'submit', tenant: 'acme' });
   assert.equal(made.status, 201, JSON.stringify(made.json));

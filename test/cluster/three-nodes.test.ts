@@ -46,7 +46,7 @@ test('a three-node cluster serves requests before, during and after the loss of 
       );
       const sha256 = hash('sha256', content);
       await follower.upload('large.bin', content, { command: 'true' });
-      // No waiting: the copies must be complete when the upload is acknowledged.
+      // Check the copies without waiting, because they must be complete when the upload is acknowledged.
       const copies = cluster.nodes.map(({ dataDir }) => join(dataDir, 'blobs', sha256)).filter(existsSync);
       assert.ok(copies.length >= 2, `${copies.length} of 3 nodes have the file`);
       for (const path of copies) assert.equal(hash('sha256', readFileSync(path)), sha256, path);

@@ -17,7 +17,7 @@ test("a run forms one span tree across nodes, from its client's TRACEPARENT to i
   const follower = await cluster.follower();
   await follower.upload('teller.mjs', REPORTER, { command: NODE });
   const environment = { ...follower.environment, TRACEPARENT: `00-${CLIENT.trace}-${CLIENT.span}-01` };
-  // Until all members have reported that they store trace contexts, a run starts its own trace.
+  // Retry, because a run ignores the client's trace until all members have reported that they store trace contexts.
   const spans = await eventually('a complete span tree', async () => {
     const { stdout } = await promisify(execFile)(
       process.execPath,

@@ -37,10 +37,10 @@ test('the CLIs of earlier releases work with an upgraded cluster', async (t) => 
   await using cluster = await TestCluster.of(1);
   using user = new FunctionUser(cluster.first);
   user.write(FILES);
-  // The listings then include objects that the older releases cannot create.
+  // Create objects that the older releases cannot create, so that their CLIs have to list such objects.
   await user.ok('deploy', 'echo.py', '--name', 'current');
   await user.ok('submit', 'current', '--batch', 'sizes');
-  // Neither release can decode this record.
+  // An alias adds a record that the earlier releases cannot decode.
   await user.ok('alias', 'set', 'current@live', '1');
 
   for (const [name, program] of Object.entries({ oldest, older, previous }))

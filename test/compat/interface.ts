@@ -42,7 +42,10 @@ function* routes(document: Json): Generator<string> {
   }
 }
 
-/** Matches the paths of lists that are only sometimes empty. Their items are not part of the recorded interface. */
+/**
+ * Matches the paths of lists that may or may not be empty at a given moment. Their items are not part of the recorded
+ * interface.
+ */
 const TRANSIENT = /\.(runs|instances|troubles|reasons)$/;
 
 /** Paths of all keys of a value that has no published schema. */

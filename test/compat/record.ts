@@ -25,7 +25,8 @@ const target = join(import.meta.dirname, 'fixtures', commit);
 
 await using scratch = await mkdtempDisposable(join(tmpdir(), 'fsched-record-'));
 const tree = checkOut(commit, scratch.path);
-// A node dials its previous address at startup. Tests reuse this address, on which nothing else listens.
+// A node dials its previous address at startup, so tests that use the fixture will dial this address. Nothing else
+// listens on it.
 const listen = `/ip4/127.${Buffer.from(commit.slice(0, 6), 'hex').join('.')}/tcp/8399`;
 const flags = ['--listen', listen, ...(values.snapshot ? ['--compact-after', '10'] : [])];
 await using node = await startAny(build(tree), join(scratch.path, 'data'), flags);

@@ -254,7 +254,7 @@ async function testBroker(t: TestContext, prefix?: string): Promise<void> {
   await t.test('during a broker memory alarm, only messages that need a reply are delayed', async () => {
     const task = await api.upload('alarm', 'echo one');
     const queues = await addEach('alarm', { function_name: 'alarm', prefetch: 2 });
-    // Without the function, the messages wait until the alarm has started.
+    // Delete the function, so that the messages stay queued until the broker's memory alarm has started.
     await api.ok('DELETE', `/tasks/${task}`);
     for (const queue of queues) {
       await send(queue, '');

@@ -24,7 +24,7 @@ const JSON_TYPE = { 'content-type': 'application/json' };
 /** Deploys a server and returns its URL at each node. It has one instance, so two of the URLs need a mesh hop. */
 async function deploy(name: string, command: string): Promise<string[]> {
   const urls: string[] = [];
-  // Only the first deployment changes anything. The later ones just return the URL at their node.
+  // Only the first deployment changes anything. Each later deployment just returns the function's URL at another node.
   for (user.node of cluster.nodes)
     urls.push(
       (await user.json('deploy', name, '--serve', command, '--url', 'public', '--max-instances', '1'))
@@ -34,8 +34,8 @@ async function deploy(name: string, command: string): Promise<string[]> {
 }
 
 /**
- * Invokes the function directly at each node and as a durable run. Asserts that the results are equal, and returns
- * one.
+ * Invokes the function directly at each node and as a durable run. Asserts that the results are equal, and returns the
+ * result.
  */
 async function invoke(name: string, event: unknown) {
   const durable = await cluster.first.post(`/functions/${name}/invoke?durable=true`, event);
@@ -54,7 +54,7 @@ test('FastAPI runs under uvicorn, with server-sent events and a WebSocket', asyn
     for (const url of urls) {
       assert.equal((await requestUrl(`${url}/`, JSON_TYPE, '{}')).status, 422);
       assert.equal((await requestUrl(`${url}/docs/`)).headers.location, `${url}/docs`);
-      // This stream would last for a day.
+      // The countdown lasts a day, so its first event arrives only if the response is streamed.
       const { host, port } = new URL(url);
       const sent = get({ host: '127.0.0.1', port, path: '/countdown/86400', headers: { host } });
       const [events] = (await once(sent, 'response')) as [IncomingMessage];

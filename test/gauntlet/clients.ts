@@ -18,8 +18,8 @@ const PAUSE_MS = 500;
 /** The pause between writes while a client measures or retries through an outage. */
 const RETRY_MS = 10;
 /**
- * The request timeout. It is short, so that a node that resumes from a pause finds requests that were sent after the
- * other nodes had moved on.
+ * The request timeout. It is short, so that clients keep sending to a paused node. When that node resumes, it finds
+ * requests that are newer than its own state.
  */
 const REQUEST_TIMEOUT_MS = 1000;
 /** Retryable statuses: the queue is full, or there is no master. */

@@ -15,7 +15,10 @@ import { domainOf } from '../builders/entities.ts';
 import { eventually } from '../support/eventually.ts';
 import { Fleet, type Node, notice } from '../unit/mesh/fleet.ts';
 
-/** Publishes until every node in `to` has received a notice. The gossip mesh forms shortly after connecting. */
+/**
+ * Publishes until every node in `to` has received a capacity notice from `from`. Early notices may be lost, because
+ * the gossip mesh forms only shortly after the nodes connect.
+ */
 async function heard(from: Node, to: readonly Node[], sequence: number) {
   for (let round = 0; ; round += 1) {
     from.mesh.publishCapacity(notice(from.mesh.id, sequence + round));
@@ -80,7 +83,7 @@ test('notices that impersonate another member or are malformed are ignored', asy
   liar.mesh.publishCapacity({ ...notice(liar.mesh.id, 2001), load1: Number.NaN });
   const overfull = [domainOf({ ways: 1, freeWays: 2 })];
   liar.mesh.publishCapacity({ ...notice(liar.mesh.id, 2002), domains: overfull });
-  // Messages arrive in order, so the invalid ones were handled before this one.
+  // Messages arrive in order, so once this valid message arrives, the invalid messages have been handled.
   await heard(liar, [listener], 3000);
   assert.deepEqual(
     listener.recorder.notices.filter(({ sequence }) => sequence >= 2000 && sequence < 3000),

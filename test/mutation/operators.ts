@@ -58,7 +58,10 @@ function isCondition(node: ts.Node): boolean {
   return ts.isConditionalExpression(parent) && parent.condition === node;
 }
 
-/** The value with which an operand of `&&` or `||` has no effect. */
+/**
+ * Returns the literal that has no effect as an operand of the node's parent `&&` or `||`, or undefined for any other
+ * parent.
+ */
 function neutralValue({ parent }: ts.Node): string | undefined {
   if (!ts.isBinaryExpression(parent)) return undefined;
   return { '&&': 'true', '||': 'false' }[parent.operatorToken.getText()];

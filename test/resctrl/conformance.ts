@@ -148,7 +148,10 @@ async function refusesOverlap(fixture: ConformanceFixture): Promise<void> {
   }
 }
 
-/** This is the only test that changes the root group. The fixture restores its ways even after a failure. */
+/**
+ * This is the only test that changes the root group. The fixture restores the root group's cache ways even after a
+ * failure.
+ */
 async function keepsOthersOut(fixture: ConformanceFixture, test: TestContext): Promise<void> {
   const { fs, topology } = fixture;
   const usable = lowestRun(without(fixture.fullMask, topology.shareableBits));

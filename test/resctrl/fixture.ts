@@ -6,7 +6,10 @@ export interface Subject extends AsyncDisposable {
   readonly fs: ResctrlFs;
   /** Starts an idle process in the root group. */
   spawn(): Promise<SubjectProcess>;
-  /** Waits briefly for RMIDs to leave limbo, or frees them directly. */
+  /**
+   * Waits briefly for the kernel to release freed monitoring ids (RMIDs) from its limbo list, or releases them
+   * directly.
+   */
   waitForRmids(): Promise<void>;
 }
 
@@ -23,13 +26,16 @@ export type OpenSubject = () => Promise<Subject>;
 /** The tests remove every group with this prefix, including those left by an earlier run. */
 export const GROUP_PREFIX = 'fsched-conformance-';
 
-/** An RMID leaves limbo once its lines are evicted from the cache, which is slow on an idle machine. */
+/**
+ * The kernel reuses a freed monitoring id (RMID) only once its lines are evicted from the cache, which is slow on an
+ * idle machine.
+ */
 const RMID_ATTEMPTS = 60;
 
 export class ConformanceFixture implements AsyncDisposable {
   readonly fs: ResctrlFs;
   readonly topology: ResctrlTopology;
-  /** The mask of all ways. */
+  /** The bit mask of all cache ways. */
   readonly fullMask: number;
   /** Whether masks may have gaps. */
   readonly sparseMasks: boolean;
@@ -63,7 +69,8 @@ export class ConformanceFixture implements AsyncDisposable {
     return new ConformanceFixture(subject, topology.value, {
       rootSchemata: await fs.read('schemata'),
       fullMask: Number.parseInt(await fs.read(`${info}/cbm_mask`), 16),
-      // Kernels without this file allow gaps only on AMD, which is recognized by its minimum of 0 bits.
+      // Kernels without the file `sparse_masks` allow gaps in a mask only on AMD, which is recognized by a
+      // `min_cbm_bits` of 0.
       sparseMasks: sparse === null ? (await fs.read(`${info}/min_cbm_bits`)) === '0\n' : sparse === '1\n',
       rmids: Number((await readIfThere(fs, 'info/L3_MON/num_rmids')) ?? 0),
     });

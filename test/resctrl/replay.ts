@@ -226,7 +226,8 @@ export class Replay {
         : Array.from({ length: made }, (_, index) => `mon_groups/r${index + 1}`);
     for (const name of names) await this.#emulator.mkdir(name);
     let refused = await errnoOf(this.#emulator.mkdir(next));
-    // RMIDs that were in limbo before the recording began were unavailable to the recorder.
+    // The real kernel may have run out of monitoring ids (RMIDs) sooner, because some were still awaiting release when
+    // the recording began. Use up the emulator's extra ids.
     while (what === 'monitor' && refused === 'ok') {
       await this.#emulator.rmdir(next);
       refused = await errnoOf(this.#emulator.mkdir(next));

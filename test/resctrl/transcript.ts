@@ -19,8 +19,8 @@ type StepKind =
   | { readonly kind: 'listing'; readonly path: string; readonly names: readonly string[] }
   | { readonly kind: 'writer-reads'; readonly path: string; readonly lines: number }
   /**
-   * Creates a monitor group after all monitor groups were removed, either immediately or after their RMIDs have left
-   * limbo.
+   * The creation of a monitor group after all monitor groups were removed, either immediately or after the kernel has
+   * released their monitoring ids (RMIDs).
    */
   | { readonly kind: 'refill'; readonly result: string; readonly last: string | null }
   | { readonly kind: 'flags'; readonly flags: readonly string[] }
@@ -66,7 +66,7 @@ type StepKind =
       readonly made: number;
       readonly next: string;
       readonly result: string;
-      /** The status, which is truncated if `lastIsWhole` is false. */
+      /** The content of `last_cmd_status`, which is truncated if `lastIsWhole` is false. */
       readonly last: string;
       readonly lastIsWhole: boolean;
     }

@@ -1,6 +1,7 @@
 /**
- * A workload in which masters allocate ways with the real placement, from the applied state plus their pending
- * proposals. Both current and deposed masters create, place, start, finish, requeue and cancel runs of varied sizes.
+ * A workload in which masters allocate cache ways with the production placement code, from the applied state plus
+ * their pending proposals. Both current and deposed masters create, place, start, finish, requeue and cancel runs of
+ * varied sizes.
  */
 
 import type { Restoration } from '../../node/consensus/types.ts';
@@ -25,7 +26,10 @@ type Worker = Pick<CapacityNotice, 'node' | 'domains' | 'runs' | 'takesRuns'>;
 
 const cpus = (count: number): number[] => Array.from({ length: count }, (_, cpu) => cpu);
 
-/** The workers' caches cover reserved ways, unequal domains, and a CPU with a minimum of two ways. */
+/**
+ * The workers' caches include reserved cache ways, LLC domains of unequal size, and a CPU whose partitions need at
+ * least two ways.
+ */
 const WORKERS: readonly Worker[] = [
   {
     node: 'w1',
@@ -112,7 +116,7 @@ export class AllocationMachine implements SimMachine {
     return [...outgoing, ...ends].map(encodeCommand);
   }
 
-  /** Checks that every way can be allocated again after all runs have finished. */
+  /** Checks that every cache way can be allocated again after all runs have finished. */
   checkDrained(atMs: number): void {
     const active = this.stateStore.activeRuns();
     if (active.length > 0) throw new Violation('ways are free again', `${active.length} runs never ended`);
@@ -169,7 +173,7 @@ export class AllocationMachine implements SimMachine {
     }
   }
 
-  /** Advances a random run, with either its current fence or a stale one. */
+  /** Returns a command that advances a random run. The command's attempt number or term is sometimes stale. */
   #step(atMs: number): Command {
     const random = this.#random;
     const active = this.stateStore.activeRuns();

@@ -134,8 +134,8 @@ export class Hostile {
   }
 
   /**
-   * Builds a message that the member sends while it is still a voter. The message claims that the member is a voter in
-   * a configuration whose index no log will ever reach.
+   * Builds a message that the hostile member sends while it is still a voter. The message claims that the member is a
+   * voter in a configuration whose index no log will ever reach.
    */
   #provision(): Message {
     const term = EPOCH_MS;

@@ -23,8 +23,8 @@ export interface NemesisWorld {
   /** Whether the other nodes notice at once that a node is isolated. The isolated node never notices. */
   readonly breaksLinks: boolean;
   /**
-   * The generator for losses of log tails on disk, or null for no losses. It is separate, so that losses do not change
-   * the other random draws.
+   * The random generator that decides when a disk loses the end of its log, or null if disks lose nothing. It is a
+   * separate generator, so that the losses do not change the other random draws.
    */
   readonly damages: Prng | null;
   /** Returns the next configuration change towards making every node a member. */

@@ -75,7 +75,7 @@ export const isDamaged = (seed: number): boolean => seed % 9 === 2;
 export function focused(scenario: Scenario, seed: number): Scenario {
   // The membership stays fixed, so that an undamaged majority remains.
   if (isDamaged(seed)) return { ...scenario, changesMembers: false };
-  // An old and a new leader overlap only if the election is fast.
+  // Use a reliable network and disk, because an old and a new leader overlap only if the election is fast.
   if (isRead(seed)) return { ...scenario, network: RELIABLE_NETWORK, disk: RELIABLE_DISK };
   return scenario;
 }

@@ -43,7 +43,7 @@ export interface SimNodeWorld {
   readonly newCore: NewCore;
   /** Returns the disk of another node, or null if that node is down. */
   diskOf(id: NodeId): MemoryDisk | null;
-  /** Called after a node installs a peer's snapshot, which makes it forget its pending proposals. */
+  /** Called after a node installs a peer's snapshot. The node forgets its pending proposals at that point. */
   installed(node: SimNode): void;
   checker(): Checks;
   diskFaults(): DiskFaults;

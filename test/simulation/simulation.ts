@@ -75,7 +75,10 @@ const WRITES_WITHIN_MS = 40 * ELECTION_TICKS * TICK_MS;
  * appends and a small window.
  */
 const CATCH_UP_MS_PER_ENTRY = 20;
-/** Draining may take several rounds, because a leader accepts only as much of a batch as its log has space for. */
+/**
+ * Finishing the workload may take several rounds of proposals, because a leader accepts only as much of a batch as its
+ * log has space for.
+ */
 const DRAIN_ROUNDS = 10;
 const DRAIN_MS = 300;
 /** After recovery, the leader must stay in place for this long. */
@@ -495,8 +498,8 @@ function drawSnapshotPolicy(seed: number, hostility: Hostility | null): Snapshot
 }
 
 /**
- * Half of the seeds use the cheap hash chain, a quarter send every kind of command to the cluster state, and a quarter
- * allocate ways.
+ * Chooses the workload. Half of the seeds use the cheap hash chain, a quarter send every kind of command to the
+ * cluster state, and a quarter allocate cache ways.
  */
 function drawWorkload(seed: number, scenario: Scenario, random: Prng): Workload {
   if (seed % 4 === 1) return stateWorkload(random.fork());

@@ -67,7 +67,7 @@ export function stateWorkload(random: Prng): Workload {
   };
 }
 
-/** Allocates and releases ways through whichever node is master. */
+/** Allocates and releases cache ways through whichever node is master. */
 export function allocationWorkload(random: Prng): Workload {
   let made = 0;
   const machineOf = (node: SimNode): AllocationMachine => {
@@ -289,7 +289,7 @@ const sealedUnder = (random: Prng): readonly SealedSecret[] =>
     ? []
     : [{ name: 'SECRET', size: 1, sealed: { keyId: String(random.between(1, 3)).repeat(32), box: 'AAAA' } }];
 
-/** Draws a cluster key, or a task's secrets sealed under one. */
+/** Draws a command that adds a cluster key, or that stores a task's secrets encrypted with a cluster key. */
 const drawKey = (random: Prng, atMs: number): Command =>
   random.chance(0.5)
     ? { type: 'cluster-key-put', id: String(random.between(1, 3)).repeat(32), removals: random.between(0, 2) }

@@ -16,7 +16,7 @@ export const TAMPERINGS: readonly Tampering[] = [
       if (answered?.action !== 'answer candidate' || state === null || state.vote !== answered.from)
         return null;
       const { term } = state;
-      // Find another candidate whose own vote is on disk, so that its request has been sent.
+      // Find another candidate whose vote for itself is on disk, which means that its vote request has been sent.
       const campaign = events.findIndex(
         (event, at) =>
           event.state?.term === term &&

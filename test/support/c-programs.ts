@@ -1,4 +1,4 @@
-/** Small C programs with known curves over cache ways, compiled on demand. */
+/** Small C programs whose run time depends on the cache size in a known manner. They are compiled on demand. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ export const PROGRAMS = {
     for (long k = 0; k < size; k++)
       for (long j = 0; j < size; j++) c[i * size + j] += a[i * size + k] * b[k * size + j];
   for (long i = 0; i < size * size; i++) sum += (long)c[i];`),
-  /** Reads random locations in SIZE KiB, so each additional way caches the same additional share. */
+  /** Reads random locations in SIZE KiB, so each additional cache way holds the same additional share of the data. */
   random: body(`  long lines = size * 16;
   char *data = calloc(lines, 64);
   unsigned long state = 88172645463325252ul;

@@ -1,4 +1,4 @@
-/** A scriptable model host whose weights are text. */
+/** A fake host of the predictor's model. Tests script its behaviour, and its weights are plain text. */
 
 import type { ModelHost } from '../../predictor/model-host.ts';
 import type { PredictorInfo, TrainingRequest, TrainingResult } from '../../predictor/types.ts';

@@ -1,4 +1,4 @@
-/** A `BlobSync` on the embedded store alone. */
+/** A `BlobSync` that uses only the embedded blob store, without an S3 bucket. */
 import { BlobSync, type BlobSyncDependencies } from '../../node/store/blobs/blob-sync.ts';
 import {
   QuorumBackend,

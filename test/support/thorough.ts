@@ -1,4 +1,4 @@
-/** Whether randomized tests try all their cases. `npm run test:full` sets it. */
+/** Whether randomized tests try all their cases, as they do under `npm run test:full`. */
 export const IS_THOROUGH = process.env.TEST_THOROUGH === '1';
 
 /** The number of random cases or seeds to try: `full` in `npm run test:full`, otherwise a quarter of it. */

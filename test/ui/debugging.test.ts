@@ -168,7 +168,7 @@ test('the dashboard shows why a function is slow or failing', { skip: WITHOUT_BR
   await t.test('the dashboard explains that runs are queued because all CPUs are reserved', async () => {
     const [{ llc }] = (await api.ok('GET', '/cluster')).members;
     await api.upload('nap', 'exec sleep 600');
-    // The sleeping instance reserves no CPU, so one run takes each domain, and the last is queued.
+    // The idle handler instance reserves no CPU. So each LLC domain is filled by one run, and the extra run is queued.
     for (const { cpus } of [...llc, llc[0]])
       await api.ok('POST', '/submit', { function_name: 'nap', cpus: cpus.length });
     for (const view of ['', 'nodes', 'tenants']) {

@@ -55,7 +55,7 @@ test('the function page can update a function, start a canary and roll back', {
   await page.getByRole('region', { name: 'Versions' }).getByRole('link', { name: '1', exact: true }).click();
   await click('Roll back to 1…');
   await click('Roll back');
-  // The browser stays on this page, which shows that the alias did not move to the new version.
+  // The browser stays on this page. The page offers a command to move the alias, because the rollback did not move it.
   await shows('Settings', 'fsched alias set f@live 3');
   await page.getByRole('link', { name: 'f@3', exact: true }).click();
   await opens('f@3');

@@ -67,7 +67,8 @@ async function compare(systems: Record<string, System>): Promise<void> {
  */
 export async function warm(baseline?: string): Promise<void> {
   await using stack = new AsyncDisposableStack();
-  // The default limit is 20,000 calls a second per token. A higher limit uses the same accounting.
+  // The default rate limit is 20,000 calls a second per token. The benchmark raises the limit instead of turning it
+  // off, so that the cost of counting calls is still measured.
   const start = async (bundle?: string, ...flags: string[]) => {
     const { first } = stack.use(
       await TestCluster.of(1, [...AS_SHIPPED, '--rate-limit', '1000', ...flags], bundle),
@@ -100,8 +101,8 @@ export async function warm(baseline?: string): Promise<void> {
 }
 
 /**
- * Measures calls to one instance on a follower, sent both to that follower and to the other one. Then kills the
- * master.
+ * Measures calls to a function whose only instance is on a follower. The calls are sent both to that follower and to
+ * the other follower. Then kills the master.
  */
 export async function hop(): Promise<void> {
   await using cluster = await TestCluster.of(3, AS_SHIPPED);
@@ -133,7 +134,7 @@ export async function cold(): Promise<void> {
   await using cluster = await TestCluster.of(3, AS_SHIPPED);
   await cluster.untilVoters(3);
   using user = new FunctionUser(await cluster.follower());
-  // A version manager's shim would inflate the baseline.
+  // Resolve the real interpreter, because starting it through a version manager's shim would inflate the baseline.
   const python = execFileSync('python3', ['-c', 'import sys; print(sys.executable)']).toString().trim();
   const rows = [];
   for (const [file, program, ...args] of [

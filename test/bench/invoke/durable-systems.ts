@@ -52,8 +52,8 @@ interface Graphile {
 }
 
 /**
- * Starts graphile-worker with its task in this process. It has no sandbox, HTTP request or stored result, and does not
- * wait for the final commit.
+ * Starts graphile-worker with its task in this process. Unlike fsched, graphile-worker has no sandbox, HTTP request or
+ * stored result, and does not wait for the final commit.
  */
 export async function startGraphile(stack: AsyncDisposableStack): Promise<DurableSystem> {
   const graphile: Graphile = await import(pathToFileURL(join(PACKAGE, 'dist', 'index.js')).href);

@@ -1,4 +1,4 @@
-/** Generates HTTP load with wrk. It shares the CPUs with the servers under test, but uses little CPU time. */
+/** Generates HTTP load with wrk, which shares the CPUs with the servers under test but uses little CPU time. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';

@@ -41,7 +41,8 @@ export async function startPostgres(stack: AsyncDisposableStack): Promise<string
   const initdb = ['--pgdata', data, '--username', 'postgres', '--auth', 'trust', '--no-sync'];
   runStep([findPostgres('initdb') ?? '', ...initdb], options);
   const listen = ['-k', directory, '-c', 'listen_addresses='];
-  // On SIGTERM, PostgreSQL waits for its clients to disconnect. They treat any other shutdown as an error.
+  // On SIGTERM, PostgreSQL waits for its clients to disconnect. The clients treat any other kind of shutdown as an
+  // error.
   const command = [findPostgres('postgres') ?? '', '-D', data, ...listen];
   const server = await startServer(stack, command, options, 'SIGTERM');
   // pg_ctl reads the server's status from this file too.

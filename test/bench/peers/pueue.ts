@@ -18,7 +18,7 @@ export const PUEUE: System = {
     const directory = await temporaryDirectory(stack, 'pueue');
     const config = join(directory, 'pueue.yml');
     const shared = { pueue_directory: directory, runtime_directory: directory, use_unix_socket: true };
-    // JSON is valid YAML.
+    // pueue expects a YAML configuration, and JSON is valid YAML.
     await writeFile(config, JSON.stringify({ shared }));
     const daemon = await startServer(stack, ['pueued', '--config', config]);
     const pueue = (...args: readonly string[]) =>

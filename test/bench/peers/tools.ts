@@ -6,7 +6,7 @@ import { delimiter, join } from 'node:path';
 
 export const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'fsched', 'bench');
 
-/** These directories hold servers, and may be on root's PATH only. */
+/** These directories hold server programs, and may be missing from the PATH of users other than root. */
 const SERVERS = ['/usr/local/sbin', '/usr/sbin'];
 
 /**

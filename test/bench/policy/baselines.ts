@@ -1,4 +1,4 @@
-/** The policies that fsched is compared with. All start runs in arrival order, and may use every way. */
+/** The policies that fsched is compared with. All start runs in arrival order, and may use every cache way. */
 import { clusterings, divideAmong } from '../../../predictor/research/sharing/policies/kpart.ts';
 import { slowdownsIn } from './contention.ts';
 import { CLOSIDS, type Job, type Server } from './scenarios.ts';
@@ -39,7 +39,9 @@ function queueing(server: Server, divide: Divide, choose = leastLoaded): Policy 
 export const noPartitions: PolicyFactory = (server) =>
   queueing(server, (jobs) => [{ jobs, ways: server.ways }]);
 
-/** Guaranteed runs share half of the ways of each domain, and are balanced over the domains. */
+/**
+ * Runs with a slowdown guarantee share half of the cache ways of each LLC domain, and are balanced over the domains.
+ */
 export const twoClasses: PolicyFactory = (server) =>
   queueing(
     server,
@@ -53,7 +55,10 @@ export const twoClasses: PolicyFactory = (server) =>
         : open[0],
   );
 
-/** A guaranteed run waits for an empty domain. Other runs are packed together, so that some domains stay empty. */
+/**
+ * A run with a slowdown guarantee waits for an empty LLC domain. Other runs are packed together, so that some domains
+ * stay empty.
+ */
 export const domainPerGuarantee: PolicyFactory = (server) =>
   queueing(
     server,

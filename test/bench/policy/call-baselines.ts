@@ -1,5 +1,6 @@
 /**
- * The policies for calls that fsched is compared with. Any call may run on any domain at once, and may use every way.
+ * The policies for calls that fsched is compared with. Any call may start immediately on any LLC domain, and may use
+ * every cache way.
  */
 import { noPartitions } from './baselines.ts';
 import type { CallPolicyFactory } from './simulate-calls.ts';
@@ -44,7 +45,10 @@ export const unpartitionedCalls = staticMasks((ways) => ({
   others: 2 ** ways - 1,
 }));
 
-/** Guaranteed calls share half of the ways of each domain, and everything else shares the other half. */
+/**
+ * Calls with a slowdown guarantee share half of the cache ways of each LLC domain, and everything else shares the
+ * other half.
+ */
 export const twoClassesOfCalls = staticMasks((ways) => {
   const others = 2 ** Math.floor(ways / 2) - 1;
   return { guaranteed: 2 ** ways - 1 - others, others };

@@ -39,8 +39,8 @@ export interface Traffic {
 
 /**
  * Generates the traffic of a scenario. The CPU time of functions follows Zipf's law, so most functions are called
- * rarely. Every fifth function has a guarantee, starting with the fourth busiest, up to one such function per ten
- * cores. These functions get about a tenth of the calls.
+ * rarely. Every fifth function has a slowdown guarantee, starting with the fourth busiest, up to one such function per
+ * ten cores. These functions get about a tenth of the calls.
  */
 export function trafficOf(
   { server, load, streaming }: Scenario,

@@ -77,7 +77,7 @@ function summarize(trials: readonly Trial[]) {
     kept: keptOf(guaranteed),
     /** The geometric mean over the trials. */
     throughput: Math.exp(mean(trials.map(({ workMs, referenceMs }) => Math.log(workMs / referenceMs)))),
-    /** The share of guaranteed calls whose response would report that they got guaranteed ways. */
+    /** Among the calls with a slowdown guarantee, the share whose response would report guaranteed cache ways. */
     labelled: labelled.length / guaranteed.length,
     keptIfLabelled: keptOf(labelled),
     guaranteedWaitMs: mean(guaranteed.map(({ queuedMs }) => queuedMs)),

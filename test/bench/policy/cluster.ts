@@ -34,7 +34,7 @@ import { partitionsOf, topologyOf } from './worker.ts';
 
 export const NODE = 'server';
 const GOSSIP_MS = 500;
-/** A node reserves this many ways for the rest of the system, so benchmarks cannot use them. */
+/** A node reserves this many cache ways for the rest of the system, so benchmarks cannot use them. */
 const SYSTEM_WAYS = 2;
 /** Each simulated timing has a relative error of at most this fraction. */
 export const NOISE = 0.01;
@@ -61,7 +61,8 @@ export async function startCluster(
 
   const partitions = partitionsOf(server, isEnforced, clock);
   await partitions.start();
-  // A run without a mask stays in the root group. If ways are enforced, that group has only the reserved system ways.
+  // A run without a cache mask stays in resctrl's root group. If partitions are enforced, that group has only the
+  // cache ways that are reserved for the system.
   const unallocated = 2 ** server.ways - (isEnforced ? 2 ** (server.ways - SYSTEM_WAYS) : 1);
   const byId = new Map(jobs.map((job) => [job.id, job]));
   const leases = new Map<Job, Lease>();

@@ -45,7 +45,7 @@ export function slowdownsIn(programs: readonly Program[], bytes: number, fullByt
 
 export interface Occupant {
   readonly program: Program;
-  /** The ways that the program can fill. */
+  /** The bit mask of the cache ways that the program can fill. */
   readonly mask: number;
 }
 

@@ -1,8 +1,8 @@
 /**
- * fsched as a policy for calls. The production autoscaler places blocks and guarantees, and the production partition
- * manager gives each function its class. This file stands in for the router and the host: it reports their loads and
- * measurements, and starts a call on the least busy domain where a block of processes has free capacity. Processes
- * start at once.
+ * fsched as a policy for calls. The production autoscaler places blocks of handler processes and guaranteed cache
+ * ways, and the production partition manager gives each function its cache class. This file replaces the call router
+ * and the process host: it reports the loads and measurements that they would report, and starts a call on the least
+ * busy LLC domain where a block has free capacity. Processes start without delay.
  */
 import assert from 'node:assert/strict';
 import { TICK_MS } from '../../../node/invoke/policy.ts';

@@ -1,4 +1,4 @@
-/** fsched as a policy for runs. */
+/** fsched's scheduler, as one of the policies that the simulation of arriving runs compares. */
 import assert from 'node:assert/strict';
 import { popCount } from '../../../node/llc/masks.ts';
 import type { Lease } from '../../../node/llc/partitions/types.ts';

@@ -57,7 +57,10 @@ export interface Job {
   readonly maxSlowdown: number | null;
 }
 
-/** Returns the programs that may request a guarantee: those that are over 5 % slower with 2 MiB than with 32 MiB. */
+/**
+ * Returns the programs that may request a slowdown guarantee: those that are over 5 % slower with 2 MiB of cache than
+ * with 32 MiB.
+ */
 export function sensitiveOf(programs: readonly Program[]): Program[] {
   const sensitive = programs.filter(({ time }) => time(2 * MIB) > 1.05 * time(32 * MIB));
   if (sensitive.length === 0)

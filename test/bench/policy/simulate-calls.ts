@@ -13,14 +13,14 @@ import type { Policy } from './simulate.ts';
 /** Where a call or a run executes. */
 export interface Seat {
   readonly domain: number;
-  /** The ways that the call or run can currently fill. */
+  /** The bit mask of the cache ways that the call or run can currently fill. */
   readonly mask: number;
 }
 
 export interface CallSeat extends Seat {
   /** Reports `cpuMs` of additional CPU time that the call has used. */
   onCpu?(cpuMs: number): void;
-  /** Ends the call. Returns whether its response would say that it was guaranteed. */
+  /** Ends the call. Returns whether the call's response would report guaranteed cache ways. */
   end(cpuMs: number): boolean;
 }
 
@@ -133,7 +133,7 @@ function arrived<T extends { readonly arrivalMs: number }>(coming: T[], nowMs: n
 
 const inTurn = (tasks: readonly Task[]): Task[] => tasks.toSorted((a, b) => a.ranAtMs - b.ranAtMs);
 
-/** Gives the first tasks a core for one step, and returns the work that they do. */
+/** Runs one task per core for one time step, taking the tasks in order. Returns the work that they do, in ms. */
 function compute({ cores, ways, wayBytes }: Server, tasks: readonly Task[], nowMs: number): number {
   const running = tasks.slice(0, cores);
   const occupants = running.map(({ program, seat }) => ({ program, mask: seat.mask }));

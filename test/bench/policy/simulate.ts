@@ -1,13 +1,13 @@
 /**
- * Simulates arriving runs under one policy in virtual time. A run's speed changes whenever its neighbours or its ways
- * change.
+ * Simulates arriving runs under one policy in virtual time. A run's speed changes whenever its cache ways change, or
+ * the set of runs that share them.
  */
 import { EventClock } from '../../simulation/at-scale/event-clock.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { slowdownsIn } from './contention.ts';
 import type { Job, Server } from './scenarios.ts';
 
-/** Running jobs that share ways of one domain. */
+/** Running jobs that share the same cache ways of one LLC domain. */
 export interface Partition {
   readonly domain: number;
   readonly ways: number;

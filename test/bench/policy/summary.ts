@@ -9,7 +9,7 @@ export interface Trial {
 
 export interface Summary {
   readonly guarantees: number;
-  /** The number of guaranteed runs that exceeded their allowed slowdown. Queue time is not counted. */
+  /** The number of runs that exceeded their guaranteed slowdown bound. Queue time does not count as slowdown. */
   readonly violations: number;
   /** The ratio of the reference's makespan to the policy's makespan, as the geometric mean over the trials. */
   readonly throughput: number;

@@ -1,6 +1,6 @@
 /**
- * The simulated worker's partitions: the production partition manager on an emulated resctrl, or only the way
- * accounting of a node without resctrl.
+ * The simulated worker's cache partitions. The worker either runs the production partition manager on an emulated
+ * resctrl, or only counts cache ways, as a node without resctrl does.
  */
 import type { Clock } from '../../../node/lib/ports.ts';
 import { EmulatedResctrl } from '../../../node/llc/emulator/emulator.ts';

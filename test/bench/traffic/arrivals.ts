@@ -15,7 +15,10 @@ export function poisson(random: Prng, perSecond: number, durationMs: number): nu
   return moments;
 }
 
-/** Repeats each request after uniformly distributed pauses. Its first call comes within the shortest pause. */
+/**
+ * Repeats each request after uniformly distributed pauses. The first call of each request comes within the shortest
+ * pause.
+ */
 export function periodic(
   random: Prng,
   requests: readonly Request[],

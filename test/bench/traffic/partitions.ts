@@ -1,6 +1,7 @@
 /**
- * Scenarios that test which ways calls get. They use the resctrl emulator, so no real cache is partitioned. They rely
- * on the header `fsched-cache`. `npm run test:vm` checks that header against a real kernel's resctrl.
+ * Scenarios that test which cache ways a call gets. They use the resctrl emulator, so no real cache is partitioned.
+ * They rely on the response header `fsched-cache`. `npm run test:vm` checks that header against a real kernel's
+ * resctrl.
  */
 import assert from 'node:assert/strict';
 import { prng } from '../../simulation/prng.ts';
@@ -14,7 +15,10 @@ const EMULATED = ['--llc', 'emulated'];
 const NODE = 'two CPUs, EMULATED resctrl with 16 ways';
 const RESERVE_WAYS = 2;
 
-/** Counts the served calls whose cache report matches or is missing. Returns null if no call has a cache report. */
+/**
+ * Counts the served calls whose `fsched-cache` header satisfies `matches` or is missing. Returns null if no served
+ * call has that header.
+ */
 function countCalls(outcomes: readonly Outcome[], matches: (cache: ReportedCache) => boolean): number | null {
   const caches = outcomes.filter(isServed).map(({ cache }) => cache);
   if (caches.every((cache) => cache === null)) return null;
@@ -47,8 +51,8 @@ export const busy: Scenario = async (settings) => {
   const outcomes = await repeatFor(scaled(12_000, settings), names.length, (client) =>
     call(node, names[client] as string, { cpu_ms: 500 }),
   );
-  // The header reports the fewest ways that a call had. No function here has a curve, so all calls should get the same
-  // number of ways.
+  // The `fsched-cache` header reports the fewest cache ways that a call had. No function here has been benchmarked, so
+  // all calls should get the same number of ways.
   const most = Math.max(RESERVE_WAYS + 1, ...outcomes.map(({ cache }) => cache?.ways ?? 0));
   const lost = countCalls(outcomes, ({ ways, enforcement }) => ways < most || enforcement !== 'emulated');
   return {
@@ -86,8 +90,8 @@ export const guarantee: Scenario = async (settings) => {
     repeatFor(durationMs, 1, neighbour),
   ]);
 
-  // The node may resize the guaranteed partition, so check the neighbour only against the ways that every call of the
-  // guaranteed function had.
+  // The node may resize the partition of the function with the slowdown guarantee. So compare the other function's
+  // mask only with the cache ways that every guaranteed call had.
   const held = own.filter(isServed).reduce((mask, { cache }) => mask & (cache?.mask ?? 0), -1);
   const isBestEffort = (cache: ReportedCache): boolean => cache.class !== 'guaranteed';
   return {

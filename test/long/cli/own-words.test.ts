@@ -26,7 +26,7 @@ test('every endpoint that an error message mentions has a CLI equivalent', () =>
   const sources = globSync('node/{master,membership,rest,service}/**/*.ts', { cwd: ROOT });
   const said = sources.flatMap((name) =>
     [...readFileSync(join(ROOT, name), 'utf8').matchAll(/[^`'"]*(?:GET|see) \/[a-z/]+ ?(?:lists|tells)?/g)]
-      // A trailing slash is followed by an id in the real message.
+      // In the real error message, an id follows the trailing slash.
       .map(([clause]) => clause.replace(/\/$/, `/${ID}`))
       .filter((clause) => /lists|tells|see \//.test(clause)),
   );

@@ -44,7 +44,7 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
     return reading.value;
   }
 
-  /** Returns the slowdown for each number of ways, as a benchmark would measure it. */
+  /** Returns the slowdown for each number of cache ways, as a benchmark would measure it. */
   async function curve(program: string, size: number): Promise<Map<number, number>> {
     const binary = compile(program, folder);
     const points: { ways: number; seconds: number[] }[] = [];

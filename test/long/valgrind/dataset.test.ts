@@ -133,7 +133,8 @@ describe('the committed numbers', { skip: await otherTools() }, () => {
       const execution = { program, inputSize: curve.inputSize };
       const counts = await measure(execution, { tool, scratch: folder, signal });
       const again = curveOf(execution, counts, table.value.geometry);
-      // Python looks up its script's owner and modification time, and the instruction count depends on their digits.
+      // Python looks up its script's owner and modification time, and the instruction count depends on the digits of
+      // those values. Python programs therefore get a tolerance.
       const tolerance = each.language === 'python' ? 1e-3 : 1e-9;
       assert.equal(again.points.length, curve.points.length);
       for (const [at, { seconds }] of again.points.entries()) {

@@ -37,15 +37,15 @@ const TERM = 1;
 const TIME_LIMIT_MS = 3_600_000;
 /** The time until a connection to a dead node is refused. */
 const REFUSAL_MS = 3;
-/** One notice in this many is encoded, to estimate the gossip volume. */
+/** One gossiped capacity notice in this many is encoded, to estimate the gossip volume. */
 const SIZE_SAMPLE_INTERVAL = 16;
 /**
- * A run that is longer than this gets spare ways from its node, so the planner adds no ways for generosity
- * (`way-planner.ts`).
+ * A run that is longer than this gets spare cache ways from its node, so the planner adds no extra ways for the
+ * generosity setting (`way-planner.ts`).
  */
 const LONG_MS = 2_000;
 
-/** The slowdown for each number of ways, relative to the whole cache. */
+/** The slowdown for each number of cache ways, relative to the whole cache. */
 export type Slowdowns = readonly number[];
 
 export interface Work {

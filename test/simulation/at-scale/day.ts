@@ -253,7 +253,7 @@ class Day {
 const isOneOf = ({ oneIn, from }: { readonly oneIn: number; readonly from: number }, at: number): boolean =>
   at % oneIn === from;
 
-/** Returns each curve's slowdown with 1, 2, … ways. */
+/** Returns each curve's slowdown with 1, 2, … cache ways. */
 function slowdownsOf({ geometry, curves }: CurveSet): readonly Slowdowns[] {
   return curves.map(({ points }) => {
     const whole = points.find(({ ways }) => ways === geometry.ways)?.seconds ?? 1;
@@ -263,7 +263,7 @@ function slowdownsOf({ geometry, curves }: CurveSet): readonly Slowdowns[] {
   });
 }
 
-/** The fewest ways that keep the slowdown within 5 %. */
+/** The fewest cache ways that keep the slowdown within 5 %. */
 const waysFor = (slowdown: Slowdowns): number =>
   1 +
   Math.max(

@@ -1,6 +1,6 @@
 /**
- * A machine that executes runs in virtual time. The production allocator assigns its ways. A run's duration follows
- * from its curve and its ways, without any other interference.
+ * A machine that executes runs in virtual time. The production allocator assigns the machine's cache ways. A run's
+ * duration follows from its slowdown curve and its ways, without any other interference.
  */
 
 import type { Cancel, Clock } from '../../../node/lib/ports.ts';
@@ -40,7 +40,7 @@ export interface MachineOptions {
 
 export interface MachineDependencies {
   readonly clock: Clock;
-  /** Returns the duration of a run with this number of ways. */
+  /** Returns the duration of a run with this number of cache ways. */
   readonly lengthMs: (runId: string, ways: number) => number;
   /**
    * Resolves when the master has accepted the report.
@@ -133,7 +133,9 @@ export class Machine {
     });
   }
 
-  /** Returns the number of free ways. The result is cached per way state, because a way state is immutable. */
+  /**
+   * Returns the number of free cache ways. The allocator's states are immutable, so the result is memoized per state.
+   */
   #freeWays(): number {
     if (this.#known.state !== this.#ways)
       this.#known = { state: this.#ways, free: largestAllocation(this.#ways, 0) };
@@ -166,7 +168,7 @@ export class Machine {
     return { type: 'ok' };
   }
 
-  /** Releases the run's ways, which may promote runs from the shared pool to their own partitions. */
+  /** Releases the run's cache ways, which may promote runs from the shared pool to their own partitions. */
   #free(runId: string): void {
     const attempt = this.#attempts.get(runId);
     if (attempt === undefined) return;

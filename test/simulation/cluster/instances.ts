@@ -34,7 +34,10 @@ const HANDLERS: readonly Task[] = [
   ...['guaranteed-a', 'guaranteed-b'].map(guaranteed),
 ];
 
-/** With this curve, the two guaranteed functions need five of eight ways each, so they do not fit on one domain. */
+/**
+ * With this slowdown curve, the two functions with a slowdown guarantee need five of eight cache ways each, so they do
+ * not both fit on one LLC domain.
+ */
 const POINTS = [1, 2, 3, 4, 5, 6, 7, 8].map((ways) => ({ ways, seconds: [ways < 5 ? 2 : 1] }));
 
 export const HANDLER_SETUP: readonly Command[] = [
@@ -79,7 +82,7 @@ export class SimulatedHandlers {
 export class Callers {
   /** The number of calls that returned their own event. */
   answered = 0;
-  /** The number of checks during which a function held a guarantee. */
+  /** The number of invariant checks during which a function held exclusive cache ways. */
   guarantees = 0;
   violation: Violation | null = null;
   readonly #random: Prng;
@@ -146,7 +149,8 @@ export class Callers {
   }
 
   /**
-   * Checks the allocated ways by recounting the instance records, independently of the sums that the scheduler reads.
+   * Checks the allocated cache ways by recounting the instance records, independently of the sums that the scheduler
+   * reads.
    */
   #checkWays({ stateStore, capacity }: WholeNode): void {
     const instances = stateStore.instances.all().filter(({ isAllocated }) => isAllocated);
@@ -174,8 +178,8 @@ export class Callers {
   }
 
   /**
-   * Whether the block of processes may be serving calls. A draining block may, unless it was idle before the drain.
-   * Only the record of its previous generation shows that.
+   * Whether the instance, a block of handler processes, may be serving calls. A draining instance may still serve
+   * calls unless it was idle before the drain, which only the record of its previous generation shows.
    */
   #mayHaveCalls({ spec, state, generation }: Instance): boolean {
     if (state === 'draining') return this.#serving.has(`${spec.id} ${generation - 1}`);

@@ -68,7 +68,7 @@ export interface World {
   readonly network: Network;
   readonly random: Prng;
   readonly logger: Logger;
-  /** Broadcasts a node's capacity notice. */
+  /** Gossips a node's free capacity to the other nodes. */
   readonly gossip: (notice: CapacityNotice) => void;
   /** Called when a node executes a run that crashes it. */
   readonly onPoison: (node: string) => void;
@@ -189,7 +189,7 @@ export class WholeNode implements Listener {
       ...common,
       mesh: { ...mesh, invoke: (...call) => network.invoke(this, ...call) },
       leader: () => consensus.status().leader,
-      // Digests are not simulated.
+      // The master's gossiped digests are not simulated, so the state counts as fresh whenever a leader is known.
       staleMs: () => (consensus.status().leader === null ? null : 0),
       sites: this.#worker.sites,
       sizeOf: () => 0,
@@ -246,7 +246,7 @@ export class WholeNode implements Listener {
     return this.#control.answer(from, request);
   }
 
-  /** Publishes the node's capacity notice. */
+  /** Gossips this node's free capacity to the other nodes. */
   publishCapacity(): void {
     this.#sequence += 1;
     const { runs, domains } = this.#worker.capacity();

@@ -1,6 +1,6 @@
 /**
- * Submits bursts of short handler runs during random faults, so that the master pipelines them in lanes. Also checks
- * the invariants of lanes.
+ * Submits bursts of short handler runs during random faults, so that the master pipelines them in lanes. A lane is a
+ * worker's queue of short runs that share one reservation. Also checks the invariants of lanes.
  */
 import type { Cancel, Clock } from '../../../node/lib/ports.ts';
 import { isPlaced } from '../../../protocols/schema/run.ts';
@@ -40,7 +40,8 @@ export class ShortRuns {
   }
 
   /**
-   * Checks the outcome of every short run. Returns the number of runs that followed another run in a lane.
+   * Checks the outcome of every short run. Returns the number of runs that were queued on a worker behind another run,
+   * in the same lane.
    * @throws Violation if an invariant was broken
    */
   judge({ stateStore }: WholeNode): number {

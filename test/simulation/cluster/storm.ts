@@ -34,9 +34,9 @@ export interface StormResult {
   readonly accepted: number;
   /** The number of direct invocations that returned their value. */
   readonly invoked: number;
-  /** The number of invariant checks during which a function held exclusive ways. */
+  /** The number of invariant checks during which a function held exclusive cache ways. */
   readonly guarantees: number;
-  /** The number of runs that were pipelined behind another run in a lane. */
+  /** The number of runs that were queued on a worker behind another run, and shared that run's reservation. */
   readonly pipelined: number;
   /** Attempts that had to be repeated. */
   readonly repeated: number;
@@ -212,7 +212,7 @@ class Cluster {
       overtaken += run?.rival?.beaten === undefined ? 0 : 1;
       // A run that repeatedly loses its node may be abandoned, and its state reports that.
       if (run?.state === 'lost' && run.attempts >= MAX_ATTEMPTS) givenUp.add(runId);
-      // A run may also be abandoned if random crashes made it look like their cause.
+      // A run may also be abandoned if its nodes crashed at random and the master blamed the run for the crashes.
       if (run?.state === 'failed' && run.deaths !== undefined && this.#faults.crash) givenUp.add(runId);
       const stdout = run?.result?.stdout;
       if (stdout?.kind === 'inline' && !this.#outputs.has(stdout.data))

@@ -18,7 +18,10 @@ export interface HandlerCase {
    */
   readonly events?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
-  /** Compares with the client of Node.js 24 and later, which has no callbacks and takes plain return values. */
+  /**
+   * Whether to compare with AWS's client for Node.js 24 and later, which has no callbacks and takes plain return
+   * values.
+   */
   readonly isNode24?: boolean;
   /** fsched's responses, if they deliberately differ from AWS's. docs/lambda.md lists each such difference. */
   readonly ours?: readonly string[];

@@ -1,4 +1,4 @@
-/** Requests to function URLs whose bodies the caller reads and writes itself. */
+/** Sends requests to function URLs, and lets the caller stream the request and response bodies. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type ClientRequest, type IncomingMessage, type RequestOptions, request } from 'node:http';
