@@ -63,7 +63,7 @@ test('a canary gets its share of calls, has its own statistics and logs, and can
   assert.equal((await invoke('web')).json.arn, 'web');
 });
 
-test('runs and arrays resolve an alias, and a retry returns the original run after the alias moves', async () => {
+test('runs and arrays resolve an alias, and a repeated request keeps its run after the alias moves', async () => {
   const durable = async (key: string) =>
     (await invoke('web@live', {}, node, { 'idempotency-key': key })).json;
   await api.ok('PUT', LIVE, { version: 1 });
@@ -89,7 +89,7 @@ test('a batch of runs can be routed to the canary, and an array warns that it ig
   await api.ok('PUT', LIVE, { version: 2 });
 });
 
-test('an alias stays within its tenant, needs the operate scope, and cannot be shadowed by a deploy', async () => {
+test('an alias is private to its tenant, needs the operate scope, and cannot be shadowed by a deploy', async () => {
   await api.ok('PUT', '/tenants/other', {});
   const callerWith = async (fields: object) =>
     new TenantCaller(node, await api.ok('POST', '/tokens', { kind: 'api', ...fields }));

@@ -56,7 +56,7 @@ test('one node validates, runs and cancels arrays', async (t) => {
   );
 
   await t.test(
-    'an array is submitted in full although the output pipe is closed, and other runs are still admitted',
+    "a huge array is fully submitted although the CLI's output is closed, and blocks no other submission",
     async () => {
       const child = start('--array', '1-100000', ...NEVER);
       child.stdout.destroy();

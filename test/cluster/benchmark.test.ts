@@ -54,7 +54,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.deepEqual((await node.get('/cluster')).json.members[0].profilers, ['cachegrind', 'wallclock']);
   });
 
-  test('a benchmark finds a cliff in the curve, and later runs get their ways from that curve', async () => {
+  test('a benchmark finds where run time drops with cache size, and later runs get cache ways to match', async () => {
     const task = await upload('sweep');
     const request = { command: './sweep', task_id: task, input_size: 700 };
     const reply = await node.post('/controller/task/benchmark', request);
@@ -123,7 +123,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.match(reply.json.message, /no node .*resctrl/);
   });
 
-  test('a client that disconnects cancels its benchmark, which frees its ways and stores no profile', async () => {
+  test('a benchmark whose client disconnects is cancelled, frees its cache ways and stores no profile', async () => {
     const task = await upload('arithmetic');
     const request = { command: './arithmetic', task_id: task, input_size: 400_000_000 };
     const client = new AbortController();

@@ -61,7 +61,7 @@ test('a version that fails to load goes live only if no working version would be
   assert.equal((await node.get('/functions/f@4')).status, 200);
 });
 
-test('an update leaves the other settings unchanged, and a secret variable reaches only the handler', async () => {
+test('a function update changes only the given settings, and a secret variable reaches only the handler', async () => {
   const password = 'hunter2-of-this-test';
   user.write({ 'g/app.py': source('g'), 'g/fsched.json': '{"url": "token"}', password: `${password}\r\n` });
   await user.ok(
@@ -114,7 +114,7 @@ test('a function URL for a handler that expects payload format 1.0 causes a warn
   assert.match(warnings.join(), /--url-payload/);
 });
 
-test('--watch deploys each save, survives broken code, follows the logs and retains three versions', async () => {
+test('deploy --watch deploys each save, survives broken code, follows logs and retains three versions', async () => {
   const logging = (tag: string) => `${source(tag)}print("loading ${tag}", flush=True)\n`;
   user.write({ 'w/app.py': logging('1') });
   const uploads = (await node.get('/files')).json.files.length;

@@ -128,7 +128,7 @@ class Node implements AsyncDisposable {
 }
 
 describe('a node whose kernel', () => {
-  test('without a free CLOSID, best-effort runs share a partition that outlives the first run', async () => {
+  test('with no resctrl class id free, best-effort runs share a partition that outlives the first run', async () => {
     await using node = await Node.start({ closids: 3 });
     const free = await node.freeWays();
     const first = await node.submit();
@@ -153,7 +153,7 @@ describe('a node whose kernel', () => {
     await node.assertClean(free);
   });
 
-  test('runs are unenforced while all RMIDs are in limbo, and enforced again once RMIDs are free', async () => {
+  test('runs get no cache partition while the kernel has no free monitoring id, and get one again later', async () => {
     await using node = await Node.start({ rmids: 3, limboMs: Number.POSITIVE_INFINITY });
     const free = await node.freeWays();
     for (let used = 0; used < 2; used++)

@@ -6,7 +6,7 @@ import { BUNDLE, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { NODE, SLEEPER, UNTIL_WOKEN, wakeUntil } from './programs.ts';
 
-test('a run waits for a whole spread array across a failover, and another tenant cannot depend on it', async () => {
+test('a run waits for a whole array across a failover, and another tenant cannot depend on that run', async () => {
   await using cluster = await TestCluster.of(3);
   const [master, node] = [await cluster.master(), await cluster.follower()];
   const fsched = async (...args: string[]): Promise<string> =>

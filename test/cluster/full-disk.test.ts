@@ -159,7 +159,7 @@ test('a node whose disk was filled by another program reports it, refuses work, 
   assert.equal((await uploadStatus(node, 1000)).status, 200);
 });
 
-test("a node starts without ballast on a disk that a crashed run filled, and removes that run's files", {
+test("a node with no ballast file starts on a disk that a crashed run filled, and deletes that run's files", {
   skip: NO_SMALL_DISK,
 }, async () => {
   using disk = new SmallDisk(128 * MIB);

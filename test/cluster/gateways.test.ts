@@ -191,7 +191,7 @@ describe('a node with a gateway', { timeout: 600_000 }, () => {
   });
 });
 
-test('over TLS a gateway serves calls, relays other requests, and takes a new certificate', {
+test('over TLS a gateway serves calls, relays other requests, and loads a renewed certificate', {
   skip: noCertificates,
   timeout: 600_000,
 }, async () => {

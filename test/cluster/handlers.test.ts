@@ -65,7 +65,7 @@ test("a handler's exception is reported with its type, message and stack, also i
   assert.match(await user.fails(1, 'benchmark', 'broken', '5', ...QUICK), /about to fail[\s\S]*line 4/);
 });
 
-test('a run whose input size is guessed from an event field names that field and gets no prediction', async () => {
+test('a run whose input size is guessed from an event field reports that field, and gets no prediction', async () => {
   await deploy('guessed.py', ECHO);
   await user.ok('benchmark', 'guessed', '100000', '--event', '{"size":100000}', ...QUICK);
   const run = await user.json('invoke', '--durable', 'guessed', '{"size":100000}');

@@ -131,7 +131,7 @@ test('a failed image deploy leaves the live version unchanged, and a moved tag a
   assert.partialDeepStrictEqual(await invoke(), { data: 'one', level: 'image' });
 });
 
-test('a compressed image archive runs as a plain program with an input, and is benchmarked without simulation', {
+test('an image from a compressed archive runs as a program with an input file, but not under cachegrind', {
   skip,
 }, async () => {
   const content = new ImageContent();

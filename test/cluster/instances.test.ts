@@ -100,7 +100,7 @@ test('--min-instances loads instances before any call, and a superseded version 
   );
 });
 
-test('calls that wait each get a process, even if they outnumber the CPUs of the cluster', async () => {
+test('calls to a sleeping handler each get a process, even if they outnumber the CPUs of the cluster', async () => {
   await deploy('waits', 'a');
   const count = Math.min(40, 3 * availableParallelism() + 4);
   const stuck = Promise.all(Array.from({ length: count }, () => invoke('waits', { sleep: 600 })));

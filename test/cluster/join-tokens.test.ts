@@ -119,7 +119,7 @@ test('a removed member cannot rejoin by invitation, with its old data or with an
   assert.equal((await first.get('/cluster')).json.members.length, 1);
 });
 
-test('members work without a revoked token: the founding node deletes it, and health flags a copy', async () => {
+test('members keep working after their join token is revoked, and health warns of a leftover copy', async () => {
   await using cluster = await TestCluster.of(1);
   const { first } = cluster;
   const copy = join(first.dataDir, '..', 'copy-of-the-token');
@@ -157,7 +157,7 @@ test('members work without a revoked token: the founding node deletes it, and he
   assert.ok((await second.inspect()).tables.fingerprint);
 });
 
-test('the founding token expires, which affects only nodes that have yet to join', async () => {
+test("the cluster's first join token expires, which affects only nodes that have yet to join", async () => {
   await using cluster = await TestCluster.create();
   const first = await cluster.add(['--founding-token-ttl', '1s']);
   await eventually('the token to expire', async () => {

@@ -281,7 +281,7 @@ testOnLoopback(
     );
 
     await t.test(
-      "Lambda's API does not show a secret that replaces one of its environment variables",
+      "Lambda's API no longer shows an environment variable once a secret replaces it",
       async () => {
         await on('update_function_configuration', { Environment: { Variables: { WORD: 'old', KEPT: 'k' } } });
         const { status } = await node.request(`/functions/${FunctionName}`, {

@@ -195,7 +195,7 @@ test("AWS's Lambda clients and runtimes work with a cluster and its function URL
     },
   );
 
-  await t.test('FastAPI works through Mangum', needsBuilds, async () => {
+  await t.test('FastAPI works through the Lambda adapter Mangum', needsBuilds, async () => {
     user.write({ 'web/app.py': WEB, 'web/requirements.txt': 'fastapi\nmangum\n' });
     const { function_url: url } = await user.json('deploy', 'web', '--url', 'public', '--concurrency', '4');
     const item = await requestUrl(`${url}/items/caf%C3%A9?tag=a&tag=b%2Cc`, { cookie: 'x=1; y=2' });

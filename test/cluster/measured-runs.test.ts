@@ -6,7 +6,7 @@ import { TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { FunctionUser } from '../support/function-user.ts';
 
-test("the first burst of a waiting handler's runs may outnumber the CPUs before any run has finished", async () => {
+test('a sleeping handler gets more concurrent runs than there are CPUs, even before any run finishes', async () => {
   await using cluster = await TestCluster.of(1);
   using user = new FunctionUser(await cluster.master());
   user.write({ 'wait.py': 'import time\ndef handler(event):\n    time.sleep(600)\n' });

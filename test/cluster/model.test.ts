@@ -58,7 +58,7 @@ describe('the predictor in a cluster', () => {
     assert.equal((await follower.post('/predictor/model/select', { version: 0 })).status, 200);
   });
 
-  test('a timing-only benchmark yields no slowdown bound, in the run or in any explanation', async () => {
+  test('after a wall-clock benchmark, neither a run nor an explanation claims a slowdown bound', async () => {
     const task = await follower.upload('squares.mjs', SQUARES);
     const request = { command: NODE, task_id: task, input_size: 100 };
     assert.equal(
@@ -86,7 +86,7 @@ describe('the predictor in a cluster', () => {
     }
   });
 
-  test('run times are replicated and reveal drift, but unenforced runs do not make a task ready', async () => {
+  test('replicated run times reveal a slowdown, but unpartitioned runs do not replace a benchmark', async () => {
     await follower.upload('moody.mjs', VARIABLE_SLEEPER, { command: NODE });
     const [task] = (await follower.get('/tasks')).json.tasks;
     await submitMany(10, 0);

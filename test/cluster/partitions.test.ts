@@ -10,7 +10,7 @@ import { NODE, SLEEPER, SQUARES, UNTIL_WOKEN, wakeUntil } from './programs.ts';
 const CLI = join(import.meta.dirname, '../../dist/fsched.js');
 const run = promisify(execFile);
 
-test('a node on the emulator creates partitions, and reports them as unenforced', async () => {
+test('a node on the resctrl emulator creates cache partitions, and reports that they are not enforced', async () => {
   await using cluster = await TestCluster.of(1, ['--llc', 'emulated', '--llc-geometry', '8x1MiB']);
   const { first } = cluster;
   await first.upload('sleeper.mjs', SLEEPER, { command: NODE });

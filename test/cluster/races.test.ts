@@ -4,7 +4,7 @@ import { TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { NODE, processesOf, SLEEPER, UNTIL_WOKEN, wakeUntil } from './programs.ts';
 
-test('a straggler gets a speculative attempt on another node, which wins', async () => {
+test('an unusually slow run gets a speculative attempt on another node, and that attempt finishes first', async () => {
   await using cluster = await TestCluster.of(3);
   const node = await cluster.follower();
   await node.upload('sleeper.mjs', SLEEPER, { command: NODE });

@@ -17,7 +17,7 @@ function fsched(...args: string[]): Promise<{ code: number; stdout: string; stde
 const namesOf = async (node: DaemonProcess): Promise<string[]> =>
   (await node.get('/tasks')).json.tasks.map(({ name }: { name: string }) => name);
 
-test('after two of three voters are lost, the last one recovers alone and a new node joins it', async () => {
+test('after two of three voters are lost, the surviving voter recovers alone and a new node joins it', async () => {
   await using cluster = await TestCluster.of(3);
   const [left, lost] = cluster.nodes as [DaemonProcess, DaemonProcess];
   const task = await left.upload('kept.sh', 'echo kept\n');

@@ -11,7 +11,7 @@ import { listInterface } from '../compat/interface.ts';
 import { TestCluster } from '../support/daemon-process.ts';
 import { FunctionUser } from '../support/function-user.ts';
 
-test('every item of each released interface still exists', async () => {
+test('every route, field, flag, config key, metric and client export of earlier releases still exists', async () => {
   await using cluster = await TestCluster.of(1);
   const node = cluster.first;
   // Some metrics have labels only after a benchmark, a run and a direct call.

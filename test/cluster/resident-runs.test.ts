@@ -15,7 +15,7 @@ def handler(event):
     return len(calls)
 `;
 
-test("a resident process enters each run's partition, gets no secrets, and ends with its function", async () => {
+test("a reused handler process joins each run's partition, gets no secrets, and ends with its function", async () => {
   await using cluster = await TestCluster.of(1, ['--llc', 'emulated']);
   using user = new FunctionUser(await cluster.master());
   user.write({ 'counter.py': COUNTER, key: 'secret' });

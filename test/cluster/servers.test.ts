@@ -50,7 +50,7 @@ user.write({ 'api/server.py': SERVER });
 
 const invoke = (event: object, query = '') => node.post(`/functions/api/invoke${query}`, event);
 
-test('a server that does not start fails even its first deployment, and shows its output', async () => {
+test('a web server that does not start fails even its first deployment, and the error shows its output', async () => {
   assert.match(
     await user.fails(1, 'deploy', 'api', '--serve', 'echo no database; exit 3'),
     /status 3.*no database/s,

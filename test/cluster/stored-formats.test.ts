@@ -69,7 +69,7 @@ test('this build restores and serves a format 1 backup of 108c8d9', async () => 
   await assertServes(node, fixture);
 });
 
-test('a founding node whose log was removed does not found a second cluster', async () => {
+test('the node that created a cluster does not create a second cluster after its log is removed', async () => {
   await using cluster = await TestCluster.of(1);
   const node = cluster.first;
   const { peer } = node;

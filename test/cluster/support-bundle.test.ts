@@ -37,7 +37,7 @@ async function bundle(node: DaemonProcess, file: string) {
   );
 }
 
-test('a support bundle has no secrets, and describes a node that has a master, has none or is down', async () => {
+test('a support bundle has no secrets, and describes a node with a master, without a master, or down', async () => {
   await using cluster = await TestCluster.of(3);
   const node = await cluster.follower();
   const secret = { S: Buffer.from(OF_A_FUNCTION).toString('base64') };

@@ -104,7 +104,7 @@ test('REST resolves names and versions in the tenant of the token or header', as
   for (const { api, sees } of callers) assert.deepEqual(tenantsOf((await api.ok('GET', '/runs')).runs), sees);
 });
 
-test('a name that only another tenant uses is not found, even by a caller that sees that tenant', async () => {
+test('a function name of another tenant is not found, even by a caller that may list that tenant', async () => {
   for (const { api, tenant } of callers) {
     for (const other of callers.filter((each) => each.tenant !== tenant)) {
       const function_name = `only-${other.tenant}`;

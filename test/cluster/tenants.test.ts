@@ -7,7 +7,7 @@ import { eventually } from '../support/eventually.ts';
 /** Sleeps briefly and then echoes its standard input, which identifies the run. */
 const PROGRAM = 'sleep 0.2\ncat\n';
 
-test('two tenants stay isolated, and a limit of one run holds when the master is killed', async () => {
+test("two tenants stay isolated, and a tenant's limit of one concurrent run survives a master failover", async () => {
   await using cluster = await TestCluster.of(3);
   await cluster.untilVoters(3);
   const { first } = cluster;

@@ -11,7 +11,7 @@ const CLIENT = { trace: '4bf92f3577b34da6a3ce929d0e0e4736', span: '00f067aa0ba90
 /** Prints the trace context that the program would pass on to its own calls. */
 const REPORTER = 'console.log(process.env.TRACEPARENT ?? "nothing")';
 
-test("a run forms one span tree across nodes, from its client's TRACEPARENT to its program's", async () => {
+test("a run's spans on all nodes form one trace, which extends from the client to the program", async () => {
   await using collector = await TraceCollector.start();
   await using cluster = await TestCluster.of(3, ['--otlp-endpoint', collector.url]);
   const follower = await cluster.follower();

@@ -66,7 +66,7 @@ test('RabbitMQ triggers run functions for queued messages', {
     });
   const warns = async () => JSON.stringify(await api.ok('GET', '/cluster')).includes('fsched trigger list');
 
-  await t.test('a message over TLS gets an exact reply, and one message id gives one run', async () => {
+  await t.test('a trigger over TLS loses no digits in a reply, and runs a message id once', async () => {
     await user.ok(
       'trigger',
       'add',
@@ -161,7 +161,7 @@ test('RabbitMQ triggers run functions for queued messages', {
   );
 
   await t.test(
-    'a trigger recreates a deleted dead-letter queue, and recovers when its own deleted queue is recreated',
+    'a trigger recreates a deleted dead-letter queue, and resumes when its source queue is recreated',
     async () => {
       await channel.deleteQueue('jobs.dead-letter');
       send('jobs', '{', { replyTo: '' });
@@ -216,7 +216,7 @@ test('RabbitMQ triggers run functions for queued messages', {
     },
   );
 
-  await t.test("a trigger's connection obeys the dial rules and verifies the certificate", async () => {
+  await t.test("a trigger obeys --allow-dial and verifies the broker's certificate", async () => {
     const dial = (url: string, allowed: string[]) =>
       connectAmqp(
         new DialRules({ listen: [], allowed }),

@@ -131,7 +131,7 @@ test('a cluster runs images that buildah has built', { skip }, async (t) => {
   });
 
   await t.test(
-    'a Runtime API client runs from a zstd image in an index, and from both kinds of archive',
+    'a Runtime API client runs from a multi-platform zstd image, an OCI archive and a Docker archive',
     async () => {
       await buildah('manifest', 'create', 'index');
       await build('container', '--no-cache', '--arch', 's390x', '-t', 'foreign');

@@ -111,7 +111,7 @@ const PNPM_WORKSPACE = { 'pnpm-workspace.yaml': 'packages:\n  - packages/*\n' };
 
 describe('a build installs what npm installs', { concurrency: 2 }, () => {
   for (const isLocked of [true, false]) {
-    test(`dev dependencies decide the versions of overrides and peers (locked: ${isLocked})`, async (t) => {
+    test(`dev dependencies set the versions of overrides and peer dependencies (locked: ${isLocked})`, async (t) => {
       const manifest = {
         dependencies: { top: '1', plugin: '1' },
         devDependencies: { leaf: '1.0.0', tool: '1' },

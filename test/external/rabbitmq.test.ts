@@ -161,7 +161,7 @@ async function testBroker(t: TestContext, prefix?: string): Promise<void> {
   });
 
   await t.test(
-    'a trigger refuses a RabbitMQ stream and says so, also if the stream replaces its queue',
+    'a trigger refuses a RabbitMQ stream with a reason, even one that later replaces its queue',
     async () => {
       const stream = { arguments: { 'x-queue-type': 'stream' } };
       await channel.assertQueue('log', stream);

@@ -111,11 +111,11 @@ test('Django runs under gunicorn', async (t) => {
       assert.deepEqual(json(), { name: 'café', tags: ['a', 'b,c'], form: { x: '1' }, url });
     }
   });
-  await t.test("a gunicorn worker survives a freeze that outlasts gunicorn's default timeout", async () => {
+  await t.test('a gunicorn worker survives being frozen beyond its default timeout', async () => {
     await delay(33_000);
     assert.equal((await invoke('shop', {})).pid, pid);
   });
-  await t.test('an error at import fails the deployment, although the port was open', async () => {
+  await t.test('an import error fails the deployment, although the port was open', async () => {
     user.write({ 'shop/site_wsgi.py': 'import nosuchmodule' });
     assert.match(
       await user.fails(1, 'deploy', 'shop', '--serve', 'gunicorn site_wsgi'),

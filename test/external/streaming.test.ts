@@ -74,7 +74,7 @@ test("response streaming works with AWS's clients", async (t) => {
     );
   });
 
-  await t.test('a bootstrap streams through the Runtime API', needsGo, async () => {
+  await t.test('a custom runtime streams via the Runtime API', needsGo, async () => {
     await buildBootstrap(
       join(user.directory, 'go'),
       join(import.meta.dirname, '../support/streaming/main.go'),

@@ -34,7 +34,7 @@ async function heard(from: Node, to: readonly Node[], sequence: number) {
   }
 }
 
-test('sixteen nodes on one address all receive the capacity notices of the others unchanged', async () => {
+test('sixteen nodes on one address each receive the gossiped capacity of all other nodes unchanged', async () => {
   // By default, gossipsub ignores a peer that shares its address with fourteen others.
   await using fleet = await Fleet.of(16);
   await fleet.form();
@@ -54,7 +54,7 @@ test('sixteen nodes on one address all receive the capacity notices of the other
   assert.deepEqual(own, [], 'no node receives its own notice');
 });
 
-test('members receive the digest of the master', async () => {
+test('members receive the state digest that the master gossips', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
@@ -73,7 +73,7 @@ test('members receive the digest of the master', async () => {
   assert.deepEqual(b.recorder.digests, [digest]);
 });
 
-test('notices that impersonate another member or are malformed are ignored', async () => {
+test('gossip messages that impersonate another member or are malformed are ignored', async () => {
   await using fleet = await Fleet.of(3);
   await fleet.form();
   const [liar, victim, listener] = [fleet.at(0), fleet.at(1), fleet.at(2)];

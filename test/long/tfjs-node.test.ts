@@ -15,6 +15,6 @@ test('tfjs-node computes on this version of Node', { skip }, () => {
   assert.equal(backendWith('11'), 'tfjs-node');
 });
 
-test('a TensorFlow backend that fails the test operation is not selected', { skip }, () => {
+test('a TensorFlow backend that computes a wrong result is not selected', { skip }, () => {
   assert.equal(backendWith('0'), 'wasm');
 });

@@ -49,7 +49,7 @@ describe('training', () => {
     assert.ok(loss(base) < loss(shorter), `${loss(base)} against ${loss(shorter)}`);
   });
 
-  test('training draws new synthetic functions for each lesson', async () => {
+  test('training draws new synthetic functions for each round', async () => {
     const drawn: number[] = [];
     const options = { lessons: 3, questions: 10, fit: { ...RATES, steps: 7 } };
     await trainPrior(1, { backend, onLesson: (number) => drawn.push(number) }, options);

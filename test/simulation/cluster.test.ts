@@ -21,7 +21,7 @@ test('a run that crashes its nodes is abandoned without losing any other run', a
   }
 });
 
-test('budgets, quotas and exclusive ways hold under random faults, with no orphaned process or repeated call', async () => {
+test('random faults break no budget, quota or cache reservation, orphan no process and repeat no call', async () => {
   const { invoked, pipelined, guarantees } = await stormWithInstances(4);
   assert.ok(invoked > 20, `only ${invoked} calls returned`);
   assert.ok(pipelined > 0 && guarantees > 0);

@@ -132,7 +132,7 @@ test('the dashboard shows why a function is slow or failing', { skip: WITHOUT_BR
     await fact('Retries', /^1$/);
   });
 
-  await t.test('the first page shows rejected calls and the cache of each function', async () => {
+  await t.test("the overview shows rejected calls and each function's cache use", async () => {
     await api.ok('PUT', '/tenants/default', { limits: { queued: 1, runs: 1 } });
     const replies = await Promise.all(
       Array.from({ length: 20 }, () =>

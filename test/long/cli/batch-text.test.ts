@@ -9,7 +9,7 @@ function read(text: string, name = 'batch', format?: BatchFormat) {
 }
 const parameters = (...args: Parameters<typeof read>) => read(...args).items.map((item) => item.parameters);
 
-test('every supported batch file format gives the same items for the same two sizes', () => {
+test('a list of two input sizes gives the same batch items in every supported file format', () => {
   for (const text of [
     '{"input_size":1000}\r\n\r\n{"input_size":250000}',
     '[{"input_size":1000},{"input_size":250000}]\n',
@@ -92,7 +92,7 @@ test('title rows in a batch file are skipped, unless they could be the header of
   assert.throws(() => read('name,count\nA,1\nB,b,x\nC,c,3', 'a.csv'), /line 3: expected 2 cells/);
 });
 
-test('a totals row gets a warning that names its line', () => {
+test('a row of totals in a batch file causes a warning with its line number', () => {
   for (const [text, lines] of [
     ['name,count\nA,1\nB,2\nTotal,3', '4'],
     ['name;price\nA;1,5\nB;2,25\n\n;3,75', '5'],

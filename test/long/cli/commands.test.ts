@@ -380,7 +380,7 @@ describe('other commands', () => {
     assert.match(stderr, /reconnecting.*\n.*reconnected.*\n.*revoked/);
   });
 
-  test('events exits when its node is removed, and prints how to resume elsewhere', async () => {
+  test('fsched events exits when its node is removed, and prints how to resume at another node', async () => {
     const reason = 'this node was removed from its cluster';
     const end = { type: 'events-ended', id: 43, at: null, reason };
     await using node = await serving((_, response) => {
@@ -490,7 +490,7 @@ describe('other commands', () => {
   });
 });
 
-test('benchmark ends with the recommended command', async () => {
+test('the output of fsched benchmark ends with the recommended command', async () => {
   const recommendation = { message: 'Cache matters.', command: 'fsched deploy PATH', notes: ['Simulated.'] };
   const { stdout } = await fsched(['benchmark', 'sort', '1000'], {
     'GET /tasks': tasks,

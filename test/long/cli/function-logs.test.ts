@@ -45,7 +45,7 @@ test('a log query for one call uses only parameters that an older node knows', a
   assert.deepEqual([queries, texts], [[{ request_id: 'abc' }], ['only']]);
 });
 
-test("if a call's logs exceed the newest page, they are read from the start, with a note for each gap", async () => {
+test("a call's logs that span several pages are read from the oldest page, with a note for each gap", async () => {
   const gaps = [{ node: 'n7', reason: 'dropped', at, count: 4321 }];
   const { queries, texts, stderr } = await logsOfCall(
     page('second', { more: true, gaps: [] }),
@@ -57,7 +57,7 @@ test("if a call's logs exceed the newest page, they are read from the start, wit
   assert.match(stderr, /n7 .*4321/);
 });
 
-test("stats --since fails instead of showing an older node's last 15 minutes as the requested range", async () => {
+test('stats --since fails if the node is too old to support a time range', async () => {
   await using node = await FakeNode.start({ 'GET /functions/f/stats': [200, { unreachable: [] }] });
   const { exitCode, stdout } = await bundle.run(['stats', 'f', '--since', '1d', '--api', node.url]);
   assert.deepEqual([exitCode, stdout], [EXIT.REFUSED, '']);

@@ -27,7 +27,7 @@ async function stats(answer: object): Promise<string> {
   return stdout;
 }
 
-test('stats reports whether calls got their guaranteed ways, and does not count emulation as enforced', async () => {
+test('stats reports whether calls got their guaranteed cache ways, and does not count emulated ways', async () => {
   const answer = { cache: [{ ...cache, calls: 10 }], max_slowdown: 1.05, instances: [instance] };
   const kept = await stats({ ...answer, guarantee: { enforced: 10, emulated: 0, missed: 0 } });
   assert.match(kept, /^guarantee +enforced for 10 of 10 /m);

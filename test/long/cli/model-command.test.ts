@@ -37,7 +37,7 @@ describe('model', () => {
     assert.deepEqual(JSON.parse(json.stdout), model);
   });
 
-  test('fsched model explains a choice of ways as a drawing, as JSON, and as a picture in a file', async () => {
+  test('fsched model explains the chosen number of cache ways as a drawing, as JSON and as an image', async () => {
     const { exitCode, stdout, seen } = await fsched(
       ['model', 'explain', 'sort', '1000', '--max-slowdown', '1.2'],
       answers,

@@ -9,7 +9,7 @@ import type { Run } from '../../../client/index.ts';
 import { explanation, run, taskDetail } from './fixtures.ts';
 
 describe('a curve', () => {
-  test('the plot of a curve has a dot at the height of each point, and the numbers of ways below', () => {
+  test('the plot of a curve has a dot at the height of each point, and the numbers of cache ways below', () => {
     const points = [
       { ways: 16, seconds: 1 },
       { ways: 1, seconds: 4.5 },
@@ -72,7 +72,7 @@ describe('progress', () => {
         seconds === null ? null : { seconds, cycles: null, i_refs: null, l1_misses: null, ll_misses: null },
     }) satisfies Run;
 
-  test('benchmark progress starts with the unprofiled run', () => {
+  test('benchmark progress first reports that the program runs once without profiling', () => {
     assert.deepEqual(describeProgress([]), ['running the program once without profiling …']);
     assert.deepEqual(describeProgress([{ ...run, purpose: 'benchmark' }]), describeProgress([]));
   });
@@ -108,7 +108,7 @@ test('a profile shows its note and the spread of its samples', () => {
   assert.ok(lines.every((line) => displayWidth(line) <= 80));
 });
 
-test('the drawing shows the band, the curve, the points, the chosen ways and the allowed slowdown', () => {
+test("a prediction's plot shows its uncertainty, curve, measurements, chosen ways and allowed slowdown", () => {
   assert.deepEqual(drawExplanation(explanation), [
     '  2.00 x ┤░       │',
     '  1.89 x ┤░       │',

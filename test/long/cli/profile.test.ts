@@ -44,7 +44,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
     assert.deepEqual([sizes.length, sizes[0].ways.length, sizes[0].processes], [1, 16, null]);
   });
 
-  test('fsched profile needs no compiler, because the shipped tool fits the installed valgrind', async () => {
+  test('fsched profile needs no compiler, because its prebuilt tool works with the installed valgrind', async () => {
     const place = join(folder, 'bin');
     const home = join(folder, 'home');
     await mkdir(place);
@@ -107,7 +107,7 @@ describe('fsched profile', { skip: missingTools() }, () => {
     assert.match(stderr, /^warning\n.*\nworking set /s);
   });
 
-  test('fsched profile reads its arguments as a command if they follow --, or if there are not exactly three', () => {
+  test('fsched profile treats its arguments as a command line after --, or unless there are exactly three', () => {
     assert.equal(attached(['--', 'echo', 'a', '5']).stdout, 'a 5\n');
     const { status, stdout, stderr } = attached(['--json', 'echo', 'a']);
     const { argv, sizes } = JSON.parse(stderr);

@@ -39,7 +39,7 @@ describe('Ctrl-C while waiting for a run', () => {
     assert.match(stderr, /interrupted; run run123 .*"fsched logs run123".*"fsched cancel run123"/);
   });
 
-  test('after Ctrl-C, the CLI names no run if two runs match or if the node does not respond', async () => {
+  test('after Ctrl-C, the CLI points to fsched runs if it cannot identify the interrupted run', async () => {
     const two = [waiting, { ...waiting, run_id: 'run124' }];
     for (const runs of [[200, { runs: two }], 'silence'] as const) {
       const answers = { 'GET /tasks': tasks, [asked]: 'silence', 'GET /runs': runs } as const;
@@ -73,7 +73,7 @@ describe('run', () => {
     assert.match(String(sent?.headers['idempotency-key']), /^[0-9a-f-]{36}$/);
   });
 
-  test('fsched run explains the number of ways, and sends --max-slowdown', async () => {
+  test('fsched run explains the number of cache ways, and sends --max-slowdown', async () => {
     const { stderr, seen } = await fsched(
       ['run', 'sort', '1000', '--max-slowdown', '1.2'],
       answering({ result, mode: 'BENCHMARKED' }),

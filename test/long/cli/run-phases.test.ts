@@ -37,7 +37,7 @@ test('a queued, unfinished or lost run, or one from an older node, shows only it
   assert.deepEqual(names({ ...none, assigned_at: run.created_at }), ['queued']);
 });
 
-test('the time of a superseded first attempt does not count as queue time', () => {
+test('the time of a first attempt that lost to a speculative attempt does not count as queue time', () => {
   const race = { run_id: 's1', node: 'beta', after_seconds: 0.15, expected_seconds: 0.04 };
   const drawn = (state: typeof run.state, beaten_node: string | null): string =>
     describePhases({ ...timed, race: { ...race, state, beaten_node } }).join('\n');

@@ -107,7 +107,7 @@ function type(keys: readonly string[], from = FIRST_VIEW): { view: View; wishes:
 }
 
 describe('the screen of fsched top', () => {
-  test('fsched top shows the master, the ways of each cache, the tenants, and the runs with their letters', () => {
+  test('fsched top shows the master, the ways of each cache, the tenants, and a letter for each run', () => {
     const { lines, marked } = draw();
     assert.match(lines[0] ?? '', /alpha is master \(term 3\) {3}1 of 2 nodes up {3}1 running/);
     assert.match(lines[1] ?? '', /beta is down/);
@@ -118,7 +118,7 @@ describe('the screen of fsched top', () => {
     assert.match(lines[marked ?? 0] ?? '', /^A {2}run123 .* running .* alpha +4 min ago$/);
   });
 
-  test('fsched top shows the calls, the rejected calls, and the ways of each function', () => {
+  test('fsched top shows the calls, the rejected calls, and the cache ways of each function', () => {
     const picture = { ...PICTURE, calls: CALLS, tenants: [] };
     const shown = draw({}, AT_24, { picture }).lines.join('\n');
     assert.match(shown, /^1.25 calls\/s .*63 calls, 2 errors/m);
@@ -164,7 +164,7 @@ describe('the screen of fsched top', () => {
 });
 
 describe('keys', () => {
-  test('keys move the cursor, and the cursor stays on its run', () => {
+  test('in fsched top, keys move the cursor, and the cursor stays on the selected run', () => {
     assert.equal(type(['j', 'down', 'k']).view.selected, 'waits');
     assert.equal(type(['G']).view.selected, 'over29');
     assert.equal(type(['G', 'up', 'g']).view.selected, 'run123');

@@ -42,7 +42,7 @@ const draw = (...nodes: readonly DrawnNode[]) => drawWays(nodes, { colour: false
 const bar = (line: string | undefined) => /\[(.*)\]/.exec(line ?? '')?.[1];
 
 describe('drawing of ways', () => {
-  test('each way is drawn in place as reserve, pool, foreign, I/O, or a partition with its occupancy', () => {
+  test('each cache way is drawn as reserved, pooled, used by others, shared with I/O, or allocated', () => {
     const masks = { reserve: 0xc00, foreign: 0x001, io: 0xe00, pool: 0x200 };
     const runs = [
       run('first', 2, { hold: 'partition', mask: 0x00c, occupancy_bytes: 1.5 * 2 ** 20 }),
@@ -59,13 +59,13 @@ describe('drawing of ways', () => {
     ]);
   });
 
-  test('the drawing of ways shows the memory bandwidth limit of the pool', () => {
+  test('the drawing of cache ways shows the memory bandwidth limit of the shared pool', () => {
     const masks = { reserve: 0x8, foreign: 0, io: 0, pool: 0x4 };
     const limited = { ...domain(4, 2, [run('a', 1, { hold: 'pool' })], masks), pool_bandwidth_percent: 30 };
     assert.equal(draw(node('alpha', [limited]))[1], 'R reserve   S shared pool (30 % bandwidth)   · free');
   });
 
-  test('ways that are accounted but not enforced are drawn in lower case on the lowest free ways, with a note', () => {
+  test('cache ways that are only counted, not enforced, are drawn in lower case and explained in a note', () => {
     const masks = { reserve: 0x80, foreign: 0, io: 0, pool: 0 };
     const runs = [run('a', 2, { hold: 'counted' }), run('b', 1, { hold: 'counted' })];
     const alpha = node('alpha', [domain(8, 4, runs, masks)], { enforcement: 'unenforced' });
@@ -78,7 +78,7 @@ describe('drawing of ways', () => {
     ]);
   });
 
-  test('the drawing of ways notes that emulated ways are not enforced', () => {
+  test('the drawing of cache ways notes that emulated partitions are not enforced', () => {
     const masks = { reserve: 0x8, foreign: 0, io: 0, pool: 0 };
     const lines = draw(node('alpha', [domain(4, 3, [], masks)], { enforcement: 'emulated' }));
     assert.deepEqual(lines.slice(1), [
@@ -87,7 +87,7 @@ describe('drawing of ways', () => {
     ]);
   });
 
-  test('a run without a mask is drawn by its number of ways', () => {
+  test('a run without a cache mask is drawn with one letter for each of its cache ways', () => {
     const lines = draw(node('alpha', [domain(8, 4, [run('first', 3), run('second', 1)])]));
     assert.equal(bar(lines[0]), '····BAAA');
     assert.match(lines[0] ?? '', /^alpha .* 4\/8 free × 1 MiB$/);
@@ -100,7 +100,7 @@ describe('drawing of ways', () => {
     assert.deepEqual([bar(lines[0]), bar(lines[1])], ['·A', '·A']);
   });
 
-  test('the drawing of ways fits 80 columns with long names, many ways and colours', () => {
+  test('the drawing of cache ways fits 80 columns with long names, many ways and colours', () => {
     const runs = Array.from({ length: 70 }, (_, index) =>
       run(`run-${index}`.repeat(20), 1, { hold: 'counted' }),
     );
@@ -115,7 +115,7 @@ describe('drawing of ways', () => {
       assert.ok(displayWidth(line) <= 60, line);
   });
 
-  test('the drawing notes a node without cache information, and shows no ways for a node that is down', () => {
+  test('the drawing of cache ways notes missing cache information, and has no ways for a node that is down', () => {
     assert.match(draw(node('alpha', []))[0] ?? '', /^alpha +no cache/);
     const down = node('alpha', [domain(4, 2, [run('r', 2)])], { alive: false, enforcement: 'emulated' });
     assert.deepEqual(draw(down), [`${'alpha'.padEnd(22)} down`, 'no runs']);

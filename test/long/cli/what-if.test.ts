@@ -73,7 +73,7 @@ test('what-if estimates the effect of another policy, overall and per tenant', a
   assert.match(stdout, /modest mean wait +1.00 s +1.00 s +3.00 s/);
 });
 
-test('what-if lets best-effort runs share ways', async () => {
+test('what-if lets best-effort runs share cache ways', async () => {
   const meanWait = async (isBestEffort: boolean) => {
     const past = runs.map((each) => ({ ...each, choice: null, ways: 16, best_effort: isBestEffort }));
     return JSON.parse((await whatIf(['--json'], past)).stdout).replayed.mean_wait_seconds;

@@ -64,7 +64,7 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
   const shown = (slowdown: ReadonlyMap<number, number>): string =>
     [...slowdown].map(([ways, value]) => `${ways}:${value.toFixed(2)}`).join(' ');
 
-  test('a cyclic sweep of an array has a cliff at the size where the array fits', async (t) => {
+  test('a program that loops over an array gets sharply faster at the cache size where the array fits', async (t) => {
     const slowdown = await curve(PROGRAMS.sweep, 700);
     t.diagnostic(shown(slowdown));
     // Slightly more than 700 KiB needs 6 ways of 128 KiB.
@@ -73,7 +73,7 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
     assert.ok(slowdown.size <= 8);
   });
 
-  test('a blocked matrix product has a cliff in its curve', async (t) => {
+  test('a blocked matrix product gets sharply faster at a certain cache size', async (t) => {
     const slowdown = await curve(PROGRAMS.matrix, 160);
     t.diagnostic(shown(slowdown));
     assert.ok((slowdown.get(1) ?? 0) > 1.2);
@@ -98,7 +98,7 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
     assert.ok((slowdown.get(1) ?? 9) < 1.02);
   });
 
-  test('the simulated capacity is the sum of the ways, of any size, and a non-inclusive L2', async () => {
+  test('the simulated cache capacity is the sum of its ways, plus the L2 cache if that is non-inclusive', async () => {
     const sweep = (inclusive: boolean) =>
       measure([compile(PROGRAMS.sweep, folder), '700'], 3, {
         wayBytes: 176 * 1024,
@@ -107,14 +107,14 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
     assert.ok((await sweep(true)).seconds > 2 * (await sweep(false)).seconds);
   });
 
-  test('two executions give the same, complete counts', async () => {
+  test('two executions under cachegrind give the same, complete instruction and miss counts', async () => {
     const binary = compile(PROGRAMS.random, folder);
     const first = await measure([binary, '256'], 4);
     assert.deepEqual(await measure([binary, '256'], 4), first);
     assert.ok(first.counts && first.counts.iRefs > 0 && first.counts.l1Misses >= first.counts.llMisses);
   });
 
-  test('programs that a script forks or execs are counted', async () => {
+  test('the profiler also measures programs that a script forks or execs', async () => {
     const binary = compile(PROGRAMS.arithmetic, folder);
     const alone = await measure([binary, '300000'], 2);
     const script = join(folder, 'script.sh');

@@ -62,7 +62,7 @@ describe('one pass of valgrind', { skip: missingTools() }, () => {
     return estimate([summary]).seconds;
   }
 
-  test('the one-pass tool matches a separate cachegrind run for every number of ways', async () => {
+  test('the one-pass tool matches a separate cachegrind run for every number of cache ways', async () => {
     const script = join(folder, 'script.py');
     await writeFile(
       script,
@@ -86,7 +86,7 @@ describe('one pass of valgrind', { skip: missingTools() }, () => {
     }
   });
 
-  test('the one-pass tool finds that a swept array needs a cache of its size, with any set count', async () => {
+  test('the one-pass tool finds that a loop over an array needs a cache as large as the array', async () => {
     const { processes } = await execute([compile(PROGRAMS.sweep, folder), '700']);
     const [counts] = processes;
     assert.ok(counts);
@@ -95,7 +95,7 @@ describe('one pass of valgrind', { skip: missingTools() }, () => {
     assert.ok(counts.lines * 64 > 700 * KIB && counts.lines * 64 < 1200 * KIB, `${counts.lines} lines`);
   });
 
-  test('the one-pass tool counts the same reuse distances without simulating sets', async () => {
+  test('the one-pass tool measures the same reuse distances with and without simulating cache sets', async () => {
     const words = [compile(PROGRAMS.sweep, folder), '300'];
     const [withSets, without] = [await execute(words), await execute(words, [])].map(
       ({ processes }) => processes[0],
