@@ -54,7 +54,10 @@ export function shimCommand(
   });
 }
 
-/** Every runtime takes CALLS RESPONSES MAX_VALUE_BYTES: a descriptor, a descriptor or an absolute path, and a size. */
+/**
+ * Returns the arguments that every runtime takes: CALLS (a file descriptor), RESPONSES (a file descriptor or an
+ * absolute path) and MAX_VALUE_BYTES.
+ */
 export function protocolArguments({ responsePath }: Pick<HandlerOptions, 'responsePath'>): string[] {
   const channel = responsePath === null ? [CALLS_DESCRIPTOR, RESPONSES_DESCRIPTOR] : [0, responsePath];
   return [...channel, MAX_VALUE_BYTES].map(String);

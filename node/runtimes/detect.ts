@@ -76,7 +76,8 @@ function candidatesIn(
 ): { usual: string[]; likely: string[] } {
   const { names, takesEvent } = source;
 
-  // Scripts have helpers called `handle` and signal handlers called `handler`.
+  // A conventional name is not enough, because scripts also have helpers called `handle` and signal handlers called
+  // `handler`.
   const isHandler = (name: string): boolean =>
     name.startsWith('lambda') ||
     (name === 'handler' && (takesEvent.has(name) || !/^def handler\(_?sig/m.test(source.code))) ||
@@ -221,7 +222,8 @@ async function findNamed(files: BundleFiles, wanted: string): Promise<Detection>
     );
   const bytes = (await files.read(file, MAX_FILE_BYTES)) ?? new Uint8Array();
   if (isUtf16(bytes)) return refuseUtf16(file);
-  // Names can be bound in ways that only running the code reveals, so only an evident mistake is refused.
+  // Source code can define a name in ways that only running it reveals. The requested handler name is therefore
+  // refused only if it is clearly wrong.
   const text = new TextDecoder().decode(bytes);
   const { runtime, outline } = languageOfFile(file);
   const { names } = outline(text);

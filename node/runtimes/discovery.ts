@@ -1,4 +1,4 @@
-/** Helpers with which languages find and examine their interpreters. */
+/** Helpers that each language's runtime uses to find and examine the interpreters on this node. */
 import { execFile } from 'node:child_process';
 import { access, constants, readdir, readFile } from 'node:fs/promises';
 import { homedir, machine } from 'node:os';

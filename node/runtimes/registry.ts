@@ -1,4 +1,4 @@
-/** Every runtime, by the id that the log stores. */
+/** All runtimes, keyed by the runtime id that is stored in the Raft log. */
 import type { Handler, Runtime } from '../../protocols/schema/function.ts';
 import { http } from './http/runtime.ts';
 import { java } from './java/runtime.ts';

@@ -1,4 +1,4 @@
-/** Reads `#!` lines, and names the interpreters that can replace one that a node lacks. Pure. */
+/** Reads `#!` lines, and names substitutes for an interpreter that a node lacks. Pure. */
 import { basename } from 'node:path';
 
 export const SHEBANG_BYTES = 512;
@@ -34,7 +34,10 @@ export function shebangOf(head: Uint8Array): string | null {
   return /^(?:-|\w+=)/.test(rest) ? `env ${rest}` : rest;
 }
 
-/** `python3` for `/home/ann/venv/bin/python`, and `bash` for `/opt/homebrew/bin/bash`. */
+/**
+ * Returns an interpreter's usual name: `python3` for `/home/ann/venv/bin/python`, and `bash` for
+ * `/opt/homebrew/bin/bash`.
+ */
 export function usualNameOf(program: string): string {
   const name = basename(program);
   return Object.entries(FAMILIES).find(([, names]) => names.test(name))?.[0] ?? name;

@@ -44,7 +44,7 @@ export interface Interpreter {
 
 export interface HandlerOptions extends Code {
   readonly handler: Handler;
-  /** Null for a handler that names no language and has no dependencies. */
+  /** The interpreter to use. Null for a handler that names no language and has no dependencies. */
   readonly interpreter: Interpreter | null;
   /**
    * The file to which a single-use process writes its frames; its call arrives on standard input. Null for a resident
@@ -64,7 +64,7 @@ export interface HandlerOptions extends Code {
 
 /** Starts processes that speak the protocol of `protocol.ts`. */
 export interface HandlerRuntime {
-  /** What the function's record shows as its command. */
+  /** The text that is shown as the command of a function with this runtime. */
   readonly command: string;
   handlerCommand(options: HandlerOptions): Outcome<SandboxCommand, string>;
 }

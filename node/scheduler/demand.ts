@@ -9,20 +9,20 @@ import type { CpuDemand } from '../state/cpus.ts';
 
 export interface WayRange {
   readonly wanted: number;
-  /** The fewest ways that the demand accepts when ways are scarce. */
+  /** The fewest cache ways that the demand accepts when cache is scarce. */
   readonly least: number;
 }
 
 /** The measured resources that a run reserves instead of a whole CPU, if its handler mostly waits. */
 export interface MeasuredNeed {
   readonly cpus: number;
-  /** 0 if the run reserves memory explicitly. */
+  /** The measured memory to reserve. It is 0 if the run already requests memory explicitly. */
   readonly memoryBytes: number;
 }
 
 /** The part of a demand that the offer index reads. */
 export interface WayDemand extends CpuDemand {
-  /** Ways wanted. A smaller domain grants all of its ways. */
+  /** The number of cache ways requested. A domain with fewer ways in total grants all of them. */
   readonly ways: number;
   /** How `ways` was chosen. When ways are scarce, `choice.needed` is enough. */
   readonly choice?: RunChoice | null;
@@ -30,14 +30,14 @@ export interface WayDemand extends CpuDemand {
   readonly waysFor?: (cache: CacheGeometry) => WayRange;
   /** False if the demand gains nothing from cache and belongs in the shared pool. */
   readonly sensitive: boolean;
-  /** Marks a best-effort demand, which shares its ways when there are too few for all runs. */
+  /** Marks a best-effort demand, which shares its cache ways when there are too few for all runs. */
   readonly yields?: true;
   readonly pinnedTo: { readonly node: NodeId; readonly domain: number } | null;
   /** How the run is profiled, if at all. Some profilers need a domain to themselves. */
   readonly measure: Measure | null;
 }
 
-/** Whether the demand can start without ways of its own. */
+/** Whether the demand can start without cache ways of its own. */
 export const isBestEffort = ({ yields, sensitive }: Pick<WayDemand, 'yields' | 'sensitive'>): boolean =>
   yields === true || !sensitive;
 
@@ -49,7 +49,7 @@ interface History {
 }
 
 export interface Demand extends WayDemand, RunOptions, History {
-  /** Unique among runs and instances. */
+  /** The id of the run or of the resident instance. It is unique across both kinds. */
   readonly id: string;
   readonly purpose: 'run' | 'instance' | 'benchmark' | 'build';
   readonly tenant?: string;
@@ -65,8 +65,8 @@ export interface Demand extends WayDemand, RunOptions, History {
 }
 
 /**
- * Whether the demand is a run with a slowdown limit. The ways of such a run come from its curve or from the largest
- * benchmarked size.
+ * Whether the demand is a run with a slowdown limit. Such a run's cache ways are chosen from its slowdown curve, or
+ * from the largest benchmarked size.
  */
 export const isGuaranteedRun = (demand: Demand): boolean =>
   demand.purpose === 'run' && !isBestEffort(demand) && (demand.choice ?? demand.sizeGuess) !== undefined;

@@ -29,7 +29,10 @@ export function explain(step: Step, nameOf: (node: NodeId) => string): Explanati
   };
 }
 
-/** Returns the reason code of the first rule after which none of a node's domains remains. */
+/**
+ * Applies the rules in order to a node's domains, and returns the reason code of the rule that rejects the last
+ * remaining domain.
+ */
 function reasonAgainst(domains: readonly DomainOffer[], step: Step): string {
   const { demand } = step;
   const chosen = step.offers.at(step.placement);

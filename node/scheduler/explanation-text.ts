@@ -27,7 +27,7 @@ export function nodeReason({ spec, assignment }: Pick<Run, 'spec' | 'assignment'
   return assignment?.reason ?? null;
 }
 
-/** For example, "a had room for it; b, c had no CPU free". */
+/** Renders a placement explanation as text, for example "a had room for it; b, c had no CPU free". */
 export function describeExplanation({ node, code, others, omitted }: Explanation, demand: Demand): string {
   if (code === 'pinned') return `its benchmark stays on one LLC domain of ${node}`;
   const clauses = [{ code, nodes: [node] }, ...others].map((reason) => {

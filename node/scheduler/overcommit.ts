@@ -1,7 +1,7 @@
 /**
- * Places a demand for which no domain has enough free ways. Best-effort work takes any free CPU and shares the cache.
- * Guaranteed work reclaims ways from best-effort work, which is left with minimal cache masks. Where nothing is
- * enforced, waiting for ways would gain nothing, so a guaranteed run takes any free CPU too.
+ * Places a demand for which no domain has enough free cache ways. Best-effort work takes any free CPU and shares the
+ * cache. Guaranteed work reclaims ways from best-effort work, which keeps only minimal cache masks. On a node that
+ * does not enforce cache partitions, waiting for ways would gain nothing, so a guaranteed run takes any free CPU too.
  */
 import { isAlone, type Placement } from '../state/allocated-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
@@ -19,7 +19,7 @@ import { compare, costsOn } from './select.ts';
 import type { Ranking } from './stack.ts';
 import type { Accepts } from './types.ts';
 
-/** Domains compared per cache geometry. */
+/** How many domains are compared for each cache geometry. */
 const SAMPLE = 16;
 
 /** Chooses a domain by the scores, and then by the most cache per best-effort run. */
@@ -53,7 +53,7 @@ export function overcommit(
   return { node: best.node, domain: best.domain, ways: waysOn(best, ways) };
 }
 
-/** Whether the domain has the ways for the demand once best-effort runs have given up theirs. */
+/** Whether the domain would have enough cache ways for the demand after reclaiming the ways of best-effort runs. */
 export function canTake(domain: DomainOffer, demand: Demand): boolean {
   if (isBestEffort(demand) && domain.sharesPartitions === true) return true;
   if (onlyCountsWays(domain) && isGuaranteedRun(demand)) return true;

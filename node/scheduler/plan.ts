@@ -39,7 +39,10 @@ export interface Step<T extends Queued = Queued> {
   readonly isOvercommitted: boolean;
 }
 
-/** Starving demands may reserve one additional domain for every this many domains in the cluster. */
+/**
+ * The number of domains that starving (long-waiting) demands may reserve grows by one for every this many domains in
+ * the cluster.
+ */
 const DOMAINS_PER_RESERVATION = 16;
 
 /**
@@ -80,8 +83,8 @@ export function* planQueue<T extends Queued>(
         yield { run, placement, demand, offers, filters, scores, isOvercommitted: fit === null };
         continue;
       }
-      // Limit the verdict if filters are selective, because another demand may accept the nodes that this demand
-      // avoids.
+      // A selective filter rejects nodes only for some demands. If one applies, the queue may skip only the demands
+      // with the same soft-filter key, because other demands may accept those nodes.
       verdict = !filters.some(isSelective) || (softKey(demand, strict) ?? false);
       if (demand.createdAtMs > starvingBeforeMs) continue;
       if (demand.pinnedTo === null && kept.size >= maxReserved) continue;

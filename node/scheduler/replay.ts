@@ -49,7 +49,7 @@ export interface Replay {
   readonly unplaced: number;
   /** Time from the first arrival to the last completion. */
   readonly makespanMs: number;
-  /** Mean fraction of all ways that was allocated during the makespan. */
+  /** The mean fraction of all cache ways that was allocated between the first arrival and the last completion. */
   readonly waysInUse: number;
 }
 
@@ -69,7 +69,7 @@ export function replay(
   let nowMs = past[0]?.run.spec.createdAtMs ?? 0;
   const beganAtMs = nowMs;
   const clock = { nowMs: () => nowMs, monotonicMs: () => nowMs };
-  // Under `first-come` all runs count as one tenant, whose limits must not apply to them.
+  // The `first-come` policy puts all runs in one tenant, so that tenant's limits must be ignored.
   const get = (name: string) => (policy === 'first-come' ? undefined : tenants.get(name));
   const shares = new FairShare({ tenants: { get, wayMsOn: () => 0 }, clock });
   const limits = new ConcurrencyLimits({ stateStore });

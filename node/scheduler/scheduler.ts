@@ -54,7 +54,10 @@ export class Scheduler implements Reserver {
     for (const reserver of this.#stack.reservers) reserver.unreserve(id);
   }
 
-  /** Yields the entries that fit; see `planQueue`. Reserve each step before taking the next. */
+  /**
+   * Yields a step (a queue entry with its placement) for each entry that fits; see `planQueue`. The caller must
+   * reserve each step's resources before taking the next step.
+   */
   plan<T extends Queued>(queue: Queue<T>, kept = new Set<string>()): Generator<Step<T>, void> {
     const { offers, clock } = this.#cluster;
     return planQueue(
@@ -68,13 +71,14 @@ export class Scheduler implements Reserver {
   }
 
   /**
-   * Returns the choice of ways for the cache that a step was placed on; null if the choice made at submission applies.
+   * Returns the choice of cache ways for the cache on which the demand was placed. Returns null if the choice made at
+   * submission still applies.
    */
   choiceOf({ demand, offers, placement }: Pick<Step, 'demand' | 'offers' | 'placement'>): RunChoice | null {
     return demand.choice ? placedChoice(demand, offers.at(placement), placement.ways, this.#cluster) : null;
   }
 
-  /** Explains why a step got its node. Call this before reserving the step. */
+  /** Explains why a demand was placed on its node. Call this before reserving the placement's resources. */
   explain(step: Step): Explanation {
     return explain(step, this.#nameOf);
   }
@@ -123,7 +127,9 @@ export class Scheduler implements Reserver {
         .some((offer) => offer.domain === domain && passes(offer));
   }
 
-  /** Whether the demand is allowed on the domain but cannot start because other work holds the ways exclusively. */
+  /**
+   * Whether the demand is allowed on the domain, but cannot start because other work holds the cache ways exclusively.
+   */
   lacksWays(unsized: Demand, domain: DomainOffer): boolean {
     const demand = this.#stack.sized(unsized);
     if (!passing(relax(this.#stack.filters(demand), this.#cluster.offers()), 'static', 'soft')(domain))
@@ -147,7 +153,10 @@ export class Scheduler implements Reserver {
     );
   }
 
-  /** Whether ways guaranteed to direct calls block the demand. Unlike runs, such guarantees may never end. */
+  /**
+   * Whether the demand is blocked by cache ways that are guaranteed to a function's direct calls. A run eventually
+   * releases its ways, but these ways may be held indefinitely.
+   */
   #isHeldByCalls(demand: Demand, domain: DomainOffer): boolean {
     const held = isBestEffort(demand) ? 0 : (this.#cluster.callWays?.(domain) ?? 0);
     if (held === 0) return false;

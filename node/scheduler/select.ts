@@ -6,7 +6,7 @@ import type { Demand } from './demand.ts';
 import type { Ranking } from './stack.ts';
 import type { Accepts } from './types.ts';
 
-/** Nodes per cache size on which sampled scores are compared. */
+/** How many nodes of each cache size are compared by the sampled (load-dependent) scores. */
 const SAMPLE = 16;
 
 /**

@@ -1,4 +1,7 @@
-/** Chooses a demand's ways for each candidate cache. The choice made at submission fits only the most common cache. */
+/**
+ * Chooses a demand's cache ways for each candidate cache. The choice made at submission fits only the cluster's most
+ * common cache geometry.
+ */
 import { chooseWays, DEFAULT_CONFIDENCE, quantileCurve } from '../../predictor/choose-ways.ts';
 import type { CacheBehaviour } from '../../predictor/sharing/sharing-cost.ts';
 import { allocatableTarget, reserveSlowdown } from '../../predictor/system-reserve.ts';
@@ -10,12 +13,15 @@ import type { ClusterView } from './types.ts';
 
 type Inputs = Pick<ClusterView, 'expected' | 'tenantWays'>;
 
-/** The planner returns the same object for a curve until its evidence changes. */
+/**
+ * Memoizes the cache ways that a curve needs, by slowdown limit. The curve object works as a key, because the same
+ * object is returned until the measurements behind the curve change.
+ */
 const neededByCurve = new WeakMap<CacheBehaviour, Map<number, number>>();
 
 /**
- * Returns the slowdown caused by the ways reserved for the system. A guarantee must allow for this slowdown, because
- * it is relative to the whole physical cache.
+ * Returns the slowdown caused by the cache ways that are reserved for the system. A run's slowdown limit is relative
+ * to the whole physical cache, so this slowdown counts against the limit.
  */
 const reserveFor = (demand: Demand, known: CacheBehaviour, cache: CacheGeometry): number =>
   isBestEffort(demand) ? 1 : reserveSlowdown(known.predictedCurve.slowdown, cache.reservedWays);
@@ -29,8 +35,8 @@ function neededWays(known: CacheBehaviour, choice: RunChoice, reserve: number): 
 }
 
 /**
- * Adds the measured CPU and memory need to a demand. Many such runs share a CPU, so a run without a curve takes one
- * way instead of a CPU's share of the ways.
+ * Adds the measured CPU and memory need to a demand. Many runs with a measured need share one CPU. If such a run has
+ * no slowdown curve, it therefore takes one cache way instead of a whole CPU's share of the ways.
  */
 export function withMeasuredNeed(
   demand: Demand,
@@ -40,7 +46,7 @@ export function withMeasuredNeed(
   return measured ? { ...demand, measured, ways: demand.choice ? demand.ways : 1 } : demand;
 }
 
-/** Adds `waysFor` to a demand that has a curve. The result is valid for one decision. */
+/** Adds `waysFor` to a demand that has a slowdown curve. The result is valid for one placement decision. */
 export function sized(demand: Demand, { expected, tenantWays }: Inputs): Demand {
   const { choice } = demand;
   if (!choice || !demand.sensitive || expected === undefined) return demand;

@@ -93,7 +93,7 @@ export function passing(checks: readonly Check[], ...kinds: Filter['kind'][]): A
   return (domain) => selected.every(({ test }) => test(domain));
 }
 
-/** Accepts the domains where the demand could start now, given enough ways. */
+/** Accepts the domains where the demand could start now if enough cache ways were free. */
 export const passingExceptWays =
   (checks: readonly Check[]): Accepts =>
   (domain) => {

@@ -17,7 +17,7 @@ import type { NodeHealth } from './node-health.ts';
 export interface Measurements {
   /** Returns the demand's measured need, or null if the demand reserves what its spec implies. */
   needOf(demand: Demand): MeasuredNeed | null;
-  /** The runs on a node that reserve their measured need. */
+  /** Returns the number and total memory of a node's runs that reserve only their measured CPU and memory use. */
   heldOn(node: NodeId): { readonly runs: number; readonly memoryBytes: number };
   readonly hasCallLoad: boolean;
   /** The CPUs that direct calls used recently. */
@@ -34,13 +34,13 @@ export interface ClusterView {
   readonly node?: (id: NodeId) => Partial<CapacityNotice> | undefined;
   readonly nameOf?: (id: NodeId) => string;
   readonly profiles?: (taskId: string) => readonly Profile[];
-  /** The predicted curve of a demand on a cache; null if there is none. */
+  /** The predicted slowdown curve of a demand on a cache; null if there is no prediction. */
   readonly expected?: (demand: Demand, cache: CacheGeometry) => CacheBehaviour | null;
-  /** The way limit of a demand's tenant, and how much of it is unused; null without a limit. */
+  /** The limit on cache ways of a demand's tenant, and how much of it is unused; null if the tenant has no limit. */
   readonly tenantWays?: (demand: Demand) => { readonly limit: number; readonly free: number } | null;
   /** How many more dispatches a node may be sent before it acknowledges earlier ones. */
   readonly credit?: (id: NodeId) => number;
-  /** The ways that guarantees for direct calls hold on a domain. */
+  /** Returns how many of a domain's cache ways are guaranteed to direct function calls. */
   readonly callWays?: (domain: DomainOffer) => number;
   readonly measurements?: Measurements;
   readonly health?: Pick<NodeHealth, 'platforms' | 'runtimes' | 'slow' | 'contention'>;
@@ -52,20 +52,23 @@ export interface PluginContext extends ClusterView {
 }
 
 export type Accepts = (domain: DomainOffer) => boolean;
-/** Lower is better, and 0 is ideal. */
+/** A score's cost for placing the demand on a domain. Lower is better, and 0 is ideal. */
 export type Cost = (domain: DomainOffer) => number;
-/** Domains that are being emptied for starving demands, by `reservationKey`. */
+/** The domains that are being emptied for starving (long-waiting) demands, by `reservationKey`. */
 export type Reserved = ReadonlySet<string>;
 
 export interface Reserver {
-  /** Replaces any earlier reservation with the same id. */
+  /** Records a demand's placement, replacing any earlier reservation with the same id. */
   reserve(demand: Demand, placement: Placement): void;
-  /** Ignores an unknown id. */
+  /** Removes a reservation. An unknown id is ignored. */
   unreserve(id: string): void;
 }
 
 export interface PluginInstance<Test> {
-  /** Called once per decision. Returns null if all domains are alike to this demand. */
+  /**
+   * Returns the plugin's test or cost function for one placement decision. Returns null if the plugin treats all
+   * domains alike for this demand.
+   */
   readonly prepare: (demand: Demand, kept: Reserved) => Test | null;
   readonly reserver?: Reserver;
 }
@@ -75,7 +78,7 @@ interface Plugin<Test> {
   readonly code: string;
   /** The reason as text, which follows a list of node names such as "node-a, node-b". */
   readonly text: string | ((demand: Demand) => string);
-  /** Returns null if the context lacks the plugin's input. */
+  /** Creates the plugin's instance. Returns null if the context lacks data that the plugin needs. */
   readonly create: (context: PluginContext) => PluginInstance<Test> | null;
 }
 

@@ -1,6 +1,6 @@
 /**
- * This node's copies of the cluster keys, stored oldest first in `DATA-DIR/cluster-key`: older keys that still seal a
- * secret, the current key, and possibly one that the master is about to activate.
+ * This node's copies of the cluster keys, stored oldest first in `DATA-DIR/cluster-key`. The file holds older keys
+ * that still encrypt a secret, the current key, and possibly a new key that the master is about to activate.
  */
 import { readFile } from 'node:fs/promises';
 import Type from 'typebox';

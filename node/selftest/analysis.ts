@@ -4,7 +4,7 @@ import type { Interval, LatencyPoint, Verdict } from './types.ts';
 
 /** The fewest samples whose range covers the median with 95 % confidence. */
 export const MIN_ROUNDS = 6;
-/** Memory must be this much slower than the last-level cache for the step between them to count. */
+/** Memory latency must be at least this multiple of the last-level cache's latency to count as a step in the curve. */
 const MIN_STEP = 1.5;
 
 /** Returns the median of at least `MIN_ROUNDS` values with its distribution-free 95 % interval (sign test). */

@@ -1,6 +1,6 @@
 /**
- * The cache self-test: measures the usable cache, predicts a victim's slowdown in each scenario, and measures the real
- * slowdown.
+ * The cache self-test. It measures the usable cache size, predicts the slowdown of a test program (the victim) in each
+ * scenario, and measures the real slowdown.
  */
 import { chooseWays, DEFAULT_MAX_SLOWDOWN, quantileCurve } from '../../predictor/choose-ways.ts';
 import { progressTogether } from '../../predictor/sharing/sharing-cost.ts';
@@ -11,7 +11,7 @@ import { isWithin, latencyAt, MIN_ROUNDS, medianInterval, usableCache } from './
 import type { CacheReport, Interval, LatencyPoint, Machine, Scenario, Testbed, Trial } from './types.ts';
 
 const MAX_ROUNDS = 200;
-/** Shares of the total time at which the first two phases end. */
+/** The fractions of the self-test's total time at which the latency phase and the benchmark phase end. */
 const LATENCY_UNTIL = 0.35;
 const BENCHMARK_UNTIL = 0.5;
 const SAMPLE_SHARE = 1 / 600;

@@ -25,7 +25,10 @@ import { WORKLOAD } from './workload.ts';
 const NODE_ID = 'selftest';
 const FILE_NAME = 'workload.cjs';
 const MAX_NEIGHBOURS = 4;
-/** A neighbour exits by itself after this long, even if the self-test was killed. */
+/**
+ * A neighbour (a program that competes for the cache) exits by itself after this long, even if the self-test was
+ * killed.
+ */
 const LIFETIME_MS = 300_000;
 const POLL_MS = 5;
 

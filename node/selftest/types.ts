@@ -14,7 +14,7 @@ export interface Machine {
   readonly enforcement: NodeEnforcement;
   /** Why partitions are unavailable. */
   readonly reason: string | null;
-  /** The sizes of the largest and the smallest possible partition. */
+  /** `freeWays` and `minWays` are the sizes, in cache ways, of the largest and the smallest possible partition. */
   readonly freeWays: number;
   readonly minWays: number;
   readonly victimCpu: number;
@@ -66,7 +66,9 @@ export interface CacheReport {
   /** Null if latency shows no step between the last-level cache and memory. */
   readonly usableBytes: number | null;
   readonly victimBytes: number;
-  /** The predictor's evidence: a benchmark in partitions at half the victim's size, or the latency curve. */
+  /**
+   * What the prediction is based on: a benchmark in cache partitions at half the victim's size, or the latency curve.
+   */
   readonly predictedFrom: 'partitions' | 'latency';
   readonly maxSlowdown: number;
   readonly scenarios: readonly Scenario[];

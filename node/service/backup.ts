@@ -48,7 +48,7 @@ export async function openBackup(
     takenAtMs: clock.nowMs(),
     ...(current !== QUORUM && { blobStore: current.url }),
   };
-  // The blob names and the snapshot both reflect this moment, however late they are read.
+  // Capture the blob names and the snapshot together, so that they match even though they are read later.
   const names = withArchived(blobSync.named(), stateStore.archive.segments, blobSync);
   const outline = forReleasedCli ? outlineOf(stateStore) : undefined;
   const content = writeBackup(
@@ -82,8 +82,8 @@ async function* withArchived(
   yield* names;
   for (const segment of segments) {
     const blobs = await blobSync.blobsIn(segment);
-    // Fail during a storage outage. The unreadable segment may be in the backup already, so nothing would report the
-    // blobs of its runs as missing.
+    // If the segment is unreadable because of a storage outage, fail the backup. The segment itself may already be in
+    // the backup, in which case the summary would not report that its runs' blobs are missing.
     const outage = blobs === null ? await blobSync.outage() : null;
     if (outage !== null) throw new Error(outage);
     for (const { sha256 } of blobs ?? []) {

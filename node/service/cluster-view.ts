@@ -15,7 +15,7 @@ import type { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
 import { holdersByNode, sumReservations } from './reservations.ts';
 
-/** A member is shown as unresponsive this much earlier than the scheduler treats it as such. */
+/** The view shows a member as unresponsive this long before the scheduler stops giving it work. */
 const EARLY_WARNING_MS = 1_500;
 /** Smaller clock differences are ignored. Gossip latency can account for part of a difference. */
 export const SKEW_MS = 5_000;

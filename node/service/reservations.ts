@@ -12,7 +12,8 @@ interface Holder {
 }
 
 /**
- * Lists the holders of reservations by node. The runs of one lane share a reservation, so only one of them is listed.
+ * Lists the holders of reservations by node. The short runs in one lane (a queue on a worker) share a reservation, so
+ * only one run per lane is listed.
  */
 export function holdersByNode(stateStore: StateStore): ReadonlyMap<string, readonly Holder[]> {
   const lanes = new Map<string, Holder>();

@@ -10,7 +10,7 @@ import { sumOf } from '../store/history/segment.ts';
 import { matchesFilter, type Page, pageOfRuns } from './run-page.ts';
 import { taskMatcher, textMatcher } from './run-search.ts';
 
-/** A text search has no index, so it reads only this many of the newest segments that pass the other filters. */
+/** A text search has no index, so it reads only this many archive segments: the newest that pass the other filters. */
 const SEARCHED_SEGMENTS = 20;
 
 const serialOf = (run: Run | undefined): number => run?.serial ?? 0;
@@ -48,7 +48,7 @@ export async function listRuns(
     .slice(-(limit + 1))
     .reverse();
   for (const segment of segments) {
-    // Segments are skipped only without a search text, because a text search must read them to count the matches.
+    // Skip segments that cannot contribute to this page. A text search skips none, because it must count all matches.
     if (search === '') {
       if (newest.length > limit && serialOf(newest.at(-1)) > segment.maxSerial) break;
       if (!isOlder(segment.minSerial, segment.minCreatedAtMs)) continue;

@@ -51,7 +51,7 @@ interface PresentedToken {
 export class TokenAuthenticator {
   readonly #options: TokenAuthenticatorOptions;
   readonly #deps: TokenAuthenticatorDependencies;
-  /** Token ids by digest, which saves a hash per request. */
+  /** Caches token ids by token hash, which avoids computing another hash for each request. */
   readonly #ids = new LRUCache<string, string, string>({
     max: 1024,
     memoMethod: (_digest, _old, { context }) => tokenId(context),

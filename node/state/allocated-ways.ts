@@ -8,7 +8,10 @@ export interface Placement {
   readonly node: NodeId;
   readonly domain: number;
   readonly ways: number;
-  /** All holders in one lane count as one. */
+  /**
+   * The holder's lane: a worker's queue of short runs that share one reservation. The reservation is counted once per
+   * lane.
+   */
   readonly lane?: string;
   /**
    * The CPUs that the holder reserves, at most one.
@@ -17,14 +20,14 @@ export interface Placement {
   readonly cpus?: number;
 }
 
-/** A run or an instance that holds ways. */
+/** A run or a resident instance that holds cache ways. */
 export interface Holder extends Placement {
   /**
    * False if the holder gains nothing from dedicated ways, and so uses the shared pool.
    * @default true
    */
   readonly sensitive?: boolean;
-  /** True for best-effort work, which gives up its ways when cache is scarce. */
+  /** True for best-effort work, whose cache ways can be reclaimed when cache is scarce. */
   readonly yields?: boolean;
   /** True if the holder needs the whole domain to itself. */
   readonly alone?: boolean;
@@ -44,7 +47,9 @@ export const holderOf = (
   ...(isAlone(spec) && { alone: true }),
 });
 
-/** Whether a measurement needs the domain to itself, even though its partition has only the measured ways. */
+/**
+ * Whether a profiling run needs the LLC domain to itself. Its partition still has only the cache ways being measured.
+ */
 export const isAlone = ({ measure }: Pick<RunSpec, 'measure'>): boolean =>
   measure !== null && TRAITS[measure.profiler].needsQuiet;
 
@@ -54,7 +59,7 @@ export const isSharing = ({ sensitive }: { readonly sensitive?: boolean }): bool
 export interface Allocated {
   readonly runs: number;
   readonly cpus: number;
-  /** The ways of the runs outside the shared pool. */
+  /** The total cache ways of the runs outside the shared pool. */
   readonly ways: number;
   /** The number of runs in the shared pool. */
   readonly sharing: number;
@@ -107,7 +112,10 @@ export class AllocatedWays {
     return [...this.on(node).values()].reduce((sum, { runs }) => sum + runs, 0);
   }
 
-  /** Returns whether the holder is the first to enter the lane or the last to leave it. */
+  /**
+   * Updates the number of runs in a lane (a queue of short runs that share one reservation). Returns true if the first
+   * run entered the lane or the last run left it.
+   */
   #countInLane(lane: string, by: 1 | -1): boolean {
     const before = this.#laneSizes.get(lane) ?? 0;
     if (before + by > 0) this.#laneSizes.set(lane, before + by);

@@ -28,7 +28,10 @@ export const logAndValueBlobs = ({
 
 export const runBlobs = (run: Run): readonly BlobRef[] => [...logAndValueBlobs(run), ...retainedFiles(run)];
 
-/** Returns the blobs that a command commits. `StateStore.blobs` may list these blobs only briefly. */
+/**
+ * Returns the blobs that a run result or an archive command adds to the state. `StateStore.blobs` may list these blobs
+ * only briefly.
+ */
 export function resultBlobs(command: Command): readonly BlobRef[] {
   if (command.type === 'runs-archive') return command.add === null ? [] : [command.add];
   if (command.type !== 'run-finish' && command.type !== 'run-result') return [];

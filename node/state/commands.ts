@@ -8,7 +8,8 @@ import { decode, decodeAny, encode } from '../../protocols/wire/codec.ts';
 import { WireError } from '../../protocols/wire/error.ts';
 
 /**
- * The current format. Entries of formats 1 and 2 detect run time changes with rule 1 of `protocols/schema/change.ts`.
+ * The current format version. When entries of formats 1 and 2 are applied, changes in a function's run time are
+ * detected with rule 1 of `protocols/schema/change.ts`.
  */
 const FORMAT = 2;
 

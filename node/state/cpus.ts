@@ -2,7 +2,7 @@
 import type { RunSpec } from '../../protocols/schema/run.ts';
 
 export type CpuDemand = Pick<RunSpec, 'needs' | 'concurrency'> & {
-  /** Replaces the reservation that the other fields imply. */
+  /** The measured CPU use. If present, it is reserved instead of the amount that the other fields imply. */
   readonly measured?: { readonly cpus: number };
 };
 
@@ -16,5 +16,8 @@ export function reservedCpus({ needs, concurrency = 1, measured }: CpuDemand): n
   return Math.max(1, Math.floor(Math.round((needs?.cpus ?? 1) * MILLI) / concurrency)) / MILLI;
 }
 
-/** The part of a CPU reservation that offers count, at most one CPU. `ResourceReservations` counts the rest. */
+/**
+ * The first CPU of a reservation, or less for a fractional reservation. Domain offers count only this part, and
+ * `ResourceReservations` counts the rest.
+ */
 export const baseCpus = (demand: CpuDemand): number => Math.min(1, reservedCpus(demand));

@@ -1,4 +1,4 @@
-/** The table of resident instances, and the CPUs and ways that they hold. */
+/** The table of resident instances (long-lived function processes), and the CPUs and cache ways that they hold. */
 import type { InstanceRecord } from '../../protocols/schema/instance.ts';
 import type { NodeId } from '../consensus/types.ts';
 import { AllocatedWays, holderOf } from './allocated-ways.ts';

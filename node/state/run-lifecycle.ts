@@ -16,8 +16,8 @@ import {
 } from '../../protocols/schema/run.ts';
 
 /**
- * The most attempts that may be exempt from the attempt limit. Otherwise a node could claim forever that it is
- * stopping.
+ * The most attempts of one run that may be exempt from the attempt limit. Without this cap, a node could cause endless
+ * retries by always claiming to be shutting down.
  */
 export const MAX_EXCUSED = 100;
 
@@ -109,7 +109,8 @@ export function requeueRun(run: Run, step: Step<'run-requeue'>): Run | null {
     ...(unfit !== undefined && { unfit }),
     ...(deaths !== undefined && { deaths }),
   };
-  // Benchmarks and speculative attempts get one attempt. A benchmark's points are comparable only on one domain.
+  // Benchmarks and speculative attempts are not retried. A benchmark's measurements are comparable only if they come
+  // from one LLC domain.
   const hasSingleAttempt = run.spec.purpose === 'benchmark' || run.spec.rivalOf !== undefined;
   if (run.attempts - excused - (run.retried ?? 0) >= MAX_ATTEMPTS || hasSingleAttempt) {
     return {

@@ -1,6 +1,6 @@
 /**
- * The durations of successful runs, as evidence for the predictor. The table is bounded, and is derived from the
- * entries that finish runs, so it adds nothing to the log. Samples of direct calls are separate series.
+ * The durations of successful runs, which the predictor learns from. The table is bounded. It is derived from the log
+ * entries that finish runs, so it adds nothing to the log. Times of direct calls are stored as separate series.
  */
 
 import type { CallTimes } from '../../protocols/schema/call-times.ts';
@@ -10,7 +10,7 @@ import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 import type { RunTimes } from './types.ts';
 
-/** The limit on times per series. A series is one task with one command at one input size. */
+/** The most run times retained per series. A series holds the times of one task with one command at one input size. */
 export const KEPT_TIMES = 64;
 /** The limit on series per task. The least recently used series is evicted. */
 export const KEPT_SIZES = 32;
@@ -24,8 +24,8 @@ export class RunTimeTable implements Table {
   #count = 0;
 
   /**
-   * Returns false if the run is not usable evidence: a benchmark, an unsuccessful run, a pre-warmed plain program, or
-   * a run whose ways varied.
+   * Records a run's duration. Returns false if the predictor cannot use the run: a benchmark, an unsuccessful run, a
+   * pre-warmed plain program, or a run whose number of cache ways varied.
    */
   record(run: Run): boolean {
     const time = timeOf(run);

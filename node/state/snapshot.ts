@@ -57,7 +57,7 @@ const row = <const T extends string, const P extends Type.TProperties>(type: T, 
 
 export const Row = Type.Union([
   row('versions', { versions: TableVersions }),
-  /** Absent at feature level 1, whose nodes cannot read this row. */
+  /** The cluster's feature level. This row is absent at feature level 1, whose nodes cannot read it. */
   row('feature-level', { level: FeatureLevel, foundedLevel: Type.Optional(FeatureLevel) }),
   row('member', { member: Member }),
   /** A member that takes no new runs. */

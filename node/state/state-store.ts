@@ -30,7 +30,7 @@ import type { ApplyResult, RunTimes } from './types.ts';
 export interface Applied {
   /** The index of the command's log entry. */
   readonly index: number;
-  /** Whether the command only repeated a known fact, namely a node's membership or drain state. */
+  /** Whether the command only repeated that a node is a member, or repeated the node's current drain state. */
   readonly wasKnown: boolean;
   /** The member or task that the command removed. */
   readonly removed: Pick<Task, 'name' | 'tenant' | 'staged'> | null;
@@ -159,7 +159,8 @@ export class StateStore implements StateMachine<ApplyResult> {
     return this.#state.profiles.of(taskId);
   }
   /**
-   * Looks up an unfinished run, a parent of one, or a recently finished run. `RunHistory` also finds archived runs.
+   * Looks up an unfinished run, a parent run that an unfinished run depends on, or a recently finished run. To find
+   * archived runs too, use `RunHistory`.
    */
   run(id: string): Run | undefined {
     return this.#state.runs.get(id) ?? this.#state.archive.pinned.get(id);

@@ -9,7 +9,10 @@ import { tenantOf } from '../../protocols/schema/tenant.ts';
 
 /** Identifies a function by tenant and name. The separator is safe because tenant names contain no line break. */
 export type FunctionKey = `${string}\n${string}`;
-/** Returns the key of a task's function. A staged task gets a key that no lookup by tenant and name produces. */
+/**
+ * Returns the key of a task's function. A staged task (a version that is still being deployed) gets a special key, so
+ * that lookups by tenant and name do not find it.
+ */
 export const keyOfFunction = (task: Pick<Task, 'name' | 'tenant' | 'staged'>): FunctionKey =>
   `${task.staged ? 'staged ' : ''}${tenantOf(task)}\n${task.name}`;
 export const nameOfFunction = (key: FunctionKey): string => key.slice(key.indexOf('\n') + 1);

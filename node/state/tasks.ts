@@ -47,7 +47,7 @@ export class TaskTable implements Table {
     );
   }
 
-  /** Adds a task, replacing a staged task that has the same id. */
+  /** Adds a task. It replaces any staged task (a version that is still being deployed) with the same id. */
   add(task: Task): void {
     const staged = this.#tasks.get(task.id);
     if (staged?.staged) this.delete(staged);

@@ -1,6 +1,6 @@
 /**
- * The table of tenants and their usage accounts. Below the feature `defaultUsage`, a cluster without tenants has no
- * accounts, because older nodes keep none.
+ * The table of tenants and their usage accounts. Until the cluster supports the feature `defaultUsage`, a cluster
+ * without tenants has no accounts, because older nodes record none in that case.
  */
 
 import type { Run } from '../../protocols/schema/run.ts';
@@ -23,7 +23,10 @@ export const dayOf = (atMs: number): number => Math.floor(atMs / DAY_MS);
 /** Caps a usage sum. Members report the amounts, and a larger number could not be written to a snapshot. */
 const bounded = (sum: number): number => Math.min(sum, Number.MAX_SAFE_INTEGER);
 
-/** Returns how long a pipelined run used its lane. The run is not charged for its wait behind other runs. */
+/**
+ * Returns the time to charge for a run in a lane (a worker's queue of short runs that share one reservation). The time
+ * that the run waited behind other runs is excluded.
+ */
 function turnMs({ result, startedAtMs }: Run, finishedAtMs: number): number {
   if (result === null) return finishedAtMs - (startedAtMs ?? finishedAtMs);
   const startupMs = result.startedAtMs - (result.preparedAtMs ?? result.startedAtMs);
@@ -77,8 +80,8 @@ export class TenantTable implements Table {
   }
 
   /**
-   * Charges a finished run's last attempt to the day on which it ended. A speculative attempt adds way-time, but does
-   * not count as a run.
+   * Charges a finished run's last attempt to the day on which it ended. A speculative attempt adds to the usage (cache
+   * ways × time), but does not count as a run.
    */
   record(run: Run): void {
     const { spec, assignment, finishedAtMs } = run;

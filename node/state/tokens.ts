@@ -14,7 +14,10 @@ const KEPT_REMOVED = 10_000;
 
 interface Removal {
   readonly atMs: number;
-  /** The number of join tokens created before the removal. Log order is reliable, unlike the clocks of two masters. */
+  /**
+   * The number of join tokens created before the removal. This count shows whether a token is newer than the removal.
+   * Timestamps could not, because the clocks of two masters may differ.
+   */
   readonly tokens: number;
 }
 
@@ -103,12 +106,13 @@ export class TokenTable implements Table {
 
   /**
    * Bars a removed member from rejoining, and revokes the token that admitted it. The cluster's first node and members
-   * from older releases joined without a token. For them, the cluster's first join token is revoked, because they know
-   * it.
+   * from older releases joined without a token. Such a member knows the cluster's first join token, so that token is
+   * revoked instead.
    */
   remove(member: Member, atMs: number): void {
     this.#removed.delete(member.id);
-    // A format 1 removal barred no node, and later entries of that log may admit the same node without a token.
+    // A removal in a format 1 log did not bar the node, so later entries of that log may readmit the node without a
+    // token.
     if (atMs === 0) return;
     this.#removed.set(member.id, { atMs, tokens: this.#createdCount });
     for (const id of this.#removed.keys()) {

@@ -307,7 +307,7 @@ class LevelLogStore implements LogStore {
     return this.close();
   }
 
-  /** Writes one batch, then advances the mark. The caller must hold the write lock. */
+  /** Writes one batch, then advances the high-water mark (`log-mark.ts`). The caller must hold the write lock. */
   async #commit(operations: readonly Operation[], next: Omit<Head, 'sequence'>): Promise<void> {
     const head: Head = { ...next, sequence: this.#head.sequence + 1 };
     const batch = [...operations, { type: 'put' as const, key: HEAD_KEY, value: encodeHead(head) }];
@@ -338,7 +338,7 @@ class LevelLogStore implements LogStore {
    * next snapshot deletes the rest.
    */
   async #prune(current: Base, imageIndex: number): Promise<void> {
-    // After `clear` or another snapshot, the same keys may be in use again.
+    // Stop deleting after `clear` or another snapshot, because the same keys may then hold new data.
     const isCurrent = (): boolean => this.#base === current;
     try {
       await this.#deleteRange(LOG_PREFIX, entryKey(current.base.index + 1), isCurrent);

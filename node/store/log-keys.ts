@@ -36,8 +36,8 @@ export const imageKey = (index: number, chunk: number): string =>
 const LEVEL_PREFIX = `${FORMAT}, feature level `;
 
 /**
- * Returns the format name for a feature level. The name includes the level, because a level 1 build checks and reports
- * only the format name.
+ * Returns the log's format name for a feature level. The name includes the level, because a release that supports only
+ * level 1 checks and reports nothing but the format name.
  */
 export const formatAt = (level: number): Uint8Array =>
   new TextEncoder().encode(level === BASE_LEVEL ? FORMAT : LEVEL_PREFIX + level);

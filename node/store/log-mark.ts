@@ -31,7 +31,7 @@ const HEAD_BYTES = 24;
 export class LogMark {
   readonly #file: FileHandle;
   #known: Progress;
-  /** The last unawaited write. If it failed, the next `advance` throws its error. */
+  /** The last write that was started but not awaited. If that write failed, the next `advance` throws its error. */
   #written: Promise<unknown> = Promise.resolve();
 
   private constructor(file: FileHandle, known: Progress) {

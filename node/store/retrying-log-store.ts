@@ -30,7 +30,9 @@ export interface RetryingLogStoreDependencies {
 const AGAIN_MS = 200;
 /** Repeat the log message every minute, so that an operator can see why the node is stalled, even during startup. */
 const TRIES_BETWEEN_WORDS = 300;
-/** Number of attempts that wait for free space before the log's reserve is released. */
+/**
+ * How many times a write is retried on a full disk before the disk space that was reserved for the log is released.
+ */
 const TRIES_BEFORE_ROOM_IS_MADE = 3;
 
 /** Waits while the disk is too full to open the store. @throws LogStoreError with any code except FULL */

@@ -1,7 +1,7 @@
 /*
- * The pool of idle connections for posting events. A frozen server runs its keep-alive timers when it thaws, and could
- * close a connection during the next request. Such timers last at least a second, so the pool retains a connection for
- * less time than that.
+ * The pool of idle connections for posting events. When a frozen server resumes, its overdue keep-alive timers fire
+ * and could close a connection during the next request. Such timers last at least a second, so the pool retains a
+ * connection for less than a second.
  */
 #include "server.h"
 
@@ -11,7 +11,7 @@
 
 #define IDLE_SECONDS 0.9
 #define SWEEP_MICROSECONDS 300000
-/* The largest concurrency of a function. */
+/* Equals the highest concurrency that a function may have. */
 #define MAX_IDLE 1000
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -44,7 +44,7 @@ FILE *take_connection(void) {
 }
 
 void return_connection(FILE *stream) {
-  // Bytes beyond the response must not become the start of the next one.
+  // Discard any bytes after this response, so that they are not read as the start of the next response.
   __fpurge(stream);
   pthread_mutex_lock(&lock);
   if (count == MAX_IDLE) fclose(stream);

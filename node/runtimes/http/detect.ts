@@ -77,7 +77,7 @@ export async function detectServer(
       ...(port !== undefined && { port }),
       ...(eventPath !== undefined && { eventPath }),
     },
-    // A server in a compiled language brings its own libraries.
+    // Omit compiled languages, because a compiled server brings its own libraries.
     runtimes: candidates.filter((id) => LANGUAGES[id].source !== undefined),
   });
 }

@@ -12,7 +12,7 @@
  * more informative than the broken connection.
  */
 #define EXIT_SECONDS 0.1
-/* As in ../python/fsched_profile.py. */
+/* These three limits must match those in ../python/fsched_profile.py. */
 #define MIN_PROFILED_CALLS 2
 #define MAX_PROFILED_CALLS 8
 #define REPEAT_SECONDS 0.1
@@ -80,7 +80,7 @@ static void send_request(int fd, const struct call *call) {
                         event_path, call->event.length, call->id, call->deadline, is_traced ? "traceparent: " : "",
                         is_traced ? call->traceparent : "", is_traced ? "\r\n" : "");
   struct iovec parts[] = {{head, length}, {call->event.bytes, call->event.length}};
-  // Freezing the process cuts a write short.
+  // Write in a loop, because freezing the process can interrupt a write part-way.
   for (ssize_t sent; parts[0].iov_len + parts[1].iov_len > 0 && (sent = writev(fd, parts, 2)) > 0;)
     for (struct iovec *part = parts; sent > 0; part++) {
       size_t taken = (size_t)sent < part->iov_len ? (size_t)sent : part->iov_len;

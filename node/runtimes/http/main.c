@@ -76,8 +76,8 @@ static int conclude(int status) {
 }
 
 /*
- * An empty signal handler, because the server would inherit SIG_IGN. The server gets SIGTERM too, and the bridge must
- * outlive the server.
+ * An empty signal handler. The bridge must survive SIGTERM, which the server also receives, so that the bridge exits
+ * last. SIG_IGN is not used, because the server would inherit it.
  */
 static void ignore(int number) { (void)number; }
 

@@ -20,8 +20,8 @@
 #define CHECK_SECONDS 1
 #define MAX_OTHER_PORT_CHECKS 10
 /*
- * After this many reset probes, the server counts as ready. A running server may reset every connection that carries
- * no request, whereas a closing listener causes only one reset.
+ * The server counts as ready once this many probe connections have been reset. A running server may reset every
+ * connection that carries no request, whereas a closing listener causes only one reset.
  */
 #define MAX_RESETS 3
 
@@ -33,7 +33,10 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct listener server;
 static char server_link[LINK_BYTES];
 
-/* Holding the port itself would make the server's bind fail, so bridges reserve it by an abstract socket name. */
+/*
+ * Reserves a port among the bridges by binding an abstract socket name. Binding the port itself would make the
+ * server's own bind fail.
+ */
 static bool reserve(int port) {
   struct sockaddr_un name = {.sun_family = AF_UNIX};
   int length = snprintf(name.sun_path + 1, sizeof name.sun_path - 1, "fsched-port-%d", port);
@@ -117,7 +120,8 @@ int connect_to_server(int flags) {
   int fd = dial(target.port, target.is_ipv6, flags);
   // Where IPv6 is disabled, a listener on [::] still takes IPv4.
   if (fd < 0 && target.is_ipv6 && target.is_wildcard && errno != ECONNREFUSED) fd = dial(target.port, false, flags);
-  // The port could have changed hands between the check and the connection.
+  // Check the listener again, because another process could have taken the port between the first check and the
+  // connection.
   if (fd < 0 || (locate(&after) && after.inode == target.inode)) return fd;
   close(fd);
   return -1;

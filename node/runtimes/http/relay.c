@@ -71,7 +71,7 @@ static struct end *watch(int fd, bool is_worker) {
   struct end *end = malloc(sizeof *end);
   struct epoll_event wanted = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.ptr = end};
   if (end == NULL || epoll_ctl(poller, EPOLL_CTL_ADD, fd, &wanted) != 0) die("relay a connection");
-  // The buffer stays untouched, so that a quiet connection takes little memory.
+  // Do not initialize the buffer: unwritten pages take no memory, which keeps a quiet connection cheap.
   end->fd = fd;
   end->is_worker = is_worker;
   end->has_ended = end->is_unwritable = false;

@@ -1,4 +1,4 @@
-/** Web servers, behind the bridge that starts them and connects the worker to their port. */
+/** The runtime for web servers. A bridge process starts the server and connects the worker to the server's port. */
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
@@ -37,9 +37,10 @@ export function serverCommand(
       // Knative's and Cloud Run's names for the function and its version.
       K_SERVICE: name,
       K_REVISION: `${name}-${version}`,
-      // Go's collector does not read the limit of its cgroup.
+      // Tell Go's garbage collector the memory limit, because it does not read the cgroup's limit.
       ...(memoryBytes !== null && { GOMEMLIMIT: String(Math.floor(0.9 * memoryBytes)) }),
-      // gunicorn would take a frozen worker for a hung one, and kill it during the next call.
+      // Disable gunicorn's timeout. Otherwise gunicorn would treat a frozen process as hung, and kill it during the
+      // next call.
       GUNICORN_CMD_ARGS: '--timeout 0',
     },
     readOnly: [PROGRAM_DIRECTORY],
@@ -62,7 +63,8 @@ function shellCommand(options: HandlerOptions): Outcome<SandboxCommand, string> 
       ...language.serverVariables?.(options.function.memoryBytes),
       PATH: packages.map((directory) => join(directory, language.packageCommands)).join(delimiter),
     },
-    // The interpreter's own directory may contain a different version under these program names.
+    // Point these program names at the selected interpreter, because in the interpreter's own directory they may name
+    // a different version.
     aliases: Object.fromEntries(language.programNames.map((name) => [name, installed.executable])),
     readOnly: script.readOnly,
   });

@@ -7,7 +7,7 @@
 
 /* main.c */
 double monotonic_seconds(void);
-/* Counts the exchanges in progress, whose responses are still delivered when the server exits. */
+/* Adjusts the count of requests in progress. Their responses are still delivered when the server exits. */
 void count_exchange(int change);
 bool has_server_exited(void);
 /* Tells the worker to send no more calls. */

@@ -29,7 +29,7 @@ export class Channel {
   readonly #blocked = new Set<string>();
   #socket: Socket | null = null;
   #chunks: Buffer[] = [];
-  /** The bytes that must arrive before the next call can be complete. */
+  /** How many more bytes must arrive before the next call frame can be complete. */
   #missing = 0;
 
   /** @param responses a descriptor, or the absolute path of a file */
@@ -39,8 +39,8 @@ export class Channel {
   }
 
   /**
-   * Starts reading calls. Standard input is read to its end at once, before the function can read it. A pipe is read
-   * asynchronously.
+   * Starts reading calls. If calls come from standard input, all input is read immediately, before the function can
+   * consume it. If they come from a pipe, they are read asynchronously.
    */
   listen(onInput: () => void): void {
     const receive = (chunk: Buffer): void => {

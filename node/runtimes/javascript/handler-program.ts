@@ -5,7 +5,10 @@ import { Server } from './server.ts';
 
 const [calls, responses = '', maxValueBytes] = process.argv.splice(2);
 
-/** The standard streams are still created lazily, because creating them is a large part of start-up time. */
+/**
+ * Redirects `process.stdin` to /dev/null, and makes writes to stdout and stderr blocking. The streams are still
+ * created lazily, because creating them is a large part of start-up time.
+ */
 function protectStreams(): void {
   let input: unknown;
   Object.defineProperty(process, 'stdin', {

@@ -65,7 +65,7 @@ let style: { readonly takesContext: boolean; readonly usesContext: boolean } | u
 function mayRespondLater(handler: HandlerFunction, returned: unknown): boolean {
   if (handler.length >= 3) return true;
   style ??= {
-    // Wrappers hide their parameter count.
+    // Also inspect the source, because a wrapper that uses `...args` or `arguments` has a misleading `length`.
     takesContext: handler.length === 2 || /^[^)]*(\.\.\.|,)|\barguments\b/.test(String(handler)),
     usesContext: /\.succeed\b|\.(done|fail)\(|^[^)]*\b(succeed|done)\b/.test(String(handler)),
   };

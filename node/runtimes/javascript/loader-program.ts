@@ -14,7 +14,7 @@ import type * as TypeScript from './typescript-program.ts';
 const root = realpathSync.native(process.env.FSCHED_CODE_DIR ?? '.');
 const dependencies = process.env.FSCHED_DEPENDENCIES_DIR;
 const rootUrl = pathToFileURL(join(root, '/')).href;
-/** The copy of the author's workspace in which the packages were installed. */
+/** The directory in which the build installed the packages. It is a copy of the function's package workspace. */
 const mirror = dependencies && join(dependencies, WORKSPACE_MIRROR);
 const mirrorRoot = mirror && existsSync(mirror) ? realpathSync.native(mirror) : null;
 const mirrorUrl = mirrorRoot === null ? null : pathToFileURL(join(mirrorRoot, '/')).href;
@@ -169,7 +169,7 @@ const load: LoadHookSync = (url, context, next) => {
     return { ...compiled, shortCircuit: true };
   }
   if (path.endsWith('.json')) return next(url, { ...context, importAttributes: { type: 'json' } });
-  // A package.json above the node's data directory must not decide the format.
+  // Do not let an unrelated package.json above the node's data directory decide the module format.
   if (context.format && path.endsWith('.js') && findAbove(path, 'package.json') === null)
     return next(url, { ...context, format: isCommonJs(readFileSync(path, 'utf8')) ? 'commonjs' : 'module' });
   return next(url, context);

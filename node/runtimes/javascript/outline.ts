@@ -1,4 +1,7 @@
-/** Lists the exports of a JavaScript or TypeScript file. The limits in `source-outline.ts` apply to every pattern. */
+/**
+ * Lists the exports of a JavaScript or TypeScript file. The text is untrusted, so every regular expression must follow
+ * the rules in `source-outline.ts`.
+ */
 import { captures, codeOf, type Outline, QUOTED } from '../source-outline.ts';
 
 const REGEX = String.raw`(?<=(?:[(,=:[!&|?;]|=>|return) ?)/(?:\\.|\[(?:\\.|[^\]\\\n])*\]?|[^/\\\n[])*/?`;
@@ -14,7 +17,7 @@ const listedNames = (lists: readonly string[]): string[] =>
 export function outlineNode(text: string): Outline {
   const code = codeOf(text, NOT_CODE);
   const flat = code.replace(/\s+/g, ' ');
-  // The second form is how esbuild writes the exports of a CommonJS bundle.
+  // The pattern's second alternative matches how esbuild writes the exports of a CommonJS bundle.
   const objects = captures(flat, /\b(?:module\.exports ?=|export default|__export\(\w{1,255},) ?\{(.*)/g);
   const names = [
     ...captures(flat, /\bexport (?:(?:async )?function|const|let|var) ([\w$]+)/g),

@@ -1,4 +1,4 @@
-/** Lambda's response streaming: the global `awslambda`, and the stream that such a handler gets. */
+/** Lambda's response streaming: the global `awslambda`, and the stream that a streaming handler writes to. */
 import type { Writable } from 'node:stream';
 import type { Channel, ReceivedCall } from './channel.ts';
 import { JsonText, runtimeError } from './results.ts';
@@ -7,7 +7,7 @@ import { JsonText, runtimeError } from './results.ts';
 const STREAMING = Symbol.for('aws.lambda.runtime.handler.streaming');
 const HIGH_WATER_MARK = Symbol.for('aws.lambda.runtime.handler.streaming.highWaterMark');
 const PRELUDE_TYPE = 'application/vnd.awslambda.http-integration-response';
-/** As in protocols/stream/flow.ts. */
+/** The flow-control limits. They must match protocols/stream/flow.ts. */
 const FLOW = { windowBytes: 256 * 1024, chunkBytes: 64 * 1024, overheadBytes: 256 };
 
 export interface ResponseStream extends Writable {
@@ -73,7 +73,7 @@ function collectingOutlet(maxBytes: number): Outlet {
         const message = `the streamed response is over the limit of ${maxBytes} bytes for a return value: call the function through its URL`;
         return done(runtimeError('Function.ResponseSizeTooLarge', message));
       }
-      // The handler may reuse its buffer.
+      // Copy the bytes, because the handler may reuse its buffer.
       chunks.push(Buffer.from(bytes));
       done();
     },

@@ -39,7 +39,7 @@ async function candidates(places: SearchPlaces): Promise<readonly string[]> {
   return [process.execPath, ...others];
 }
 
-/** What a Node process needs besides its heap. */
+/** The memory that a Node process needs besides its heap. */
 const OVERHEAD_MIB = 32;
 
 /**

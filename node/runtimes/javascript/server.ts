@@ -10,7 +10,7 @@ import { encodeException, retyped } from './results.ts';
 
 interface ActiveCall {
   readonly received: ReceivedCall;
-  /** A benchmark repeats the call, each time with a new completion. */
+  /** Receives the call's result. It is replaced each time that a benchmark repeats the call. */
   completion?: Completion;
 }
 

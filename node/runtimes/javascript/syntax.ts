@@ -21,7 +21,10 @@ export function recordLoad(path: string): void {
   Reflect.set(process, LAST_LOADED, path);
 }
 
-/** Node reports the position of a syntax error in an ES module only if the error ends the process. */
+/**
+ * Adds the source position to a syntax error. For an ES module, Node itself reports the position only if the error
+ * ends the process.
+ */
 export function locateSyntaxError(error: unknown): unknown {
   const path: string | undefined = Reflect.get(process, LAST_LOADED);
   if (!(error instanceof SyntaxError) || path === undefined || error.stack?.includes(path)) return error;

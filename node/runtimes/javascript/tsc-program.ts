@@ -8,7 +8,7 @@ import type { SourceFile } from './typescript-program.ts';
 
 export type Format = 'commonjs' | 'module';
 
-/** The author's options that change what the emitted code does. */
+/** The options from the function's tsconfig.json that are applied, because they change what the emitted code does. */
 const HONOURED = [
   'experimentalDecorators',
   'emitDecoratorMetadata',
@@ -29,7 +29,10 @@ const LIBRARY = 'Boolean Function IArguments Number Object RegExp String Array<T
   .join('\n');
 
 const parsed = new Map<string, ts.SourceFile>();
-/** The last `ts.Program` for each set of options. The next file to compile is usually in it already, as an import. */
+/**
+ * The last `ts.Program` for each set of options. The next file to compile is usually an import that the program has
+ * already parsed.
+ */
 const programs = new Map<string, ts.Program>();
 
 setSourceMapsSupport(true);
@@ -48,7 +51,8 @@ function optionsFor({ options }: SourceFile, format: Format): ts.CompilerOptions
     esModuleInterop: options.esModuleInterop ?? true,
     // Unlike CommonJS and ESNext, Node16 preserves `import()` and supports `import x = require()` in an ES module.
     module: ts.ModuleKind.Node16,
-    // Metadata depends on what an imported name is: a class, an enum or only a type.
+    // Decorator metadata needs the imported files, because it depends on whether an imported name is a class, an enum
+    // or only a type.
     isolatedModules: !own.emitDecoratorMetadata,
     noResolve: !own.emitDecoratorMetadata,
     preserveConstEnums: true,

@@ -27,7 +27,7 @@ function locate(written: string, parent: string, findPackage: FindPackage): stri
 }
 
 /**
- * Merges the options of an `extends` chain. A deploy refuses a broken chain, so the error is only logged here:
+ * Merges the options of an `extends` chain. Deployment refuses a broken chain. Here the error is only logged, because
  * versions that were deployed before that check existed must keep running.
  */
 function readChain(chain: readonly string[], findPackage: FindPackage): CompilerOptions {

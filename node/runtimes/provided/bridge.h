@@ -42,7 +42,7 @@ struct message {
   bool (*on_data)(struct message *message, struct text piece);
 };
 
-/* As in protocols/stream/flow.ts. */
+/* The flow-control limits. They must match protocols/stream/flow.ts. */
 #define WINDOW_BYTES (256 * 1024)
 #define MAX_CHUNK_BYTES (64 * 1024)
 #define CHUNK_OVERHEAD_BYTES 256
@@ -61,11 +61,11 @@ _Noreturn void supervise(char **bootstrap);
 /* Waits for the next call. Returns false if the client disconnected meanwhile. The caller frees the event. */
 bool take_call(int client, struct call *taken);
 /*
- * `finish_call` and `fail_initialization` free `body`. The first returns false if no call with this id is in progress,
- * and the second if initialization has finished.
+ * `finish_call` and `fail_initialization` free `body`. `finish_call` returns false if no call with this id is in
+ * progress. `fail_initialization` returns false if initialization has finished.
  */
 bool finish_call(const char *id, bool has_failed, struct text body);
-/* Returns true if the call is in progress and its caller accepts a stream. It does so at most once per call. */
+/* Returns true if the call is in progress and its caller accepts a stream. Only the first claim of a call succeeds. */
 bool claim_stream(const char *id);
 /*
  * Sends `head`, `data` or `end` as soon as the flow-control window allows. Returns false if the call has finished or
@@ -87,7 +87,10 @@ struct text encode_error(const char *type, const char *document);
 bool is_json(struct text text);
 
 /* peer.c */
-/* Whether a descendant has this socket open. If so, `link` is the path of its descriptor in /proc. */
+/*
+ * `find_socket` returns whether a descendant of the bridge has the socket open. If so, it sets `link` to the path of
+ * that file descriptor in /proc.
+ */
 #define LINK_BYTES 320
 bool find_socket(unsigned long inode, char link[LINK_BYTES]);
 bool is_socket_at(const char *link, unsigned long inode);

@@ -27,7 +27,8 @@ static void write_string(FILE *out, const char *bytes, size_t length, bool as_by
 }
 
 /*
- * Encodes a response as JSON. Lambda accepts any response, so other text becomes a string and an empty response null.
+ * Encodes a response as JSON. Lambda accepts any response, so text that is not JSON becomes a JSON string, and an
+ * empty response becomes null.
  */
 struct text encode_value(struct text response) {
   struct text value;

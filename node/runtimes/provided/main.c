@@ -78,7 +78,10 @@ static bool pass_piece(struct message *request, struct text piece) {
   return piece.length == 0 || send_in_stream(id, "data", piece);
 }
 
-/* Decides whether to stream a response. Go's client sends no response mode, so its content type decides. */
+/*
+ * Decides whether to stream a response. Go's runtime client sends no response mode, so the content type decides for
+ * that client.
+ */
 static void choose_mode(struct message *request) {
   char id[256] = "";
   bool is_stream = request->asks_to_stream || strcmp(request->content_type, PRELUDE_TYPE) == 0;

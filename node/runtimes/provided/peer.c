@@ -6,7 +6,7 @@
 
 #include <dirent.h>
 
-/* How often to search the kernel's socket list, which can skip entries while other sockets close. */
+/* How many times to search the kernel's socket list. One search can miss entries while other sockets close. */
 #define LOOKUPS 3
 
 /* Returns the inode of the client's socket, or 0. `prefix` precedes IPv4 addresses in `list` (proc_net(5)). */

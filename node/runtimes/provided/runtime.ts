@@ -1,4 +1,6 @@
-/** Clients of Lambda's Runtime API, such as a `bootstrap`, behind the bridge that serves that API. */
+/**
+ * The runtime for clients of Lambda's Runtime API, such as a `bootstrap`. A bridge process serves that API to them.
+ */
 import { existsSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
@@ -35,7 +37,7 @@ export function bridgeCommand(
       ...(searchPath !== null && { PATH: searchPath.join(delimiter) }),
       ...lambdaVariables(options),
       _HANDLER: handler.name,
-      // Go's collector does not read the limit of its cgroup.
+      // Tell Go's garbage collector the memory limit, because it does not read the cgroup's limit.
       ...(memoryBytes !== null && { GOMEMLIMIT: String(Math.floor(0.9 * memoryBytes)) }),
     },
     readOnly: script?.readOnly ?? [PROGRAM_DIRECTORY],

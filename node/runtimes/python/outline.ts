@@ -1,4 +1,7 @@
-/** Lists the top-level names of a Python file. The limits in `source-outline.ts` apply to every pattern. */
+/**
+ * Lists the top-level names of a Python file. The text is untrusted, so every regular expression must follow the rules
+ * in `source-outline.ts`.
+ */
 import { captures, codeOf, type Outline, QUOTED } from '../source-outline.ts';
 
 const NOT_CODE = new RegExp(String.raw`#.*|("""|''')(?:\\[^]|(?!\1)[^\\])*\1?|${QUOTED}`, 'g');

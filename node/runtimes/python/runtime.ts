@@ -1,4 +1,4 @@
-/** Python 3.8 and newer: from PATH, and those that uv and pyenv manage. */
+/** The Python runtime. It finds Python 3.8 and newer in PATH, and among the versions that uv and pyenv manage. */
 import { join } from 'node:path';
 import { interpreterCommand, shimCommand } from '../command.ts';
 import {
@@ -20,7 +20,7 @@ async function candidates(places: SearchPlaces): Promise<readonly string[]> {
   const uvData = managerDirectory(places, 'XDG_DATA_HOME', '.local/share');
   const uv = places.environment.UV_PYTHON_INSTALL_DIR || (uvData && join(uvData, 'uv/python'));
   const pyenv = managerDirectory(places, 'PYENV_ROOT', '.pyenv');
-  // A version manager has a slow shim for every version, and only the selected one works.
+  // A version manager installs a slow shim for every Python version, and only the shim of its selected version works.
   const versioned = directories
     .filter((directory) => !directory.endsWith('/shims'))
     .map((directory) => listVersions(directory, new RegExp(`^python${SUPPORTED}$`)));

@@ -1,5 +1,6 @@
 /**
- * Aggregate capacity of the cluster. It determines the generosity, and the cache geometry for which ways are chosen.
+ * Aggregate capacity of the cluster. It determines how generously runs are given cache ways, and which cache geometry
+ * is assumed when a run's ways are chosen.
  */
 import type { NodeId } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/ports.ts';
@@ -45,7 +46,7 @@ export interface ClusterCapacityView {
   readonly freeWays: number;
 }
 
-/** A node's free ways count for at most this multiple of the median node's ways. */
+/** The free cache ways counted for one node are capped at this multiple of the median node's ways. */
 const LARGEST_SHARE = 4;
 
 /**

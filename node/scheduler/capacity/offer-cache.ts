@@ -12,7 +12,7 @@ import type { StateStore } from '../../state/state-store.ts';
 import { Offers } from './offer-index.ts';
 import { offersOf } from './offers.ts';
 
-/** After this long, a cancelled run's ways count as free even if its node still reports the run. */
+/** After this long, a cancelled run's cache ways count as free even if its node still reports the run. */
 const ENDING_MS = 10_000;
 
 export interface OfferCacheDependencies {
@@ -78,7 +78,7 @@ export class OfferCache {
       if ((statusCache.get(node)?.receivedAtMs ?? 0) < sinceMs) this.touch(node);
   }
 
-  /** A node gets new work only while its latest notice is at most this old. */
+  /** A node gets new work only while its latest gossiped capacity report is at most this old. */
   #silenceMs(): number {
     return silenceMs(this.#deps.stateStore.members().length);
   }

@@ -6,8 +6,8 @@ export class OfferCounts {
   smt = 0;
   idleCore = 0;
   /**
-   * The number of domains with free CPU time where best-effort runs hold ways, or where ways are not enforced or
-   * emulated.
+   * The number of LLC domains that have free CPU time and may take a run without having free cache ways for it. On
+   * such a domain, best-effort runs hold ways that can be reclaimed, or ways are neither enforced nor emulated.
    */
   reclaimable = 0;
 

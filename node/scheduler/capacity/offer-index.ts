@@ -23,11 +23,16 @@ import {
 } from './offers.ts';
 
 interface Bucket extends CacheGeometry, Pick<DomainOffer, 'minWays'> {
-  /** Number of offers. An empty bucket is removed, so that no demand is sized for a cache that is gone. */
+  /**
+   * The number of offers in the bucket. An empty bucket is removed, so that cache ways are never chosen for a cache
+   * geometry that no node has any more.
+   */
   size: number;
   /** The offers as seen by a run that needs its own partition, indexed by free ways. */
   readonly own: Level[];
-  /** Indexed by the free ways that remain after one more run joins the shared pool. */
+  /**
+   * The offers as seen by a run that joins the shared pool, indexed by the cache ways that are free after it joins.
+   */
   readonly sharing: Level[];
 }
 
@@ -58,7 +63,7 @@ export class Offers {
     return this.#size;
   }
 
-  /** False if no run fits anywhere, whatever it requests. */
+  /** False if the cluster is too full for even the smallest run. */
   get hasCapacity(): boolean {
     return this.#withCapacity > 0;
   }
@@ -95,7 +100,7 @@ export class Offers {
     return this.#byNode.get(node)?.offers ?? NO_OFFERS;
   }
 
-  /** The offer behind a placement that this index returned. */
+  /** Returns the offer of the domain that a placement from this index names. */
   at({ node, domain }: Pick<Placement, 'node' | 'domain'>): DomainOffer {
     const offer = this.on(node).find((each) => each.domain === domain);
     if (offer === undefined) throw new Error(`node ${node} offers no LLC domain ${domain}`);

@@ -30,7 +30,7 @@ export interface DomainOffer extends CacheGeometry {
   readonly domain: number;
   readonly freeWays: number;
   /**
-   * How many ways overcommitted runs are counted for in excess of the domain's `ways`.
+   * By how many cache ways the allocations exceed the domain's `ways`, as a result of overcommit.
    * @default 0
    */
   readonly excessWays?: number;
@@ -54,7 +54,10 @@ export interface DomainOffer extends CacheGeometry {
    * @default false
    */
   readonly sharesPartitions?: boolean;
-  /** Guaranteed runs that have their own partition. @default 0 */
+  /**
+   * The number of guaranteed runs that have their own cache partition.
+   * @default 0
+   */
   readonly dedicated?: number;
   readonly cpus: number;
   /** Physical cores. @default cpus */
@@ -62,9 +65,15 @@ export interface DomainOffer extends CacheGeometry {
   readonly freeCpus: number;
   /** The smallest allocation that the domain supports, in ways. @default 1 */
   readonly minWays?: number;
-  /** Cache-insensitive runs in the shared pool. @default 0 */
+  /**
+   * The number of cache-insensitive runs in the shared pool.
+   * @default 0
+   */
   readonly sharing?: number;
-  /** Best-effort runs, which give up ways when cache is scarce. @default 0 */
+  /**
+   * The number of best-effort runs, whose cache ways can be reclaimed when cache is scarce.
+   * @default 0
+   */
   readonly yielding?: number;
   /**
    * Free ways plus the ways held by best-effort runs; negative if the pool is overcommitted.
@@ -108,13 +117,16 @@ export const geometryOf = ({
 export const geometryKey = ({ ways, wayBytes, l2Bytes, inclusive, reservedWays }: CacheGeometry): string =>
   `${ways} ${wayBytes} ${l2Bytes} ${inclusive} ${reservedWays}`;
 
-/** Pools have these limits on every node. */
+/** The limits of the shared pool, which are the same on every node. */
 const LIMITS = DEFAULT_POOL_LIMITS;
 
 type Shares = CapacityNotice['runs'];
 const reported = new WeakMap<Shares, AllocatedWays>();
 
-/** Returns the allocations that a node reports. Memoized, because they do not change until the node's next notice. */
+/**
+ * Returns the allocations that a node reports. Memoized, because they do not change until the node next gossips its
+ * capacity.
+ */
 function reportedAllocations(node: NodeId, runs: Shares): AllocatedWays {
   const known = reported.get(runs);
   if (known !== undefined) return known;
@@ -241,7 +253,7 @@ export function waysOn(domain: Pick<DomainOffer, 'ways' | 'minWays'>, ways: numb
   return Math.max(1, Math.min(Math.max(ways, domain.minWays ?? 1), domain.ways));
 }
 
-/** The ways that a run accepts when cache is scarce: enough to keep it within its slowdown limit. */
+/** The fewest cache ways that a run accepts when cache is scarce: enough to keep the run within its slowdown limit. */
 export const minimumWays = ({ ways, choice }: Pick<WayDemand, 'ways' | 'choice'>): number =>
   Math.min(ways, choice?.needed ?? ways);
 

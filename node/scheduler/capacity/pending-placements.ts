@@ -9,7 +9,7 @@ import type { Demand } from '../demand.ts';
 
 export interface Pending {
   readonly spec: Demand;
-  /** Null if the run is to be queued. */
+  /** The proposed placement. Null if the proposal only queues the run. */
   readonly assignment: Placement | null;
   /** Whether the run is not yet in the replicated state. */
   readonly isNew: boolean;
@@ -86,5 +86,8 @@ export class PendingPlacements {
 
 const changeOf = ({ assignment, isNew }: Pending): number => Number(isNew) - Number(assignment !== null);
 
-/** Whether the run is placed in a lane. The lane's own reservation covers such a run. */
+/**
+ * Whether the run is placed in a lane (a worker's queue of short runs that share one reservation). Such a run needs no
+ * reservation of its own.
+ */
 const isInLane = ({ spec, assignment }: Pending): boolean => (assignment?.lane ?? spec.id) !== spec.id;

@@ -1,4 +1,6 @@
-/** Memory and extra CPUs reserved for runs that request them, in addition to each run's ways and first CPU. */
+/**
+ * Tracks the memory and extra CPUs that runs reserve on request, in addition to each run's cache ways and first CPU.
+ */
 
 import type { NodeId } from '../../consensus/types.ts';
 import type { Placement } from '../../state/allocated-ways.ts';

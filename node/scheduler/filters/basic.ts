@@ -53,9 +53,9 @@ export const freeWays: Filter = {
 const waysKey = (domain: DomainOffer): string => `${keyOf(domain)} ways`;
 
 /**
- * Returns the key of what a starving demand reserves. While other guaranteed runs block the demand, it reserves only
- * the domain's ways. Best-effort runs may keep using the CPUs, because their ways can be reclaimed. If the demand
- * still does not fit once the ways are available, it reserves the whole domain.
+ * Returns the key of what a starving (long-waiting) demand reserves. While other guaranteed runs block the demand, the
+ * demand reserves only the domain's cache ways. Best-effort runs may keep using the CPUs, because their ways can be
+ * reclaimed. If the demand still does not fit once the ways are available, it reserves the whole domain.
  */
 export function reservationKey(demand: Demand, domain: DomainOffer): string {
   const needsOnlyWays = !isBestEffort(demand) && !isAlone(demand) && demand.needs === undefined;

@@ -48,7 +48,7 @@ export class ContentionTracker {
 
   /** Records a successful run. */
   ran({ spec, assignment, result }: Run, node: NodeId): void {
-    // The time of a run that mostly waits does not depend on the cache.
+    // Ignore a run that mostly waits, because its duration does not depend on the cache.
     if (assignment?.cpus !== undefined) return;
     if (spec.purpose !== 'run' || spec.sizeGuess || result?.enforcement !== 'unenforced') return;
     const seconds = result.executionTimeNs / 1e9;

@@ -7,7 +7,7 @@ export const cpuCount: Filter = {
   kind: 'static',
   code: 'cpu-count',
   text: 'had too few CPUs in one LLC domain',
-  // This key also covers the other filters in this file.
+  // This key includes everything in `needs`, so it also covers the other filters in this file.
   key: ({ needs, concurrency }) => (concurrency === undefined ? needs : [needs, concurrency]),
   create: () => ({
     prepare: ({ needs }) => {
@@ -57,9 +57,9 @@ export const freeMemory: Filter = {
 const MIN_AVAILABLE_SHARE = 0.1;
 
 /**
- * Limits by memory how many runs a node takes beyond one per CPU, when their measured need is less than a CPU. Gossip
- * lags, so the processes of placed runs count even if the node's free memory already reflects them. These processes
- * therefore take at most half of the free memory.
+ * Runs that were measured to need less than a CPU can outnumber a node's CPUs. This filter admits such extra runs only
+ * while the node has free memory. Gossip lags, so the memory of placed runs is subtracted even if the node's reported
+ * free memory already reflects them. As a result, these runs take at most half of the free memory.
  */
 export const measuredMemory: Filter = {
   kind: 'capacity',

@@ -1,4 +1,4 @@
-/** What a guaranteed demand needs besides free ways. */
+/** Filters for what a guaranteed demand (one with dedicated cache ways) needs besides free ways. */
 import { hasFreeClosid, rangeOn } from '../capacity/offers.ts';
 import { isBestEffort } from '../demand.ts';
 import type { Accepts, Filter } from '../types.ts';
@@ -24,7 +24,10 @@ export const freeClosids: Filter = {
   create: () => ({ prepare: (demand) => (isBestEffort(demand) ? null : hasFreeClosid) }),
 };
 
-/** The queue checks a tenant's limit against the ways chosen at submission, but a smaller cache may need more ways. */
+/**
+ * Checks the tenant's limit on cache ways again for each domain. The queue checks only the ways chosen at submission,
+ * and the run may need more ways on a smaller cache.
+ */
 export const tenantWayLimit: Filter = {
   kind: 'gate',
   code: 'tenant-ways',

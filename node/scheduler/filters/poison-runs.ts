@@ -24,7 +24,7 @@ import { excluding } from './basic.ts';
 const SOON_MS = 30_000;
 /** How long a suspected run avoids voters while the quorum is at risk: enough for a supervisor to restart a daemon. */
 const RECOVERY_MS = 5_000;
-/** A run that has lost this many nodes is retried in isolation. */
+/** Once this many nodes have died soon after starting a run, that run is retried in isolation. */
 const ISOLATE_AFTER_LOSSES = 2;
 const NONE: ReadonlySet<NodeId> = new Set();
 
@@ -53,7 +53,10 @@ export interface PoisonRunDetectorDependencies {
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
-/** Tracks suspected runs and restricts their placement. Other runs incur no cost. */
+/**
+ * Tracks runs that are suspected of crashing nodes, and restricts their placement. Tracking adds no work for other
+ * runs.
+ */
 export class PoisonRunDetector {
   readonly #deps: PoisonRunDetectorDependencies;
   /** When each suspected run began to wait. */
@@ -67,7 +70,10 @@ export class PoisonRunDetector {
     this.#deps = dependencies;
   }
 
-  /** Why a queued run must wait regardless of free capacity, as a clause; null if it may start. */
+  /**
+   * Returns why a queued run must wait regardless of free capacity, as a clause for a message. Returns null if the run
+   * may start.
+   */
   holds(run: Run): string | null {
     const deaths = deathsOf(run);
     if (deaths.length === 0) return null;
@@ -91,7 +97,7 @@ export class PoisonRunDetector {
     if (deaths.length >= ISOLATE_AFTER_LOSSES) this.#tried = spec.id;
   }
 
-  /** Call when a run has finished. */
+  /** Discards everything that is tracked about a run. Call this when the run has finished. */
   forget(runId: string): void {
     this.#waiting.delete(runId);
     this.#placed.delete(runId);

@@ -11,7 +11,7 @@ import type { Demand } from '../demand.ts';
 import type { Filter } from '../types.ts';
 import { excluding } from './basic.ts';
 
-/** How long a node is avoided before a run tries it again. */
+/** How long runs of a program avoid a node that failed to start the program. */
 const AVOIDED_MS = 300_000;
 const REMEMBERED = 1024;
 /** Program names come from users, so messages truncate them to this many characters. */

@@ -41,7 +41,10 @@ export class ConcurrencyLimits {
     return key !== null && this.#stateStore.maxRunning(key) !== null ? key : null;
   }
 
-  /** How many more runs may start. Negative if a lowered limit is exceeded. */
+  /**
+   * Returns how many more runs of the function may start. The result is negative if the limit was lowered below the
+   * number of runs in progress.
+   */
   room(key: FunctionKey): number {
     return (this.#stateStore.maxRunning(key) ?? Number.POSITIVE_INFINITY) - this.#running.of(key);
   }

@@ -25,8 +25,8 @@ export interface Account {
   ways: number;
   runs: number;
   /**
-   * Handler processes without a reservation. Each counts as one run and one way against the tenant's limits, but does
-   * not use up the tenant's fair share.
+   * The number of handler processes without a reservation. Each counts as one run and one cache way against the
+   * tenant's limits, but does not use up the tenant's fair share.
    */
   processes: number;
   /** The sum of ways × start time over the account's runs. Their way-milliseconds so far are `ways * now - begun`. */
@@ -87,7 +87,10 @@ export class FairShare {
     this.#held.set(id, held);
   }
 
-  /** Restarts the way-time of allocation `id` from now, because its usage so far has already been charged. */
+  /**
+   * Measures the usage (cache ways × time) of allocation `id` from now on, because its usage so far has already been
+   * charged.
+   */
   restart(id: string): void {
     const held = this.#held.get(id);
     if (held === undefined) return;
@@ -104,7 +107,10 @@ export class FairShare {
     this.#count(held, -1, this.#deps.clock.monotonicMs());
   }
 
-  /** Call when a tenant with an empty queue gets a run. Advances its virtual time, so that idling earns no credit. */
+  /**
+   * Advances a tenant's virtual time, so that idling earns no credit. Call this when the tenant's queue was empty and
+   * gets a run.
+   */
   arrive(tenant: string): void {
     const nowMs = this.#deps.clock.monotonicMs();
     for (const account of this.pathOf(tenant)) {
@@ -173,7 +179,10 @@ export class FairShare {
     });
   }
 
-  /** The tightest way limit of a tenant and its parents, and the ways left under all limits; null without a limit. */
+  /**
+   * Returns the tightest limit on cache ways among a tenant and its parents, and how many more ways all of their
+   * limits allow. Returns null if none of them has a limit.
+   */
   wayHeadroom(tenant: string): { readonly limit: number; readonly free: number } | null {
     let [limit, free] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
     for (const { name, ways, processes } of this.pathOf(tenant)) {

@@ -24,8 +24,8 @@ export class RunQueue {
   /** The queues of tenants that have waiting runs. */
   readonly #tenantQueues = new Map<string, TenantQueue>();
   /**
-   * The entry that `queue` has just yielded. It is usually dequeued next, and remembering it avoids a lookup, which
-   * misses the CPU cache in a long queue.
+   * The entry that `queue` has just yielded. That entry is usually dequeued next. Remembering it avoids a lookup, and
+   * in a long queue such lookups miss the CPU cache.
    */
   #offered: Waiting | null = null;
   #made = 0;
@@ -64,7 +64,7 @@ export class RunQueue {
     if (known !== undefined) this.#leave(known);
   }
 
-  /** Call when a run has finished. */
+  /** Dequeues a run and discards its arrival order. Call this when the run has finished. */
   forget(id: string): void {
     this.leave(id);
     this.#known.delete(id);

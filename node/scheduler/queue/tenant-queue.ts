@@ -1,6 +1,7 @@
 /**
  * One tenant's queued runs. Runs with the same request share a list, so that all of them can be skipped when the first
- * does not fit. Most runs request only ways; for such runs, the first in line is cached per number of ways.
+ * does not fit. Most runs request only cache ways. For those runs, the first run in line is cached for each number of
+ * ways.
  */
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { FunctionKey } from '../../state/task-versions.ts';
@@ -41,7 +42,7 @@ const STARTS = { least: 4, most: 64 } as const;
 
 type IsOpen = (requirement: Requirement) => boolean;
 
-/** Runs that request only ways. */
+/** The queued runs whose only requirement is a number of cache ways. */
 class ByWays {
   readonly #lists = [new OrderedList(isBefore)];
   /** Element n is the first run among those that request at most n ways. */

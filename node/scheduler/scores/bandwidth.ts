@@ -1,6 +1,6 @@
 /**
- * Sends a demand with heavy memory traffic to the node with the least (Distributed Intensity: Zhuravlev, Blagodurov
- * and Fedorova, ASPLOS 2010).
+ * Sends a demand with heavy memory traffic to the node with the least memory traffic (Distributed Intensity:
+ * Zhuravlev, Blagodurov and Fedorova, ASPLOS 2010).
  */
 
 import type { Profile } from '../../../protocols/schema/task.ts';

@@ -1,6 +1,6 @@
 /**
- * Prefers domains whose free CPUs direct calls leave idle. Calls reserve nothing and have CPU priority, so their load
- * never keeps a run off a CPU, but it slows the run down.
+ * Prefers domains whose unreserved CPUs are not busy with direct function calls. Such calls reserve no CPU, so they
+ * never prevent a run's placement. They have CPU priority, however, so they slow the run down.
  */
 import { reservedCpus } from '../../state/cpus.ts';
 import type { Score } from '../types.ts';

@@ -1,5 +1,6 @@
 /**
- * Prefers a domain with an idle core to one with only SMT siblings free. Within a domain, the kernel does the same.
+ * Prefers a domain with an idle core to a domain where only SMT siblings of busy cores are free. Within a domain, the
+ * kernel already prefers idle cores.
  */
 import { reservedCpus } from '../../state/cpus.ts';
 import type { Score } from '../types.ts';

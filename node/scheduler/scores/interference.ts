@@ -12,7 +12,7 @@ import { neededBandwidth } from './bandwidth.ts';
 
 /** Both traits are in whole thousandths, so that sums return to exactly zero. */
 interface Traits {
-  /** The extra time that the demand takes if it has only one way. */
+  /** The extra time that the demand takes if it has only one cache way. */
   readonly sensitivity: number;
   /** How fast the demand evicts other runs' cache lines, relative to a core that only streams. */
   readonly pressure: number;

@@ -10,7 +10,10 @@ import type { StateStore } from '../../state/state-store.ts';
 import type { Score } from '../types.ts';
 import { MUCH_LONGER, usualSeconds } from './expected-duration.ts';
 
-/** This many consecutive slow runs are unlikely to be chance, yet too few to have shifted the usual time. */
+/**
+ * A node is marked as slow after this many consecutive slow runs. That many are unlikely to be chance, yet too few to
+ * have shifted the estimate of the usual run time.
+ */
 const SLOW_STREAK = 4;
 /** Shorter runs are ignored, because noise dominates their time on a busy machine. */
 const LEAST_SECONDS = 0.1;

@@ -1,4 +1,4 @@
-/** For a demand with `spread`, prefers the nodes with the fewest such demands of the same task. */
+/** For a demand that sets `spread`, prefers the nodes that run the fewest `spread` demands of the same task. */
 import { Tally } from '../capacity/tally.ts';
 import type { Score } from '../types.ts';
 

@@ -29,7 +29,7 @@ export interface BackendOptions {
 
 export interface BackendDependencies extends ClusterViewDependencies, Pick<BackupDependencies, 'logger'> {
   readonly master: () => Master | null;
-  /** Raised when this node becomes master or stops being master. It may also be raised for other reasons. */
+  /** Signals that this node has become master or stopped being master. The signal may also fire for other reasons. */
   readonly changed: Pick<Signal, 'on'>;
   readonly consensus: Pick<
     Consensus<ApplyResult>,

@@ -30,8 +30,8 @@ export class MasterAccess {
     const master = this.#deps.master();
     if (master === null) return fail(NO_MASTER);
     const answer = await work(master);
-    // A success was committed to the log, but NOT_FOUND and CONFLICT come from local state. That state is stale on a
-    // deposed master, so confirm leadership before returning them.
+    // A successful result was committed to the log, but NOT_FOUND and CONFLICT come from local state. That state is
+    // stale on a deposed master, so confirm leadership before returning either error.
     const isRead = !answer.ok && (answer.error.code === 'NOT_FOUND' || answer.error.code === 'CONFLICT');
     return isRead && !(await this.leads()) ? fail(NO_MASTER) : answer;
   }

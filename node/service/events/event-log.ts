@@ -39,7 +39,7 @@ export class EventLog implements EventFeed {
   readonly #appended = new Signal();
   /** Sorted by id. */
   #events: ClusterEvent[] = [];
-  /** Events up to this id may have occurred but are not retained. */
+  /** Events with ids up to this value may have occurred, but are not in the buffer. */
   #missingUpTo = 0;
   /** Names of removed members, for the events that requeue their runs shortly afterwards. */
   readonly #formerNames = new Map<NodeId, string>();

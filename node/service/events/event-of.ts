@@ -102,7 +102,7 @@ function bodyOf(
 const ownerOf = ({ tenant }: { readonly tenant?: string }): { readonly tenant?: string } =>
   tenant === undefined ? {} : { tenant };
 
-/** The task of an unfinished run always exists. The id is the fallback for a deleted task. */
+/** Returns a task's name, or its id if the task was deleted. The task of an unfinished run always exists. */
 const nameOfTask = (id: string, stateStore: Pick<StateStore, 'task'>): string =>
   stateStore.task(id)?.name ?? id;
 

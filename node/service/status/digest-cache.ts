@@ -1,7 +1,7 @@
 /**
- * Caches the current master's latest digest. A digest is accepted only from the known leader, in the current term, and
- * only if it is not older than the cached one. Otherwise a replayed digest could convince a lagging node that it has
- * caught up.
+ * Caches the latest digest, the summary of the cluster that the master gossips. A digest is accepted only from the
+ * known leader, in the current term, and only if it is not older than the cached digest. Otherwise a replayed digest
+ * could convince a lagging node that it has caught up.
  */
 import type { ClusterDigest } from '../../../protocols/schema/capacity.ts';
 import type { ConsensusStatus } from '../../consensus/types.ts';

@@ -5,10 +5,12 @@
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 
 const PERIOD_MS = 1_000;
-/** A master transfers leadership when LATE_PERIODS of the last PERIODS periods were late. */
+/**
+ * A master transfers leadership when its event loop lagged in LATE_PERIODS of the last PERIODS measurement periods.
+ */
 const PERIODS = 10;
 const LATE_PERIODS = 3;
-/** How long the health warning lasts after a late period. */
+/** How long the health warning lasts after the event loop has lagged. */
 const WARNING_MS = 60_000;
 /** Minimum time between transfers. If every machine is overloaded, repeated transfers only add load. */
 const MIN_TRANSFER_INTERVAL_MS = 300_000;
@@ -30,7 +32,7 @@ export interface EventLoopMonitorDependencies {
 export class EventLoopMonitor {
   readonly #boundMs: number;
   readonly #deps: EventLoopMonitorDependencies;
-  /** Monotonic times of the late periods, oldest first. */
+  /** The monotonic times of the periods in which the event loop lagged, oldest first. */
   #late: number[] = [];
   #worstMs = 0;
   #warnedAtMs = Number.NEGATIVE_INFINITY;

@@ -1,5 +1,6 @@
 /**
- * Publishes this node's capacity and, while it is the master, the cluster digest. Each message supersedes the last.
+ * Gossips this node's capacity and, while this node is the master, a summary of the cluster (the digest). Each message
+ * supersedes the previous one.
  */
 
 import type { Cancel, Clock } from '../../lib/ports.ts';

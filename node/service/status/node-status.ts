@@ -1,6 +1,6 @@
 /**
- * Builds this node's status reports: its capacity notice, the cluster digest while it is the master, and the full view
- * for `fsched inspect`.
+ * Builds this node's status reports: the capacity that it gossips, the cluster summary (digest) that it gossips while
+ * it is the master, and the full view for `fsched inspect`.
  */
 
 import type { ModelHost } from '../../../predictor/model-host.ts';
@@ -52,9 +52,9 @@ export interface NodeStatusReporterDependencies extends ClusterViewDependencies 
   readonly takesRuns: () => boolean;
   /** Health warnings for the operator, one clause each. */
   readonly healthWarnings: () => readonly string[];
-  /** How this node confines runs to their ways. */
+  /** How this node confines runs to their cache ways. */
   readonly enforcement: () => NodeEnforcement;
-  /** The last digest received, or null. */
+  /** The last cluster summary (digest) that the master gossiped, or null. */
   readonly lastDigest: () => ClusterDigest | null;
   /** The address of this node's REST API. */
   readonly rest: { readonly url: string };

@@ -11,7 +11,10 @@ import type { StateStore } from '../../state/state-store.ts';
 
 const CHANGES = 10_000;
 const LONG_QUEUE = 5000;
-/** Number of retained checksums. A node may be ahead of or behind the digest that it receives. */
+/**
+ * How many checksums are retained. Several are needed, because this node may be ahead of or behind the master's
+ * gossiped checksum.
+ */
 const RETAINED_FINGERPRINTS = 4;
 
 export interface StateCheckOptions {
@@ -21,7 +24,7 @@ export interface StateCheckOptions {
 
 export interface StateCheckDependencies {
   readonly stateStore: Pick<StateStore, 'changes' | 'queueLength' | 'snapshot' | 'onApplied' | 'onReplaced'>;
-  /** The last digest received, or null. */
+  /** The last cluster summary (digest) that the master gossiped, or null. */
   readonly lastDigest: () => ClusterDigest | null;
 }
 
@@ -57,7 +60,9 @@ export class StateCheck {
     for (const stop of this.#stops.splice(0)) stop();
   }
 
-  /** The latest checksum, for the master's digest. Undefined until one has been computed. */
+  /**
+   * The latest checksum, which this node gossips while it is the master. Undefined until a checksum has been computed.
+   */
   get newest(): TableChecksum | undefined {
     return this.#own.at(-1);
   }
@@ -81,7 +86,8 @@ export class StateCheck {
     // A checksum reads every queued run, so a long queue is checked less often. All nodes skip the same checksums.
     const stride = 2 ** Math.ceil(Math.log2(Math.max(1, this.#deps.stateStore.queueLength / LONG_QUEUE)));
     if (number % stride !== 0) return;
-    // Skip this checksum if the previous one is still being computed. The next one will reveal any difference.
+    // Skip this checksum if the previous one is still being computed. A later checksum will reveal any difference from
+    // the master's state.
     if (!this.#isBusy) void this.#compute(number, this.#deps.stateStore.snapshot());
   }
 

@@ -105,7 +105,7 @@ export class ModelSync {
     return this.#deps.stateStore.models.current;
   }
 
-  /** A host with no loaded weights counts as having the shipped version. */
+  /** Returns the loaded model version. If no weights were loaded, this is the version that ships with fsched. */
   #loadedVersion(): number {
     return this.#deps.host.info().version ?? SHIPPED_VERSION;
   }

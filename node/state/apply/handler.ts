@@ -12,7 +12,7 @@ export type Handlers = {
   readonly [T in Command['type']]: (state: State, command: CommandOf<T>) => ApplyResult;
 };
 
-/** Counts a change and returns success. */
+/** Increments a table's change counter and returns success. */
 export function changed(state: State, counter: keyof TableVersions): ApplyResult {
   state.versions.counters[counter] += 1;
   return OK;

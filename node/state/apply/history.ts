@@ -38,7 +38,10 @@ export const HISTORY_HANDLERS = {
   'run-files-delete': (state, command) => deleteOutputs(state, command.runId),
 } satisfies Partial<Handlers>;
 
-/** Deletes a run's output files, also from its speculative attempt's record, which lists the same files if it won. */
+/**
+ * Deletes a run's output files. They are also removed from the record of the run's speculative attempt, because a
+ * winning speculative attempt lists the same files.
+ */
 function deleteOutputs(state: State, runId: string): ApplyResult {
   const { runs, archive } = state;
   const run = runs.get(runId) ?? archive.pinned.get(runId);

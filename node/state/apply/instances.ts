@@ -5,7 +5,10 @@ import type { State } from '../registry.ts';
 import { NOT_FOUND, STALE } from '../results.ts';
 import { changed, type Handlers } from './handler.ts';
 
-/** Adds the way-time since the last charge to the tenant's account. Returns the time of this charge. */
+/**
+ * Charges the tenant for the instance's usage (cache ways × time) since the last charge. Returns the time of this
+ * charge.
+ */
 function charge(state: State, record: InstanceRecord, atMs: number): number {
   // The clock of a new master may be behind that of the previous one.
   const untilMs = Math.max(atMs, record.chargedAtMs);

@@ -19,7 +19,7 @@ export const MEMBER_HANDLERS = {
     if (!isKnown && state.members.isFull) return FULL;
     const fault = state.tokens.use(member.id, isKnown, tokenId, atMs);
     if (fault !== null) return { ok: false, code: fault };
-    // A join proof can be replayed, so it never updates an existing member.
+    // Never update an existing member from a join request, because an old request's proof could be replayed.
     if (isKnown) return OK;
     state.members.put(member);
     return changed(state, 'members');
@@ -42,7 +42,8 @@ export const MEMBER_HANDLERS = {
     if (command.level <= versions.featureLevel || members.all().some(({ id }) => !checked.has(id)))
       return STALE;
     if (!versions.supports('runHistory') && supports(command.level, 'runHistory')) runs.beginHistory();
-    // A cluster from the first release is also at the base level, but it is not new if it has had tasks.
+    // A cluster created by the first release is at the base feature level, like a new cluster. It counts as new only
+    // if it has never had a task.
     const isNew = versions.featureLevel === BASE_LEVEL && versions.counters.tasks === 0;
     if (isNew && supports(command.level, 'buildProxy')) versions.foundedLevel = command.level;
     versions.featureLevel = command.level;

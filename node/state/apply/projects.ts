@@ -64,7 +64,8 @@ function refusalOf(
     const refusal = versionRefusal(state, task);
     if (refusal !== null) return refusal;
   }
-  // An unchanged function must still be at the version that the master compared.
+  // A function that this deployment does not replace must still be at the version that the master saw when it planned
+  // the deployment.
   const isLive = ({ name, taskId }: Project['functions'][number]): boolean =>
     tasks.some(({ id }) => id === taskId) || state.tasks.named(name, tenant)?.id === taskId;
   if (!project.functions.every(isLive)) return STALE;

@@ -10,7 +10,10 @@ import type { ApplyResult } from '../types.ts';
 import { changed, type Handlers } from './handler.ts';
 import { addVersion, afterTaskDelete } from './lambda.ts';
 
-/** Returns the reason to refuse a new task or the replacement of its staged copy, or null if the task is accepted. */
+/**
+ * Returns the reason to refuse a task, or null if the task is accepted. A task may replace a staged task with the same
+ * id, which is a version that is still being deployed.
+ */
 export function versionRefusal(state: State, task: Task): ApplyResult | null {
   const known = state.tasks.get(task.id);
   if (known !== undefined && !known.staged) return EXISTS;

@@ -1,6 +1,6 @@
 /**
- * Limits the size of the local store by evicting the least recently used blobs, while a bucket has every committed
- * blob.
+ * Limits the size of the local store by evicting the least recently used blobs. Blobs are evicted only while an S3
+ * bucket has every committed blob.
  */
 import { usesVoters } from '../../../protocols/schema/blob-storage.ts';
 import type { NodeId } from '../../consensus/types.ts';

@@ -122,7 +122,8 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
     const path = this.path(sha256);
     if (path === null)
       return fail({ code: 'MISMATCH', message: 'the name of a blob is 64 hexadecimal digits' });
-    // A blob that could be a run's output may use the reserved disk space, because outputs must be stored.
+    // A blob that is small enough to be a run's output may use the reserved disk space, because outputs must be
+    // stored.
     const mayUseReserve = size <= MAX_OUTPUT_BYTES;
     const stored = await this.#store(content, { limitBytes: size, mayUseReserve }, (found) => {
       if (found.sha256 === sha256 && found.size === size) return null;
@@ -152,7 +153,8 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
       }),
     );
     const blobs = found.filter((blob) => blob !== null);
-    // A blob stored during the listing may be counted twice. The only effect is an extra listing.
+    // A blob stored during the listing may be counted twice. At worst, the overestimate causes one extra directory
+    // listing.
     this.#bytes = blobs.reduce((sum, { size }) => sum + size, Math.max(0, (this.#bytes ?? 0) - before));
     return blobs;
   }

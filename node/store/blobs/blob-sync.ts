@@ -173,8 +173,8 @@ export class BlobSync {
     const { stateStore, quorum, caughtUp, held } = this.#deps;
     if (!caughtUp()) return;
     this.#complete = new WeakSet();
-    // With a bucket, the local store is only a cache and may drop the blobs of archived runs. The node then need not
-    // download the archive to list those blobs.
+    // If the cluster stores blobs in a bucket, this node's disk is only a cache, so the blobs of archived runs may be
+    // deleted here. `named()` omits those blobs, which avoids downloading the archive to list them.
     const live = usesVoters(stateStore.blobStorage) ? (await this.referenced()).keys() : this.named();
     await quorum.collect(new Set([...live, ...held()]));
   }
@@ -188,7 +188,8 @@ export class BlobSync {
     let isComplete = true;
     for (const { sha256, size } of blobs) {
       if (!this.#storesEverything) return false;
-      // Check metadata only. After a restart, hashing would read every blob from the disk that the log also uses.
+      // Check metadata only. After a restart, hashing would read every blob, and compete with the Raft log for the
+      // disk.
       if (!(await this.#deps.blobStore.looksWhole(sha256, size)) && !(await this.ensure(sha256, size)))
         isComplete = false;
     }

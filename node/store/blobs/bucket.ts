@@ -19,7 +19,10 @@ import type { BucketCounters, BucketOperation } from './statistics.ts';
 
 const MARKER = 'fsched-namespace';
 const CHECK_LIMIT_MS = 5000;
-/** A probe makes several requests, and a store may be slow to take its first write. */
+/**
+ * The time limit for a probe. It is long, because a probe makes several requests, and an object store may be slow to
+ * accept its first write.
+ */
 const PROBE_LIMIT_MS = 30_000;
 /** During an outage, operations fail at once, and trigger at most one health check in this period. */
 const RECHECK_MS = 1000;

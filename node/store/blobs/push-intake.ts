@@ -1,7 +1,7 @@
 /**
- * Decides which blobs other members may push to this node. Only the master pushes: it stores a blob on a majority
- * before it commits the entry that refers to it. That entry may never be committed, so uncommitted blobs are limited
- * in total size and in number. `BlobSync` removes those that stay unreferenced.
+ * Decides which blobs other members may push to this node. Only the master pushes: it stores a blob on a majority of
+ * the voters before it commits the log entry that refers to the blob. That entry may never be committed, so
+ * uncommitted blobs are limited in total size and in number. `BlobSync` removes blobs that stay unreferenced.
  */
 
 import type { BlobFailure, PushGate } from '../../../protocols/blob/index.ts';

@@ -87,8 +87,8 @@ export class S3Backend implements BlobBackend {
     const since = new Map<string, number>();
     for (const [sha256, copies] of Map.groupBy(objects, (object) => object.sha256)) {
       if (this.#recent.has(sha256)) continue;
-      // Keep the newest copy of a referenced blob, because no earlier collection can have selected that copy for
-      // deletion.
+      // Of a referenced blob's copies, retain the newest, because no earlier garbage collection can have selected that
+      // copy for deletion.
       const garbage = copies.sort(newestFirst).slice(live.has(sha256) ? 1 : 0);
       for (const name of garbage.filter((copy) => this.#mayDelete(copy)).map(formatName))
         since.set(name, this.#garbageSinceMs.get(name) ?? nowMs);

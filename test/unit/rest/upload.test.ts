@@ -9,7 +9,7 @@ const BOUNDARY = 'xxBOUNDARYxx';
 const NEW = '/controller/task/new';
 const MiB = 1024 * 1024;
 
-/** Builds a form as raw bytes, so that a test can send what FormData would correct. */
+/** Builds a form as raw bytes, so that a test can send malformed input that FormData would correct. */
 const part = (disposition: string, content: string) =>
   `--${BOUNDARY}\r\nContent-Disposition: form-data; ${disposition}\r\n\r\n${content}\r\n`;
 const filePart = (fileName: string, content = 'print(1)') =>

@@ -1,9 +1,12 @@
-/** A handler behaves the same in a single-use process and in a resident one whose input ends after one call. */
+/**
+ * A handler behaves the same in a single-use process as in a resident (long-lived) process whose input ends after one
+ * call.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { run } from './harness.ts';
 
-/** Each prelude leaves a mark in ./output only if the process exits normally. */
+/** Code that precedes each handler. It writes to ./output only if the process exits normally. */
 const PRELUDES = {
   'app.py': 'import os, sys\nout = open("output", "w")\nout.write("exited")\n',
   'app.js': 'process.on("exit", () => require("fs").writeFileSync("output", "exited"));\n',

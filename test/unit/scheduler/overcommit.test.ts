@@ -11,7 +11,7 @@ import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { domainOf, noticeOf, specOf } from '../../builders/entities.ts';
 
 const WAYS = 16;
-/** Slowdown with 1, 2, … ways, by task. */
+/** Each task's slowdown with 1, 2, … cache ways. */
 const CURVES: Readonly<Record<string, readonly number[]>> = {
   slope: Array.from({ length: WAYS }, (_, i) => 1 + 0.05 * Math.max(0, 7 - i)),
   cliff: Array.from({ length: WAYS }, (_, i) => (i < 11 ? 6 : 1)),

@@ -190,7 +190,7 @@ test('runs that were together on two crashed nodes are retried one at a time, an
   await world.pass(25);
   assert.equal(deadOf(world).length, 2);
   assert.match(world.scheduler.waitOf(world.run('poison'))?.why ?? '', /one at a time: run other-/);
-  // Runs that have lost no node do not wait for the retries.
+  // Runs that were not on a crashed node do not wait for the retries of the suspected runs.
   await world.submit(...others.slice(12));
   for (const id of others.slice(12)) assert.equal(world.run(id).state, 'assigned');
   await world.pass(400);
@@ -209,7 +209,7 @@ test('a run is not blamed for crashes long after its start, or for repeated cras
     await world.pass(3);
     return other;
   };
-  // The other node accepts no runs, so the run returns to the one that crashes.
+  // The second node accepts no runs, so the run returns to the node that crashed.
   const other = await crash(31);
   assert.deepEqual([world.run('young').deaths, world.run('young').attempts], [undefined, 2]);
   assert.ok(other);

@@ -29,7 +29,7 @@ const run: fc.Arbitrary<Partial<RunSpec>> = fc.record(
   },
   { requiredKeys: ['tenant', 'taskId', 'ways', 'sensitive', 'pinnedTo'] },
 );
-/** The outcome for a yielded run, and the most ways available to the next one. */
+/** What the planner does with a run that the queue offers, and the most cache ways available to the next run. */
 const answer = fc.record({
   is: fc.constantFrom('placed', 'hopeless', 'left alone'),
   most: fc.integer({ min: 0, max: 9 }),

@@ -49,7 +49,7 @@ async function workerOf(bench: WorkerBench) {
   return { desk, follow };
 }
 
-/** Runs `id` as the master of `term` on its own state. Its proposals are never committed. */
+/** Makes node `id` act as the master of `term`, with a separate state store. Its proposals are never committed. */
 function masterOf(
   id: string,
   term: number,

@@ -154,7 +154,7 @@ test('member, task, master and model events carry names and are not repeated', (
     ['task-benchmarked', 5, 'one.example', 'sort'],
     ['task-deleted', 10, null, 'sort'],
     ['model-changed', 5_000, null, null],
-    // The command has no timestamp, as proposed by an older version.
+    // This command has no timestamp, like the commands that an older release proposes.
     ['model-changed', null, null, null],
   ]);
 });

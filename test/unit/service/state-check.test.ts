@@ -8,7 +8,7 @@ import { spec, stateWithTask } from '../state/fixtures.ts';
 
 const versions = { members: 0, tasks: 0, profiles: 0, runs: 0, models: 0, observations: 0 };
 
-/** A node whose digests carry the latest checksum of `master`. */
+/** A node that receives the latest state checksum of `master`, as if by gossip. */
 function nodeWith(master: () => StateCheck | null) {
   const { stateStore, apply } = stateWithTask();
   const lastDigest = (): ClusterDigest | null => {

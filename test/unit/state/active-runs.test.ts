@@ -25,7 +25,10 @@ const demand: fc.Arbitrary<Partial<RunSpec>> = fc.constantFrom(
 );
 const attempts = fc.integer({ min: 1, max: 3 });
 
-/** Most steps carry the run's current fence, because steps with a stale fence change nothing. */
+/**
+ * Most generated steps carry the run's current term and attempt number, because steps with stale values change
+ * nothing.
+ */
 const anyStep: fc.Arbitrary<(stateStore: StateStore) => Command> = fc.oneof(
   fc
     .record({ id: ids, demand, placed: fc.option(placement) })

@@ -11,7 +11,7 @@ const put = (name: string): Command => ({
   tenant: { name, weight: 2, limits: NO_LIMITS, createdAtMs: 1 },
 });
 
-/** Adds a run that is placed at `fromMs` with four ways, and finishes `forMs` later. */
+/** Adds a run that is placed at `fromMs` with four cache ways, and finishes `forMs` later. */
 function ran(
   apply: (command: Command) => unknown,
   id: string,

@@ -252,7 +252,7 @@ describe('BlobStore', () => {
     assert.equal(await store.has(name), true);
     const path = join(blobStore.directory, name);
     const { atime, mtime } = await stat(path);
-    // Whole milliseconds can be set exactly.
+    // Use timestamps in whole milliseconds, because `utimes` can set those exactly.
     await utimes(path, atime, mtime);
     assert.equal(await store.has(name), true);
     await blobStore.overwrite(name, Buffer.alloc(1000, 2));

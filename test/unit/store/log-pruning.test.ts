@@ -8,7 +8,9 @@ import { ORIGIN } from '../../../node/consensus/configuration.ts';
 import { openLevelLogStore } from '../../../node/store/level-log-store.ts';
 import { eventually } from '../../support/eventually.ts';
 
-/** A store after a snapshot of 4,500 entries, whose pruning is held until `resume`. */
+/**
+ * Returns a store that has taken a snapshot of 4,500 entries. The deletion of those entries is paused until `resume`.
+ */
 async function compacted(t: TestContext) {
   const root = await mkdtemp(join(tmpdir(), 'fsched-pruning-'));
   const directory = join(root, 'log');
