@@ -10,7 +10,7 @@ const ID = tokenId('a token of a person');
 const DAY_MS = 86_400_000;
 
 describe('tokens', () => {
-  test('a new token has the requested settings, or else the defaults', async () => {
+  test('a new token has the requested settings, and defaults for the settings that were omitted', async () => {
     await using rest = await startRest();
     const by = 'root';
     const made = async (body: object) => {

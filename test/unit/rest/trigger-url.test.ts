@@ -6,7 +6,7 @@ import { toTriggerRequest } from '../../../node/rest/schemas/triggers.ts';
 const read = (url: string) =>
   toTriggerRequest({ name: 't', function_name: 'f', queue: 'q', url }, 'default', 'root');
 
-test('broker URLs are accepted as other AMQP clients write them', () => {
+test('a queue trigger accepts broker URLs in the forms that other AMQP clients use', () => {
   for (const rest of [
     '',
     '/',

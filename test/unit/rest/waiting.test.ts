@@ -8,7 +8,7 @@ import { FakeClock } from '../../support/fake-clock.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { sendRaw, startRest } from './harness.ts';
 
-test('by default, waits are capped only for HTTP/1.0 requests to routes that no released client uses', async (t) => {
+test('by default, a wait is capped only over HTTP/1.0, and not on routes that released clients use', async (t) => {
   const [invoke, submit] = ['/functions/f/invoke?durable=true', '/submit?wait=300'];
   for (const [proxyTimeout, version, path, waitMs] of [
     ['auto', '1.0', invoke, 45_000],

@@ -26,7 +26,7 @@ test('webhooks are listed without their secrets', async () => {
   assert.deepEqual(json, { webhooks: [ci] });
 });
 
-test('a webhook is created from a URL and a base64 secret with or without its prefix, and audited by name', async () => {
+test('a new webhook accepts a base64 secret with or without its prefix, and its name is audited', async () => {
   await using rest = await startRest();
   const { status, text } = await rest.call('POST', '/webhooks', BODY);
   assert.equal(status, 201, text);

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { Histogram, Registry } from 'prom-client';
 import { WeightedHistogram } from '../../../node/rest/weighted-histogram.ts';
 
-test('a weighted histogram prints the same as a prom-client histogram given each observation separately', async () => {
+test('a weighted histogram prints the same text as a prom-client histogram with repeated observations', async () => {
   const options = { name: 'h', help: 'Help.', buckets: [0.5, 1, 4] };
   const [ours, theirs] = [new Registry(), new Registry()];
   const weighted = new WeightedHistogram(options, ours);

@@ -55,7 +55,7 @@ describe('handler detection', () => {
     assert.equal(await detect(files), 'app.py:handler');
   });
 
-  test('handler detection accepts a nested export name, but prefers a nested module', async () => {
+  test('handler detection reads a.b.c as a nested export of module a, unless the module a/b exists', async () => {
     const files = { 'index.js': 'exports.nested = { deep() {} }' };
     assert.equal(await detect(files, 'index.nested.deep'), 'index.js:nested.deep');
     const both = { ...files, 'index/nested.js': 'exports.deep = () => {}' };
@@ -89,7 +89,7 @@ describe('handler detection', () => {
     assert.match(await detect({ 'handler.js': source }), /^INVALID.*OpenFaaS/);
   });
 
-  test('handler detection stops at its limits', async () => {
+  test('handler detection gives up on a bundle with too many files or an oversized file', async () => {
     const many = Object.fromEntries(Array.from({ length: 2001 }, (_, index) => [`m${index}.py`, PYTHON]));
     assert.match(await detect(many), /^AMBIGUOUS.*2000 files/);
     assert.equal(await detect(many, 'm7.handler'), 'm7.py:handler');

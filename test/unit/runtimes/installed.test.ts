@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { RuntimeFinder } from '../../../node/runtimes/installed.ts';
 
-test('a node finds interpreters in PATH and version managers, and keeps its default on a rescan', async (t) => {
+test('a node finds interpreters in PATH and version managers, and a rescan changes no default', async (t) => {
   const HOME = mkdtempSync(join(tmpdir(), 'fsched-runtimes-'));
   t.after(() => rmSync(HOME, { recursive: true }));
   const write = (path: string, text: string) => {

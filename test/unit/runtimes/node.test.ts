@@ -134,7 +134,7 @@ describe('Node runtime', () => {
     assert.ok(limit > 64 && limit <= 128, String(limit));
   });
 
-  test("the Node runtime puts a call's qualifier in the invoked ARN", async () => {
+  test('the Node runtime puts the alias or version that a call named in the invoked ARN', async () => {
     const { values } = await run(
       {
         'app.js':

@@ -15,7 +15,7 @@ const HANDLERS = {
 };
 
 for (const [file, code] of Object.entries(HANDLERS)) {
-  test(`${file}: a profiled call is repeated with a fresh event, and only the first must succeed`, async () => {
+  test(`${file}: profiling repeats a call with a fresh event, and only the first call must succeed`, async () => {
     const failingAt = (call: number) =>
       run({ [file]: code }, { events: [`[${call}]`], environment: { FSCHED_PROFILE_FILE: 'output' } });
     const [never, second, first] = await Promise.all([failingAt(99), failingAt(2), failingAt(1)]);

@@ -69,7 +69,7 @@ async function post(url: string, body: string, trailers = {}): Promise<number | 
   return response?.resume().statusCode;
 }
 
-test('the bridge delivers the context, and refuses requests that do not fit its state', async () => {
+test('the Runtime API bridge delivers a call with its context, and refuses out-of-place requests', async () => {
   using bridge = start(IDLE);
   const api = await bridge.api();
   const next = await fetch(`${api}/invocation/next`);
@@ -86,7 +86,7 @@ test('the bridge delivers the context, and refuses requests that do not fit its 
   assert.deepEqual([await bridge.result(), await bridge.exited], [2, [0, null]]);
 });
 
-test('the bridge turns what a runtime posts into a value or an exception', async () => {
+test('the Runtime API bridge turns what a bootstrap posts into a value or an exception', async () => {
   const resultOf = async (action: string, body: string, trailers = {}) => {
     using bridge = start(IDLE);
     const api = await bridge.api();
@@ -111,7 +111,7 @@ test('the bridge turns what a runtime posts into a value or an exception', async
   );
 });
 
-test("on a shared network, the bridge serves only the bootstrap's own processes", async () => {
+test("on a shared network, the Runtime API bridge serves only the bootstrap's own processes", async () => {
   using bridge = start(
     `${ANNOUNCE}until [ -e go ]; do sleep 0.05; done\ncurl -s $api/invocation/c1/response -d "$(curl -s $api/invocation/next)"`,
     true,

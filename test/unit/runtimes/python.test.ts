@@ -162,7 +162,7 @@ async def handler(event, c):
     }
   });
 
-  test('the Python runtime supports multiprocessing, and flushes files and exits despite leftover work', async () => {
+  test('the Python runtime supports multiprocessing, and flushes files and exits despite busy threads', async () => {
     const source = `import concurrent.futures as futures, multiprocessing as mp, time
 from .x import X
 out = open("output", "w")

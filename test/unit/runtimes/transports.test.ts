@@ -46,7 +46,7 @@ const CASES: Record<keyof typeof PRELUDES, readonly Case[]> = {
 
 for (const file of ['app.py', 'app.js'] as const)
   for (const [source, result, status] of CASES[file])
-    test(`${file}: ${source.replaceAll('\n', '; ')}`, async () => {
+    test(`single-use and resident processes agree on ${file}: ${source.replaceAll('\n', '; ')}`, async () => {
       for (const isResident of [false, true]) {
         const seen = await run({ [file]: PRELUDES[file] + source }, { isResident });
         assert.deepEqual(
@@ -56,7 +56,7 @@ for (const file of ['app.py', 'app.js'] as const)
       }
     });
 
-test('a call in progress on a thread is answered after the end of input', async () => {
+test('the Python runtime finishes a call that is running on a thread when its input ends', async () => {
   const { values, status } = await run(
     { 'app.py': 'import time\ndef handler(e): return time.sleep(0.1)' },
     { environment: { FSCHED_CONCURRENCY: '2' } },

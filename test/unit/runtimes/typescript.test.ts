@@ -49,7 +49,7 @@ describe('TypeScript', () => {
     assert.ok(needs(plain, { target: 'ES2021' }));
   });
 
-  test('TypeScript class fields are defined only if the options say so, including inherited options', async () => {
+  test('TypeScript class fields get define semantics only if tsconfig.json or a file it extends says so', async () => {
     const files = {
       'src/app.ts': FIELDS,
       'tsconfig.json': config({}, { extends: ['./base', '@t/old'] }),

@@ -31,7 +31,7 @@ test('an unknown reason code from a newer master is shown verbatim', () => {
   assert.match(describeExplanation(explanation, spec('r1')), /b \(future\)$/);
 });
 
-test('reason codes are unique, and exact scores precede sampled ones', () => {
+test('scheduler plugins have unique reason codes, and exact scores are listed before sampled scores', () => {
   const codes = [...Object.keys(PLANNER_REASONS), ...PLUGINS.map(({ code }) => code)];
   assert.equal(new Set(codes).size, codes.length);
   const kinds = PLUGINS.map(({ kind }) => kind);

@@ -126,7 +126,7 @@ describe('tenant limits', () => {
     assert.equal(next(bench), 'a.x 1');
   });
 
-  test("a run that requests more than its tenant's way limit may start if the tenant holds no other ways", () => {
+  test("a run that exceeds its tenant's limit on cache ways may start if the tenant holds no other ways", () => {
     const { shares } = setUp([tenantOf('a', 1, { ways: 4 })]);
     assert.equal(shares.obstacle({ tenant: 'a', ways: 9 }), null);
     shares.hold({ id: 'r', tenant: 'a' }, 1);

@@ -83,7 +83,7 @@ test('the offer index finds the same best fit as a linear scan, also after alloc
   );
 });
 
-test("releasing all runs, in any order, restores a domain's original offer", () => {
+test("releasing all runs, in any order, restores a domain's original free capacity", () => {
   const quiet: DomainOffer = {
     ...{ node: 'a', domain: 0, ways: 12, wayBytes: 1, freeWays: 12, cpus: 64, freeCpus: 64, minWays: 2 },
     ...{ sharing: 0, yielding: 0, dedicated: 0, excessWays: 0, openWays: 12, isBusy: false },
@@ -111,7 +111,7 @@ test("releasing all runs, in any order, restores a domain's original offer", () 
   );
 });
 
-test("if no domain has a run's wanted ways, a domain with the needed minimum grants all of its free ways", () => {
+test('if no domain has all the cache ways a run wants, the run takes the free ways that meet its minimum', () => {
   const offerOf = (node: string, freeWays: number): DomainOffer => ({
     ...{ node, domain: 0, ways: 12, wayBytes: 1, freeWays, cpus: 4, freeCpus: 4, minWays: 1, sharing: 0 },
     isBusy: true,

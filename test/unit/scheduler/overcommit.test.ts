@@ -70,26 +70,26 @@ class Domain {
 }
 
 describe('when there are too few free ways', () => {
-  test('when ways are scarce, a best-effort run starts beside other such runs and counts for an equal share', () => {
+  test('when cache ways are scarce, a new best-effort run gets an equal share with other best-effort runs', () => {
     const domain = new Domain();
     assert.deepEqual(domain.start(yielding('a', 'slope', 8), yielding('b', 'slope', 8)), { a: 8, b: 8 });
     assert.deepEqual(domain.start(yielding('c', 'slope', 8)), { c: 5 });
     assert.deepEqual(domain.start(yielding('d', 'slope', 8)), { d: 4 });
   });
 
-  test('when ways are scarce, a best-effort run starts with fewer ways beside a guaranteed run', () => {
+  test('when cache ways are scarce, a best-effort run starts with the ways that a guaranteed run leaves free', () => {
     const domain = new Domain();
     assert.deepEqual(domain.start(specOf({ id: 'a', ways: 10 })), { a: 10 });
     assert.deepEqual(domain.start(yielding('b', 'slope', 8)), { b: 6 });
   });
 
-  test('a run is never delayed by a predicted curve alone', () => {
+  test('a best-effort run starts at once even if it is predicted to be slow with the cache ways it gets', () => {
     const domain = new Domain();
     assert.deepEqual(domain.start(yielding('a', 'cliff', 12)), { a: 12 });
     assert.deepEqual(domain.start(yielding('b', 'cliff', 12)), { b: 8 });
   });
 
-  test('a guaranteed run reclaims all of its ways from best-effort runs', () => {
+  test('a guaranteed run gets all the cache ways it needs by reclaiming them from best-effort runs', () => {
     const domain = new Domain();
     domain.start(yielding('a', 'slope', 8), yielding('b', 'slope', 8));
     const promised = specOf({ id: 'c', taskId: 'slope', ways: 8 });
@@ -99,7 +99,7 @@ describe('when there are too few free ways', () => {
     assert.deepEqual(domain.start(shares), { e: 1 }, 'it takes its share of the pool');
   });
 
-  test('overcommitting ways does not let a run start without a free CPU', () => {
+  test('overcommitting cache ways does not let a run start without a free CPU', () => {
     const domain = new Domain(1);
     domain.start(yielding('a', 'slope', 8));
     assert.deepEqual(domain.start(yielding('b', 'slope', 8)), {});
@@ -113,7 +113,7 @@ describe('for any sequence of runs', () => {
     yields: fc.boolean(),
   });
 
-  test('guaranteed runs get all of their ways, and the total never exceeds the cache', () => {
+  test('guaranteed runs get all of their cache ways, and their total never exceeds the cache', () => {
     fc.assert(
       fc.property(fc.array(asked, { maxLength: 20 }), (all) => {
         const domain = new Domain();
@@ -131,7 +131,7 @@ describe('for any sequence of runs', () => {
     );
   });
 
-  test('under overcommit, every run eventually starts', () => {
+  test('every run eventually starts when cache ways are overcommitted', () => {
     fc.assert(
       fc.property(fc.array(asked, { minLength: 1, maxLength: 12 }), (all) => {
         const domain = new Domain();
@@ -149,7 +149,7 @@ describe('for any sequence of runs', () => {
     );
   });
 
-  test('with enough ways for all, best-effort runs get the same ways as guaranteed runs', () => {
+  test('with enough cache ways for all runs, best-effort runs get as many ways as guaranteed runs', () => {
     fc.assert(
       fc.property(fc.array(asked, { maxLength: 8 }), (all) => {
         const sum = all.reduce((total, { ways }) => total + ways, 0);

@@ -60,14 +60,14 @@ const queuedRun = (id: string, ways: number, createdAtMs = 0): ReturnType<typeof
   createRun(spec(id, { ways, createdAtMs }), null);
 
 describe('place', () => {
-  test('best fit chooses the domain left with the fewest free ways', () => {
+  test('best fit chooses the domain that has the fewest free cache ways after the placement', () => {
     assert.equal(place(anywhere(4), [domain('a', 16), domain('b', 5), domain('c', 3)])?.node, 'b');
   });
-  test('a run is not placed unless a domain has enough ways and a free CPU', () => {
+  test('a run is placed only on a domain with enough cache ways and a free CPU', () => {
     assert.equal(place(anywhere(4), [domain('a', 3)]), null);
     assert.equal(place(anywhere(4), [domain('a', 16, { freeCpus: 0 })]), null);
   });
-  test('a run that requests more ways than any domain has gets a whole domain', () => {
+  test('a run that requests more cache ways than any domain has gets a whole domain', () => {
     assert.deepEqual(place(anywhere(40), [domain('a', 16)]), { node: 'a', domain: 0, ways: 16 });
   });
   test('a pinned run goes only to its domain', () => {
@@ -87,7 +87,7 @@ describe('a node that misreports its cache', () => {
   );
   const honest = ['a', 'b', 'c'].map((node) => domain(node, 16));
 
-  test("a node that misreports its cache cannot inflate the cluster's free ways without bound", () => {
+  test("a node that misreports its cache can inflate the cluster's free cache ways only up to a cap", () => {
     assert.equal(freeWaysOf(honest, 'a'), 48);
     assert.ok(freeWaysOf([...honest, ...liar], 'a') <= 48 + 4 * 16);
     assert.ok(
@@ -96,7 +96,7 @@ describe('a node that misreports its cache', () => {
     );
   });
 
-  test('a node that reports almost no ways cannot reduce the free ways counted for the master', () => {
+  test("a node that reports almost no cache ways cannot reduce the free ways counted for the master's node", () => {
     assert.equal(freeWaysOf([...honest.slice(0, 1), domain('liar', 1, { ways: 1 })], 'a'), 17);
   });
 
@@ -110,12 +110,12 @@ describe('a node that misreports its cache', () => {
     assert.equal(typicalDomain([], 'a'), undefined);
   });
 
-  test("a tie for the typical cache goes to the larger cache if neither is the master's", () => {
+  test("if two cache geometries are equally common and neither is the master's, the larger counts as typical", () => {
     const unequal = [domain('b', 8, { ways: 8 }), domain('c', 20, { ways: 20 })];
     assert.equal(typicalDomain(unequal, 'a')?.ways, 20);
   });
 
-  test("processing a node's capacity notice takes time linear in the size of the notice", () => {
+  test("processing a node's capacity report takes time linear in the size of the report", () => {
     const domains = Array.from({ length: 1024 }, (_, id) => domainOf({ id }));
     let looked = 0;
     const runs = Array.from({ length: 8192 }, (_, index) => {
@@ -134,7 +134,7 @@ describe('a node that misreports its cache', () => {
 
 describe('planQueue', () => {
   const options = { nowMs: 20_000, starvationMs: 10_000 };
-  test('the planner gives a node no more runs at once than its dispatch credit allows', () => {
+  test('the planner limits the new runs for a node to the number of dispatches that the node may be sent', () => {
     const runs = Array.from({ length: 6 }, (_, index) => queuedRun(`r${index}`, 1));
     const credit = (node: string): number => ({ a: 2, b: 0 })[node] ?? 9;
     const domains = ['a', 'b', 'c'].map((node) => domain(node, node === 'c' ? 16 : 8));
@@ -152,7 +152,7 @@ describe('planQueue', () => {
       ['small'],
     );
   });
-  test('a small run does not overtake a starving one', () => {
+  test('a small run does not overtake a large run that has waited past the starvation threshold', () => {
     const plan = planQueue(
       [queuedRun('large', 16, 1_000), queuedRun('small', 2, 16_000)],
       [domain('a', 8)],
@@ -168,7 +168,7 @@ describe('planQueue', () => {
     assert.deepEqual(planQueue(endless(), [full], options), []);
     assert.equal(planQueue(endless(), [full, { ...domain('b', 8), freeCpus: 3 }], options).length, 3);
   });
-  test('a starving pinned run reserves only its own domain', () => {
+  test('a long-waiting run that is pinned to a domain reserves only that domain', () => {
     const tied = createRun(
       spec('tied', { ways: 16, pinnedTo: { node: 'a', domain: 0 }, createdAtMs: 0 }),
       null,
@@ -200,7 +200,7 @@ describe('a run that is measured in a partition', () => {
   const plan = (queue: Parameters<typeof planQueue>[0], domains: readonly DomainOffer[]) =>
     planQueue(queue, domains, options).map(({ run, placement }) => `${run.spec.id}@${placement.domain}`);
 
-  test('a run measured in a partition gets the domain to itself, with the ways being measured', () => {
+  test('a cache-profiling run gets an LLC domain to itself, and the number of cache ways that it measures', () => {
     const [placed] = planQueue([measured(19_000)], view([]), options);
     assert.deepEqual(placed?.placement, { node: 'a', domain: 0, ways: 3 });
     const queue = [measured(19_000), queuedRun('small', 1, 19_500)];
@@ -209,24 +209,24 @@ describe('a run that is measured in a partition', () => {
     const held = [holderOf(measured(0).spec, { node: 'a', domain: 0, ways: 3 })];
     assert.deepEqual(plan([queuedRun('small', 1), shares], view(held).slice(0, 1)), []);
   });
-  test('a run measured in a partition waits while the state or the node reports another run on the domain', () => {
+  test('a cache-profiling run waits while the cluster state or the node reports another run on its domain', () => {
     const held = [{ node: 'a', domain: 0, ways: 1 }];
     assert.deepEqual(plan([measured(19_000)], view(held)), []);
     const dying = [shareOf({ runId: 'dying' })];
     assert.deepEqual(plan([measured(19_000)], view([], dying)), []);
     assert.deepEqual(plan([measured(19_000)], view([{ node: 'a', domain: 1, ways: 1 }])), ['measured@0']);
   });
-  test('a run measured in a partition is overtaken until it starves, and then its domain is emptied', () => {
+  test('later runs overtake a cache-profiling run until it has waited too long, and then they must wait', () => {
     const domains = view([{ node: 'a', domain: 0, ways: 1 }]).slice(0, 1);
     assert.deepEqual(plan([measured(19_000), queuedRun('small', 1, 19_500)], domains), ['small@0']);
     assert.deepEqual(plan([measured(1_000), queuedRun('small', 1, 19_500)], domains), []);
   });
-  test('a run measured in a partition does not overtake a run that has waited longer', () => {
+  test('a cache-profiling run does not overtake an ordinary run that has waited longer', () => {
     assert.deepEqual(plan([queuedRun('small', 1, 18_000), measured(19_000)], view([]).slice(0, 1)), [
       'small@0',
     ]);
   });
-  test('a measured run can share its domain if the cache is simulated', () => {
+  test('a cache-profiling run can share its domain if the cache is simulated', () => {
     const { spec: base } = measured(19_000);
     const simulated = createRun(
       { ...base, ways: 1, measure: { profiler: 'cachegrind', ways: 3, wayBytes: 1 } },
@@ -237,7 +237,7 @@ describe('a run that is measured in a partition', () => {
   });
 });
 
-test("a node's reserved ways are never allocated", () => {
+test('the cache ways that a node reserves for the system are never allocated to runs', () => {
   const domains = [domainOf({ ways: 16, freeWays: 10 })];
   const runs = [shareOf({ ways: 4 })];
   const [view] = offersOf(
@@ -286,7 +286,7 @@ test('the plan is the same whether or not the queue skips runs that are known no
   assert.ok(left > 10, `at most ${left} runs found no place`);
 });
 
-test('no plan allocates a way or a CPU twice', () => {
+test('no plan allocates a cache way or a CPU twice', () => {
   const demands = fc.array(fc.integer({ min: 1, max: 20 }), { maxLength: 30 });
   const held = fc.array(
     fc.record({

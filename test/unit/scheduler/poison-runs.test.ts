@@ -247,7 +247,7 @@ test('after its node crashes, a run moves to a non-voter that has capacity', asy
   assert.equal(second, `poison@${peerId('d')}`);
 });
 
-test('while the quorum is at risk, a suspected poison run waits five seconds or until a voter returns', async () => {
+test('while the quorum is at risk, a run suspected of crashing nodes waits 5 s or until a voter returns', async () => {
   for (const returns of [false, true]) {
     const world = new World(['a', 'b'], ['a', 'b']);
     world.poison.add('poison');
@@ -266,7 +266,7 @@ test('while the quorum is at risk, a suspected poison run waits five seconds or 
   }
 });
 
-test('while the quorum is at risk, a suspected poison run waits if the only non-voter cannot start it', async () => {
+test('while the quorum is at risk, a run suspected of crashing nodes waits if no non-voter can start it', async () => {
   const world = new World(['a', 'b', 'c'], ['a', 'b']);
   world.machine('c').missingInterpreters = ['python3'];
   await world.pass(1);

@@ -16,7 +16,7 @@ function setUp() {
   return { clock, status, statusCache: new DigestCache({ status: () => status, clock }) };
 }
 
-test('a replayed digest is ignored, so a lagging node still knows that it lags', () => {
+test('a replayed cluster digest is ignored, so a lagging node still knows that it lags', () => {
   const { statusCache } = setUp();
   assert.ok(statusCache.receive(digestOf(5)));
   assert.ok(statusCache.isCaughtUp());

@@ -39,7 +39,7 @@ test('event loop lag is logged once a minute, and its health warning expires aft
   assert.deepEqual([watch.healthWarning, did.length], [null, 0]);
 });
 
-test('a master that is repeatedly late transfers leadership, at most once in five minutes', async () => {
+test('a master whose event loop lags repeatedly transfers leadership, at most once in five minutes', async () => {
   const { clock, did } = watchOf(Array(400).fill(400));
   await clock.pass(2_000);
   assert.equal(did.length, 0);

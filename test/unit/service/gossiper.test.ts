@@ -5,7 +5,7 @@ import { HEARTBEAT_MS, silenceMs, spacingMs } from '../../../node/membership/pac
 import { Gossiper, type GossiperDependencies } from '../../../node/service/status/gossiper.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
-test('a node counts as unresponsive only after three lost capacity notices, for any cluster size', () => {
+test('a node counts as unresponsive only after three lost capacity reports, for any cluster size', () => {
   for (const members of [1, 3, 100, 1_000, 4_096]) {
     const spacing = Math.max(HEARTBEAT_MS, spacingMs(members));
     assert.ok(silenceMs(members) > 3 * spacing);
@@ -33,7 +33,7 @@ function setUp(members: number) {
   return { clock, changed, gossiper, told, digests };
 }
 
-test('1,000 members publish at most 100 notices per second, and the master one digest per second', () => {
+test('1,000 members gossip at most 100 capacity reports per second, and the master one digest per second', () => {
   const { clock, changed, gossiper, told, digests } = setUp(1_000);
   for (let ms = 0; ms < 30_000; ms += 100) {
     changed.raise();

@@ -42,7 +42,7 @@ async function reportedFailure(error: JoinFailure, durationMs = 0) {
 }
 
 describe('worker/add', () => {
-  test('worker/add reports a closed port, another service and a timeout alike, after the same delay', async () => {
+  test('worker/add gives the same error and delay for a closed port, another service or a timeout', async () => {
     const tries: readonly (readonly [JoinFailure, number])[] = [
       [{ code: 'UNREACHABLE', message: `${HOST} can't be reached (ECONNREFUSED)` }, 1],
       [{ code: 'UNREACHABLE', message: `${HOST} can't be reached (getaddrinfo ENOTFOUND)` }, 40],

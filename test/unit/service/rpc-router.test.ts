@@ -100,7 +100,7 @@ describe('the cluster key', () => {
     assert.deepEqual(done, ['key kept']);
   });
 
-  test('a request for the cluster key is handled only on behalf of its authenticated sender', async () => {
+  test('a request for the cluster key is attributed to the authenticated peer that sent it', async () => {
     const { ask, done } = setUp();
     await ask(LIAR, { type: 'cluster-key-ask', id: '0'.repeat(32) });
     assert.deepEqual(done, [`key given to ${LIAR}`]);
@@ -140,7 +140,7 @@ describe('commands to a worker', () => {
     { type: 'output', runId: 'r', attempt: 1, stream: 'stdout', offset: 0 },
   ];
 
-  test('a worker refuses a command from an earlier term at once, even if its sender leads again', async () => {
+  test('a worker refuses a command from an earlier term at once, even if its sender is the leader again', async () => {
     const { ask, clock, done } = setUp();
     for (const order of ORDERS)
       assert.equal(await ask(MASTER, { ...order, masterTerm: 4 } as ControlRequest), 'NOT_MASTER');

@@ -30,7 +30,7 @@ test('the state is checksummed less often while the run queue is long', async (t
   assert.equal(check.newest?.number, 4);
 });
 
-test('state checksums are compared at equal change counts, also after a snapshot, and a mismatch warns', async () => {
+test("a node warns if its state checksum differs from the master's, also after a snapshot", async () => {
   const master = nodeWith(() => null);
   const same = nodeWith(() => master.check);
   const other = nodeWith(() => master.check);

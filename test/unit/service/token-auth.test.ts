@@ -73,7 +73,7 @@ test("a node's token has admin scope for a voter, submit scope for a worker, and
   assert.equal(authenticator.nodePrincipal(PEER), null);
 });
 
-test('a worker gains no scope by putting another token in its member row', async () => {
+test("a worker gains no permissions by registering someone else's token as its own", async () => {
   const { ask, authenticator, apply } = setUp();
   apply(put('token of a reader', { scope: 'read' }));
   apply(row(PEER, 'token of the peer'));
@@ -106,7 +106,7 @@ test('a lagging node waits briefly for a token that was just created on another 
   assert.deepEqual(await wrong, fail('UNKNOWN_TOKEN'));
 });
 
-test('requests with unknown tokens are rate-limited before they wait, and their number is capped', async () => {
+test('requests with unknown tokens are rate-limited, and at most 256 may wait for token replication', async () => {
   const { ask, clock, apply } = setUp({ mayLag: true });
   const tooOften = async () => Promise.reject(new Error('too often'));
   await assert.rejects(ask('a guess', tooOften), /too often/);
@@ -126,7 +126,7 @@ test('requests with unknown tokens are rate-limited before they wait, and their 
   assert.equal((await late).ok, true);
 });
 
-test('an access key needs its whole id, and expires with its token', async () => {
+test('an access key is found only by its complete id, and expires with its token', async () => {
   const { authenticator, apply, clock } = setUp();
   const { key, verifier } = issueAccessKey('with a key');
   const ask = (id: string) => authenticator.accessKey(id, async () => {});

@@ -75,7 +75,7 @@ test('a speculative attempt does not change the state of its array item', () => 
   assert.deepEqual([table.admits(rival), array.items.state(0)], [true, 'running']);
 });
 
-test("an array retry applies once per key, and the array's inputs are retained until all items succeed", () => {
+test('an array is retried once per idempotency key, and retains its inputs until all items succeed', () => {
   const { table, array, specAt, step } = started({
     secrets: [{ name: 'KEY', size: 1, sealed: null }],
     template: { maxSlowdown: null, inputs: [{ name: 'in', sha256: digest }] },

@@ -67,7 +67,7 @@ test('a function update reuses a version number only if that version is unpublis
   );
 });
 
-test('a superseded function version is never live again, even after a snapshot', () => {
+test('an unpublished version that was replaced never becomes current again, even after a snapshot', () => {
   const { stateStore, apply, add, remove } = setUp();
   add('a', 'published');
   add('b', 'unpublished');
@@ -92,7 +92,7 @@ test('an alias publishes the version that it points to', () => {
   assert.deepEqual([versions(stateStore), lookUp('1')?.task.id], [['a@1', 'b@2'], 'a']);
 });
 
-test("a function URL is deleted with its function or alias, and an alias mirrors its URL's access", () => {
+test('a function URL is deleted with its function or alias, and an alias shows whether its URL is public', () => {
   const { stateStore, apply, add, put, remove } = setUp();
   const ofAlias = { ...PUBLIC, alias: 'live', url: { ...URL, label: 'f--live' } };
   const key = { tenant: 'default', functionName: 'f', name: 'live' };
@@ -118,7 +118,7 @@ test("a function URL is deleted with its function or alias, and an alias mirrors
   assert.deepEqual(hosts(), []);
 });
 
-test("the revision of $LATEST changes with its version and policy, but a published version's does not", () => {
+test('the revision of $LATEST changes on an update or policy change, but published versions keep theirs', () => {
   const { add, put, lookUp } = setUp();
   const revisions = () => [null, '1'].map((qualifier) => revisionOf(lookUp(qualifier) ?? assert.fail()));
   add('a', 'published');

@@ -9,7 +9,7 @@ const sealedUnder = (digit: string) => [
   { name: 'password', size: 1, sealed: { keyId: digit.repeat(32), box: '' } },
 ];
 
-test('registry credentials need their feature, tenant and key, are resealed by revision, and are deleted with the tenant', () => {
+test('a registry login is validated when it is stored or re-encrypted, and is deleted with its tenant', () => {
   const { stateStore, apply } = stateWithTask();
   const code = (command: Command): string => {
     const result = apply(command);

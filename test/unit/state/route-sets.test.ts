@@ -17,7 +17,7 @@ function setUp(level = 4) {
   return { stateStore, apply, put };
 }
 
-test("storing a route set requires the feature level, the tenant's own functions and an unused host name", () => {
+test('a route set needs cluster support, functions of its own tenant and an unused host name', () => {
   assert.equal(setUp(3).put('sort'), 'STALE');
   const { stateStore, apply, put } = setUp();
   apply({ type: 'task-create', task: { ...TASK, id: 'web', name: 'web', settings: { url: 'token' } } });

@@ -25,7 +25,7 @@ function setUp() {
 }
 
 describe('run times', () => {
-  test('times of warm calls replace cold ones, and are compared only with a benchmark of warm calls', () => {
+  test('warm call times replace cold start times, and are compared only with a benchmark of warm calls', () => {
     const { run, of } = setUp();
     const cold = { seconds: 1, result: { value: { json: '1' } } };
     run(cold);
@@ -47,7 +47,7 @@ describe('run times', () => {
     assert.notEqual(evidenceOf([{ ...profile, calls: 3 }], of(), 20_000).drift, null);
   });
 
-  test('a successful run records its duration, ways and cache', () => {
+  test('a successful run records its duration, its number of cache ways and its cache geometry', () => {
     const { run, of, stateStore } = setUp();
     run({ result: { enforcement: 'enforced' } });
     const time = {
@@ -68,7 +68,7 @@ describe('run times', () => {
     assert.equal(stateStore.versions().observations, 1);
   });
 
-  test("the page count of the last run survives a restore, but is not stored in the snapshot's series", () => {
+  test("the last run's count of memory pages is recomputed when a snapshot is restored", () => {
     const usage = (minorFaults: number, peakMemoryBytes = 0) => ({
       result: { usage: { userNs: 1, systemNs: 1, minorFaults, peakMemoryBytes } },
     });
@@ -92,7 +92,7 @@ describe('run times', () => {
     assert.equal(counted.of().at(-1)?.pages, undefined, 'huge pages are not counted');
   });
 
-  test('no run time is recorded for failed, benchmark, measured or pre-warmed runs, or by older nodes', () => {
+  test('no run time is recorded for failed, benchmark, profiled or pre-warmed runs, or runs of older nodes', () => {
     const { run, of, stateStore } = setUp();
     run({}, { state: 'failed' });
     run({}, { result: null });
@@ -106,7 +106,7 @@ describe('run times', () => {
     assert.equal(stateStore.versions().runs, 16);
   });
 
-  test('a run time is recorded under the number of ways that the run had, including spare ways', () => {
+  test('a run time is recorded under the number of cache ways that the run had, including spare ways', () => {
     const { run, of } = setUp();
     run({ result: { usualWays: 11 } });
     assert.equal(of()[0]?.times[0]?.ways, 11);
@@ -144,7 +144,7 @@ describe('run times', () => {
 describe('a change in run time', () => {
   const held = { enforcement: 'enforced' } as const;
 
-  test('a change in run time is detected once five runs agree, and outlasts the earlier times', () => {
+  test('a change in run time is detected after five runs, and is remembered after the old times are evicted', () => {
     const { run, of } = setUp();
     for (let i = 0; i < 8; i += 1) run({ seconds: 1 + i / 100, result: held });
     for (let i = 0; i < 4; i += 1) run({ seconds: 2, result: held });
@@ -165,7 +165,7 @@ describe('a change in run time', () => {
     assert.equal(of()[0]?.change, null);
   });
 
-  test('noise, a single outlier and runs with other way counts do not count as a change in run time', () => {
+  test('noise, one outlier and runs with a different number of cache ways are not a change in run time', () => {
     const { run, of } = setUp();
     for (let i = 0; i < 30; i += 1) run({ seconds: i % 2 ? 1 : 2, result: held });
     assert.equal(of()[0]?.change, null);
@@ -174,7 +174,7 @@ describe('a change in run time', () => {
     assert.equal(of().at(-1)?.change, null);
   });
 
-  test('detecting a change in run time takes more runs if the ways were not enforced', () => {
+  test('detecting a change in run time takes more runs if cache partitions were not enforced', () => {
     const { run, of } = setUp();
     for (let i = 0; i < 20; i += 1) run({ seconds: 1 });
     for (let i = 0; i < 9; i += 1) run({ seconds: 2 });

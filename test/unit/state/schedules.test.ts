@@ -21,7 +21,7 @@ function withSchedule() {
   return { stateStore, apply, run, state, before };
 }
 
-test('creating a scheduled run settles its due time in the same step, and a settled time cannot be skipped', () => {
+test('creating a scheduled run marks its due time as handled, so that time can no longer be skipped', () => {
   const { run, state, apply } = withSchedule();
   assert.equal(state()?.settledAtMs, 100);
   run('a', 300);
@@ -73,7 +73,7 @@ test('a state without schedules has the fingerprint of a release that predates s
   assert.deepEqual(stateStore.schedules.all(), []);
 });
 
-test('schedule names are unique per tenant, but cluster-wide in log entries from before tenantNames', () => {
+test('schedule names are unique per tenant, but cluster-wide in log entries older than per-tenant names', () => {
   const { apply, stateStore } = withSchedule();
   const red = { ...SCHEDULE, id: 'red', tenant: 'red' };
   const exists = { ok: false, code: 'EXISTS' };

@@ -98,7 +98,7 @@ describe('an unsuccessful attempt', () => {
     ['loses its node', requeue('s'), 'lost'],
     ['is cancelled by itself', cancel('s'), 'cancelled'],
   ] as const)
-    test(`when the speculative attempt ${what}, the run continues and gets no second one`, () => {
+    test(`when the speculative attempt ${what}, the run continues without another speculative attempt`, () => {
       const { stateStore, apply, statesOf } = race();
       assert.deepEqual(apply(step), OK);
       assert.deepEqual(statesOf(), ['assigned', ended]);
@@ -109,7 +109,7 @@ describe('an unsuccessful attempt', () => {
     });
 });
 
-test('a speculative attempt is created only once, for a placed run that opted in, with its own placement', () => {
+test('a run gets at most one speculative attempt, and only if it opted in and both attempts are placed', () => {
   const { stateStore, apply } = race();
   assert.deepEqual(apply({ ...enter, spec: rivalSpec('t') } as Command), STALE);
   const of = (runId: string, id: string) => rivalSpec(id, { rivalOf: { runId, expectedMs: 1 } });
@@ -138,7 +138,7 @@ test('a speculative attempt is created only once, for a placed run that opted in
   );
 });
 
-test("with speculation, a tenant pays for both attempts' ways but one run, and a webhook gets one event", () => {
+test('a speculative attempt adds its cache usage to the tenant, but no second run count or webhook event', () => {
   const { stateStore, apply } = stateWithTask();
   const tenant = { name: 'acme', weight: 1, limits: NO_LIMITS, createdAtMs: 1 };
   apply({ type: 'tenant-put', tenant });

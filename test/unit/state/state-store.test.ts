@@ -113,7 +113,7 @@ describe('tasks', () => {
     assert.deepEqual(apply(sealed), { ok: false, code: 'NOT_FOUND' });
   });
 
-  test('a profile of an unknown task changes nothing', () => {
+  test('storing a profile for an unknown task changes nothing', () => {
     const { stateStore, apply } = stateWithTask();
     const profile = { ...PROFILE, taskId: 'nope' };
     assert.deepEqual(apply({ type: 'profile-put', profile }), { ok: false, code: 'NOT_FOUND' });
@@ -205,7 +205,7 @@ describe('the run lifecycle', () => {
     assert.equal(stateStore.run('r')?.state, 'cancelled');
   });
 
-  test('the same idempotency key gives the same run', () => {
+  test('two submissions with the same idempotency key create only one run', () => {
     const { stateStore, apply } = stateWithTask();
     apply({ type: 'run-create', spec: spec('r', { idempotencyKey: 'k' }), assignment: null });
     const again = apply({ type: 'run-create', spec: spec('s', { idempotencyKey: 'k' }), assignment: null });
@@ -214,7 +214,7 @@ describe('the run lifecycle', () => {
     assert.equal(stateStore.runWithKey('k')?.spec.id, 'r');
   });
 
-  test('the oldest finished runs are evicted with their idempotency keys, but no unfinished run is', () => {
+  test('the oldest finished runs are evicted with their idempotency keys, and unfinished runs are retained', () => {
     const { stateStore, apply } = stateWithTask({ keptFinishedRuns: 2 });
     for (const id of ['a', 'b', 'c', 'd']) {
       apply({
@@ -411,7 +411,7 @@ test("under any commands, a run's result is recorded at most once and never repl
   );
 });
 
-test('the same log gives the same state', () => {
+test('applying the same log to two state stores gives the same state', () => {
   fc.assert(
     fc.property(fc.array(anyCommand, { maxLength: 40 }), (commands) => {
       const [left, right] = [new StateStore(), new StateStore()];

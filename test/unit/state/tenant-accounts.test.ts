@@ -8,7 +8,7 @@ import { assignment, spec, stateWithTask } from './fixtures.ts';
 
 const tenantNamed = (name: string) => ({ name, weight: 1, limits: NO_LIMITS, createdAtMs: 0 });
 
-test('a run is charged from its placement, and a pipelined run only while it uses its lane', () => {
+test('a run is charged from its placement, except for time spent queued behind other runs on its worker', () => {
   const inLane = assignment({ ways: 2, atMs: 1000, lane: 'l' as never });
   const result = resultOf({
     startedAtMs: 1500,
@@ -48,7 +48,7 @@ test('without the defaultUsage feature, deleting the last tenant deletes all usa
   assert.deepEqual(table.rows(), []);
 });
 
-test("an instance's ways are charged for the time since its last charge", () => {
+test('a resident instance is charged for its cache ways over the time since its last charge', () => {
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'feature-level', level: 4, members: [] });
   const instance = { spec: spec('i'), assignment: assignment({ ways: 3 }), generation: 1, isAllocated: true };

@@ -30,7 +30,7 @@ function setUp() {
   return { stateStore, code };
 }
 
-test('the limits on projects and route sets apply per tenant, and do not block replacing one', () => {
+test('projects and route sets are limited per tenant, and a tenant at the limit can still replace them', () => {
   for (const [hasRoom, limit] of [
     [hasRoomForProject, MAX_PROJECTS_PER_TENANT],
     [hasRoomForRouteSet, MAX_ROUTE_SETS_PER_TENANT],

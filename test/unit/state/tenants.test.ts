@@ -142,7 +142,7 @@ test("from feature level 4, the default tenant's usage survives the deletion of 
   assert.deepEqual(calls, [undefined, 3]);
 });
 
-test('from feature level 4, late usage of a deleted tenant is charged only to its parent', () => {
+test("from feature level 4, usage reported after a tenant's deletion is charged only to its parent", () => {
   const calls = [3, 4].map((level) => {
     const { stateStore, apply } = atLevel(level);
     apply(put('a'));
@@ -155,7 +155,7 @@ test('from feature level 4, late usage of a deleted tenant is charged only to it
   ]);
 });
 
-test("reported way-time is capped so that a tenant's account still fits in a snapshot", () => {
+test("reported cache usage is capped so that a tenant's account can still be written to a snapshot", () => {
   const { stateStore, apply } = atLevel(4);
   const usage = Array.from({ length: 100 }, () => ({ tenant: 'default', calls: 1, callMs: 1, wayMs: 1e14 }));
   apply({ type: 'call-usage', usage, atMs: 5 });

@@ -35,7 +35,7 @@ test('a webhook gets an event for each run of its function, however the run ends
   assert.deepEqual(pending(), { all: 'bc', sort: 'bc', other: '' });
 });
 
-test('a webhook event is settled only once, and the last delivery and failure are recorded', () => {
+test('a webhook event is marked as done only once, and the last delivery and failure are recorded', () => {
   const { apply, put, start, pending, stateStore } = setUp();
   put('all');
   for (const id of 'ab') {
@@ -55,7 +55,7 @@ test('a webhook event is settled only once, and the last delivery and failure ar
   );
 });
 
-test('webhook names are unique, and a state without webhooks keeps its old fingerprint', () => {
+test('webhook names are unique, and a state without webhooks has the same hash as in older releases', () => {
   const { apply, put, before, stateStore } = setUp();
   assert.deepEqual(put('all'), { ok: true });
   assert.deepEqual(put('all'), { ok: false, code: 'EXISTS' });

@@ -281,7 +281,7 @@ describe('BlobStore', () => {
     assert.equal(blobStore.store.healthWarning, null);
   });
 
-  test('a recently requested blob counts as used, regardless of its age', async () => {
+  test('a recently requested blob is protected from removal, however long ago it was stored', async () => {
     const clock = new FakeClock(Date.now());
     await using blobStore = await Shelf.create(clock);
     const names = [sha256('one'), sha256('two')] as const;

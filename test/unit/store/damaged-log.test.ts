@@ -81,7 +81,7 @@ test('a flipped bit anywhere in the log is detected or harmless', async () => {
   assert.ok(noticed > 5, `${noticed} were noticed`);
 });
 
-test('a log that is truncated, deleted, rolled back or without a valid mark is rejected', async () => {
+test('a log is rejected if it was truncated, deleted or rolled back, or has no valid high-water mark', async () => {
   const harm: Readonly<Record<string, (home: Home, older: string) => Promise<unknown>>> = {
     'the end is cut off': async ({ log }) => {
       for (const name of await readdir(log))
@@ -109,7 +109,7 @@ test('a log that is truncated, deleted, rolled back or without a valid mark is r
   }
 });
 
-test('a torn write of the mark does not prevent startup', async () => {
+test("a torn write of the log's high-water mark does not prevent startup", async () => {
   await using home = await Home.create();
   await home.fill();
   const mark = await readFile(`${home.log}.mark`);
@@ -175,7 +175,7 @@ test('salvage keeps the intact prefix of a damaged log, and leaves an intact log
   }
 });
 
-test('log salvage uses the snapshot if earlier entries are damaged, and keeps nothing of a bad snapshot', async () => {
+test('log salvage uses the snapshot if earlier entries are damaged, and discards a bad snapshot', async () => {
   const configuration = { voters: ['a', 'b', 'c'], learners: [] };
   const checkpoint = (index: number) => ({
     index,

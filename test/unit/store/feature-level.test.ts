@@ -7,7 +7,7 @@ import type { LogStore } from '../../../node/consensus/log-store.ts';
 import { openLevelLogStore } from '../../../node/store/level-log-store.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 
-test('a log above the supported feature level cannot be opened unless it was cleared', async (context) => {
+test('a log that requires an unsupported feature level can be opened only if it was cleared', async (context) => {
   const root = await mkdtemp(join(tmpdir(), 'fsched-level-'));
   context.after(() => rm(root, { recursive: true }));
   const withStore = async (work: (store: LogStore) => Promise<unknown>): Promise<void> => {

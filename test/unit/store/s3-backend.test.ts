@@ -81,7 +81,7 @@ test('the same content is uploaded once, unless its object has disappeared', asy
   assert.equal(remote.keysOf(sha256).length, 1);
 });
 
-test('garbage collection spares referenced and uncommitted blobs, other namespaces and foreign keys', async (t) => {
+test('garbage collection deletes no referenced or uncommitted blob, and no object that is not its own', async (t) => {
   const { backend, bucket, remote, sha256, store, collect } = await setUp(t);
   const [live, again] = [await store('live'), await store('again')];
   for (const each of [live, again]) await backend.persist(each);
@@ -134,7 +134,7 @@ test('garbage collection keeps the newest copy of a referenced blob, and aborts 
   );
 });
 
-test('the blob cache evicts the least recently used blobs, and only while a bucket has them all', async (t) => {
+test('the blob cache evicts the least recently used blobs, and only while a bucket has every blob', async (t) => {
   const { cache, blobStore, clock, flags, store, useBucket } = await bucketNode(t);
   const names: string[] = [];
   for (const letter of 'abcd') {

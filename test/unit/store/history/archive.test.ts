@@ -144,7 +144,7 @@ test('garbage collection keeps the blobs of archived runs until they expire', as
   assert.equal(blobs.size, 0);
 });
 
-test('outputs of archived runs do not use up the allowance for uncommitted pushes', async () => {
+test('outputs of archived runs do not count against the limit on uncommitted blobs', async () => {
   const { end, stateStore, clock } = setUp();
   const gate = new PushIntake(
     { maxBytes: 100 },

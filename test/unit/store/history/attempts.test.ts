@@ -43,7 +43,7 @@ test('failed and lost attempts keep their outcome and their blobs', () => {
   assert.ok([...stateStore.blobs()].some(({ sha256 }) => sha256 === stderr.sha256));
 });
 
-test('at feature level 1, a run record has no earlier attempts and no serial, as on released nodes', () => {
+test('at feature level 1, a run record omits earlier attempts and the serial number, as older releases do', () => {
   const run = afterThreeAttempts(1).run('r');
   assert.deepEqual([run?.state, run?.earlierAttempts, run?.serial], ['succeeded', undefined, undefined]);
 });

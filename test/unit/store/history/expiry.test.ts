@@ -52,7 +52,7 @@ for (const [where, runsInMemory] of [
       assert.equal(await kept('abcdx'), 'dx');
     });
 
-    test('a finished run is retained until its webhook event is settled', async () => {
+    test('a finished run is retained until its webhook event is delivered or dropped', async () => {
       const { end, tick, kept, apply } = setUp({ runsInMemory, keepRunsFor: 60_000 });
       const webhook = webhookOf('hook');
       apply({ type: 'webhook-put', webhook });

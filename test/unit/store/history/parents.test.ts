@@ -22,7 +22,7 @@ test('a parent run stays readable despite archiving and expiry until its child r
   assert.ok((await writer.holdParents({ after, within: 'other' })).ok, 'another tenant learns nothing');
 });
 
-test('a submission can depend on a parent run whose archiving is already proposed', async () => {
+test('a new run can depend on a finished run that is being archived at that moment', async () => {
   const { end, tick, stateStore, writer, hooks } = setUp();
   end('p');
   let holding: ReturnType<typeof writer.holdParents> | undefined;
