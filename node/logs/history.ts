@@ -51,7 +51,10 @@ export class FunctionHistory implements CallHistory {
   readonly #writer: Writer;
   /** The statistics that are not saved yet, by task id. */
   readonly #unsaved = new Map<string, StatsRecord & { readonly files: FunctionFiles }>();
-  /** Statistics from before the restart, oldest first. They wait here until their directory's owner is confirmed. */
+  /**
+   * Statistics from before the restart, oldest first. They wait here until it is confirmed which function owns their
+   * directory.
+   */
   readonly #loaded = new WeakMap<FunctionFiles, readonly StatsRecord[]>();
   #stops: Cancel[] = [];
 
@@ -78,7 +81,7 @@ export class FunctionHistory implements CallHistory {
     return { ...this.#writer.dropped, export: this.#deps.exporter?.dropped ?? 0 };
   }
 
-  /** Unreadable files never prevent the node from starting. */
+  /** Loads the stored history. Unreadable files never prevent the node from starting. */
   async start(): Promise<void> {
     const { stateStore, clock, logger } = this.#deps;
     for (const name of await readdir(this.#directory).catch(() => [])) {
@@ -107,7 +110,7 @@ export class FunctionHistory implements CallHistory {
 
   writerFor(task: Task): LogWriter {
     const { clock, exporter } = this.#deps;
-    // A staged version keeps its processes, and so this writer, when it goes live.
+    // A staged version's processes keep using this log writer after the version goes live.
     const version = this.#versionOf(task.id) ?? task.version ?? 0;
     let files: FunctionFiles | undefined;
     return ({ requestId, stream, text }) => {

@@ -159,7 +159,7 @@ export class OtlpLogs implements AsyncDisposable {
       if (failure !== null && this.#works) this.#deps.logger.warn({ reason: failure }, 'log export failed');
       if (failure === null && !this.#works) this.#deps.logger.info({}, 'log export resumed');
       this.#works = failure === null;
-      // The last records fit in one batch. Later ones wait for the timer, to avoid one request per round trip.
+      // The remaining records fit in one batch. Newer records wait for the timer, to avoid one request per round trip.
       if (last === -1) break;
     }
     this.#timer = null;

@@ -10,7 +10,7 @@ import { matcherOf } from '../invoke/log-pages.ts';
 import { scan } from './scan.ts';
 import type { Position, Series } from './series.ts';
 
-/** Keeps a response within one frame of the mesh. */
+/** The size limit of a response, so that the response fits in one frame of the peer-to-peer protocol. */
 const MAX_CHARACTERS = 1024 ** 2;
 
 export const fieldsOf = ({ version, requestId, stream, text }: Omit<LogEntry, 'sequence'>): unknown[] => [

@@ -1,4 +1,7 @@
-/** Reads the records of a series, one segment per turn of the event loop, and notes what is missing. */
+/**
+ * Reads the records of a series (an append-only sequence of records), one segment file per turn of the event loop, and
+ * notes what is missing.
+ */
 import { type LogGap, MAX_GAPS } from '../../protocols/schema/function-activity.ts';
 import type { Block, Position, Series } from './series.ts';
 
@@ -36,7 +39,10 @@ function parse(line: string): [Position, unknown[]] | null {
   }
 }
 
-/** A record's line ends with a string or a list, unlike a count of dropped records and most partly written lines. */
+/**
+ * A record's line ends with a string or a list, unlike a line that counts dropped records and unlike most partly
+ * written lines.
+ */
 const isRecord = (line: string): boolean => line.endsWith('"]') || line.endsWith(']]');
 
 export async function scan<T>(series: Series, options: ScanOptions<T>): Promise<Scanned> {

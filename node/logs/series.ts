@@ -92,7 +92,9 @@ export class Series {
     this.#enqueue(line);
   }
 
-  /** Counts a record that was not queued. The count becomes a record whose only field is a number. */
+  /**
+   * Counts a record that was dropped instead of queued. The total is stored as a record whose only field is a number.
+   */
   drop(at: Position): void {
     this.#dropped = { ...at, count: (this.#dropped?.count ?? 0) + 1 };
   }

@@ -17,7 +17,7 @@ export interface LogRetention {
 
 export interface WriterDependencies {
   readonly all: () => readonly FunctionFiles[];
-  /** False when writing would eat into the disk reserve. */
+  /** Returns false if writing would use the disk space that must stay free. */
   readonly hasRoom: () => boolean;
   readonly clock: Pick<Clock, 'nowMs' | 'after'>;
   readonly logger: Logger;
@@ -26,7 +26,10 @@ export interface WriterDependencies {
 const DELAY_MS = 200;
 const RETRY_MS = 2_000;
 const MAX_SEGMENT_BYTES = 1024 ** 2;
-/** A series may always queue `assured` bytes, so that floods from other functions cannot crowd out its records. */
+/**
+ * A series (one function's logs or statistics) may always queue `assured` bytes, so that floods from other functions
+ * cannot crowd out its records.
+ */
 export const QUEUE_BYTES = { assured: 16 * 1024, series: 4 * 1024 ** 2, node: 32 * 1024 ** 2 };
 
 export class Writer {

@@ -161,7 +161,8 @@ export class Master {
     const replicate = (sha256: string) => this.blobs.persist(sha256);
     const writer = new ArchiveWriter({ ...dependencies, replicate, propose });
     this.archiver = new Archiver(options, { ...dependencies, writer });
-    // The term is fixed at construction. If this node leads again, leftover work must not use the new term.
+    // The term is fixed at construction. If this node leads again, leftover work of this master must not use the new
+    // term.
     const ownTerm = consensus.status().term;
     const term = (): number => ownTerm;
     const secretService = new SecretService({
@@ -370,7 +371,7 @@ export class Master {
     return outcome.ok ? succeed(undefined) : unavailable(outcome.error);
   }
 
-  /** Removes a member, and returns the join tokens that were revoked with it. */
+  /** Removes a member, and returns the join tokens that were revoked along with the member. */
   async remove(id: string): Promise<Answer<{ readonly revokedTokens: readonly TokenId[] }>> {
     const member = this.#deps.stateStore.member(id);
     if (!member) return fail({ code: 'NOT_FOUND', message: `${id} is not a member; see /cluster/workers` });
@@ -391,8 +392,8 @@ export class Master {
   /** Once this resolves, no further run is assigned to a drained node. */
   async drain(id: string, drained: boolean): Promise<Answer<void>> {
     const command = { type: 'member-drain', id, drained, atMs: this.#deps.clock.nowMs() } as const;
-    // Commit twice. The second commit is a barrier: every placement that was proposed before the first commit was
-    // applied precedes the second commit in the log.
+    // Commit the change twice. The second commit is a barrier. Any run placement that was proposed before the first
+    // commit took effect precedes the second commit in the log.
     for (let round = 0; round < 2; round += 1) {
       const outcome = await this.#propose(command);
       if (!outcome.ok) return unavailable(outcome.error);

@@ -20,7 +20,7 @@ export interface UploadFields {
   readonly secrets: readonly Secret[];
   /** The file to start inside an archive; null if the upload is not an archive, or should stay packed. */
   readonly entry: string | null;
-  /** Sorted by name. */
+  /** The environment variables, sorted by name. */
   readonly environment: readonly Variable[];
   /** The number of pre-warmed processes. */
   readonly warm: number;
@@ -55,7 +55,7 @@ export interface ExecuteRequest extends Omit<CallRequest, 'after'> {
 }
 
 export interface RunRequest extends ExecuteRequest, Pick<RunOptions, 'race'> {
-  /** Sorted by name. */
+  /** The secret variables, sorted by name. */
   readonly secrets: readonly Secret[];
   /** The allowed slowdown relative to the full cache, at least 1; null means the function's setting or best effort. */
   readonly maxSlowdown: number | null;
@@ -87,7 +87,7 @@ export interface SubmitRequest
   readonly functionName: string;
   /** Valid JSON, exactly as the client wrote it; null if there are no parameters. */
   readonly parameters: string | null;
-  /** Sorted by name. */
+  /** The secret variables, sorted by name. */
   readonly secrets: readonly Secret[];
   readonly maxSlowdown: number | null;
   readonly idempotencyKey: string | null;

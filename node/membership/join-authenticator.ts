@@ -17,7 +17,7 @@ export interface JoinAuthenticatorOptions {
 
 export interface JoinAuthenticatorDependencies {
   readonly stateStore: Pick<StateStore, 'member' | 'tokens'>;
-  /** Whether this node has applied all committed entries. Until it has, an unknown token may simply be new. */
+  /** Whether this node has applied all committed entries. Until then, an unknown token may simply be new. */
   readonly caughtUp: () => boolean;
   readonly clock: Clock;
 }
@@ -57,8 +57,8 @@ export class JoinAuthenticator {
       return caughtUp() ? null : 'not-ready';
     }
     const fault = faultOf(token, clock.nowMs());
-    // An existing member may have missed the response to its join. Its repeated join adds no node, so only a revoked
-    // token is refused.
+    // An existing member may have missed the response to its join. That member's repeated join adds no node, so only a
+    // revoked token is refused.
     const isExempt = fault !== 'REVOKED' && stateStore.member(bearer) !== undefined;
     return { key: token.key, refusal: isExempt || fault === 'UNKNOWN_TOKEN' ? null : fault };
   }

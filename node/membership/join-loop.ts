@@ -11,7 +11,7 @@ import type { Candidate } from './discovery.ts';
 
 const RETRY: BackOffRange = { firstMs: 250, longestMs: 5_000 };
 
-/** A permanent reason why this node cannot be a member. The node must not retry. */
+/** A permanent reason why this node cannot be a member. This node must not retry the join. */
 export interface MembershipFailure {
   readonly code: 'TOKEN' | 'OTHER_CLUSTER' | 'REMOVED' | 'OUTDATED';
   readonly message: string;

@@ -29,7 +29,7 @@ export interface LevelGuardDependencies {
 export class LevelGuard {
   readonly #deps: LevelGuardDependencies;
 
-  /** The guard must exist before the log is replayed. */
+  /** The guard must be constructed before the Raft log is replayed. */
   constructor(dependencies: LevelGuardDependencies) {
     this.#deps = dependencies;
     dependencies.stateStore.onApplied((command, { ok }) => {
@@ -47,7 +47,10 @@ export class LevelGuard {
     return notice !== undefined && advertisedLevel(notice) < this.#deps.stateStore.featureLevel;
   }
 
-  /** Marks the notice of an outdated member so that the member gets no runs and its status gives the reason. */
+  /**
+   * Marks the capacity report of a member whose build is outdated, so that the member gets no runs and its status
+   * gives the reason.
+   */
   screen(notice: CapacityNotice): CapacityNotice {
     const { featureLevel } = this.#deps.stateStore;
     const level = advertisedLevel(notice);

@@ -24,8 +24,8 @@ import { JoinLoop, type MembershipFailure } from './join-loop.ts';
 
 const ANNOUNCE_PERIOD_MS = 1_000;
 /**
- * An admitted node that is still missing from its own members table after this time retries, perhaps via another
- * member.
+ * If this node was admitted but is still missing from its own members table after this time, it joins again, perhaps
+ * via another member.
  */
 const REJOIN_AFTER_MS = 3_000;
 /**
@@ -105,8 +105,8 @@ export class Membership {
       onAdmitted: async (clusterId, peers, by) => {
         if (this.#identity?.clusterId !== clusterId) await this.#adopt({ clusterId, peers, introducer: by });
         this.#deps.consensus.introduce([by]);
-        // If the admitting member fails before the log arrives, join again so that another member becomes the trusted
-        // introducer.
+        // If the admitting member fails before the log arrives, join again so that this node trusts another member to
+        // send the log.
         this.#joinLoop.schedule(REJOIN_AFTER_MS);
       },
     });
@@ -168,8 +168,8 @@ export class Membership {
     void this.#announce();
     if (!this.#needsJoining()) return succeed(undefined);
     if (!this.#identity) return this.#joinLoop.once();
-    // The cluster knows this node by its peer id. The node needs a token only if it turns out to be missing from the
-    // log.
+    // The cluster already knows this node by its peer id. This node needs a join token only if its own row turns out
+    // to be missing from the Raft log.
     const { introducer } = this.#identity;
     if (introducer !== null) this.#deps.consensus.introduce([introducer]);
     this.#joinLoop.schedule(KNOWN_GRACE_MS);
@@ -236,8 +236,8 @@ export class Membership {
       before.filter(({ id }) => !isMember || leaving.has(id)).map((peer) => [peer.id, peer]),
     );
     for (const member of members) byId.set(member.id, peerOf(member));
-    // A peer that the Raft layer vouches for may be the leader. Such a peer knows this node's address, so admit it
-    // before its row has arrived.
+    // A voter that other nodes report (`vouched`) may be the leader, so admit that voter before its member row has
+    // arrived. No address is needed, because the voter knows this node's address.
     for (const id of this.#deps.consensus.status().vouched) {
       if (!byId.has(id) && isValid(PeerId, id)) byId.set(id, { id, addresses: [] });
     }
@@ -259,8 +259,8 @@ export class Membership {
       );
     }
     this.#deps.logger.info({ clusterId }, 'invited into another cluster');
-    // Reset the log first. A crash between the steps leaves a founding node with an empty log, and that node founds
-    // its cluster again.
+    // Reset the log first. A crash between the steps leaves a founding node with an empty log, which then founds its
+    // cluster again.
     await this.#deps.consensus.reset();
     await this.#adopt({ clusterId, peers: members, introducer: from });
     this.#deps.consensus.introduce([from]);
@@ -268,11 +268,14 @@ export class Membership {
     return { type: 'accepted', member: this.self(), featureLevel: SUPPORTED_LEVEL };
   }
 
-  /** Lets a node that founded a cluster but never used it join another cluster when restarted with `--join`. */
+  /**
+   * Lets this node join another cluster when it is restarted with `--join`, if it founded a cluster but never used
+   * that cluster.
+   */
   async #leaveOwnCluster(): Promise<Outcome<void, MembershipFailure>> {
     if ((this.#identity?.peers ?? []).some((peer) => peer.id !== this.#deps.mesh.id))
       return succeed(undefined);
-    // The log is empty after a crash during an earlier attempt to leave.
+    // The log is empty after a crash during an earlier attempt to leave the cluster.
     if (this.#deps.consensus.status().lastIndex > 0) await this.#untilReady();
     if (!this.#deps.stateStore.isEmpty) {
       return fail({

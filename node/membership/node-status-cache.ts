@@ -1,6 +1,6 @@
 /**
- * Caches each member's latest capacity notice and the time it arrived. Notices are hints: a placement that relies on
- * one is fenced later.
+ * Caches each member's latest notice (the capacity report that the member gossips) and the time it arrived. Notices
+ * are only hints: a placement that relies on a notice is fenced later.
  *
  * A notice may be false or replayed, so it is accepted only if it is consistent with the node's earlier notices. The
  * sequence number must increase, the hardware must not change without a restart, and a superseded process start time
@@ -20,15 +20,19 @@ export interface ReceivedStatus {
   /** Arrival time, from `Clock.monotonicMs()`. */
   readonly receivedAtMs: number;
   /**
-   * How far the sender's clock was ahead of this node's, minus the transit time. Null if the notice has no timestamp.
+   * How far the sender's clock was ahead of this node's, minus the transit time. Null if the sender's capacity report
+   * has no timestamp.
    */
   readonly aheadMs: number | null;
 }
 
 interface CacheEntry extends ReceivedStatus {
-  /** The start times of the node's earlier processes, newest first. */
+  /** The start times of the member's earlier processes, newest first. */
   readonly pastStarts: readonly number[];
-  /** Whether an inconsistent notice has been logged since the node last started. */
+  /**
+   * Whether this node has logged that the member reported different hardware without restarting. Reset when the member
+   * restarts.
+   */
   hasLoggedConflict: boolean;
 }
 
@@ -43,7 +47,10 @@ export class NodeStatusCache {
     this.#logger = dependencies.logger;
   }
 
-  /** Stores a notice. Returns false if it is stale or inconsistent, because gossip can be reordered or false. */
+  /**
+   * Stores a member's capacity report. Returns false if the report is stale or contradicts earlier reports, which can
+   * happen because gossip can be reordered or false.
+   */
   receive(notice: CapacityNotice): boolean {
     const known = this.#entries.get(notice.node);
     if (known !== undefined && !this.#supersedes(known, notice)) return false;
@@ -59,7 +66,7 @@ export class NodeStatusCache {
     return true;
   }
 
-  /** Discards the notice of a node that is no longer a member. */
+  /** Discards the capacity report of a node that is no longer a member. */
   forget(node: NodeId): void {
     this.#entries.delete(node);
   }
@@ -77,7 +84,7 @@ export class NodeStatusCache {
     return this.#entries.get(node);
   }
 
-  /** Notices received within the last `withinMs` milliseconds. */
+  /** Returns the capacity reports that were received within the last `withinMs` milliseconds. */
   fresh(withinMs: number): CapacityNotice[] {
     const since = this.#clock.monotonicMs() - withinMs;
     return [...this.#entries.values()]
@@ -98,14 +105,14 @@ export class NodeStatusCache {
       return false;
     }
     if (known.pastStarts.includes(notice.startedAtMs)) return false;
-    // After a gap in the node's notices, accept an earlier start time, because the node's wall clock may have been set
-    // back before it restarted.
+    // After a gap in the member's reports, accept an earlier process start time, because the member's wall clock may
+    // have been set back before the member restarted.
     const isSilent = this.#clock.monotonicMs() - known.receivedAtMs > SILENCE_MS;
     return notice.startedAtMs > startedAtMs || isSilent;
   }
 }
 
-/** The hardware fields of a notice, which cannot change while a daemon runs. */
+/** The hardware fields of a capacity report, which cannot change while a daemon runs. */
 function machineOf({ cpuModel, domains }: CapacityNotice): unknown {
   return [cpuModel, ...domains.map(({ id, ways, wayBytes, cpus }) => [id, ways, wayBytes, cpus])];
 }

@@ -1,26 +1,29 @@
 /**
  * How often members gossip their capacity. Each message costs every member up to a millisecond, so a cluster of up to
  * 2,000 members publishes at most 100 messages per second in total. The master does not depend on gossip to know what
- * it has allocated.
+ * the master itself has allocated.
  */
 
 const SHORTEST_MS = 250;
 const MESSAGES_PER_SECOND = 100;
 /**
- * The longest interval between notices. It must stay well below a minute, because `mesh/connection-watch.ts` aborts a
- * connection after a minute without gossip.
+ * The longest interval between a node's capacity reports. It must stay well below a minute, because
+ * `mesh/connection-watch.ts` aborts a connection after a minute without gossip.
  */
 const LONGEST_MS = 20_000;
 /** In a small cluster, each member publishes at this interval even if nothing has changed. */
 export const HEARTBEAT_MS = 1_000;
-/** Number of consecutive notices that may be lost or late. */
+/** Number of consecutive capacity reports that may be lost or late. */
 const MAX_MISSED_NOTICES = 3;
 const DELIVERY_ALLOWANCE_MS = 2_000;
 
-/** Minimum interval between a node's notices. It applies even though every run changes the node's capacity. */
+/**
+ * Minimum interval between a node's capacity reports. The interval applies even though every run changes the node's
+ * capacity.
+ */
 export const spacingMs = (members: number): number =>
   Math.min(LONGEST_MS, Math.max(SHORTEST_MS, (1000 * members) / MESSAGES_PER_SECOND));
 
-/** Time without a notice after which a node counts as unresponsive. */
+/** Time without a capacity report after which a node counts as unresponsive. */
 export const silenceMs = (members: number): number =>
   DELIVERY_ALLOWANCE_MS + MAX_MISSED_NOTICES * Math.max(HEARTBEAT_MS, spacingMs(members));

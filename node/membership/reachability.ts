@@ -42,8 +42,8 @@ export function explainUnreachable(
 }
 
 /**
- * The locations of the join targets. Targets that need discovery are skipped, because they report their location once
- * found.
+ * The locations of the join targets. Targets that need discovery are skipped, because their nodes report their own
+ * locations once found.
  */
 export async function locationsOf(targets: readonly string[]): Promise<readonly NodeLocation[]> {
   const locations = targets.filter(isPlain).map(async (name) => {

@@ -8,13 +8,13 @@ import { pause } from '../lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 
 const FIRST_DELAY_MS = 250;
-/** Shorter than the timeout of the proof exchange. */
+/** The longest delay of a rejection. It is shorter than the timeout of the token proof exchange. */
 const LONGEST_DELAY_MS = 8_000;
-/** How long a wrong proof counts against its source. */
+/** How long a wrong token proof counts against its source address. */
 const REMEMBERED_MS = 300_000;
 /** Maximum number of tracked sources, to bound memory. The oldest is evicted first. */
 const MAX_SOURCES = 4096;
-/** The first wrong proof is logged immediately. Later ones are summarized at this interval. */
+/** The first wrong token proof is logged immediately. Later wrong proofs are summarized at this interval. */
 const LOG_PERIOD_MS = 10_000;
 
 export interface AuthFailureThrottleDependencies {

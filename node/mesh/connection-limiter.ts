@@ -1,7 +1,7 @@
 /**
  * A bounded set of connection slots, shared fairly among source addresses. A newcomer is never refused: when all slots
- * are taken, it evicts the oldest occupant of the source that has the most. A source that takes or holds many slots
- * therefore evicts only its own occupants and cannot lock out other sources.
+ * are taken, the newcomer evicts the oldest occupant of the source that has the most slots. A source that takes or
+ * holds many slots therefore evicts only its own occupants and cannot lock out other sources.
  */
 export class ConnectionLimiter<T> {
   readonly #capacity: number;

@@ -14,8 +14,8 @@ import type { RaftLinks } from './raft-links.ts';
 
 const GOSSIP_PREFIX = '/meshsub/';
 /**
- * Minimum age of both duplicate connections before one is closed. If the other end has not seen both connections yet,
- * the peer would briefly appear to be lost.
+ * Minimum age of both duplicate connections before one of them is closed. If the other end has not seen both
+ * connections yet, closing one would briefly look like the loss of the peer.
  */
 const DUPLICATE_MIN_AGE_MS = 5000;
 /**
@@ -24,8 +24,8 @@ const DUPLICATE_MIN_AGE_MS = 5000;
 const MOVABLE_PROTOCOLS = [GOSSIP_PREFIX, LINK_PROTOCOL, '/ipfs/id/'];
 
 /**
- * These limits count checks, not milliseconds. After this process was suspended for a minute, a single check finds
- * every peer silent, although the peers' data is only waiting to be read.
+ * These limits count checks, not milliseconds. If this process is suspended for a minute, the next check finds every
+ * peer silent, although the peers' data is only waiting to be read.
  */
 const MAX_SILENT_CHECKS = 3;
 const MAX_GOSSIPLESS_CHECKS = 4;
@@ -123,7 +123,8 @@ export class ConnectionWatch {
     links.proved(id);
     if (peer === undefined) return;
     if (watched.ponged) peer.rttMs = tookMs;
-    // The first pong also waited for the reverse link to open, so its time is too long. Measure again.
+    // The first pong also waited for the peer to open its link back to this node, so the round-trip time is too long.
+    // Measure again.
     else this.ping(id);
     watched.ponged = true;
   }

@@ -39,9 +39,12 @@ export interface DuplicatePeerDetectorDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly table: Pick<PeerTable, 'get' | 'isMember'>;
-  /** Sends an identify request. Returns null if no start record arrives in time. Never rejects. */
+  /**
+   * Sends an identify request. Returns null if no start record (which identifies the remote process) arrives in time.
+   * Never rejects.
+   */
   readonly requestReport: (connection: Connection, limitMs: number) => Promise<ProcessReport | null>;
-  /** Sends the rejected process the addresses of the accepted process. Never rejects. */
+  /** Sends the addresses of the accepted process to the rejected process. The promise never rejects. */
   readonly notify: (connection: Connection, addresses: readonly string[]) => Promise<void>;
   /** Called when duplicates are found. Earlier messages from this member may have come from either process. */
   readonly onDuplicate: (id: NodeId) => void;
@@ -53,8 +56,8 @@ export class DuplicatePeerDetector {
   readonly #verdicts = new WeakMap<Connection, Promise<void>>();
   readonly #blocked = new WeakSet<Connection>();
   /**
-   * Maps a member and a rejected nonce to the process that was accepted instead. A rejected process stays rejected,
-   * because it has missed entries that the member's log should contain.
+   * Maps a member and the nonce of a rejected process to the process that was accepted instead. A rejected process
+   * stays rejected, because it has missed Raft entries that the member's log should contain.
    */
   readonly #refused = new Map<NodeId, Map<string, ProcessReport>>();
   readonly #seen = new Map<NodeId, DuplicatePeer>();
@@ -107,8 +110,8 @@ export class DuplicatePeerDetector {
     if (!table.isMember(id)) return;
     const kept = this.#refused.get(id)?.get(report.start.nonce);
     if (kept !== undefined) return this.#refuse(id, report, kept);
-    // Compare only with connections that responded before this connection did. A second response from a connection
-    // that responded later would not prove that both processes were alive at once.
+    // Compare only with connections that answered the identify request before this connection did. Only if such a
+    // connection answers again is it proven that both processes were alive at once.
     const earlier = (table.get(id)?.connections ?? []).flatMap(({ connection: other }) => {
       const before = this.#reports.get(other);
       return before === undefined || this.#blocked.has(other) ? [] : { other, before };

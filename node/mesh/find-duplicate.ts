@@ -1,7 +1,7 @@
 /**
- * Checks whether another process uses this node's key. The node verifies this itself, so that another peer's claim
- * cannot shut it down. It dials with a temporary identity, because libp2p does not dial its own peer id. The Noise
- * handshake proves that the other process has the key.
+ * Checks whether another process uses this node's key. This node makes the check itself, so that another peer's claim
+ * cannot shut this node down. The check dials with a temporary identity, because libp2p does not dial its own peer id.
+ * The Noise handshake proves that the other process has the key.
  */
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import type { Connection, Libp2p } from '@libp2p/interface';
@@ -21,7 +21,10 @@ import { type ProcessStart, readStart } from './process-start.ts';
 /** A live process responds within this time. The timeout also bounds how long a stale address can delay startup. */
 const RESPONSE_TIMEOUT_MS = 2_000;
 
-/** Requests the start record and addresses of the remote process. Returns null if it sends none in time. */
+/**
+ * Requests the addresses of the remote process and its start record, which identifies the process. Returns null if the
+ * process sends no record in time.
+ */
 export async function requestStart(
   host: Libp2p<WithIdentify>,
   connection: Connection,

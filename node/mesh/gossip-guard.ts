@@ -1,5 +1,6 @@
 /**
- * Rate limits for gossip. Gossipsub verifies the signature of every message, and decoding a notice is expensive.
+ * Rate limits for gossip. Gossipsub verifies the signature of every message, and decoding a capacity report is
+ * expensive.
  *
  * Each author therefore has a budget for the messages that this node accepts and forwards. A neighbour that delivers
  * several times the combined budget of all authors is muted for a while, and stale messages count twice. A muted
@@ -12,9 +13,9 @@ import { TokenBucket } from './token-bucket.ts';
 
 /** A message costs one token, plus one for every UNIT_BYTES of its size. */
 const UNIT_BYTES = 4096;
-/** Budget per author: enough for a small notice on every change, or a large one every few seconds. */
+/** Budget per author: enough for a small capacity report on every change, or a large report every few seconds. */
 const AUTHOR_BUDGET = { burst: 2 + MAX_MESSAGE_BYTES / UNIT_BYTES, perSecond: 32 } as const;
-/** Budget per neighbour and author: enough to relay every message twice, plus some traffic of its own. */
+/** Budget per neighbour and author: enough to relay every message twice, plus some of the neighbour's own traffic. */
 const RELAY_BUDGET = { burst: 4 * AUTHOR_BUDGET.burst, perSecond: 3 * AUTHOR_BUDGET.perSecond } as const;
 const MUTE_MS = 60_000;
 /** Rate limit for log lines about one author or neighbour. */

@@ -1,4 +1,4 @@
-/** Publishes and subscribes to the cluster's two gossip topics: capacity notices and digests. */
+/** Publishes and subscribes to the cluster's two gossip topics: capacity reports (notices) and digests. */
 import { type GossipSub, type Message, TopicValidatorResult } from '@chainsafe/libp2p-gossipsub';
 import type { PeerId } from '@libp2p/interface';
 import type { TSchema } from 'typebox';
@@ -107,7 +107,8 @@ export class GossipPlane {
       if (verdict.verdict === 'ignore') return TopicValidatorResult.Ignore;
       if (verdict.verdict === 'reject') {
         if (guard.mayLog(author)) logger.warn({ topic, author, reason: verdict.reason }, 'gossip rejected');
-        // Do not penalize a relay: it may run a version that accepts this message.
+        // Do not penalize a peer that only relayed the message, because that peer may run a version that accepts the
+        // message.
         return isOwn ? TopicValidatorResult.Reject : TopicValidatorResult.Ignore;
       }
       watch.recordGossip(author);

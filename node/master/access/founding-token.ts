@@ -6,7 +6,7 @@ import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
 export interface FoundingTokenOptions {
-  /** How long the founding token admits nodes, in milliseconds; null means until it is revoked. */
+  /** How long the cluster's first join token admits nodes, in milliseconds; null means until it is revoked. */
   readonly foundingTokenTtl: number | null;
 }
 
@@ -21,8 +21,8 @@ export interface FoundingTokenDependencies {
 }
 
 /**
- * Commits this node's own token if the log has no join token yet: in a new cluster, or in one that predates replicated
- * tokens. If this fails, the next master tries again.
+ * Commits this node's own join token if the log has no join token yet. That is the case in a new cluster, and in a
+ * cluster that predates replicated tokens. If the commit fails, the next master tries again.
  */
 export async function putFoundingToken(
   { foundingTokenTtl: ttlMs }: FoundingTokenOptions,

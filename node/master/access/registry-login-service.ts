@@ -1,4 +1,4 @@
-/** Stores each tenant's registry credentials, sealed like secrets. */
+/** Stores each tenant's registry credentials, encrypted like secrets. */
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import {
   type LoginKey,

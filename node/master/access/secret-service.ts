@@ -1,7 +1,7 @@
 /**
- * Seals and opens secrets, and manages the cluster key. The first secret creates the first key. Removing a member
- * rotates the key and reseals the stored secrets, because that member knows the old key. A key is used only once a
- * majority of the voters has it on disk, so that any later master can open the secrets.
+ * Seals (encrypts) and opens (decrypts) secrets, and manages the cluster key. The first secret creates the first key.
+ * Removing a member rotates the key and reseals the stored secrets, because that member knows the old key. A key is
+ * used only once a majority of the voters has it on disk, so that any later master can open the secrets.
  */
 import { randomBytes } from 'node:crypto';
 import type { Command } from '../../../protocols/schema/command.ts';
@@ -39,7 +39,7 @@ export interface SecretServiceDependencies {
 
 export class SecretService {
   readonly #deps: SecretServiceDependencies;
-  /** A key that is generated but not yet committed. Retries reuse it, unless a member was removed in between. */
+  /** A key that is generated but not yet committed. Retries reuse the key, unless a member was removed in between. */
   #pendingKey: { readonly key: Uint8Array; readonly removals: number } | null = null;
   #rotating: Promise<Outcome<void, string>> | null = null;
   #isBusy = false;
@@ -98,7 +98,9 @@ export class SecretService {
     return succeed(secrets);
   }
 
-  /** The key to seal with; null if a rotation is due, or if this node does not have the current key. */
+  /**
+   * Returns the key for encrypting secrets; null if a rotation is due, or if this node does not have the current key.
+   */
   #currentKey(): Uint8Array | null {
     const { stateStore, keys } = this.#deps;
     const { current, isFresh } = stateStore.clusterKey;

@@ -25,7 +25,7 @@ export interface TenantView {
   readonly wayMsToday: number;
 }
 
-/** Bounds the scheduler's work, because it compares the tenants whenever capacity becomes free. */
+/** The tenant limit bounds the work of the scheduler, which compares all tenants whenever capacity becomes free. */
 const MAX_TENANTS = 1_000;
 
 export interface TenantServiceDependencies {
@@ -123,8 +123,8 @@ export class TenantService {
     const { name } = tenant;
     const account = stateStore.tenants.account(name);
     const current = scheduler.usageOf(name);
-    // Today's way-time includes allocations that are not charged yet. Add them, so that the total is never below
-    // today's figure.
+    // Today's way-time (cache ways × time) includes allocations that are not charged yet. Add those allocations to the
+    // total too, so that the total is never below today's figure.
     const unchargedMs = Math.max(
       0,
       current.wayMsToday - stateStore.tenants.wayMsOn(name, dayOf(clock.nowMs())),

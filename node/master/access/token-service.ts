@@ -16,7 +16,7 @@ import { type Propose, unavailable } from '../propose.ts';
 import type { TokenRequest } from '../requests.ts';
 import { isTenant, unknownTenant } from './tenant-service.ts';
 
-/** The limit for each kind of token. Reaching it suggests a program that forgets to revoke its tokens. */
+/** The maximum number of valid tokens of each kind. Reaching it suggests a program that never revokes its tokens. */
 const MAX_LIVE_TOKENS = 1_000;
 
 /** A stored token and its state, without the token's text. */
@@ -35,7 +35,7 @@ const STATES: Readonly<Record<TokenFault, TokenState>> = {
   REVOKED: 'revoked',
   EXPIRED: 'expired',
   USED_UP: 'used_up',
-  // This cannot occur for a stored token.
+  // A stored token is never unknown, so this entry is never used.
   UNKNOWN_TOKEN: 'revoked',
 };
 

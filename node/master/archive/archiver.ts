@@ -14,9 +14,9 @@ import type { ArchiveWriter, Edit } from './writer.ts';
 
 const PERIOD_MS = 1_000;
 const EXPIRY_PERIOD_MS = 10_000;
-/** Runs are archived, however few they are, once their inline output takes more memory than this. */
+/** Finished runs are archived, however few they are, once their inline output takes more memory than this. */
 const MEMORY_BYTES = 16 * 1024 ** 2;
-/** While archiving fails, new runs are refused at this multiple of either memory limit. */
+/** While archiving fails, new runs are refused once the finished runs reach this multiple of either memory limit. */
 const BACKLOG_FACTOR = 10;
 
 export interface ArchiverOptions extends ExpiryOptions {
@@ -101,7 +101,8 @@ export class Archiver {
     const evict = this.#exceedsMemory(1) ? nextBatch(stateStore, clock.nowMs()) : [];
     if (evict[0] === undefined) return null;
     const tenant = tenantOf(evict[0].spec);
-    // Extending the last segment keeps the number of rows low when many tenants finish a few runs each.
+    // Extending the tenant's last archive segment keeps the segment table small when many tenants finish a few runs
+    // each.
     const last = stateStore.archive.segments.findLast((segment) => segment.tenant === tenant);
     const older = last && hasRoomFor(last, evict) ? await this.#read(last) : null;
     return last && older

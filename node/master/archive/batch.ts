@@ -1,19 +1,21 @@
-/** Chooses the finished runs for the next segment. Pure. */
+/** Chooses the finished runs for the next archive segment. Pure. */
 import { MAX_SEGMENT_RUNS, runCount, type Segment } from '../../../protocols/schema/archive.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { memoryBytes, sumOf } from '../../store/history/segment.ts';
 
-/** Bounds the time for which parsing a segment blocks the event loop. */
+/** The size limit of an archive segment. It bounds the time for which parsing a segment blocks the event loop. */
 const MAX_SEGMENT_BYTES = 2 * 1024 ** 2;
 const MAX_CANDIDATES = 10 * MAX_SEGMENT_RUNS;
-/** A finished run stays in memory this long, so that requests which were waiting for it still find it there. */
+/**
+ * A finished run stays in memory this long, so that requests which were waiting for it still find the run in memory.
+ */
 const SETTLE_MS = 2_000;
 /** How long to wait for a cancelled run's result, because its worker still reports the partial output. */
 const LATE_RESULT_MS = 60_000;
 
-/** Returns the oldest runs of the tenant that occupies the most memory. */
+/** Returns the oldest finished runs of the tenant whose finished runs occupy the most memory. */
 export function nextBatch(stateStore: StateStore, nowMs: number): readonly Run[] {
   const shownBySchedules = new Set(stateStore.schedules.all().map(({ lastRun }) => lastRun?.runId));
   const candidates: Run[] = [];

@@ -42,10 +42,14 @@ export interface ExpiryInput {
   readonly recent: readonly Run[];
   readonly retention: Required<TenantRetention>;
   readonly nowMs: number;
-  /** Whether the run with this id hash has a pending webhook event. Newer runs do not expire in its place. */
+  /**
+   * Whether the run with this id hash has a pending webhook event. Such a run is retained, and no newer run expires
+   * instead.
+   */
   readonly isPending: (hash: number) => boolean;
   /**
-   * Reads a segment's runs. Returns null if the segment is unavailable, in which case it can only expire as a whole.
+   * Reads a segment's runs. Returns null if the segment is unavailable, in which case the segment can only expire as a
+   * whole.
    */
   readonly read: (segment: Segment) => Promise<readonly Run[] | null>;
 }

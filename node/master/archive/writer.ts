@@ -83,7 +83,7 @@ export class ArchiveWriter {
     using hold = new DisposableStack();
     this.#held.add(ids);
     hold.defer(() => this.#held.delete(ids));
-    // A command that was proposed before this hold may still evict the parent runs.
+    // An archive command that was proposed before this call may still evict the parent runs, so wait for that command.
     await this.#lastProposal;
     const isMissing = (id: string): boolean => this.#deps.stateStore.run(id) === undefined;
     const pinned = ids.some(isMissing)
@@ -169,8 +169,8 @@ export class ArchiveWriter {
   }
 
   /**
-   * Returns those of `ids` that are parents of an unfinished run or of a submission in progress. The result is valid
-   * only for a command that is proposed in the same turn of the event loop.
+   * Returns the run ids in `ids` that are parents of an unfinished run or of a submission in progress. The result is
+   * valid only for a command that is proposed in the same turn of the event loop.
    */
   #neededOf(ids: readonly string[]): ReadonlySet<string> {
     if (ids.length === 0) return new Set();
@@ -181,7 +181,8 @@ export class ArchiveWriter {
   }
 
   async #propose(command: Command): Promise<Answer<void>> {
-    // This node may have become leader again, and have submissions that this stopped writer does not know.
+    // This node may have become leader again. Its new archive writer may then hold submissions that this stopped
+    // writer does not know about.
     if (this.#isStopped) return fail({ code: 'NO_MASTER', message: 'the master has changed; try again' });
     const proposal = this.#deps.propose(command);
     this.#lastProposal = proposal;

@@ -39,7 +39,7 @@ export const arrayReference = (spec: {
   readonly alias?: string | undefined;
 }): string => (spec.alias === undefined ? spec.functionName : `${spec.functionName}@${spec.alias}`);
 
-/** The submission of one item, without the secrets. */
+/** Builds the run submission for one array item, without the secrets. */
 export const submissionOf = (
   { template, tenant, functionName, alias, taskId }: ArraySpec,
   parameters: string,

@@ -78,7 +78,7 @@ export class ArrayController {
     const state = stateOf(array);
     if (state === 'running') return array.items.counts.pending > 0 && this.#release(array);
     if (state === 'cancelling') {
-      // Cancel queued runs first. Otherwise they would start as soon as the running ones are cancelled.
+      // Cancel queued runs first. Otherwise the queued runs would start as soon as the running runs are cancelled.
       const indexes = array.items.find(
         array.items.counts.queued > 0 ? ['queued'] : ['running'],
         CANCELS_PER_STEP,

@@ -1,5 +1,6 @@
 /**
- * Accepts arrays. Every item is validated and committed before the first one runs, so acceptance is all or nothing.
+ * Accepts arrays (many runs of one function, one per item). Every item is validated and committed before the first one
+ * runs, so acceptance is all or nothing.
  */
 
 import { createHash } from 'node:crypto';

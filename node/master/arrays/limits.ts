@@ -39,9 +39,9 @@ export function planEviction(
 }
 
 /**
- * How many pending items may get a run now. An array that does not fit into the queue takes only as many places as it
- * leaves free, so other submissions still find room. An array with no queued runs always tries one run, which may
- * start at once.
+ * How many pending items may get a run now. An array that does not fit into the queue occupies only as many queue
+ * places as it leaves free, so that other submissions still find room. An array with no queued runs always tries one
+ * run, which may start at once.
  */
 export function releasable(
   { pending, queued }: Pick<Record<ItemState, number>, 'pending' | 'queued'>,

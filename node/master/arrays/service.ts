@@ -25,14 +25,17 @@ export class ArrayService {
     this.intake = new ArrayIntake(dependencies);
   }
 
-  /** Once this is committed, this master or the next one cancels the runs. */
+  /** Cancels an array. Once the cancellation is committed, this master or the next master cancels the array's runs. */
   async cancel(arrayId: string): Promise<Answer<ArrayView>> {
     const { stateStore, propose, clock } = this.#deps;
     const outcome = await propose({ type: 'array-cancel', arrayId, atMs: clock.nowMs() });
     return outcome.ok ? findArray(stateStore, arrayId) : unavailable(outcome.error);
   }
 
-  /** Call it before force-deleting a task, whose arrays would otherwise keep replacing the cancelled runs. */
+  /**
+   * Cancels all arrays of a task. Call it before force-deleting the task, because the arrays would otherwise keep
+   * replacing the cancelled runs.
+   */
   async cancelAllOf(taskId: string): Promise<void> {
     for (const array of this.#deps.stateStore.arrays.all())
       if (array.header.spec.taskId === taskId && !isFinished(array)) await this.cancel(array.header.spec.id);

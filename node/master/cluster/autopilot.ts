@@ -10,7 +10,7 @@ import type { StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';
 
 const PERIOD_MS = 250;
-/** How long a removed node stays in the configuration: a few heartbeats. */
+/** How long a removed node stays in the Raft configuration: a few heartbeats. */
 const LEAVE_MS = 1_000;
 
 export interface AutopilotOptions {
@@ -30,7 +30,7 @@ export interface AutopilotDependencies {
 export class Autopilot {
   readonly #options: AutopilotOptions;
   readonly #deps: AutopilotDependencies;
-  /** When each removed node was first seen to be still in the configuration (monotonic time). */
+  /** When each removed node was first seen to be still in the Raft configuration (monotonic time). */
   readonly #leaving = new Map<NodeId, number>();
   /** When each unresponsive voter stopped responding (monotonic time). */
   readonly #unresponsiveSince = new Map<NodeId, number>();
@@ -100,8 +100,8 @@ export class Autopilot {
   }
 
   /**
-   * Removed nodes that still respond stay in the configuration briefly. Once outside it they receive no entries, and
-   * would never learn of their removal.
+   * Returns the removed nodes that still respond and so stay in the Raft configuration briefly. A node outside the
+   * configuration receives no log entries, and would never learn of its removal.
    */
   #departingNodes({ configuration, progress }: ConsensusStatus): NodeId[] {
     const now = this.#deps.clock.monotonicMs();

@@ -63,7 +63,10 @@ export class LevelRaiser {
     this.#deps = dependencies;
   }
 
-  /** On the founding node, the level is proposed before this returns, so it precedes every admission in the log. */
+  /**
+   * On the node that founds the cluster, the feature level is proposed before this method returns. The level therefore
+   * precedes the admission of every member in the log.
+   */
   start(): void {
     this.#timer = this.#deps.clock.every(PERIOD_MS, () => void this.#raise());
     void this.#raise();
@@ -94,7 +97,8 @@ export class LevelRaiser {
     const { self, stateStore, statusCache, clock } = this.#deps;
     if (id === self) return SUPPORTED_LEVEL;
     const heard = statusCache.get(id);
-    // An unresponsive member may be in the middle of a rollback, so its last notice does not count.
+    // An unresponsive member may be rolling back to an older release, so the feature level that it last gossiped does
+    // not count.
     const isFresh =
       heard !== undefined &&
       clock.monotonicMs() - heard.receivedAtMs <= silenceMs(stateStore.members().length);

@@ -55,7 +55,7 @@ const TOO_OFTEN = {
   code: 'TOO_OFTEN',
   message: 'a member may change its name and addresses only once in 30 s; announce them again later',
 };
-/** Changes are rate-limited, because each one adds an entry to every node's log. */
+/** The rate limit for changes to a member's row, because each change adds an entry to every node's log. */
 const CHANGE_RATE = { burst: 4, perSecond: 1 / 30 };
 const REMOVED_ADVICE =
   'this node was removed from the cluster; to rejoin, create a join token for it with: fsched token create --join';
@@ -70,8 +70,8 @@ export class JoinHandler {
   }
 
   /**
-   * A member may change only its own row. A joining node is admitted by its own token proof, and not on the word of
-   * the member that relays the request, because any member could otherwise admit any node.
+   * A member may change only its own row in the member table. A joining node must itself prove that it holds a join
+   * token. The word of the member that relays the request is not enough, because any member could then admit any node.
    */
   async handle(from: NodeId, request: Request): Promise<ControlResponse> {
     const { member } = request;
@@ -130,8 +130,9 @@ export class JoinHandler {
   }
 
   /**
-   * Admits a node, consuming one use of the token. A member that missed the response to its join is accepted again
-   * with its row unchanged, because any member can replay a proof. The member announces its changes separately.
+   * Admits a node, consuming one use of the token. A member that missed the response to its join is accepted again.
+   * Its row stays unchanged, because any member could replay an old token proof. The member announces a new name or
+   * address separately.
    */
   async #admit(tokenId: TokenId, member: NewMember, featureLevel: number): Promise<AdmitResult> {
     const { stateStore, clock } = this.#deps;

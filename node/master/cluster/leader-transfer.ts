@@ -24,7 +24,9 @@ export interface LeaderTransferDependencies {
   readonly logger: Logger;
 }
 
-/** A voter that is neither drained nor stopping; null if there is none. */
+/**
+ * Returns a voter that could take over leadership because it is neither drained nor stopping; null if there is none.
+ */
 export const successorTo = (
   status: ConsensusStatus,
   { stateStore, statusCache }: Pick<LeaderTransferDependencies, 'stateStore' | 'statusCache'>,

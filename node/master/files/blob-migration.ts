@@ -1,6 +1,6 @@
 /**
- * Copies every referenced blob to the cluster's current location, where new blobs are already being stored. It stores
- * no progress: a new master lists the target to learn which blobs are copied.
+ * Copies every referenced blob to the cluster's current storage location, where new blobs are already being stored. It
+ * stores no progress: a new master lists the target to learn which blobs are copied.
  */
 import pMap from 'p-map';
 import type { Logger } from '../../lib/ports.ts';
@@ -8,10 +8,11 @@ import type { BlobBackend } from '../../store/blobs/backend.ts';
 import type { BlobSync } from '../../store/blobs/blob-sync.ts';
 
 const CONCURRENCY = 4;
-/** A pass ends after this many failures in a row, so that an outage does not cost one attempt per blob. */
+/** A migration pass ends after this many failures in a row, so that an outage does not cost one attempt per blob. */
 const MAX_FAILURES = 16;
 /**
- * A blob counts as lost once this many passes have not found it, because a failed disk read looks like a missing blob.
+ * A blob counts as lost only after this many migration passes have not found it. One pass is not enough, because a
+ * failed disk read looks like a missing blob.
  */
 const PASSES_UNTIL_LOST = 3;
 
@@ -92,7 +93,7 @@ export class BlobMigration {
       }
       this.#referenced = await blobSync.referenced(({ sha256 }) => {
         hasSkipped ||= !this.#isLost(sha256);
-        // Copy the unreadable segment again, to find out whether it is lost.
+        // Copy the unreadable archive segment again, to find out whether the segment is lost.
         this.#copied.delete(sha256);
         return true;
       });

@@ -23,7 +23,10 @@ const RETRY_MS = 5000;
 /** The maximum length of a health warning in gossip. */
 const MAX_WARNING_LENGTH = 1024;
 const FIRST_COLLECTION_MS = 60_000;
-/** Listing a large bucket takes many requests, which providers charge for. */
+/**
+ * The interval between garbage collections. It is long because providers charge for the many requests that listing a
+ * large bucket takes.
+ */
 const COLLECT_PERIOD_MS = UNREFERENCED_MS;
 
 export interface BlobServiceDependencies extends StoreSelectorDependencies {
@@ -85,7 +88,8 @@ export class BlobService {
   }
 
   /**
-   * Resolves once a local blob is durable. It loops because a migration that began meanwhile may have missed the blob.
+   * Resolves once a local blob is durable. The method loops because a migration that began meanwhile may have missed
+   * the blob.
    */
   async persist(sha256: string): Promise<Answer<void>> {
     for (;;) {
@@ -120,8 +124,8 @@ export class BlobService {
     const { stateStore, buckets } = this.#deps;
     const { current, sources } = stateStore.blobStorage;
     if (sources.length === 0) return null;
-    // The sources are part of the key, because the cluster can migrate away from the voters' disks and back. The
-    // voters may have evicted blobs in between.
+    // The key that identifies a migration includes its source locations, because the cluster can migrate away from the
+    // voters' disks and back. The voters may have evicted blobs in between.
     const target = [current, ...sources].map(addressOf).join(' ');
     if (this.#migration?.target === target) return this.#migration.work;
     const work: BlobMigration = new BlobMigration({

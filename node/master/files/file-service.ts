@@ -14,7 +14,7 @@ import { type Propose, unavailable } from '../propose.ts';
 import { overQuota } from './storage-quota.ts';
 
 const EXPIRY_PERIOD_MS = 600_000;
-/** Every node holds a row for each upload in memory. */
+/** The number of uploads is limited, because every node holds a row for each upload in memory. */
 const MAX_UPLOADS = 50_000;
 
 export interface FileServiceOptions {
@@ -91,7 +91,10 @@ export class FileService {
     return outcome.ok ? succeed(file) : unavailable(outcome.error);
   }
 
-  /** Counts files against the quota until they are committed, so that concurrent writers cannot exceed it together. */
+  /**
+   * Counts files against the quota until they are committed, so that concurrent writers cannot exceed the quota
+   * together.
+   */
   reserve(tenant: string, files: readonly BlobRef[]): Answer<Disposable> {
     const message = overQuota(this.#deps.stateStore, tenant, (name) => ({
       files: [
@@ -105,7 +108,7 @@ export class FileService {
     return succeed({ [Symbol.dispose]: () => void this.#reservations.delete(reservation) });
   }
 
-  /** Deletes an upload. Runs that already have the file as an input retain it until they finish. */
+  /** Deletes an upload. Runs that already have the file as an input retain the file until they finish. */
   async delete(tenant: string, sha256: string): Promise<Answer<void>> {
     if (this.#deps.stateStore.files.get({ tenant, sha256 }) === undefined)
       return fail({ code: 'NOT_FOUND', message: `${tenant} has no uploaded file ${sha256}` });
@@ -126,7 +129,8 @@ export class FileService {
       return fail({ code: 'CONFLICT', message });
     }
     const deleted = await writer.deleteOutputs(runId);
-    // A speculative attempt that won has the same files in its own record.
+    // If the run's speculative attempt won, that attempt's record lists the same output files, so delete them there
+    // too.
     return deleted.ok && run.rival ? writer.deleteOutputs(run.rival.runId) : deleted;
   }
 

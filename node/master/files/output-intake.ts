@@ -18,7 +18,7 @@ import { UNREFERENCED_MS } from '../../store/blobs/backend.ts';
 import type { FileService, FileServiceOptions } from './file-service.ts';
 import { isBelow } from './run-inputs.ts';
 
-/** The run fails once its transfer has kept failing for this long, for example on a full disk. */
+/** A run fails once the transfer of its outputs has kept failing for this long, for example on a full disk. */
 const RETRY_FOR_MS = 120_000;
 
 export interface OutputIntakeDependencies {
@@ -41,7 +41,10 @@ export interface IntakeFailure {
 export class OutputIntake {
   readonly #options: FileServiceOptions;
   readonly #deps: OutputIntakeDependencies;
-  /** When each transfer began to fail. The key is the run's record, which the next attempt replaces. */
+  /**
+   * When each transfer began to fail. The key is the run's record, so a new attempt, which gets a new record, starts
+   * afresh.
+   */
   readonly #failingSinceMs = new WeakMap<Run, number>();
 
   constructor(options: FileServiceOptions, dependencies: OutputIntakeDependencies) {
@@ -100,7 +103,7 @@ export class OutputIntake {
     if (replicated.ok) return null;
     const { message } = replicated.error;
     if (this.#deps.stateStore.blobStorage.current === QUORUM) return this.#failure(run, message);
-    // The result waits on its worker for as long as the bucket is down.
+    // A bucket outage never fails the run. The result waits on the run's worker for as long as the bucket is down.
     this.#failingSinceMs.delete(run);
     return { isFinal: false, message };
   }
@@ -111,7 +114,8 @@ export class OutputIntake {
     let local = await blobStore.open(sha256);
     if (local === null) {
       const fetched = await mesh.fetchBlob(worker, sha256, size);
-      // The worker may have evicted its copy, once another run committed the same content.
+      // The worker may have evicted its copy because another run committed the same content, so try the cluster's
+      // copy.
       if (!fetched.ok && !(await ensureBlob(sha256, size))) return fetched.error.message;
       local = await blobStore.open(sha256);
     }

@@ -100,9 +100,9 @@ export class StoreSelector {
   }
 
   /**
-   * Creates the bucket namespace that a recovery has chosen. Also records this node's endpoint and region once they
-   * are known to work. Nodes without a setting use the recorded values, and so does a later migration away from the
-   * bucket.
+   * Creates the bucket namespace that was chosen when the cluster was recovered. Also records this node's endpoint and
+   * region once they are known to work. Nodes without a `--blob-store` setting use the recorded values, and so does a
+   * later migration away from the bucket.
    */
   async #maintain(storage: BlobStorage): Promise<string | null> {
     if (storage.current === QUORUM) return null;

@@ -21,7 +21,8 @@ import { type Propose, unavailable } from '../propose.ts';
 import { type HostState, requireFreeHost } from './host-names.ts';
 
 /**
- * How long an alias move waits for the handler to load. The wait is short, because a move often remedies an outage.
+ * How long moving an alias to another version waits for that version's handler to load. The wait is short, because an
+ * alias is often moved to end an outage.
  */
 const LOAD_WAIT_MS = 5_000;
 
@@ -40,7 +41,10 @@ export interface AliasChange {
 
 export interface AliasView {
   readonly alias: Alias;
-  /** The number of the main version. If the alias follows the newest version, this is the newest version's number. */
+  /**
+   * The number of the alias's main version, as opposed to its canary. If the alias follows the newest version, this is
+   * the newest version's number.
+   */
   readonly version: number;
   readonly canary: { readonly version: number; readonly weight: number } | null;
 }

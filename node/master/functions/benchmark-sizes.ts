@@ -1,6 +1,6 @@
 /**
- * The calls that a benchmark measures. A profile is stored under its input size, so that size must be real. A handler
- * without any size gets an unsized profile instead. Pure.
+ * Determines the calls that a benchmark measures. A profile is stored under its input size, so that size must not be a
+ * guess. A handler without any size gets an unsized profile, which describes a typical call. Pure.
  */
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
@@ -28,7 +28,8 @@ export function sizeBenchmark(
   const unsized = isUnsized(task, { inputSize: request.inputSize ?? null, parameters })
     ? requireFeature('unsizedProfiles', cluster)
     : null;
-  // The benchmark's runs state size 0. Pass an empty event, because that size would be written into an absent one.
+  // The benchmark's runs have input size 0. Pass an empty event, because without an event the handler would get a
+  // generated event that contains this size.
   if (unsized?.ok) return succeed({ ...sized, inputSize: 0, parameters: parameters ?? '{}', unsized: true });
   if (sizeGuess === undefined) return succeed(sized);
   const advice = adviseSize(sizeGuess.field, task.settings?.sizeFrom);
@@ -39,7 +40,10 @@ export function sizeBenchmark(
   );
 }
 
-/** The same call at half the size; null if changing a number would not halve the function's input. */
+/**
+ * Returns the benchmark request at half its input size; null if changing a number would not halve the function's
+ * input.
+ */
 export function halveRequest(task: Task, request: SizedBenchmark): SizedBenchmark | null {
   const { command, inputSize, inputs } = request;
   // If the command also contains the size, halving would give the program two sizes that disagree.

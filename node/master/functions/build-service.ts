@@ -1,7 +1,7 @@
 /**
  * Resolves and installs dependencies. Each step is an ordinary run, so it is placed, limited, logged and cancelled
- * like one. Results are reused within a tenant only: a build executes that tenant's code and another tenant cannot
- * trust the result.
+ * like any other run. Results are reused within a tenant only: a build executes that tenant's code and another tenant
+ * cannot trust the result.
  */
 import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';

@@ -6,7 +6,8 @@ const MAX_WARNINGS = 10;
 const MAX_LENGTH = 400;
 const BUILD_WARNING = /^warning: (.+)/;
 /**
- * Matches npm, pip and pnpm. uv uses the build program's format. pnpm puts its list of unapproved scripts in a box.
+ * Matches the warnings of npm, pip and pnpm. uv's warnings have the same format as those of fsched's build program.
+ * pnpm prints its list of unapproved scripts inside a box.
  */
 const INSTALLER_WARNING =
   /^(?:npm warn |WARNING: |DEPRECATION: |\s?\[?WARN\]?\s|[│\s]{0,8}(?=Ignored build scripts))(.+)/;

@@ -7,7 +7,10 @@ import type { Clock } from '../../lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { type Propose, unavailable } from '../propose.ts';
 
-/** Bounds the attempts, because a client may submit runs as fast as they are cancelled. */
+/**
+ * The maximum rounds of cancelling runs and retrying the deletion. A client may submit runs as fast as they are
+ * cancelled.
+ */
 const MAX_ROUNDS = 5;
 /** Runs are cancelled in batches, so that a long queue does not starve other proposals. */
 const CANCEL_BATCH_SIZE = 64;
@@ -26,8 +29,8 @@ export interface DeletedTask {
 }
 
 /**
- * Fails if an alias points to the version. `force` does not override this, so it is checked before any run is
- * cancelled.
+ * Fails if an alias points to the version. `force` does not override this check, so the check is made before any run
+ * is cancelled.
  */
 export function requireNoAlias(stateStore: DeleteTaskDependencies['stateStore'], id: string): Answer<void> {
   const task = stateStore.task(id);

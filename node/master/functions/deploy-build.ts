@@ -1,4 +1,4 @@
-/** The second step of a deployment: finds or builds the dependencies of a draft. */
+/** The second step of a deployment: finds or builds the dependencies of the future version. */
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Dependencies } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -31,8 +31,8 @@ export async function buildDependencies(
   const supported = needsNewNodes ? requireFeature('projectBuilds', deps) : succeed(undefined);
   const built = supported.ok ? await findOrBuild(draft, options, deps) : supported;
   if (built.ok) for (const warning of warnings) options.onWarning?.(warning);
-  // A failed build of only the AWS SDK is just a warning. The author asked for no build, and the function may find the
-  // SDK on the nodes, or not need it.
+  // If the AWS SDK is the only dependency, a failed build is just a warning. The function's author asked for no build,
+  // and the function may find the SDK on the nodes, or not need the SDK.
   if (built.ok || !isOnlySdk || !['UNPROCESSABLE', 'CONFLICT'].includes(built.error.code)) return built;
   const [reason = ''] = built.error.message.replace(', so the function is unchanged', '').split('\n', 1);
   options.onWarning?.(`the function uses the AWS SDK, which could not be provided: ${reason}`);

@@ -51,7 +51,8 @@ export const changesStart = (
 const NO_START = { serve: null, port: null, event_path: null, args: null, runtime: null, image_mode: null };
 
 /**
- * Like `startOf`, for a version that is or becomes an image. Changing the image mode drops the old mode's settings.
+ * Returns the stored settings that select what to start, for a version that is or becomes an image. Changing the image
+ * mode drops the old mode's settings.
  */
 function imageStartOf({ deployment, command, settings }: Task, changes: SettingsPatch): SettingsPatch {
   const image = deployment?.image;
@@ -119,7 +120,10 @@ export function keptSecrets<T extends Named[number]>(
   return stored.filter(({ name }) => !replaced.has(name));
 }
 
-/** Reports removals of things that the version does not have. Their names are probably misspelt. */
+/**
+ * Reports the variables and secrets that an update removes although the version does not have them. Their names are
+ * probably misspelt.
+ */
 export function needlessRemovals(base: Task, { changes, removedSecrets = [] }: UpdateRequest): string[] {
   const present = new Set(partsOf(base, base.secrets));
   return [

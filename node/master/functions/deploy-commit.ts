@@ -34,7 +34,7 @@ export interface CommitDependencies {
 
 /**
  * Whether the newest version already matches the request. A request that supplies secrets always creates a version.
- * Otherwise its sender could confirm a guessed secret.
+ * Otherwise the response would tell the sender whether a guessed secret is correct.
  */
 export function isUnchanged(
   newest: Task | undefined,
@@ -80,7 +80,7 @@ export class VersionCommitter {
     );
   }
 
-  /** Returns the task with its secrets sealed, as the log stores it. */
+  /** Returns the task with its secrets encrypted, as the log stores it. */
   async seal(task: Task, { request, secrets }: Pick<Pending, 'request' | 'secrets'>): Promise<Answer<Task>> {
     const sealed = await this.#deps.secretService.seal(`task ${task.id}`, secrets);
     if (!sealed.ok) return sealed;
@@ -160,7 +160,8 @@ export class VersionCommitter {
       if (withEnvironment(stateStore.task(id) ?? draft, environment) !== null)
         await propose({ type: 'task-environment', taskId: id, environment });
     const carryOver = await carryProfiles(this.#deps, pending.profiles, draft);
-    // The version now retains the bundle, so deleting the version frees its quota at once.
+    // Delete the upload, because the version now retains the bundle. Deleting the version then frees the bundle's
+    // storage quota at once.
     if (stateStore.files.get({ tenant, sha256 }) !== undefined)
       await propose({ type: 'file-delete', tenant, sha256 });
     const task =

@@ -75,7 +75,7 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
   const valid = validate(task, secrets, deps);
   if (!valid.ok) return valid;
   const previous = newest ?? deps.stateStore.taskNamed(task.name, request.tenant);
-  // An update drops only what the request names, so it needs no warning.
+  // An update drops only the settings that the request names, so an update needs no warning about dropped settings.
   const dropped =
     'changes' in request && request.from === undefined ? [] : droppedSince(previous, task, secrets);
   const warning = `the previous version had settings that this one lacks: ${dropped.join(', ')}`;

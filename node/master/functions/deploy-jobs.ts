@@ -49,7 +49,7 @@ export class DeployJobs<Request extends { readonly tenant: string }, Result> {
     const timeout =
       waitMs === null ? [] : [pause(this.#deps.clock, waitMs, done.signal).then(() => succeed(job.progress))];
     const answer = await Promise.race([job.result, ...timeout]).finally(() => done.abort());
-    // Once a failure has been reported, the same key may try again.
+    // Once a failure has been reported, the same idempotency key may try again.
     if (!answer.ok && this.#jobs.get(key) === job) this.#jobs.delete(key);
     return answer;
   }
@@ -59,7 +59,7 @@ export class DeployJobs<Request extends { readonly tenant: string }, Result> {
     const { tenant } = request;
     for (const [each, { finishedAtMs }] of this.#jobs)
       if (finishedAtMs !== null && finishedAtMs + RETAIN_MS < clock.monotonicMs()) this.#jobs.delete(each);
-    // Omit the values of secrets from the comparison, because a caller could otherwise confirm a guess.
+    // Omit the values of secrets from the comparison, because a caller could otherwise confirm a guessed secret.
     const compared = JSON.stringify(request, function (this: Record<string, unknown>, field, value) {
       const original = this[field];
       return original instanceof Uint8Array ? original.length : value;

@@ -51,7 +51,10 @@ export class DeployService {
     this.#committer = new VersionCommitter(dependencies);
   }
 
-  /** Discards the staged versions of an earlier master, because their deployments cannot continue. */
+  /**
+   * Discards the versions that an earlier master prepared but never made live, because their deployments cannot
+   * continue.
+   */
   start(): void {
     for (const task of this.#deps.stateStore.tasks()) if (task.staged) void this.#deps.discard(task.id);
   }
@@ -73,7 +76,8 @@ export class DeployService {
   }
 
   /**
-   * Prepares and commits one version. Updates of a function are serialized, so that each builds on the previous one.
+   * Prepares and commits one version. Updates of a function are serialized, so that each update builds on the previous
+   * update.
    */
   async deploy(
     request: VersionRequest,
@@ -186,7 +190,8 @@ export class DeployService {
     const fits = this.#committer.checkQuota([task]);
     const row = fits.ok ? await this.#committer.seal(task, pending) : fits;
     if (!row.ok) return row;
-    // A process gets its version number at start-up, and is replaced if the committed number differs.
+    // Predict the version number now. A process gets the number at start-up, and is replaced if the committed number
+    // differs.
     const version = (this.#newestVersion(task) ?? 0) + 1;
     const outcome = await this.#deps.propose({
       type: 'task-create',

@@ -16,13 +16,13 @@ interface CommonRequest {
   readonly tenant: string;
   /** Whether to load the handler before the version goes live. @default true */
   readonly verify?: boolean | undefined;
-  /** Creates a version even if the newest one is the same. */
+  /** Creates a version even if the newest version has the same code and settings. */
   readonly force?: true;
   /** Changes the task before it is validated and staged. */
   readonly amend?: (task: Task) => Task;
 }
 
-/** New code with all its settings. It inherits only the function's concurrency limit. */
+/** New code with all its settings. The new version inherits only the function's concurrency limit. */
 export interface DeployRequest extends CommonRequest {
   /** The hash of the uploaded code. Absent for an image in a registry. */
   readonly sha256?: string | undefined;
@@ -44,7 +44,10 @@ export interface UpdateRequest extends CommonRequest {
   /** Secrets to set. Each replaces the stored secret of the same name. */
   readonly secrets?: readonly Secret[];
   readonly removedSecrets?: readonly string[];
-  /** Whether the new version may inherit secrets. It could reveal them, so this needs more than the deploy scope. */
+  /**
+   * Whether the new version may inherit secrets. The version could reveal the secrets, so inheriting them needs more
+   * than the deploy scope.
+   */
   readonly mayKeepSecrets: boolean;
 }
 
@@ -89,7 +92,7 @@ export interface Pending {
   /** The newest version when the preparation began. */
   readonly previous: Task | undefined;
   readonly profiles: ProfileSource | null;
-  /** Orders deployments by their start. */
+  /** A number that orders deployments by their start time. */
   readonly sequence: number;
 }
 

@@ -22,7 +22,8 @@ export async function verifyVersion(
   const replaced = previous?.id === task.id ? undefined : previous;
   const result = await load(task.id, { replaces: replaced?.id, signal });
   if (result.type === 'loaded') return succeed({ verification: 'loaded', warnings: [] });
-  // Load the previous version again, because success can depend on something external, such as a database.
+  // Load the previous version too, to see whether it still works. Loading can depend on something external, such as a
+  // database.
   const other = replaced?.deployment?.handler ? await load(replaced.id, { signal }) : null;
   if (signal.aborted)
     return fail({

@@ -83,7 +83,7 @@ function whyInvalid(task: Task, call: FunctionCall, awaitsFiles: boolean): strin
     return `the input ${replacing.name} would replace the function's own file: rename the input`;
   const undeclared = whyUndeclared(task, call);
   if (undeclared !== null) return undeclared;
-  // The size of an input that a parent run has yet to produce is checked at dispatch.
+  // Drop the guessed size. If a parent run has yet to produce the input, the input's size is checked at dispatch.
   const { sizeGuess: _, ...unguessed } = call;
   const args = argumentsOf(task, awaitsFiles && task.settings?.sizeFrom !== undefined ? unguessed : call);
   return args.ok ? null : args.error;

@@ -1,4 +1,4 @@
-/** Determines the input size of a run, on which its cache prediction depends. Pure. */
+/** Determines the input size of a run, on which the run's cache prediction depends. Pure. */
 import { readNumber } from '../../../protocols/input/number.ts';
 import type { RunFile } from '../../../protocols/schema/files.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -97,8 +97,8 @@ export function predictedSize(profiles: readonly SizedProfile[], sampled: number
 }
 
 /**
- * The profiles that predict a call, and the size at which to read them. An unsized profile is stored at size 0 but
- * describes a typical call, so nothing may be extrapolated from it.
+ * The profiles that predict a call, and the size at which to read them. An unsized profile (one measured without an
+ * input size) is stored at size 0 but describes a typical call, so nothing may be extrapolated from that profile.
  */
 export function profilesFor<P extends SizedProfile>(
   profiles: readonly P[],
@@ -111,7 +111,7 @@ export function profilesFor<P extends SizedProfile>(
     : { profiles: sized, inputSize };
 }
 
-/** The same call at another size; null unless a number in the call controls the size. */
+/** Returns the call changed to another input size; null unless a number in the call controls the size. */
 export function resizeCall(task: SizedTask, { parameters }: SizedCall, inputSize: number): SizedCall | null {
   const { sizeFrom = DEFAULT_FIELD, args = '{size}' } = task.settings ?? {};
   if (parameters === null)
@@ -147,8 +147,9 @@ function sizeOf(value: unknown): number | null {
 }
 
 /**
- * Guesses the size of a call. A call has size 0 if an unsized profile describes it. So does a call without any input,
- * unless the handler has profiles at other sizes, because such a handler uses its own default size.
+ * Guesses the size of a call. A call has size 0 if a profile that was measured without a size describes the call. A
+ * call without any input also has size 0, unless the handler has profiles at other sizes. Such a handler uses its own
+ * default size.
  */
 function guess({ settings, deployment }: SizedTask, call: Call, inputSize: number): SizedCall {
   const { parameters, files } = call;

@@ -72,7 +72,8 @@ export async function inspectBundle(
     return fail(
       `${misplaced} is not at the top of the bundle and would be ignored: deploy that directory itself, or pack its contents without the enclosing folder`,
     );
-  // Dependencies are built for the node's own runtime, which therefore replaces the one in a `#!` line.
+  // Dependencies are built for the node's own interpreter, so that interpreter replaces the one that a `#!` line
+  // names.
   const managed = config.command ?? withUsualName(command);
   const runtime = handler?.language ?? runtimeOf(managed);
   const declared = await findDeclaration(

@@ -13,7 +13,7 @@ import { MAX_VARIABLES_BYTES, VARIABLE_RULE, Variables } from '../../../protocol
 import type { BundleFiles } from '../../bundle/types.ts';
 
 const MAX_CONFIG_BYTES = 64 * 1024;
-/** The settings of each kind of function. The first one selects the kind. */
+/** The settings of each kind of function. The first setting in each list selects the kind. */
 const START_KEYS = [['handler'], ['entry', 'command', 'args'], ['serve', 'port', 'event_path']] as const;
 
 export async function readConfig(

@@ -50,7 +50,8 @@ export async function chooseRuntime(
   const implied = declared?.versions?.replace(/\s/g, '') ?? '';
   if (declared !== null && isSpecifier(implied) && !rules.some((rule) => rule.versions === implied))
     rules.push({ versions: implied, source: declared.source });
-  // Older nodes do not know the compiled languages, so their handlers always carry a requirement.
+  // Older nodes do not support the compiled languages, so a handler in such a language always gets a runtime
+  // requirement.
   const isCompiled = handler !== null && LANGUAGES[language].source === undefined;
   if (rules.length === 0 && !isCompiled) return succeed(null);
   const versions = rules.map((rule) => rule.versions).join(',');
@@ -91,7 +92,8 @@ export function checkOffered(
 }
 
 /**
- * The requirement to store. Until all nodes are upgraded, a version rule in the bundle's files only causes a warning.
+ * Returns the interpreter requirement to store. Until all nodes are upgraded, a version rule in the bundle's files
+ * only causes a warning.
  */
 export function admitChoice(
   choice: RuntimeChoice | null,

@@ -1,7 +1,7 @@
 /**
- * Sizes each function's budget of processes to the load that routers report. A budget grows as soon as a report or
- * free capacity allows, and everything else is reviewed periodically. A new master needs no handover: the instance
- * table and the next reports supply all the state that it needs.
+ * Sizes each function's budget (its allowed number of processes) to the load reported by the nodes that route calls. A
+ * budget grows as soon as a report or free capacity allows, and everything else is reviewed periodically. A new master
+ * needs no handover: the instance table and the next reports supply all the state that it needs.
  */
 import type { LoadReport, Shortage } from '../../../protocols/schema/instance.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -80,8 +80,8 @@ export class Autoscaler {
   }
 
   /**
-   * Offers free capacity first to the functions with priority over queued runs, then to the runs, and then to the
-   * remaining functions.
+   * Offers free capacity first to the functions with priority over queued runs, then to the queued runs, and then to
+   * the remaining functions.
    */
   reconsider(scalers: Iterable<FunctionScaler>): void {
     for (const scaler of scalers) if (this.#isShort(scaler)) this.#short.add(scaler);
@@ -97,7 +97,10 @@ export class Autoscaler {
     return false;
   }
 
-  /** Grants one block at a time, ordered by the tenants' fair share and then by the fewest active processes. */
+  /**
+   * Grants one block of processes at a time. Functions are served in the order of their tenants' fair share, and then
+   * the function with the fewest active processes goes first.
+   */
   #grow(mayGrow: (scaler: FunctionScaler) => boolean): void {
     const { demands } = this.#deps;
     const order = (a: FunctionScaler, b: FunctionScaler): number =>
@@ -123,7 +126,7 @@ export class Autoscaler {
     if (instances.length === 0 && this.#scalers.size === 0) return;
     this.updateNodes();
     for (const orphan of instances.filter(({ spec }) => this.scalerOf(spec.taskId) === undefined)) {
-      // A node ends the calls of a deleted function as soon as its records are gone.
+      // A node ends the calls of a deleted function as soon as the function's instance records are gone.
       const isEnded = this.#ended.has(orphan.spec.taskId) || !isTenant(stateStore, tenantOf(orphan.spec));
       if (isEnded || isLost(this.#nodes.of(orphan.assignment.node))) void ledger.remove(orphan);
       else if (orphan.state !== 'draining') void ledger.update(orphan, { state: 'draining' });

@@ -1,12 +1,15 @@
-/** Decides where a function gets its next block of processes, and how large the block is. Pure. */
+/**
+ * Decides where a function gets its next block, and how large the block is. A block allows a function a number of
+ * processes on one LLC domain. Pure.
+ */
 
-/** With this minimum, a function can take one extra call without waiting for the master. */
+/** The minimum processes per block. With two, a function can take one extra call without waiting for the master. */
 const MIN_BLOCK = 2;
 
 /** One LLC domain that can run the function. */
 export interface Candidate {
   readonly cpus: number;
-  /** The number of processes that the function's blocks allow on the domain. */
+  /** The number of processes that the function is already allowed on this LLC domain. */
   readonly held: number;
   /** The number of processes that can be put to use with the domain's CPUs and memory. */
   readonly useful: number;
@@ -23,11 +26,17 @@ export interface Need {
   readonly processes: number;
   /** How many more processes the function's maximum allows. */
   readonly room: number;
-  /** Whether a block is exactly one process, so that only processes in use count against limits. */
+  /**
+   * Whether each block (grant of processes) has exactly one process, so that only processes in use count against
+   * limits.
+   */
   readonly isExact: boolean;
 }
 
-/** The budget that a function should have. The margin lets a node absorb a rise without a commit. */
+/**
+ * Returns the number of processes that a function should be allowed. The number includes a margin, so that a node can
+ * absorb a rise in load without a commit.
+ */
 export const budgetFor = ({ processes, isExact }: Omit<Need, 'room'>): number =>
   isExact ? processes : Math.ceil(1.5 * processes);
 
@@ -55,8 +64,8 @@ export function bestCandidate<T extends Candidate>(candidates: readonly T[]): T 
 }
 
 /**
- * Chooses the next block, or returns null if another block would not help. The block's size is 0 if a block would help
- * but the function has reached its maximum number of instances.
+ * Chooses the next block of processes, or returns null if another block would not help. The block's size is 0 if a
+ * block would help but the function has reached its maximum number of instances.
  */
 export function nextBlock<T extends Candidate>(
   need: Need,
@@ -69,8 +78,8 @@ export function nextBlock<T extends Candidate>(
   const spare = candidate.useful - candidate.held;
   if (held >= budgetFor(need) && (effective >= need.processes || spare <= 0)) return null;
   const peers = candidates.filter(({ guaranteeCost }) => guaranteeCost === candidate.guaranteeCost).length;
-  // Growing by a factor keeps the number of blocks, and so of commits, logarithmic in the load. A domain that can use
-  // more processes gets a wider margin, because a burst is reported in several steps.
+  // The process count grows by a factor, which keeps the number of blocks and commits logarithmic in the load. A
+  // domain that can use more processes gets a wider margin, because nodes report a burst in several steps.
   const size =
     spare > 0
       ? Math.min(spare, 4 * need.processes - effective)

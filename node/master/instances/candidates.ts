@@ -1,4 +1,7 @@
-/** Rates the LLC domains as candidates for one function version, from its blocks and its nodes' measurements. */
+/**
+ * Rates the LLC domains as candidates for one function version, from the version's blocks of processes and the nodes'
+ * measurements.
+ */
 import { type FunctionUse, type Instance, processesOf } from '../../../protocols/schema/instance.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -11,9 +14,15 @@ import type { Guarantees } from './guarantees.ts';
 import type { InstanceLedger } from './ledger.ts';
 import type { Loads } from './loads.ts';
 
-/** The load of one CPU of runs (which yield to calls) and of one block, relative to one CPU of calls. */
+/**
+ * Weights for a domain's load, where one CPU used by direct calls weighs 1. `runs` is for one CPU used by runs, which
+ * have lower priority than calls. `block` is for one block of processes.
+ */
 const WEIGHT = { runs: 0.5, block: 0.02 };
-/** Loads that differ by less than this count as equal, so that the entry node wins among similarly busy domains. */
+/**
+ * Loads that differ by less than this count as equal, so that the node at which the calls arrive wins among similarly
+ * busy domains.
+ */
 const LOAD_STEP = 0.05;
 
 export interface CandidatesDependencies {
@@ -38,7 +47,7 @@ export function heldByDomain(blocks: readonly Instance[]): Map<string, number> {
 export class Candidates {
   readonly #task: Task;
   readonly #deps: CandidatesDependencies;
-  /** The number of useful processes by domain, as last reported by the domain's node. */
+  /** By domain: how many processes the domain can put to use, as last reported by the domain's node. */
   readonly #useful = new Map<string, number>();
   #cpuShare: number | null = null;
 
@@ -60,7 +69,8 @@ export class Candidates {
   }
 
   /**
-   * Finds a block that its domain does not need, because the other blocks there already allow every useful process.
+   * Finds a block of processes that is not needed, because the function's other blocks on that domain already allow as
+   * many processes as the domain can use.
    */
   surplus(blocks: readonly Instance[]): Instance | undefined {
     const held = heldByDomain(blocks);

@@ -1,4 +1,7 @@
-/** What one function version has and needs, as the master sees it: its blocks, its load and its typical call. */
+/**
+ * What one function version has and needs, as the master sees it: its blocks of processes, its load and its typical
+ * call.
+ */
 import { supports } from '../../../protocols/schema/features.ts';
 import { type Instance, isGuarantee } from '../../../protocols/schema/instance.ts';
 import type { Assignment, RunSpec } from '../../../protocols/schema/run.ts';
@@ -33,7 +36,7 @@ export interface FunctionScalerDependencies extends CandidatesDependencies {
   readonly nodes: NodeConditions;
   readonly demands: Demands;
   readonly guarantees: Pick<Guarantees, 'cost' | 'coveredCpus' | 'review'>;
-  /** A typical call with its predicted ways. */
+  /** Describes a typical call of the task, with its predicted cache ways. */
   readonly specOf: (task: Task, inputSize: number | null) => RunSpec;
   /** Why the function has to wait for its dependencies; null if it does not. */
   readonly awaitsBuild: (spec: RunSpec) => string | null;
@@ -84,7 +87,7 @@ export class FunctionBudget {
     return sumProcesses(active) < wanted || this.candidates.effective(active) < need.processes;
   }
 
-  /** A call at the latest input size, with its predicted ways. */
+  /** Describes a call at the latest input size, with its predicted cache ways. */
   typicalCall(): RunSpec {
     const { loads, specOf, clock } = this.#deps;
     const { concurrency, inputSize } = loads.of(this.task.id);
@@ -103,7 +106,7 @@ export class FunctionBudget {
     const { concurrency, maxInstances, isLimited, isReserved } = this.policy;
     return {
       processes: Math.min(maxInstances, Math.ceil(loads.of(this.task.id).concurrency / concurrency)),
-      // A draining block still has its processes.
+      // A draining block of processes still counts against the maximum, because its processes still exist.
       room:
         maxInstances -
         sumProcesses(this.#deps.ledger.ofTask(this.task.id).filter((each) => !this.#isLeaving(each))),
@@ -112,8 +115,8 @@ export class FunctionBudget {
   }
 
   /**
-   * Whether the block is leaving. Such a block does not count against the maximum number of instances, so that
-   * draining or stopping a node does not delay the block's replacement.
+   * Whether the block of processes is leaving its node. Such a block does not count against the maximum number of
+   * instances, so that draining or stopping a node does not delay the block's replacement.
    */
   #isLeaving({ state, assignment }: Instance): boolean {
     return (
@@ -141,8 +144,8 @@ export class FunctionBudget {
   }
 
   /**
-   * Returns the oldest active blocks that cover the load. If no block is active, the first usable block counts
-   * instead.
+   * Returns the oldest active blocks of processes that cover the load. If no block is active, the first usable block
+   * counts instead.
    */
   used(): ReadonlySet<Instance> {
     const need = this.need();

@@ -1,4 +1,7 @@
-/** Adds, activates, releases and ends the blocks of one function version. */
+/**
+ * Adds, activates, releases and ends the blocks of one function version. A block allows the version a number of
+ * processes on one LLC domain.
+ */
 import { supports } from '../../../protocols/schema/features.ts';
 import {
   type Instance,
@@ -16,7 +19,7 @@ import { type DomainCandidate, heldByDomain } from './candidates.ts';
 import { FunctionBudget, type FunctionScalerDependencies } from './function-budget.ts';
 import { isLost, scaleDown } from './scale-down.ts';
 
-/** After releasing a block, the function lets the runs of its own tenant go first for this long. */
+/** After releasing a block of processes, the function lets its tenant's queued runs go first for this long. */
 const DEFER_MS = 1_000;
 
 /** Whether other work waits for a CPU, or for a slot under a limit that the function counts against. */
@@ -28,7 +31,7 @@ export interface Contention {
 export class FunctionScaler {
   readonly task: Task;
   readonly budget: FunctionBudget;
-  /** Why the last attempt to grow failed. */
+  /** Why the last attempt to add processes failed. */
   shortage: Shortage | null = null;
   grownAtMs = 0;
   readonly #deps: FunctionScalerDependencies;
@@ -44,7 +47,7 @@ export class FunctionScaler {
 
   /**
    * Whether the function competes with queued runs and has priority over them. Fair share decides between tenants.
-   * Within one tenant, only the function's first block has priority.
+   * Within one tenant, only the function's first block of processes has priority.
    */
   get overtakesRuns(): boolean {
     const { isLimited, isReserved } = this.budget.policy;
@@ -61,8 +64,8 @@ export class FunctionScaler {
   }
 
   /**
-   * Activates or adds one block, preferring one that already has a process. Returns false if no block would help or
-   * fit.
+   * Activates or adds one block of processes, preferring a block that already has a running process. Returns false if
+   * no block would help or fit.
    */
   grow(): boolean {
     const { policy } = this.budget;
@@ -78,13 +81,13 @@ export class FunctionScaler {
     return hasGrown;
   }
 
-  /** Retains the function's blocks until disposal, even without calls. */
+  /** Retains the function's blocks of processes, even without calls, until the result is disposed. */
   hold(): Disposable {
     this.#holds += 1;
     return { [Symbol.dispose]: () => void this.#holds-- };
   }
 
-  /** Avoids the node for a while, and drains the function's blocks on that node. */
+  /** Avoids the node for a while, and drains the function's blocks of processes on that node. */
   leave(node: NodeId, reason: string): void {
     this.budget.avoid(node, reason);
     for (const block of this.budget.live())
@@ -92,8 +95,8 @@ export class FunctionScaler {
   }
 
   /**
-   * Places the function's minimum number of instances and, on each domain, as many processes as the `model` blocks
-   * have on that domain. At least one process is placed.
+   * Places the function's minimum number of instances. On each domain, also places as many processes as the blocks in
+   * `model` allow on that domain. At least one process is placed.
    */
   placeLike(model: readonly Instance[]): void {
     const { ledger, nodes } = this.#deps;
@@ -105,8 +108,8 @@ export class FunctionScaler {
     const add = (candidate: DomainCandidate, wanted: number): void => {
       const { room, isExact } = budget.need();
       const processes = Math.min(wanted, room);
-      // Create idle blocks, which count against no limit and reserve no CPU. The replaced version may be using up
-      // both.
+      // Create the blocks as idle, so that they count against no limit and reserve no CPU. The version that is being
+      // replaced may be using up the limits and the CPUs.
       if (isExact)
         for (let count = 0; count < processes; count++)
           void ledger.create({ ...budget.blockOn(candidate), state: 'idle' });
@@ -175,7 +178,8 @@ export class FunctionScaler {
   }
 
   /**
-   * Updates a block's ways, which change with the function's first benchmark. Calls are charged by their block's ways.
+   * Updates the cache ways of a block of processes, which change with the function's first benchmark. Calls are
+   * charged for the ways of their block.
    */
   #resize(block: Instance): void {
     const { mode, ways } = this.budget.typicalCall();
@@ -203,7 +207,8 @@ export class FunctionScaler {
       void ledger.create({ ...this.budget.blockOn(block.candidate), state: 'active', ...size });
       return true;
     }
-    // The function has its maximum number of instances. Drain a block that its node cannot use, to make room.
+    // The function has its maximum number of instances. Drain a block of processes that its node cannot use, to make
+    // room.
     const surplus =
       block.candidate.held < block.candidate.useful &&
       this.budget.candidates.surplus(this.budget.activeBlocks());
@@ -235,7 +240,10 @@ export class FunctionScaler {
     return false;
   }
 
-  /** Adds one preloaded process. These are spread over domains, so that the minimum survives the loss of a node. */
+  /**
+   * Adds one preloaded process. Preloaded processes are spread over domains, so that the minimum number of instances
+   * survives the loss of a node.
+   */
   #addPreloaded({ isLimited, isReserved }: Policy): void {
     const { ledger } = this.#deps;
     if (this.budget.need().room <= 0) {
@@ -253,7 +261,7 @@ export class FunctionScaler {
       });
   }
 
-  /** Why the function cannot grow. */
+  /** Returns why the function cannot get more processes. */
   explain(): Shortage {
     const { isReserved } = this.budget.policy;
     const { demands, awaitsBuild } = this.#deps;
@@ -275,5 +283,5 @@ export class FunctionScaler {
   }
 }
 
-/** A record without a size is one process that its node loads in advance. */
+/** An instance record without a process count stands for one process that the node loads in advance. */
 const isPreloaded = ({ processes }: Instance): boolean => processes === undefined;

@@ -1,21 +1,23 @@
 /**
- * Corrects the predicted ways of one guarantee by the CPU time of its calls, as PARTIES does (Chen, Delimitrou and
- * Martínez, ASPLOS 2019). Missing the target adds a way. If calls are well within the target, one way is returned to
- * the pool. That removal is undone if the target is then missed. Pure.
+ * Corrects the predicted size of one guarantee (a function's exclusive cache ways) by the CPU time of the function's
+ * calls, as PARTIES does (Chen, Delimitrou and Martínez, ASPLOS 2019). Missing the slowdown target adds a way. If
+ * calls are well within the target, one way is returned to the pool. That removal is undone if the target is then
+ * missed. Pure.
  */
 
 /** The number of calls that each decision is based on. */
 export const WINDOW = 32;
-/** These order statistics of a window bound its median with a confidence of 98 %. */
+/** These order statistics of a window of calls bound the window's median with a confidence of 98 %. */
 const [LOW, MIDDLE, HIGH] = [9, 16, 22];
-/** A way is returned to the pool while calls use less than this share of the allowed slowdown. */
+/** A cache way is returned to the pool while calls use less than this share of the allowed slowdown. */
 const SPARE_SHARE = 0.5;
 /**
- * This many added ways must together save `MIN_GAIN`. Otherwise something other than cache causes the missed target.
+ * This many added cache ways must together speed up calls by `MIN_GAIN`. Otherwise the slowdown target is missed for a
+ * reason other than cache.
  */
 const MAX_FUTILE_GAINS = 3;
 const MIN_GAIN = 0.01;
-/** After the removal of a way was undone, no way is removed for this long. */
+/** After the removal of a cache way was undone, no way is removed for this long. */
 const HOLD_MS = 600_000;
 
 /** The conditions that all calls of a window share. */
@@ -27,15 +29,15 @@ export interface Conditions {
   /** The benchmark's time with the whole cache; null unless it was timed at this input size. */
   readonly benchmarkMs: number | null;
   /**
-   * False while the guarantee has fewer ways than it requested. `canGiveBack` is then false too, and also at the
-   * minimum number of ways.
+   * Whether a cache way may be added: false while the function has fewer ways than it requested. `canGiveBack` says
+   * whether a way may be removed. It is false in that case too, and also at the minimum number of ways.
    */
   readonly canGain: boolean;
   readonly canGiveBack: boolean;
 }
 
 export class WayCorrection {
-  /** Ways to add to the prediction. */
+  /** The number of cache ways to add to the predicted number. */
   offset = 0;
   #conditions: Conditions | null = null;
   #window: number[] = [];
@@ -48,14 +50,15 @@ export class WayCorrection {
   #holdsUntilMs = Number.NEGATIVE_INFINITY;
 
   /**
-   * Discards a negative correction. Call it when the prediction changes, because fewer ways may no longer be enough.
+   * Discards a correction that removed cache ways. Call it when the prediction changes, because the reduced number of
+   * ways may no longer be enough.
    */
   distrust(): void {
     this.offset = Math.max(0, this.offset);
     this.#lastStep = null;
   }
 
-  /** Records a call whose function had exactly `conditions.ways` enforced, exclusive ways. */
+  /** Records a call whose function had exactly `conditions.ways` enforced, exclusive cache ways. */
   add(cpuMs: number, conditions: Conditions, nowMs: number): void {
     if (conditions.inputSize !== this.#conditions?.inputSize) {
       this.#referenceMs = null;

@@ -12,7 +12,10 @@ import { predictedSize } from '../functions/input-size.ts';
 import type { Propose } from '../propose.ts';
 
 export const BATCH_MS = 30_000;
-/** The minimum number of times per input size. Rare sizes say little, and would evict run times from the table. */
+/**
+ * The minimum number of call times that an input size needs to be committed. Rare sizes say little, and would evict
+ * other run times from the table.
+ */
 const MIN_TIMES = 3;
 const SIZES_PER_TASK = 4;
 const COLLECTED_SIZES = 32;
@@ -37,7 +40,7 @@ export class CallEvidence {
 
   /**
    * Collects the call times of a function, but only if it was benchmarked and so has a prediction to check.
-   * @param isSerial whether one process computes at a time, so that a call has the function's ways to itself
+   * @param isSerial whether one process computes at a time, so that a call has the function's cache ways to itself
    */
   add(from: NodeId, { taskId, domain, samples }: FunctionUse, isSerial: boolean): void {
     const { stateStore, statusCache, clock } = this.#deps;
@@ -64,7 +67,10 @@ export class CallEvidence {
     }
   }
 
-  /** Proposes one log entry if a batch is due. Tasks that do not fit into this batch come first in the next batch. */
+  /**
+   * Proposes one log entry if a batch of call times is due. Tasks that do not fit into this batch come first in the
+   * next batch.
+   */
   commit(): void {
     const { propose, clock } = this.#deps;
     if (clock.monotonicMs() < this.#dueAtMs) return;
@@ -76,7 +82,7 @@ export class CallEvidence {
         .filter(([, times]) => times.length >= MIN_TIMES)
         .sort(([, a], [, b]) => b.length - a.length)
         .slice(0, SIZES_PER_TASK);
-      // A rarely called function takes several batches to collect enough times.
+      // A rarely called function needs several batch periods to collect enough call times.
       const isCollecting = frequent.length === 0 && sizes.size < COLLECTED_SIZES;
       if (!isCollecting || this.#deps.stateStore.profiles(taskId).length === 0) this.#times.delete(taskId);
       series.push(...frequent.map(([inputSize, times]) => ({ taskId, inputSize, times })));

@@ -41,7 +41,8 @@ export class ComputeLoad {
     const mean = this.#sum / this.#periods;
     const between = Math.max(0, this.#squares / this.#periods - mean ** 2);
     const variance = between / smoothing((this.#callMs || TICK_MS) / TICK_MS);
-    // Calls see busy moments more often than idle ones. The term variance / mean corrects for that bias.
+    // A call is more likely to arrive at a busy moment than at an idle moment. The term variance / mean corrects for
+    // that bias.
     return Math.max(1, Math.round(mean + variance / mean + MARGIN * Math.sqrt(variance)));
   }
 }

@@ -1,4 +1,7 @@
-/** Sizes one function's guarantee on one LLC domain, from its prediction and its measured calls. Pure. */
+/**
+ * Sizes one function's guarantee (its exclusive cache ways) on one LLC domain, from the function's prediction and
+ * measured calls. Pure.
+ */
 import type { Prediction } from '../../../predictor/types.ts';
 import type { CallSample } from '../../../protocols/schema/instance.ts';
 import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
@@ -7,7 +10,8 @@ import { ComputeLoad } from './guarantee-load.ts';
 import { RecentPeak, slowdownWith } from './guarantee-sizing.ts';
 
 /**
- * After a peak of load or input size, a guarantee stays sized for the peak for between one and two of these periods.
+ * After a peak of load or input size, a function's exclusive cache partition stays sized for the peak for between one
+ * and two of these periods.
  */
 export const PEAK_MS = 60_000;
 
@@ -15,22 +19,22 @@ export interface Forecast {
   readonly curve: Prediction;
   readonly inputSize: number;
   readonly maxSlowdown: number;
-  /** The ways that one process needs. */
+  /** The cache ways that one process needs. */
   readonly needed: number;
 }
 
 export class GuaranteePlan {
-  /** The times of the last review, the last change of ways and the last call, by the monotonic clock. */
+  /** The times of the last review, the last change of cache ways and the last call, by the monotonic clock. */
   reviewedAtMs: number;
   changedAtMs: number;
   calledAtMs: number;
   /** No guarantee record is created before this time. */
   notBeforeMs = 0;
-  /** The number of ways that the guarantee waits for while it has no record. */
+  /** The number of cache ways that the function waits for while its guarantee has no record in the instance table. */
   unmetWays = 0;
-  /** Why the guarantee has no record, as last logged. */
+  /** Why the cache guarantee has no record in the instance table, as last logged. */
   obstacle: string | null = null;
-  /** Whether the guarantee has fewer ways than the function's concurrent calls need. */
+  /** Whether the function has fewer exclusive cache ways than its concurrent calls need. */
   isShort = false;
   readonly #load = new ComputeLoad();
   readonly #peakComputing = new RecentPeak(PEAK_MS);
@@ -40,7 +44,7 @@ export class GuaranteePlan {
   /** Like `#wantedWays`, but not limited by the size of the cache. */
   #neededWays = 0;
   #computing = 1;
-  /** The conditions under which calls are compared with the target; null while no comparison is possible. */
+  /** The conditions under which calls are compared with the slowdown target; null while no comparison is possible. */
   #conditions: Conditions | null = null;
 
   constructor(nowMs: number) {
@@ -49,14 +53,14 @@ export class GuaranteePlan {
     this.calledAtMs = nowMs;
   }
 
-  /** Whether a call usually has the function's ways to itself. */
+  /** Whether a call usually has the function's cache ways to itself. */
   get isSerial(): boolean {
     return this.#load.computing === 1;
   }
 
   /**
-   * Returns the number of ways that the guarantee should have.
-   * @param processes the number of processes that the function's blocks allow on the domain
+   * Returns the number of exclusive cache ways that the function should have.
+   * @param processes the number of processes that the function is allowed on the domain
    */
   wantedWays({ needed }: Forecast, domain: DomainOffer, processes: number, nowMs: number): number {
     this.#computing = Math.min(this.#peakComputing.at(nowMs) ?? 1, processes, domain.cpus);
@@ -68,10 +72,11 @@ export class GuaranteePlan {
     return this.#wantedWays;
   }
 
-  /** Records the ways that were granted after `wantedWays`, as the basis for judging the next calls. */
+  /** Records the cache ways that were granted after `wantedWays`, as the basis for judging the next calls. */
   granted(ways: number, { curve, inputSize, maxSlowdown }: Forecast, domain: DomainOffer): void {
     this.isShort = ways < this.#neededWays;
-    // While a shrink is pending, calls still run with the old ways, so their times cannot be used to judge the shrink.
+    // While a reduction of the cache ways is pending, calls still run with the old ways, so their times cannot be used
+    // to judge the reduction.
     this.#conditions = null;
     if (ways > this.#wantedWays) return;
     const isTimed = curve.mode === 'BENCHMARKED' && curve.isSimulated !== true;

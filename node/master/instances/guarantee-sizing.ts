@@ -1,4 +1,6 @@
-/** How many exclusive ways a guarantee needs, and how many a domain can give it. Pure. */
+/**
+ * How many exclusive cache ways a function with a slowdown limit needs, and how many an LLC domain can provide. Pure.
+ */
 import { chooseWays } from '../../../predictor/choose-ways.ts';
 import { reserveSlowdown } from '../../../predictor/system-reserve.ts';
 import type { Prediction } from '../../../predictor/types.ts';
@@ -10,18 +12,24 @@ import {
   waysOn,
 } from '../../scheduler/capacity/offers.ts';
 
-/** The number of ways that one process needs; null if no partition of the domain is predicted to meet the target. */
+/**
+ * The number of cache ways that one process needs; null if no partition of the domain is predicted to meet the
+ * slowdown target.
+ */
 export function neededWays(curve: Prediction, domain: DomainOffer, maxSlowdown: number): number | null {
   const { needed, expected } = chooseWays(curve, { maxSlowdown, reservedWays: domain.reservedWays });
   return expected > maxSlowdown ? null : waysOn(domain, needed);
 }
 
-/** The predicted slowdown of one process with the given ways, relative to the physical cache. */
+/** The predicted slowdown of one process with the given cache ways, relative to having the whole physical cache. */
 export function slowdownWith({ slowdown }: Prediction, domain: DomainOffer, ways: number): number {
   return (slowdown[Math.max(1, Math.floor(ways)) - 1] ?? 1) * reserveSlowdown(slowdown, domain.reservedWays);
 }
 
-/** The maximum ways for a guarantee that now has `held` ways. Best-effort runs give up all but their minimal masks. */
+/**
+ * Returns the most exclusive cache ways that a function can get if it now has `held` ways. Best-effort runs are
+ * assumed to shrink to their minimal cache masks.
+ */
 export function exclusiveRoom(domain: DomainOffer, held: number): number {
   if (held === 0 && !hasFreeClosid(domain)) return 0;
   return held + Math.max(0, openWaysOf(domain) - bestEffortHolders(domain) * (domain.minWays ?? 1));

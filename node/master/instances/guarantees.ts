@@ -1,8 +1,8 @@
 /**
  * Exclusive cache ways for functions with a slowdown limit: one guarantee record on each LLC domain where the function
- * has a block. A record exists only while its ways are predicted to meet the target for one call at a time. The
- * guarantee grows for concurrent calls as far as the domain allows. A new master starts from the records, and learns
- * the load again.
+ * has a block of processes. A record exists only while its ways are predicted to meet the target for one call at a
+ * time. The guarantee grows for concurrent calls as far as the domain allows. A new master starts from the records,
+ * and learns the load again.
  */
 import { supports } from '../../../protocols/schema/features.ts';
 import {
@@ -27,13 +27,13 @@ import { type Forecast, GuaranteePlan, PEAK_MS } from './guarantee-plan.ts';
 import { exclusiveRoom, neededWays, RecentPeak } from './guarantee-sizing.ts';
 import type { InstanceLedger } from './ledger.ts';
 
-/** A guarantee that has had no calls for this long is withdrawn if a run waits for the guarantee's ways. */
+/** A function that has had no calls for this long loses its guaranteed cache ways if a run waits for those ways. */
 export const IDLE_MS = 10_000;
-/** A guarantee that was withdrawn is not created again for this long. */
+/** A cache guarantee that was withdrawn is not created again for this long. */
 export const WITHDRAWN_MS = 10_000;
-/** A guarantee shrinks no sooner than this after its last change, or after an election. */
+/** A cache guarantee shrinks no sooner than this after its last change, or after an election. */
 export const SHRINK_AFTER_MS = 5_000;
-/** If a plan was not reviewed for this long, its function has no blocks left on the domain. */
+/** If a guarantee plan was not reviewed for this long, the plan's function has no processes left on the domain. */
 const STALE_MS = 2_000;
 
 export interface GuaranteesDependencies extends CallEvidenceDependencies {
@@ -72,7 +72,7 @@ export class Guarantees {
   }
 
   /**
-   * Creates, resizes or withdraws a function's guarantees.
+   * Creates, resizes or withdraws a function's cache guarantees.
    * @param spec the function's typical call
    */
   review(task: Task, spec: RunSpec): void {
@@ -89,7 +89,8 @@ export class Guarantees {
         (sum, each) => sum + (each.state === 'draining' ? 0 : processesOf(each)),
         0,
       );
-      // Changing one record changes the offers, so the offers are read again for each domain.
+      // Changing one guarantee record changes the free capacity, so the domains' offers are read again in each
+      // iteration.
       const domain = domains().find((each) => keyOf(each) === key);
       if (!hasTarget || processes === 0 || domain?.isPartitioned === false) this.#drain(record);
       else if (domain !== undefined) this.#maintain({ task, spec, domain, processes, record });
@@ -97,7 +98,8 @@ export class Guarantees {
   }
 
   /**
-   * The placement cost of a domain: 0 if the function has no target, or if its guarantee exists or fits there; else 1.
+   * The placement cost of a domain: 0 if the function has no slowdown target, or if its cache guarantee exists or fits
+   * on the domain; else 1.
    */
   cost(task: Task, spec: RunSpec, domain: DomainOffer): number {
     if (this.#targetOf(task) === null || this.#recordOn(task, domain) !== undefined) return 0;
@@ -106,8 +108,8 @@ export class Guarantees {
   }
 
   /**
-   * How many processes may compute at once on the domain within the target. If no guarantee is possible on the domain,
-   * this is the domain's number of CPUs.
+   * How many processes may compute at once on the domain without missing the slowdown target. If no cache guarantee is
+   * possible on the domain, this is the domain's number of CPUs.
    */
   coveredCpus(task: Task, spec: RunSpec, domain: DomainOffer): number {
     if (this.#targetOf(task) === null || domain.isPartitioned === false) return domain.cpus;
@@ -177,7 +179,7 @@ export class Guarantees {
       if (least <= (scheduler.wayRoom(tenantOf(task))?.free ?? least)) plan.unmetWays = least;
       return 'too few ways or CLOSIDs are left';
     }
-    // Ways beyond the need of one process yield to other guarantees that would otherwise get nothing.
+    // Cache ways beyond the need of one process are given to other functions that would otherwise get no guarantee.
     const most = Math.max(least, availableWays - this.#unmetOn(domain, availableWays - least, nowMs));
     const isSettling = nowMs - plan.changedAtMs < SHRINK_AFTER_MS;
     const ways = Math.min(most, isSettling ? Math.max(held, wanted) : wanted);
@@ -223,8 +225,8 @@ export class Guarantees {
   }
 
   /**
-   * Predicts the ways for the largest recent input size, or else for the largest benchmarked size. Returns null if
-   * there is no curve that meets the target.
+   * Predicts the cache ways for the largest recent input size, or else for the largest benchmarked size. Returns null
+   * if there is no curve that meets the slowdown target.
    */
   #forecast(task: Task, spec: RunSpec, domain: DomainOffer): Forecast | null {
     const { stateStore, planner, clock } = this.#deps;
@@ -248,7 +250,10 @@ export class Guarantees {
     return Math.min(exclusiveRoom(domain, held), held + free);
   }
 
-  /** The ways that other functions wait for on the domain, as far as `spare` ways could satisfy them. */
+  /**
+   * Returns how many cache ways other functions wait for on the domain, counting only needs that `spare` ways could
+   * meet.
+   */
   #unmetOn(domain: DomainOffer, spare: number, nowMs: number): number {
     let unmet = 0;
     for (const { unmetWays, reviewedAtMs } of this.#plans.get(keyOf(domain))?.values() ?? [])

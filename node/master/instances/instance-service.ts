@@ -1,4 +1,7 @@
-/** Handles the master's messages from routers and from nodes with instances. It also commits usage in batches. */
+/**
+ * Handles the master's messages from nodes that route calls and from nodes that host instances. It also commits usage
+ * in batches.
+ */
 import { supports } from '../../../protocols/schema/features.ts';
 import type { FunctionUse, Instance } from '../../../protocols/schema/instance.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
@@ -55,7 +58,10 @@ export class InstanceService {
     });
   }
 
-  /** Call this before the scheduler places anything, so that it knows the reservations of existing instances. */
+  /**
+   * Call this before the scheduler places anything, so that the scheduler knows the reservations of existing
+   * instances.
+   */
   start(): void {
     this.#stops = [
       this.#ledger.start(),
@@ -105,7 +111,7 @@ export class InstanceService {
   #order(instance: Instance): ControlResponse {
     const { stateStore, dispatcher } = this.#deps;
     const { spec, assignment } = instance;
-    // An older node allocates exactly the ways in the instance record.
+    // A node of an older release allocates exactly the cache ways in the instance record.
     const typical =
       supports(stateStore.featureLevel, 'budgets') &&
       this.#autoscaler.scalerOf(spec.taskId)?.budget.typicalCall();

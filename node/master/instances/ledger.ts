@@ -55,12 +55,15 @@ export class InstanceLedger {
     ];
   }
 
-  /** The number of blocks that all functions have on the domain. */
+  /** The number of blocks of processes that all functions have on the domain. */
   blocksOn(domain: Pick<DomainOffer, 'node' | 'domain'>): number {
     return this.#blocks.of(keyOf(domain));
   }
 
-  /** The blocks that are being released or drained. They count against limits until their nodes have returned them. */
+  /**
+   * The blocks of processes that are being released or drained. They count against limits until their nodes have
+   * returned the capacity.
+   */
   returning(): readonly Instance[] {
     return this.#deps.stateStore.instances
       .all()

@@ -32,7 +32,7 @@ export class Loads {
     for (const [node, { atMs }] of this.#uses) if (nowMs - atMs > REPORT_LIFETIME_MS) this.#uses.delete(node);
   }
 
-  /** Returns a version's total load. Its input size is the largest that any router has sampled. */
+  /** Returns a version's total load. The load's input size is the largest that any call-routing node has sampled. */
   of(taskId: string): FunctionLoad {
     const loads = [...(this.#byTask.get(taskId)?.values() ?? [])];
     const sizes = loads.flatMap(({ inputSize }) => inputSize ?? []);

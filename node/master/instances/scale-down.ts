@@ -1,11 +1,17 @@
-/** Decides when a block stops counting against CPUs and limits, and when it ends. Pure. */
+/**
+ * Decides when a block (a function's allowance of processes on one LLC domain) stops counting against CPUs and limits,
+ * and when the block ends. Pure.
+ */
 import type { InstanceState } from '../../../protocols/schema/instance.ts';
 
 /** Without contention a CPU reservation outlasts short pauses, so that sparse calls do not each cause commits. */
 const RELEASE_AFTER_MS = 5_000;
-/** While other work waits for a busy block's CPU or its slot under a limit, the block is released after this time. */
+/**
+ * A busy block of processes is released after this time if other work waits for the block's CPU, or for the block's
+ * share of a limit.
+ */
 const TIME_SLICE_MS = 3_000;
-/** A node's blocks count as lost this long after the node's gossip has become too old for placement. */
+/** A node's blocks of processes count as lost this long after the node's gossip has become too old for placement. */
 const LOST_AFTER_MS = 5_000;
 
 export interface Situation {
@@ -14,10 +20,13 @@ export interface Situation {
   readonly mustLeave: boolean;
   /** How long the block's node has been unresponsive. */
   readonly silentMs: number;
-  /** How long the function's load has not needed the block. */
+  /** How long the function's load has not needed this block of processes. */
   readonly unusedMs: number;
   readonly activeMs: number;
-  /** Infinite for a block that is retained for the function's minimum number of instances. */
+  /**
+   * How long the block may stay idle. Infinite for a block that is retained for the function's minimum number of
+   * instances.
+   */
   readonly idleTimeoutMs: number;
   readonly isAllocated: boolean;
   /** Whether the block must be released now, because it exceeds a limit or the function's rules have changed. */

@@ -12,15 +12,20 @@ import type { Autoscaler } from './autoscaler.ts';
 import type { FunctionScaler } from './function-scaler.ts';
 
 const POLL_MS = 50;
-/** A node that has just started, or whose blocks are changing, can take the version within this time. */
+/**
+ * How long to wait for a node that can take the version. This is enough for a node that has just started, or whose
+ * blocks of processes are changing.
+ */
 const PLACE_WAIT_MS = 1_000;
-/** The number of consecutive unanswered requests after which a node is given up. */
+/** The number of consecutive unanswered requests after which the loader stops trying a node. */
 const MAX_MISSES = 2;
 /**
  * Once the first process has loaded, the remaining processes get three times its load time, but at least this long.
  */
 const MIN_WARM_UP_MS = 10_000;
-/** Longer than a node's own time limits for fetching and loading, which normally end the wait. */
+/**
+ * The overall time limit. It is longer than a node's own limits for fetching and loading, which normally end the wait.
+ */
 const LIMIT_MS = 1_260_000;
 
 export type LoadResult =
@@ -94,7 +99,7 @@ class LoadNodes {
     this.#scaler = scaler;
   }
 
-  /** Creates any blocks that the version lacks, and returns the nodes that have its blocks. */
+  /** Creates any blocks of processes that the version lacks, and returns the nodes that host the version's blocks. */
   place(replaced: FunctionScaler | undefined): readonly NodeId[] {
     const { budget } = this.#scaler;
     for (const [node, { reason }] of budget.unfit) this.#excluded.set(node, reason);

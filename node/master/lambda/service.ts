@@ -61,7 +61,7 @@ export class LambdaService {
     return find(this.#deps.stateStore, target);
   }
 
-  /** $LATEST of each function of the tenant that has a handler. */
+  /** Lists the $LATEST version of each of the tenant's functions that has a handler. */
   list(tenant: string): readonly Found[] {
     const names = this.#deps.stateStore
       .tasks()

@@ -136,8 +136,8 @@ export class VersionWriter {
       .find(({ taskId, canary }) => taskId === task.id || canary?.taskId === task.id);
     if (user)
       return conflict(`the alias ${user.name} points to version ${task.version}; move or delete it first`);
-    // If the version is also $LATEST, copy it first, because $LATEST must survive the deletion. The copy also prevents
-    // reuse of the version number.
+    // If the version is also $LATEST, copy the version first, because $LATEST must survive the deletion. The copy also
+    // prevents reuse of the version number.
     if (stateStore.taskNamed(task.name, tenantOf(task))?.id === task.id) {
       const copied = await this.#write(task, { configuration: {} }, task.sha256);
       if (!copied.ok) return copied;
@@ -182,7 +182,8 @@ export class VersionWriter {
         secrets: secretsOf(configuration),
         removedSecrets: removed.secrets,
         mayKeepSecrets: true,
-        // Tools change the configuration before the code, and the state in between need not load.
+        // Deployment tools change the configuration before the code, so the handler need not load between the two
+        // changes.
         verify: hasNewCode || configuration.image !== undefined,
         force: true,
         amend: (task) => finish({ ...task, lambda: lambdaMetadataOf(latest, configuration, publish) }),
@@ -214,7 +215,7 @@ export class VersionWriter {
     return find(stateStore, { ...target, qualifier: version ? String(version.version) : null });
   }
 
-  /** Deletes superseded versions. Those with unfinished runs stay until a later sweep. */
+  /** Deletes superseded versions. Versions with unfinished runs stay until a later sweep. */
   async #sweep(): Promise<void> {
     const { stateStore, deleteTask } = this.#deps;
     for (const { id } of stateStore.tasks().filter(isSuperseded))

@@ -70,7 +70,7 @@ export const settingsOf = ({
 export const secretsOf = ({ variables = {} }: Partial<Configuration>): readonly Secret[] =>
   Object.entries(variables).map(([name, value]) => secretVariable(name, value));
 
-/** Returns the variables and secrets to remove, because new variables replace all that `configurationOf` shows. */
+/** Returns the variables and secrets to remove. New variables replace every variable that `configurationOf` shows. */
 export function removalsOf({ environment = [], lambda }: Task, { variables }: Partial<Configuration>) {
   if (variables === undefined) return { environment: {}, secrets: [] };
   const removed = (lambda?.variables ?? []).filter((name) => !Object.hasOwn(variables, name));

@@ -1,7 +1,7 @@
 /**
  * Uses idle capacity to profile input sizes that occurred in runs and are far from every measured size. It runs one
- * simulation at a time, which takes one way and one CPU. The simulation is cancelled as soon as a run is queued or its
- * node stops taking runs. A new master cancels any simulation that its predecessor left.
+ * simulation at a time, which takes one cache way and one CPU. The simulation is cancelled as soon as a run is queued
+ * or its node stops taking runs. A new master cancels any simulation that its predecessor left.
  */
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Cancel, Logger, Random } from '../../lib/ports.ts';
@@ -22,7 +22,7 @@ const KEY_PREFIX = 'background-profiling ';
 const ONE_WAY = { ways: 1, pinnedTo: null, sensitive: true, measure: null };
 
 export interface BackgroundProfilerOptions extends BenchmarkServiceOptions {
-  /** `idle` profiles only while no run is queued, on a domain with a free CPU and free ways. */
+  /** `idle` profiles only while no run is queued, on a domain with a free CPU and free cache ways. */
   readonly backgroundProfiling: 'off' | 'idle';
 }
 
@@ -35,7 +35,7 @@ export class BackgroundProfiler {
   readonly #options: BackgroundProfilerOptions;
   readonly #deps: BackgroundProfilerDependencies;
   readonly #benchmarks: BenchmarkService;
-  /** The failed sizes, oldest first. */
+  /** The input sizes whose profiling failed, oldest first. */
   readonly #failures = new Set<string>();
   #current: AbortController | null = null;
   #stops: Cancel[] = [];

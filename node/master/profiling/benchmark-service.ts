@@ -1,9 +1,9 @@
 /**
- * Runs benchmarks. A benchmark executes the task with as many way counts as its curve needs, one after another on one
- * LLC domain, and commits a profile. If one execution yields the whole curve, a second profile is measured at half the
- * input size, because two sizes show how the working set grows. Where ways are enforced, two real runs then calibrate
- * the cost of a simulated miss. Each measurement is an ordinary run, so it is placed, limited, recorded and cancelled
- * like one.
+ * Runs benchmarks. A benchmark executes the task with as many different numbers of cache ways as the task's cache
+ * curve needs, one after another on one LLC domain, and commits a profile. If one execution yields the whole curve, a
+ * second profile is measured at half the input size, because two sizes show how the working set grows. Where ways are
+ * enforced, two real runs then calibrate the cost of a simulated miss. Each measurement is an ordinary run, so it is
+ * placed, limited, recorded and cancelled like any other run.
  */
 
 import { nextWays } from '../../../predictor/adaptive-ways.ts';
@@ -42,7 +42,10 @@ import { evaluateRun, type Failure, pointOf, type Reading } from './readings.ts'
 /** A simulation times out after this multiple of its expected time, but no sooner than `MIN_SIMULATION_MS`. */
 const TIMEOUT_FACTOR = 3;
 const MIN_SIMULATION_MS = 60_000;
-/** A runtime calls the handler at least twice, and starts further calls for at most this long. */
+/**
+ * The time limit for repeated calls. A language runtime calls the handler at least twice, and starts further calls for
+ * at most this long.
+ */
 const REPEAT_MS = 15_000;
 
 export interface BenchmarkServiceOptions {
@@ -72,7 +75,7 @@ interface BenchmarkJob extends ProfilerChoice {
   readonly baselineSeconds: number;
   /** The memory pages that the baseline run used; null if unknown. */
   readonly pages: number | null;
-  /** Null below the feature level of `cacheHierarchy`. */
+  /** The cache hierarchy; null while the cluster's feature level does not include `cacheHierarchy`. */
   readonly hierarchy: Hierarchy | null;
   readonly warmCalls: boolean;
 }
@@ -89,7 +92,9 @@ const CALIBRATION_NOTE = 'two runs that calibrate the cost of a simulated miss';
 
 interface Curve {
   readonly points: readonly ProfilePoint[];
-  /** The profile points for more ways than the cache has; null unless a single execution yielded the whole curve. */
+  /**
+   * The profile points for more cache ways than the cache has; null unless a single execution yielded the whole curve.
+   */
   readonly beyond: readonly ProfilePoint[] | null;
   /** The details of the last execution. */
   readonly last: Pick<Reading, 'processes' | 'reuse' | 'calls'>;
@@ -149,8 +154,8 @@ export class BenchmarkService {
   }
 
   /**
-   * The domains of nodes that take runs and can start the task. If there are none, the conditions are relaxed one by
-   * one, and the measurement waits or fails.
+   * The domains of nodes that take runs and can start the task. If there are no such domains, these conditions are
+   * relaxed one by one, and the measurement waits or fails.
    */
   #domains(request: SizedBenchmark): readonly DomainOffer[] {
     const { domains, statusCache, stateStore } = this.#deps;
@@ -186,8 +191,8 @@ export class BenchmarkService {
   }
 
   /**
-   * Runs the program without a profiler. This adds no point to the profile, but warms the disk and compilation caches,
-   * shows that the program works, and measures its footprint.
+   * Runs the program without a profiler. This run adds no point to the profile. It warms the disk and compilation
+   * caches, shows that the program works, and measures its footprint.
    */
   async #runBaseline(job: BenchmarkJob): Promise<Outcome<BenchmarkJob, Failure>> {
     const alone = await this.#measure(job, null);
@@ -197,8 +202,9 @@ export class BenchmarkService {
   }
 
   /**
-   * The simulator counts misses but not their cost. Where ways are enforced, one run with a single way and one with
-   * all ways measure that cost, and form a small profile of their own. Both runs are skipped if the cache is busy.
+   * The simulator counts misses but not their cost. Where cache ways are enforced, one run with a single way and one
+   * with all ways measure that cost, and form a small profile of their own. Both runs are skipped if the cache is
+   * busy.
    */
   async #calibrate({ note: _, ...simulated }: BenchmarkJob): Promise<void> {
     const { request, domain } = simulated;
@@ -222,7 +228,7 @@ export class BenchmarkService {
     await this.#commitProfile(job, { points, beyond: null, last });
   }
 
-  /** The same benchmark at half the input size, with one execution; null if that should not be measured. */
+  /** Returns the job at half its input size, limited to one execution; null if that size should not be measured. */
   #halved(job: BenchmarkJob): BenchmarkJob | null {
     const { request } = job;
     const task = this.#deps.stateStore.task(request.taskId);
@@ -232,7 +238,7 @@ export class BenchmarkService {
     return this.#isMeasured(half) ? null : half;
   }
 
-  /** Whether this size has a profile from the same profiler or a better one. */
+  /** Whether the job's input size already has a profile from the job's profiler or from a better profiler. */
   #isMeasured({ request, profiler }: BenchmarkJob): boolean {
     const rank = PROFILERS.indexOf(profiler);
     return this.#deps.stateStore
@@ -263,8 +269,8 @@ export class BenchmarkService {
   }
 
   /**
-   * The next way count to measure, or null when done. With a limit on executions, the model first picks the way counts
-   * that best show how many ways a run needs, and the remaining executions refine the curve.
+   * The next number of cache ways to measure, or null when done. With a limit on executions, the model first picks the
+   * way counts that best show how many ways a run needs, and the remaining executions refine the curve.
    */
   #next(job: BenchmarkJob, points: readonly ProfilePoint[]): number | null {
     const { request, profiler } = job;
@@ -296,7 +302,7 @@ export class BenchmarkService {
     if (isClosed && this.#domains(request).every(({ node }) => node !== domain.node))
       return fail({ kind: 'request', ...NODE_CLOSED });
     const limitMs = this.#timeLimitMs(job, measure);
-    // Reserving ways that nothing enforces would only keep other runs waiting.
+    // Reserving cache ways that nothing enforces would only keep other runs waiting.
     const isTimingOnly = job.profiler === 'wallclock' && domain.isEnforced !== true;
     const admitted = await this.#deps.runs.measure(request, {
       ways: simulates || isTimingOnly ? 1 : (measure?.ways ?? domain.ways),
@@ -384,7 +390,7 @@ function splitAt(ways: number, all: readonly ProfilePoint[]) {
   return { points: all.filter((each) => each.ways <= ways), beyond: all.filter((each) => each.ways > ways) };
 }
 
-/** With `auto`, a long program is only timed, because simulating it could take hours. */
+/** With the `auto` profiler, a long program is timed but not simulated, because the simulation could take hours. */
 function avoidLongSimulation(job: BenchmarkJob): BenchmarkJob {
   const { request, profiler, baselineSeconds } = job;
   if (request.profiler !== 'auto' || !TRAITS[profiler].simulates || baselineSeconds <= MAX_AUTO_SIMULATION_S)

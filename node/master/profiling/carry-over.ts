@@ -10,8 +10,8 @@ type Draft = Omit<Task, 'id'>;
 type Versions = Pick<StateStore, 'versionsOf' | 'profiles'>;
 
 /**
- * Everything that decides what a version computes and what its input sizes mean. A variable can select a model or a
- * number of threads. Secrets are taken to be credentials, whose rotation changes no curve.
+ * Everything that decides what a version computes and what its input sizes mean. An environment variable can select a
+ * model or a number of threads. Secrets are taken to be credentials, whose rotation changes no cache curve.
  */
 const PARTS: Readonly<Record<string, (task: Draft) => unknown>> = {
   code: ({ fileName, sha256 }) => [fileName, sha256],

@@ -1,7 +1,10 @@
 /** Warnings about what a profile describes. Pure. */
 import type { ProcessCensus } from '../../../protocols/schema/run.ts';
 
-/** A pyenv or asdf shim starts some thirty programs before the interpreter, and all of them are measured. */
+/**
+ * Describes the processes that a profile measured. For example, a pyenv or asdf shim starts some thirty programs
+ * before the interpreter, and all of those programs are measured.
+ */
 export function describeCensus({ count, mostly, share }: ProcessCensus): string {
   const percent = Math.round(share * 100);
   return `${count} processes were measured and added up; most of it (${percent} %) is ${mostly}; to exclude a wrapper, name the interpreter directly in the command`;

@@ -93,9 +93,9 @@ export function compilesAtRunTime(command: string): string | null {
   return name !== undefined && COMPILES_AT_RUN_TIME.test(name) ? name : null;
 }
 
-/** The domain with the fewest ways and CPUs in use, so that other work disturbs the measurement least. */
+/** The domain with the fewest cache ways and CPUs in use, so that other work disturbs the measurement least. */
 function quietest(all: readonly DomainOffer[]): DomainOffer | null {
-  // A domain whose ways are all held by other programs cannot be used.
+  // A domain whose cache ways are all held by other programs cannot be used.
   const domains = all.filter(({ ways }) => ways > 0);
   const busy = (domain: DomainOffer): number =>
     domain.ways - domain.freeWays + (domain.cpus - domain.freeCpus);

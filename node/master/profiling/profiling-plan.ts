@@ -43,8 +43,8 @@ const hasOnlySize = (spec: RunSpec): boolean =>
   hasParameters(spec, null) || hasParameters(spec, JSON.stringify({ input_size: spec.inputSize }));
 
 /**
- * Whether this program was benchmarked with a profiler that sees the cache. A program that was only timed cannot be
- * simulated, or would take too long.
+ * Whether this program was benchmarked with a profiler that measures cache effects. If a program was only timed, its
+ * simulation is impossible or would take too long.
  */
 function isSimulable({ command }: RunSpec, known: readonly Profile[]): boolean {
   const profilers = known.filter((profile) => profile.command === command).map(({ profiler }) => profiler);

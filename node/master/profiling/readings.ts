@@ -18,7 +18,7 @@ export type Failure = { readonly kind: 'request' | 'instrument'; readonly log?: 
 export interface Reading extends Pick<Measurement, 'seconds' | 'processes' | 'reuse' | 'calls'> {
   /** The memory traffic in bytes per second; null if unknown. */
   readonly bandwidth: number | null;
-  /** The times for all way counts; null if the run measured only one way count. */
+  /** The times for every number of cache ways; null if the run measured only one number of ways. */
   readonly curve: readonly ProfilePoint[] | null;
   /** The memory pages that the program used; null if unknown, or if it ran under a profiler. */
   readonly pages: number | null;
@@ -71,7 +71,8 @@ function readingOf(result: RunResult, measure: Measure | null, baselineSeconds: 
     };
   if (measurement === null) return null;
   const { curve = null, ...rest } = measurement;
-  // A handler's baseline run is mostly start-up, during which no misses were counted, so use the shorter duration.
+  // A handler's baseline run is mostly start-up, during which no cache misses were counted, so use the shorter
+  // duration.
   const duration = rest.calls === undefined ? baselineSeconds : Math.min(baselineSeconds, rest.seconds);
   return {
     ...rest,
@@ -93,7 +94,10 @@ export function pointOf(
   return { ways, seconds, ...(known.length > 0 && { bandwidthBytesPerSecond: median(known) }) };
 }
 
-/** Simulated misses are divided by the baseline duration, because simulated time is that of a slower machine. */
+/**
+ * Returns the memory bandwidth. Simulated misses are divided by the duration of the run without a profiler, because
+ * simulated time is that of a slower machine.
+ */
 function bandwidthOf(
   { cacheUse, measurement }: RunResult,
   { profiler }: Measure,

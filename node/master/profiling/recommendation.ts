@@ -1,6 +1,6 @@
 /**
- * Turns the cache prediction of a function into advice: whether to set a slowdown limit, and how many ways the limit
- * needs. Pure.
+ * Turns the cache prediction of a function into advice: whether to set a slowdown limit, and how many cache ways the
+ * limit needs. Pure.
  */
 
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
@@ -19,14 +19,17 @@ export interface Recommendation {
   readonly message: string;
   /** The CLI command that sets the limit. Null unless cache matters and the function lacks this limit. */
   readonly command: string | null;
-  /** The recommended limit, and the ways that it needs for one call at a time. Null unless cache matters. */
+  /**
+   * The recommended slowdown limit, and the cache ways that the limit needs for one call at a time. Null unless cache
+   * matters.
+   */
   readonly maxSlowdown: number | null;
   readonly ways: number | null;
-  /** Whether any of the evidence is simulated. */
+  /** Whether any of the measurements behind the recommendation is simulated. */
   readonly simulated: boolean;
-  /** Whether any node enforces partitions. */
+  /** Whether any node enforces cache partitions. */
   readonly enforced: boolean;
-  /** The limitations of the evidence, as sentences. */
+  /** The limitations of the measurements, as sentences. */
   readonly notes: readonly string[];
 }
 
@@ -93,7 +96,7 @@ function advise(input: RecommendationInput, plan: Plan, limit: number, isCold: b
 
 function adviseLimit(input: RecommendationInput, plan: Plan, limit: number, finding: string): Advice {
   const { task, inputSize, enforced } = input;
-  // Without the ways of the system reserve, even the largest partition can be too slow.
+  // Some cache ways are reserved for the system, so even the largest partition can miss the slowdown limit.
   const best = plan.choice?.expected ?? limit;
   const maxSlowdown = best > limit ? Math.ceil(best * 100) / 100 : limit;
   const { choice, geometry } = maxSlowdown === limit ? plan : input.plan(maxSlowdown);

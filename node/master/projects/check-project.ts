@@ -41,7 +41,7 @@ function checkHosts(request: ProjectRequest, stateStore: StateStore): Answer<voi
       return refuse(
         `the ${duplicate.kind} ${duplicate.name} and the ${owner.kind} ${owner.name} need the same host name; rename one`,
       );
-    // A new version without a URL gives up the function's host name, unless Lambda's API configured a URL.
+    // A new version without a URL releases the function's host name, unless Lambda's API configured a URL.
     const isReplaced =
       functions.some((each) => each.name === name) && !stateStore.lambdaResources.at(tenant, name);
     const allowed: HostOwner[] = isReplaced ? [owner, { kind: 'function', name }] : [owner];

@@ -1,4 +1,7 @@
-/** Builds the single log entry of a project's deployment, from its difference to the current state. */
+/**
+ * Builds the single log entry of a project's deployment, from the difference between the project and the current
+ * state.
+ */
 import type { Alias } from '../../../protocols/schema/alias.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import type { Project } from '../../../protocols/schema/project.ts';

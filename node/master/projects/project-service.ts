@@ -21,7 +21,7 @@ import { projectEntry } from './project-entry.ts';
 import type { DeployedProject, ProjectRequest, ProjectView } from './types.ts';
 
 const PREPARED_AT_ONCE = 4;
-/** This stays below the size limit of a log entry. */
+/** The size limit of a project's log entry, which stays below the limit for any log entry. */
 const MAX_ENTRY_BYTES = 1_000_000;
 
 export interface ProjectServiceDependencies extends ClusterState {
@@ -98,8 +98,9 @@ export class ProjectService {
         });
         return [];
       },
-      // With verification, later functions reuse a finished build from the staged version that it was made for.
-      // Without verification they can share a build only while it runs, so all functions are prepared at once.
+      // With verification, a finished build stays available in its staged version, where later functions reuse it.
+      // Without verification, functions can share a build only while the build runs, so all functions are prepared at
+      // once.
       { concurrency: verify === false ? Infinity : PREPARED_AT_ONCE, stopOnError: false },
     );
     const [failure] = failures;
@@ -157,7 +158,7 @@ function checkCalls(
 }
 
 /**
- * Returns a warning for each function that has left the project. Such a function is not deleted, because it has
+ * Returns a warning for each function that the project no longer lists. Such a function is not deleted, because it has
  * history and may have other callers.
  */
 function leftBehind(

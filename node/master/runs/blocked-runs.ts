@@ -13,9 +13,9 @@ export interface BlockedRunsDependencies {
   readonly stateStore: Pick<StateStore, 'run'>;
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
-  /** Returns any other reason for the run to wait, or null. This callback is polled. */
+  /** Returns a reason for the run to wait that this module does not track itself, or null. This callback is polled. */
   readonly blockReason: (run: Run) => string | null;
-  /** Called when the run waits only for capacity. */
+  /** Called when a run is no longer blocked, and waits only for capacity. */
   readonly onReady: (run: Run) => void;
 }
 
@@ -79,7 +79,7 @@ export class BlockedRuns {
       this.#drop(id);
       return false;
     }
-    // The check above may have ended the run, and nothing would remove the run's entry afterwards.
+    // The check above may have ended the run, and nothing would ever remove a finished run from `#blocked`.
     if (this.#deps.stateStore.run(id)?.state !== 'queued') return true;
     if (!this.#blocked.has(id)) this.#count(run, 1);
     this.#blocked.set(id, run);
@@ -157,8 +157,8 @@ export class BlockedRuns {
   #waitsForParents(run: Run): boolean {
     const { after, id } = run.spec;
     if (after === undefined) return false;
-    // At feature level 1, a finished parent can be evicted. The parent then counts as successful only if this master
-    // saw it succeed, or if the waiting run has started before.
+    // At feature level 1, a finished parent run can be evicted from the run table. The parent then counts as
+    // successful only if this master saw the parent succeed, or if the waiting run has started before.
     const unconfirmed =
       after.succeeded && run.attempts === 0 ? [...(this.#parentsOf.get(id) ?? runsBefore(after))] : [];
     const expired = unconfirmed.find((each) => this.#deps.stateStore.run(each) === undefined);

@@ -6,7 +6,8 @@ import { reservedCpus } from '../../state/cpus.ts';
 
 /**
  * Divides a handler's CPUs among the runs that share its process. A run with less than one CPU then goes to the shared
- * pool, because a domain holds more such runs than it has ways. A run with a slowdown limit keeps its own partition.
+ * pool of cache ways, because an LLC domain can hold more such runs than it has ways. A run with a slowdown limit
+ * keeps its own partition.
  */
 export function withCpuShare(spec: RunSpec, task: Task, maxSlowdown: number | null): RunSpec {
   if (maxSlowdown !== null) return spec;

@@ -1,5 +1,6 @@
 /**
- * Placement for demands that are not runs, such as instances. Such demands are never queued, so the caller must retry.
+ * Places demands (requests for capacity) that are not runs, such as function instances. Such demands are never queued,
+ * so the caller must retry.
  */
 import { MAX_WAYS } from '../../../protocols/schema/fields.ts';
 import { type Instance, processesOf } from '../../../protocols/schema/instance.ts';
@@ -22,16 +23,16 @@ export interface DemandsDependencies {
   readonly pending: PendingPlacements;
   readonly limits: ConcurrencyLimits;
   readonly queue: RunQueue;
-  /** The domains that are reserved for starving runs. */
+  /** The domains that are reserved for runs that have waited too long. */
   readonly kept: Reserved;
   /** Places waiting runs. */
   readonly pump: () => void;
-  /** Recomputes a node's offers, and plans the queue again soon. */
+  /** Recomputes a node's free capacity, and plans the queue again soon. */
   readonly changed: (node: NodeId) => void;
 }
 
 export class Demands {
-  /** Whether a demand with priority over the queued runs found no free capacity. */
+  /** Whether a demand (such as a function instance) with priority over the queued runs found no free capacity. */
   lacksCapacity = false;
   readonly #deps: DemandsDependencies;
   readonly #nodes = new Map<string, NodeId>();
@@ -88,7 +89,10 @@ export class Demands {
     return this.#deps.shares.isOverQuota(tenantOf(owner));
   }
 
-  /** Restarts a demand's way-time. Call it after charging the tenant's account, so that no time is counted twice. */
+  /**
+   * Restarts the timer that measures a demand's use of cache ways. Call it after charging the tenant's account, so
+   * that no time is counted twice.
+   */
   charged(demand: Demand): void {
     this.#deps.shares.restart(demand.id);
   }
@@ -100,7 +104,9 @@ export class Demands {
     return this.#deps.shares.obstacle({ ...demand, ways: 1 }) ?? this.#deps.limits.obstacle(demand);
   }
 
-  /** Whether a lowered limit would still be exceeded after the `returning` blocks have been returned. */
+  /**
+   * Whether a lowered limit would still be exceeded after the blocks of processes in `returning` have been released.
+   */
   isOverLimit(demand: Demand, returning: () => readonly Instance[]): boolean {
     const { shares, limits } = this.#deps;
     const returned = (counts: (spec: Demand) => boolean): number =>
@@ -122,7 +128,7 @@ export class Demands {
     const { shares, limits } = this.#deps;
     const key = limits.limited(waiting);
     if (key !== null && limits.isFull(key) && limits.limited(holder) === key) return true;
-    // A demand that reserves CPUs needs all its ways. Any other demand needs only one way.
+    // A demand that reserves CPUs needs all its cache ways. Any other demand needs only one way.
     const needed = waiting.needs?.cpus === undefined ? 1 : waiting.ways;
     return (
       shares.obstacle({ ...waiting, ways: needed }) !== null &&
@@ -134,7 +140,7 @@ export class Demands {
 
   /**
    * Whether queued runs may be waiting for a limit that the demand counts against. A run may need all of a tenant's
-   * ways.
+   * cache ways.
    */
   blocksRuns(demand: Demand): boolean {
     const { shares, limits, queue } = this.#deps;
@@ -160,7 +166,8 @@ export class Demands {
     const [step] = scheduler.plan(queue, new Set(kept));
     this.lacksCapacity ||= step === undefined;
     if (step === undefined) return null;
-    // Planning subtracted the demand from the offers, but only `reserve` may hold capacity.
+    // Recompute the node's free capacity. Planning subtracted the demand from it, but only `reserve` may hold
+    // capacity.
     changed(step.placement.node);
     return step.placement;
   }
@@ -199,7 +206,8 @@ export class Demands {
   }
 
   /**
-   * Counts processes against the limits of tenant and function, replacing an earlier reservation. They hold no CPU.
+   * Counts processes against the limits of tenant and function, replacing an earlier reservation. The processes
+   * reserve no CPU.
    */
   reserveProcesses(demand: Demand, { node }: Placement, processes: number): void {
     this.unreserve(demand.id);

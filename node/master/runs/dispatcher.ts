@@ -37,8 +37,8 @@ const MAX_BACKOFF_MS = 30_000;
 const MAX_UNACKNOWLEDGED = 64;
 
 /**
- * Refusals caused by the node alone: it is stopping, or has less capacity than it reported. They do not use up one of
- * the run's attempts.
+ * Refusals caused by the node alone: the node is stopping, or has less capacity than it reported. These refusals do
+ * not use up one of the run's attempts.
  */
 const NODE_CODES: readonly string[] = ['STOPPING', 'FULL', 'DISK_FULL'];
 
@@ -53,11 +53,14 @@ export interface DispatcherDependencies {
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly propose: Propose;
   readonly secretService: Pick<SecretService, 'open'>;
-  /** The run's predicted slowdown with 1, 2, … ways of a cache; null if the run should get no spare ways. */
+  /** The run's predicted slowdown with 1, 2, … ways of a cache; null if the run should get no spare cache ways. */
   readonly slowdowns: (run: RunSpec, ways: number, cache: CacheGeometry) => readonly number[] | null;
   /** The fraction of its time that a run stalls on memory even with the whole cache. */
   readonly memoryStallShare: (run: RunSpec, cache: CacheGeometry) => number;
-  /** Returns the curve by which a node chooses the cache class of a block's function; null if there is no curve. */
+  /**
+   * Returns the cache curve of the function that `block` serves, from which a node chooses the function's cache class;
+   * null if there is no curve.
+   */
   readonly callCurve?: (block: RunSpec, cache: CacheGeometry) => CallCurve | null;
   /** This master's term. Workers reject requests from earlier terms. */
   readonly term: () => number;
@@ -77,12 +80,15 @@ const failureOf = (response: Awaited<ReturnType<Mesh['call']>>): string | null =
 };
 
 /**
- * A run without a curve is never confined to less than this fraction of the cache. If its share would be smaller, it
- * shares the whole cache instead.
+ * A run without a cache curve is never confined to less than this fraction of the cache. If the run's share would be
+ * smaller, the run shares the whole cache instead.
  */
 const MIN_UNPROFILED_SHARE = 1 / 4;
 
-/** The ways that a best-effort run gets if enough are free. Otherwise it shares with the other best-effort runs. */
+/**
+ * Returns the number of cache ways that a best-effort run gets if enough ways are free. Otherwise the run shares ways
+ * with the other best-effort runs.
+ */
 function wantedWays(spec: RunSpec, { choice }: Assignment, llc: DomainCapacity | undefined): number {
   if (spec.choice !== null) return choice?.needed ?? minimumWays(spec);
   return llc !== undefined && 1 / llc.cpus.length < MIN_UNPROFILED_SHARE ? llc.ways : spec.ways;
@@ -170,7 +176,7 @@ export class Dispatcher {
     const prepared = this.buildDispatch(spec, assignment);
     if (!prepared.ok) {
       const { code, message } = prepared.error;
-      // The cluster key may arrive later, and reconciliation then retries the dispatch, because it was never sent.
+      // The cluster key may arrive later. Reconciliation then finds that the dispatch was never sent, and retries it.
       if (code === 'NO_KEY') return this.#deps.logger.warn({ run: spec.id }, message);
       return code === 'INVALID' ? this.fail(run, message) : this.requeue(run, message);
     }
@@ -194,14 +200,15 @@ export class Dispatcher {
       this.#nodeBackoff.delete(assignment.node);
       return;
     }
-    // The worker has a newer attempt or has finished this one, so its report will settle the run.
+    // The worker has a newer attempt or has finished this attempt, so the worker's report will decide the run's state.
     if (response.ok && response.value.type === 'refused' && response.value.code === 'STALE') return;
     const why = !response.ok
       ? `its node could not be reached (${response.error.message})`
       : response.value.type === 'refused'
         ? `its node refused it (${response.value.message})`
         : `its node answered ${response.value.type}`;
-    // A slower run ahead of this run in the lane is not the node's fault.
+    // The run waited behind a slower run in its lane (the worker's queue of short runs), which is not the node's
+    // fault.
     if (response.ok && response.value.type === 'refused' && response.value.code === 'LANE_BUSY')
       return this.requeue(run, why, { excused: true });
     this.#backOff(assignment.node, response.ok ? REFUSED_BACKOFF_MS : UNREACHABLE_BACKOFF_MS);
@@ -233,7 +240,8 @@ export class Dispatcher {
     const llc = notice?.domains.find(({ id }) => id === domain);
     if (stateStore.instances.get(spec.id) !== undefined)
       return (llc && this.#deps.callCurve?.(spec, llc)) ?? {};
-    // A node refuses exclusive ways beyond those that are free, even if it does not enforce partitions.
+    // A node refuses a request for more exclusive cache ways than are free, even if the node does not enforce
+    // partitions.
     const isOnlyCounted = notice?.enforcement === 'unenforced' && isGuaranteedRun(spec);
     const sharing = {
       ...(isOnlyCounted
@@ -295,7 +303,7 @@ export class Dispatcher {
     await this.#deps.propose({ type: 'run-finish', runId: spec.id, attempt, term, ...end });
   }
 
-  /** Tells the worker to stop an attempt. If the request is lost, reconciliation repeats it. */
+  /** Tells the worker to stop an attempt. If the request is lost, reconciliation repeats the request. */
   cancel(node: NodeId, runId: string, { attempt, term }: Fence): void {
     void this.#deps.call(node, { type: 'cancel', runId, attempt, term, masterTerm: this.#deps.term() });
   }
@@ -312,7 +320,9 @@ export class Dispatcher {
     }
   }
 
-  /** Starts a backoff. Failures during a backoff do not extend it, so concurrent failures count once. */
+  /**
+   * Starts a node's backoff. Failures during a backoff do not extend the backoff, so concurrent failures count once.
+   */
   #backOff(node: NodeId, forMs: number): void {
     const now = this.#deps.clock.monotonicMs();
     const known = this.#nodeBackoff.get(node);

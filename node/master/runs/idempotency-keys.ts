@@ -26,7 +26,7 @@ function candidatesOf(key: string, namespace: string | null): readonly [primary:
   return [namespace === null ? key : hashed, FALLBACK_PREFIX + hashed];
 }
 
-/** The key to store, and the run that already has it, in memory or in the archive. */
+/** Returns the idempotency key to store, and any run that already has that key, in memory or in the archive. */
 export async function resolveKey(
   history: Pick<RunHistory, 'withKeys'>,
   sent: string | null,
@@ -42,9 +42,9 @@ export async function resolveKey(
 }
 
 /**
- * The primary key keeps the format of stored runs, so that a retry still finds its run after an upgrade. That format
- * can collide across tenants: an operator may run any tenant's task by id, and an unhashed key may equal a hashed one.
- * A request whose primary key belongs to another tenant's run gets a fallback key.
+ * The primary key keeps the format that stored runs already use, so that a retry still finds its run after an upgrade.
+ * That format can collide across tenants: an operator may run any tenant's task by id, and an unhashed key may equal a
+ * hashed key. A request whose primary key belongs to another tenant's run gets a fallback key.
  */
 export function storedKey(
   stateStore: Pick<StateStore, 'runWithKey'>,
@@ -55,6 +55,6 @@ export function storedKey(
   const [primary, fallback] = candidatesOf(key, namespace);
   const holder = stateStore.runWithKey(primary);
   if (holder) return owns(tenantOf(holder.spec)) ? primary : fallback;
-  // The run that forced the fallback may have expired since.
+  // The other tenant's run that held the primary key may have expired since, so look for the fallback key first.
   return stateStore.runWithKey(fallback) ? fallback : primary;
 }

@@ -1,7 +1,7 @@
 /**
  * The measured resource use of handlers, for placing their durable runs. A run of a handler that mostly waits reserves
- * its measured CPU instead of a whole one. Runs in progress follow the latest measurement, whether it rises or falls,
- * so the first runs of a burst free capacity for the queued ones. Nothing here is in the log: a new master starts from
+ * its measured CPU instead of a whole CPU. Runs in progress follow the latest measurement, whether it rises or falls,
+ * so the first runs of a burst free capacity for the queued runs. Nothing here is in the log: a new master starts from
  * `Assignment.cpus`.
  */
 import { supports } from '../../../protocols/schema/features.ts';
@@ -17,8 +17,8 @@ import type { StateStore } from '../../state/state-store.ts';
 import { usesResidentProcess } from './cpu-share.ts';
 
 /**
- * The minimum CPU reservation per run. It covers starting the run, and bounds the number of runs per CPU in case they
- * all begin to compute.
+ * The minimum CPU reservation per run. The minimum covers starting the run, and bounds the number of runs per CPU in
+ * case they all begin to compute.
  */
 export const MIN_CPUS = 0.02;
 /** A handler whose measured CPU share exceeds this keeps its whole reservation. */
@@ -136,7 +136,7 @@ export class MeasuredUse implements Measurements {
     return corrections;
   }
 
-  /** Tracks a placed run that is not in a lane, replacing the run's earlier placement. */
+  /** Tracks a placed run that has its own reservation (is not in a lane), replacing the run's earlier placement. */
   hold(demand: Demand, placement: Placement): void {
     this.release(demand.id);
     if (!this.#isEligible(demand)) return;
@@ -161,8 +161,8 @@ export class MeasuredUse implements Measurements {
   }
 
   /**
-   * Whether a run's reservation may follow the measurements. Nodes measure only resident processes, and an explicit
-   * reservation or a guarantee is never reduced.
+   * Whether a run's reservation may follow the measurements. Nodes measure only long-lived handler processes, and an
+   * explicit CPU reservation or a run with guaranteed cache ways is never reduced.
    */
   #isEligible(demand: Demand): boolean {
     if (demand.needs?.cpus !== undefined || !isBestEffort(demand)) return false;

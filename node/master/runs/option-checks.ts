@@ -35,8 +35,8 @@ export const afterDigestOf = ({ after }: RunOptions, featureLevel: number): Pick
   after?.others && supports(featureLevel, 'runOptions') ? { afterDigest: digestOf(after.others) } : {};
 
 /**
- * Restores the parent ids that a finished run dropped, if the repeated request has the same ids. If the run has no
- * digest of the ids, any ids match.
+ * Restores the list of parent run ids, which a finished run no longer stores, if the repeated request has the same
+ * ids. If the run has no digest of the ids, any ids match.
  */
 function restoreAfter(spec: RunSpec, others: readonly string[] | undefined): RunOptions {
   if (spec.after?.others?.length !== 0 || others === undefined) return spec;

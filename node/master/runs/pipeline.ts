@@ -22,21 +22,24 @@ import type { Placement } from '../../state/allocated-ways.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { Demands } from './demands.ts';
 
-/** The expected duration of the work in one lane. A function is pipelined if two of its runs fit into this time. */
+/**
+ * The expected duration of the work in one lane (a worker's queue of short runs that share one reservation). A
+ * function is pipelined if two of the function's runs fit into this time.
+ */
 const BACKLOG_MS = 100;
 const MAX_DEPTH = 16;
 /**
- * A worker acknowledges a run only when the run's turn comes, so this stays well below the dispatcher's limit on
- * unacknowledged runs.
+ * The limit on runs that wait in one node's lanes (queues of short runs). A worker acknowledges a run only when the
+ * run's turn comes, so this limit stays well below the dispatcher's limit on unacknowledged runs.
  */
 const MAX_WAITING_PER_NODE = 48;
-/** A lane in which nothing has finished for this long gets no more runs. */
+/** A lane (queue of short runs) in which nothing has finished for this long gets no more runs. */
 const STALLED_MS = 250;
 /** The expected duration rises at once to that of a slow run, and falls by at most this factor per run. */
 const DECAY = 0.8;
 /**
- * The initial estimate for a plain program. It is high because such a program's duration often depends on its input.
- * Starting from this estimate, a program qualifies for lanes after 14 short runs.
+ * The initial duration estimate for a plain program. The estimate is high because such a program's duration often
+ * depends on its input. Starting from this estimate, a program qualifies for pipelining after 14 short runs.
  */
 const UNKNOWN_PROGRAM_MS = 1000;
 
@@ -69,7 +72,10 @@ export class Pipeline {
   readonly #waiting = new Tally<NodeId>();
   /** The expected duration of a run, by task. */
   readonly #expectedMs = new Map<string, number>();
-  /** The lanes that still accept runs: in the last `fill`, no queued run had a claim to their capacity. */
+  /**
+   * The lanes (queues of short runs) that still accept runs, because in the last `fill` no other queued run needed
+   * their capacity.
+   */
   #open: readonly Lane[] = [];
 
   constructor(dependencies: PipelineDependencies) {
@@ -86,7 +92,7 @@ export class Pipeline {
     const task = this.#deps.stateStore.task(spec.taskId);
     if (result === null || spec.purpose !== 'run' || task === undefined) return;
     const isHandler = task.deployment?.handler != null;
-    // Such a run unpacks its archive first, and the execution time does not include the unpacking.
+    // A run of an uploaded archive unpacks the archive first, and the execution time does not include the unpacking.
     if (!isHandler && task.deployment === undefined && task.entry !== undefined) return;
     const decayedMs = DECAY * (this.#expectedMs.get(spec.taskId) ?? (isHandler ? 0 : UNKNOWN_PROGRAM_MS));
     this.#expectedMs.set(spec.taskId, Math.max(decayedMs, result.executionTimeNs / 1e6));
@@ -96,15 +102,22 @@ export class Pipeline {
     this.#expectedMs.delete(taskId);
   }
 
-  /** Opens a lane at a new placement if other runs could follow this run. Returns the placement to use. */
+  /**
+   * Opens a lane (a queue of short runs that share one reservation) at a new placement if other runs could follow this
+   * run. Returns the placement to use.
+   */
   open(run: Run, placement: Placement): Placement {
     return this.#depth(run) > 1 ? { ...placement, lane: this.#deps.random.id() } : placement;
   }
 
-  /** Yields the queued runs that join a lane. Call it after planning, and `hold` each run before taking the next. */
+  /**
+   * Yields the queued runs that join a lane (a worker's queue of short runs). Call it after planning, and `hold` each
+   * run before taking the next.
+   */
   *fill(queue: Queue<Run>): Generator<{ readonly run: Run; readonly placement: Placement }, void> {
     const { scheduler, demands, clock } = this.#deps;
-    // An instance with priority over the queued runs needs a free CPU, so old lanes are closed while one is waiting.
+    // An instance with priority over the queued runs needs a free CPU, so old lanes (queues of short runs) are closed
+    // while such an instance is waiting.
     const oldestMs = demands.lacksCapacity ? clock.monotonicMs() - BACKLOG_MS : Number.NEGATIVE_INFINITY;
     this.#open = [...this.#lanes.values()].filter(({ openedAtMs }) => openedAtMs >= oldestMs);
     const entries = queue[Symbol.iterator]();
@@ -125,7 +138,7 @@ export class Pipeline {
     }
   }
 
-  /** The shortest open lane that has room for the run. */
+  /** Returns a placement in the shortest open lane (queue of short runs) that has room for the run, or null. */
   find(run: Run): Placement | null {
     const depth = this.#open.length === 0 ? 0 : this.#depth(run);
     if (depth < 2) return null;
@@ -143,7 +156,7 @@ export class Pipeline {
     return best?.placement ?? null;
   }
 
-  /** Counts a run in the lane of its placement. Returns false if the placement has no lane. */
+  /** Counts a run in its lane (a worker's queue of short runs). Returns false if the placement has no lane. */
   hold(spec: Demand, { lane: id, node, domain, ways }: Placement, isCommitted: boolean): boolean {
     if (id === undefined) return false;
     const nowMs = this.#deps.clock.monotonicMs();
@@ -180,8 +193,8 @@ export class Pipeline {
   }
 
   /**
-   * Reserves a lane's capacity. The replicated state counts a lane that has a committed run. Any other lane must be
-   * held as pending.
+   * Reserves the capacity of a lane (a queue of short runs). The replicated state already counts a lane that has a
+   * committed run. Any other lane must be reserved as pending.
    */
   #reserve(lane: Lane): void {
     const { demand, placement, runs, committed } = lane;
@@ -192,8 +205,9 @@ export class Pipeline {
   }
 
   /**
-   * How many runs like this one a lane may hold. Runs with deadlines, preferences or speculation get no lane, because
-   * those options assume that a placed run starts at once.
+   * Returns how many runs like the given run may share a lane (a worker's queue of short runs on one reservation).
+   * Runs with deadlines, preferences or speculation get no lane, because those options assume that a placed run starts
+   * at once.
    */
   #depth({ spec, attempts }: Run): number {
     const expectedMs = this.#expectedMs.get(spec.taskId);
@@ -201,11 +215,12 @@ export class Pipeline {
     if (!supports(this.#deps.stateStore.featureLevel, 'pipelining')) return 0;
     const { startByMs, finishByMs, prefers, spread, race, rivalOf, inputs, outputs } = spec;
     if ((startByMs ?? finishByMs ?? prefers ?? spread ?? race ?? rivalOf) !== undefined) return 0;
-    // A guarantee is sized and recorded for each placement.
+    // A run with guaranteed cache ways is not pipelined, because its ways are sized and recorded for each placement.
     if (spec.choice && !isBestEffort(spec)) return 0;
     // Runs with a measured, reduced reservation share a CPU, which already hides the latency of their commits.
     if (this.#deps.measured.needOf(spec) !== null) return 0;
-    // File transfers are not part of the execution time.
+    // A run with input or output files is not pipelined, because its execution time does not include the file
+    // transfers.
     if (inputs?.length || outputs?.length) return 0;
     return Math.min(MAX_DEPTH, Math.floor(BACKLOG_MS / expectedMs));
   }

@@ -47,7 +47,7 @@ export class Reconciler {
 
   start(): void {
     this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#round());
-    // Poll every member at once, so that runs which an earlier master never dispatched do not wait.
+    // Poll every member at once, to find runs that an earlier master assigned but never dispatched.
     this.#round(Number.POSITIVE_INFINITY);
   }
 
@@ -117,8 +117,8 @@ export class Reconciler {
       // After a loss of leadership, the state may contain a later master's runs, which the response does not cover.
       if (!this.#stop) return;
       const isFromEarlierMaster = this.#deps.dispatcher.acknowledged(run) === null;
-      // The earlier master may never have sent the run. But if the node has restarted since, the run may have crashed
-      // the node.
+      // The earlier master may never have sent the run, so send it now. The exception is a node that has restarted
+      // since the assignment, because the run may have crashed that node.
       if (isFromEarlierMaster && run.state === 'assigned' && !predatesBoot(run))
         await this.#deps.dispatcher.send(run);
       else if (isFromEarlierMaster || acknowledged.has(keyOf(run))) gone.push(run);

@@ -42,8 +42,8 @@ const RETRY: ControlResponse = { type: 'not-master', master: null };
 /** A report stores at most one blob each for standard output and standard error. */
 const MAX_BLOBS_PER_REPORT = 2;
 /**
- * The inline output limit for a retried attempt. It is low because a run stays in memory with all its attempts until
- * it finishes.
+ * The inline output limit for a retried attempt. The limit is low because a run stays in memory with all its attempts
+ * until it finishes.
  */
 const RETRIED_INLINE_BYTES = 1024;
 
@@ -62,7 +62,7 @@ interface StoredBlobs {
  */
 export class ReportHandler {
   readonly #deps: ReportHandlerDependencies;
-  /** The runs whose start notice is being handled. `#reporting` has the runs whose final report is being handled. */
+  /** The runs whose start report is being handled. `#reporting` has the runs whose final report is being handled. */
   readonly #starting = new Set<string>();
   readonly #reporting = new Set<string>();
   readonly #stored = new Map<string, StoredBlobs>();
@@ -197,8 +197,8 @@ export class ReportHandler {
   }
 
   /**
-   * Drops the entries of finished attempts. It runs only when the map has doubled in size, because thousands of runs
-   * may report at once.
+   * Drops the entries of finished attempts. The sweep happens only when the map has doubled in size, because thousands
+   * of runs may report at once.
    */
   #sweep(): void {
     for (const [id, { from, fence }] of this.#stored)
@@ -228,9 +228,9 @@ const clampTime = (earliest: number, reported: number, latest: number): number =
   Math.max(earliest, Math.min(reported, latest));
 
 /**
- * A run's timestamps come from up to three clocks: the master that placed it, its node, and the master that records
- * its end. This shifts the node's timestamps together into the range between the two masters' timestamps, which keeps
- * both their order and the durations.
+ * A run's timestamps come from up to three clocks: the master that placed the run, the run's node, and the master that
+ * records its end. This function shifts the node's timestamps together into the range between the two masters'
+ * timestamps, which keeps both their order and the durations.
  */
 function alignTimestamps(
   { preparedAtMs, startedAtMs, executionTimeNs }: RunResult,

@@ -1,4 +1,4 @@
-/** Handles run requests: validates them, resolves idempotency keys, predicts the ways and admits the run. */
+/** Handles run requests: validates them, resolves idempotency keys, predicts the cache ways and admits the run. */
 
 import { parseAlias } from '../../../protocols/schema/alias.ts';
 import { supports } from '../../../protocols/schema/features.ts';
@@ -59,7 +59,7 @@ interface CacheAllocation {
   readonly choice: RunChoice | null;
   /** See `RunSpec.sensitive`. */
   readonly sensitive: boolean;
-  /** See `RunSpec.yields`. */
+  /** Set for a best-effort run, which releases its cache ways when cache is scarce. See `RunSpec.yields`. */
   readonly yields?: true;
 }
 
@@ -71,7 +71,10 @@ const share = (plan: WayPlan): CacheAllocation => ({
   ...(plan.yields && { yields: true }),
 });
 
-/** The fields in which a benchmark run differs from an ordinary run. Its `ways` are reserved. */
+/**
+ * The fields in which a benchmark run differs from an ordinary run. `ways` is the number of cache ways that the
+ * benchmark run reserves.
+ */
 export type MeasurePlan = Pick<RunSpec, 'ways' | 'measure' | 'pinnedTo' | 'timeLimitMs'> &
   Partial<Pick<RunSpec, 'idempotencyKey' | 'yields'>>;
 
@@ -98,7 +101,7 @@ export class RunService {
         ...comparedInput(spec, this.#deps.stateStore.task(spec.taskId), request),
         race: request.race === spec.race,
       });
-    // Resolve the key first, because the task may have been deleted since the original request.
+    // Resolve the idempotency key first, because the task may have been deleted since the original request.
     const { within = null } = request;
     const keyed = await resolveKey(this.#deps.history, request.idempotencyKey, {
       namespace: within,
@@ -120,7 +123,7 @@ export class RunService {
     return await this.#admit({ ...spec, ...(request.race && { race: true }) }, task, request, changed);
   }
 
-  /** Like `run`, but a function that was never benchmarked also runs, with an equal share of a domain's ways. */
+  /** Like `run`, but a function that was never benchmarked also runs, with an equal share of a domain's cache ways. */
   submit(request: SubmitRequest): Promise<Answer<Run>> {
     return this.#submit(request, (admit) => admit());
   }
@@ -140,8 +143,8 @@ export class RunService {
       request.taskId === undefined
         ? drawFunction(stateStore, { tenant, name: request.functionName }, this.#deps.random)
         : pinnedTask(stateStore, request.taskId);
-    // A retry may resolve to another version: after a deploy, a move of the alias or another draw of its weight.
-    // The name of a deleted task is no longer known.
+    // A retry may resolve to another version: after a deploy, a move of the alias or another random choice between the
+    // alias's versions. The name of a deleted task is no longer known.
     const isRequested = (task: Task | undefined) =>
       [undefined, request.functionName, parseAlias(request.functionName)?.functionName].includes(
         task?.name,
@@ -197,7 +200,7 @@ export class RunService {
     });
   }
 
-  /** Describes a call of a handler with its predicted ways, to size an instance. No run is created. */
+  /** Describes a call of a handler with its predicted cache ways, to size an instance. No run is created. */
   typicalCall(task: Task, sampledSize: number | null): RunSpec {
     const inputSize = predictedSize(this.#deps.stateStore.profiles(task.id), sampledSize);
     const call = {
@@ -304,7 +307,7 @@ function qualifierOf(task: Task, reference: string, featureLevel: number): Pick<
   return isQualified ? { qualifier: reference.slice(task.name.length + 1) } : {};
 }
 
-/** The tenant's quota of ways, including its parents' quotas. No run gets more ways than this. */
+/** The tenant's quota of cache ways, limited by the quotas of its parent tenants. No run gets more ways than this. */
 const maxWays = ({ tenants }: Pick<StateStore, 'tenants'>, tenant: string): number =>
   Math.max(1, ...[Math.min(...lineageOf(tenant).map((name) => tenants.get(name)?.limits.ways ?? MAX_WAYS))]);
 

@@ -40,7 +40,8 @@ export class RunTraces {
     switch (command.type) {
       case 'run-create': {
         const { spec } = command;
-        // A repeated request returns the existing run, so no run has this id.
+        // A repeated request returns the existing run instead of creating a run with this id, so there is no span to
+        // emit.
         if (stateStore.run(spec.id) === undefined) return;
         this.#emitChildSpan(spec, { name: 'commit', fromMs: spec.createdAtMs, toMs: clock.nowMs() });
         return;

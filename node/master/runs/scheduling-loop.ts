@@ -1,7 +1,7 @@
 /**
  * Admits runs and places queued ones. A new run is placed at once if capacity is free, and otherwise waits in the run
  * table. Any event that frees or adds capacity triggers a placement pass. Capacity is reserved from the moment of the
- * proposal, so that concurrent requests never get the same ways.
+ * proposal, so that concurrent requests never get the same cache ways.
  *
  * The file is long because it is also the one interface through which the other services query the scheduler.
  */
@@ -156,7 +156,10 @@ export class SchedulingLoop {
     return this.#state.shares.wayHeadroom(tenant);
   }
 
-  /** Whether a guaranteed run or a benchmark waits for exclusive ways that other work holds on the domain. */
+  /**
+   * Whether a run with a slowdown limit, or a benchmark, waits for exclusive cache ways that other work holds on the
+   * domain.
+   */
   awaitsWays(domain: DomainOffer): boolean {
     return this.#state.exclusive
       .values()
@@ -203,7 +206,7 @@ export class SchedulingLoop {
   /** Commits a new run only if it can start now on a node other than `except`. */
   async startElsewhere(candidate: Run, except: NodeId): Promise<boolean> {
     const assignment = this.#placeNow(candidate);
-    // Undo the planned placement. Soft filters fall back to the excluded node when no other node takes runs.
+    // Undo a placement on the excluded node. The scheduler falls back to that node when no other node takes runs.
     if (assignment?.node === except) this.#state.invalidate(except);
     if (assignment === null || assignment.node === except) return false;
     const { spec } = candidate;
@@ -214,13 +217,13 @@ export class SchedulingLoop {
     return outcome.ok && outcome.value.ok;
   }
 
-  /** Releases the capacity of a run that was ended by a command for another run. */
+  /** Releases the capacity of a run that ended as a side effect of a command for another run. */
   retire(run: Run): void {
     this.#state.track(run);
     this.#state.forget(run.spec.id);
   }
 
-  /** Stops an attempt on its node. The attempt's ways stay allocated until the node confirms. */
+  /** Stops an attempt on its node. The attempt's cache ways stay allocated until the node confirms. */
   abort({ spec, assignment }: Pick<Run, 'spec' | 'assignment'>): void {
     if (assignment === null) return;
     this.#state.offers.cancelled({ spec, assignment });
@@ -228,8 +231,8 @@ export class SchedulingLoop {
   }
 
   /**
-   * Places the queued runs that fit. It is cheap if the queue is empty or nothing has changed. Starving large runs are
-   * considered only on the periodic pass, and while a domain is reserved for such a run.
+   * Places the queued runs that fit. The call is cheap if the queue is empty or nothing has changed. Large runs that
+   * have waited too long are considered only on the periodic pass, and while a domain is reserved for such a run.
    */
   pump(considersStarving = this.#state.reservedDomains.size > 0): void {
     if (!this.#running || this.#state.isSettled) return;
@@ -341,7 +344,7 @@ export class SchedulingLoop {
       if (run === undefined) return;
       this.#state.track(run);
       if (run.assignment?.term === this.#deps.term()) void this.#deps.dispatcher.send(run);
-      // Runs behind this one may be placeable now.
+      // The runs behind this run in the queue may be placeable now.
       if (run.state === 'queued') this.#pumpSoon();
       return;
     }

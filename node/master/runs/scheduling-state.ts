@@ -63,9 +63,12 @@ export class SchedulingState {
   readonly scheduler: Scheduler;
   readonly pipeline: Pipeline;
   readonly nameOf = (node: NodeId): string => this.#deps.stateStore.member(node)?.name ?? node;
-  /** The domains that the last plan reserved for starving runs. They take no other runs, so that they empty. */
+  /**
+   * The domains that the last plan reserved for runs that have waited too long. These domains take no other runs, so
+   * they eventually become empty.
+   */
   readonly reservedDomains = new Set<string>();
-  /** The runs in the queue that need exclusive ways, oldest first. */
+  /** The runs in the queue that need exclusive cache ways, oldest first. */
   readonly exclusive = new Map<string, Run>();
   /** True while nothing has changed since the last plan, so that planning again would have no effect. */
   isSettled = false;
@@ -152,7 +155,7 @@ export class SchedulingState {
     return this.queue.within(tenant) + this.blocked.within(tenant) + this.pending.within(tenant);
   }
 
-  /** Invalidates a node's offers after its capacity or its allocations have changed. */
+  /** Invalidates the cached free capacity of a node after the node's capacity or its allocations have changed. */
   invalidate(node: NodeId): void {
     this.offers.touch(node);
     this.isSettled = false;

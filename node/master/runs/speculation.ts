@@ -15,7 +15,10 @@ import type { SchedulingLoop } from './scheduling-loop.ts';
 const PERIOD_MS = 1_000;
 /** The minimum elapsed time. A shorter run would finish before a speculative attempt could start. */
 const MIN_ELAPSED_MS = 5_000;
-/** The limit on new speculative attempts per period. If all runs are slow, no single node is at fault. */
+/**
+ * The limit on new speculative attempts per period. If all runs are slow, no single node is at fault, so second
+ * attempts would not help.
+ */
 const MAX_STARTS_PER_PERIOD = 8;
 
 export interface SpeculationDependencies {
@@ -114,7 +117,7 @@ export class Speculation {
     const { secretService, scheduler, clock, random, logger } = this.#deps;
     const { race: _race, retry: _retry, ...spec } = run.spec;
     const id = random.id();
-    // Secrets are bound to a run id, so they must be sealed again for the id of the speculative attempt.
+    // Secrets are bound to a run id, so the secrets must be encrypted again for the id of the speculative attempt.
     const opened = secretService.open(`run ${spec.id}`, spec.secrets);
     const sealed = opened.ok ? await secretService.seal(`run ${id}`, opened.value) : opened;
     if (!sealed.ok || this.#stop === null || run.assignment === null) return;

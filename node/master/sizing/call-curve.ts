@@ -12,7 +12,10 @@ export interface Expected {
 
 export type CallCurve = Required<Pick<Dispatch, 'slowdowns' | 'yields'>>;
 
-/** The curve by which a node chooses the function's cache class. A cache-insensitive function needs only one way. */
+/**
+ * Returns the slowdown curve by which a node chooses the function's cache class. A cache-insensitive function needs
+ * only one cache way.
+ */
 export function callCurveOf({ predictedCurve, waiting }: Expected): CallCurve {
   const wanted = gainsFromCache(predictedCurve) ? chooseWays(predictedCurve).needed : 1;
   return { slowdowns: predictedCurve.slowdown, yields: { wanted, waiting } };

@@ -1,6 +1,6 @@
 /**
  * Estimates how long a run would have taken alone with the whole cache: its actual time, minus the predicted cost of
- * the ways that it lacked. The curve does not cover contention for CPUs or memory bandwidth. Pure.
+ * the cache ways that the run lacked. The curve does not cover contention for CPUs or memory bandwidth. Pure.
  */
 import { quantileCurve } from '../../../predictor/choose-ways.ts';
 import type { CacheGeometry, Prediction } from '../../../predictor/types.ts';
@@ -52,7 +52,10 @@ export function estimateSlowdown(
 
 const FLAT: Curve = { slowdown: [1], quantiles: [] };
 
-/** The range of ways that the run effectively had. With shared ways, that is anything from one to all. */
+/**
+ * Returns the range of cache ways that the run effectively had. If the ways were shared, the range is from one way to
+ * all ways.
+ */
 function effectiveWays({ enforcement, usualWays, neighbours }: RunResult, allocated: number, all: number) {
   const exactly = (ways: number, basis: string) => ({ fewest: ways, likely: ways, most: ways, basis });
   const about = (likely: number, basis: string) => ({ fewest: 1, likely, most: all, basis });

@@ -25,7 +25,7 @@ const MAX_TASKS = 512;
 
 export interface TrainingView {
   readonly running: { readonly sinceMs: number; readonly learned: LearnedFrom } | null;
-  /** The outcome of the last training under this master; null if there was none. */
+  /** The outcome of the last model training under this master; null if there was none. */
   readonly last: string | null;
 }
 
@@ -123,8 +123,8 @@ export class Trainer {
     const { version, name } = host.info();
     const { current } = stateStore.models;
     if (version === null) return `the predictor in use (${name}) has no weights that could be trained`;
-    // If the master had any other model version, the candidate would be compared with a model that the cluster does
-    // not use.
+    // If the master had not loaded the cluster's current model version, the candidate would be compared with a model
+    // that the cluster does not use.
     if (version === current) return null;
     return `the master uses version ${version} of the model and does not have version ${current} yet; try again later`;
   }

@@ -17,8 +17,8 @@ export interface TrainingRule {
 export const TRAINING_RULE: TrainingRule = { newTasks: 4, newPoints: 0.2, intervalMs: 300_000 };
 
 /**
- * Counts a task's distinct points from cache-aware measurements. It returns 0 unless some curve has at least two way
- * counts. Repeated timings of a point count once.
+ * Counts a task's distinct points from cache-aware measurements. Returns 0 unless some curve was measured with at
+ * least two different numbers of cache ways. Repeated timings of a point count once.
  */
 export function cachePoints(profiles: readonly Profile[], runTimes: readonly RunTimes[]): number {
   const curves = new Map<string, Set<number>>();

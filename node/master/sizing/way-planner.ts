@@ -1,4 +1,4 @@
-/** Decides how many ways a run needs: it feeds the task's measurements to the model, and explains the choice. */
+/** Decides how many cache ways a run needs: it feeds the task's measurements to the model, and explains the choice. */
 
 import {
   chooseWays,
@@ -56,9 +56,9 @@ export interface WayPlan {
   readonly evidence: Evidence;
   readonly prediction: Prediction;
   readonly model: PredictorInfo;
-  /** False if the run gains nothing from dedicated ways, and so can use the shared pool. */
+  /** False if the run gains nothing from dedicated cache ways, and so can use the shared pool. */
   readonly sensitive: boolean;
-  /** Whether the run is best effort, and so gives up its ways when cache is scarce. */
+  /** Whether the run is best effort, and so releases its cache ways when cache is scarce. */
   readonly yields: boolean;
 }
 
@@ -72,9 +72,11 @@ export interface WayPlannerDependencies {
   readonly logger: Logger;
 }
 
-/** How long a forecast is cached. A busy function needs hundreds a second, and each run adds a new timing. */
+/**
+ * How long a forecast is cached. A busy function needs hundreds of forecasts a second, and each run adds a new timing.
+ */
 const FORECAST_TTL_MS = 500;
-/** Below this number of timings, each new one can change the forecast, and so invalidates the cached one. */
+/** Below this number of timings, each new timing can change the forecast, and so invalidates the cached forecast. */
 const FEW_TIMES = 16;
 
 /** A task's measurements, and the model's prediction for one input size. */
@@ -82,15 +84,18 @@ interface Forecast {
   readonly evidence: Evidence;
   readonly prediction: Prediction;
   /**
-   * The prediction from cache-aware profilers alone, since only they can show that a task is insensitive to cache.
-   * Null if there is none.
+   * The prediction from cache-aware profilers alone, since only those profilers can show that a task is insensitive to
+   * cache. Null if there is no such measurement.
    */
   readonly cacheAware: Prediction | null;
   /** Derived from `cacheAware`. All callers get the same object, so that they can cache results by its identity. */
   readonly expected: Expected | null;
 }
 
-/** Nodes hand out spare ways once a second. A run that is shorter than this gets extra ways from the start. */
+/**
+ * Nodes hand out spare cache ways only once a second. A run shorter than this is therefore allocated extra ways when
+ * it is placed.
+ */
 const LONG_SECONDS = 2;
 
 const NEVER_BENCHMARKED =
@@ -101,7 +106,9 @@ const ONLY_TIMED =
 
 export class WayPlanner {
   readonly #deps: WayPlannerDependencies;
-  /** The start time of each task's latest drift, so that a drift is logged only once. */
+  /**
+   * The start time of each task's latest drift (a change in its run times), so that each drift is logged only once.
+   */
   readonly #loggedDrifts = new Map<string, number>();
   readonly #forecasts: TtlCache<Forecast>;
   readonly #capacity: ClusterCapacity;
@@ -118,7 +125,8 @@ export class WayPlanner {
     const { stateStore, predictor } = this.#deps;
     const profiles = stateStore.profiles(task.id);
     const { typical: domain, freeWays } = this.#capacity.view();
-    // Right after an election no node may have reported yet. The benchmark's machine then represents the cluster.
+    // Right after an election no node may have reported its cache yet. The cache of the machine that ran the benchmark
+    // is then used instead.
     const geometry = domain ?? profiles[0] ?? { ways: 1, wayBytes: 1 };
     const { evidence, prediction, cacheAware } = this.#forecast(task, request, geometry, profiles);
     const maxSlowdown = request.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN;
@@ -131,7 +139,8 @@ export class WayPlanner {
     };
     const choice = cacheAware === null ? null : chooseWays(cacheAware, options);
     const isGuaranteed = request.maxSlowdown !== null && choice !== null;
-    // A guaranteed run always gets a partition, because the shared pool cannot guarantee even one way.
+    // A run with a slowdown limit always gets its own partition, because the shared pool cannot guarantee even one
+    // cache way.
     const sensitive =
       isGuaranteed ||
       choice?.ways !== 1 ||
@@ -155,8 +164,8 @@ export class WayPlanner {
   }
 
   /**
-   * Plans a run whose input size was guessed. The run gets an equal share of the ways. With a slowdown limit, it gets
-   * at least the ways that the largest benchmarked size needs.
+   * Plans a run whose input size was guessed. The run gets an equal share of the cache ways. With a slowdown limit,
+   * the run gets at least the ways that the largest benchmarked size needs.
    */
   #planGuessed(task: Task, { command, maxSlowdown }: WayRequest): WayPlan {
     const sizes = this.#deps.stateStore.profiles(task.id).map(({ inputSize }) => inputSize);
@@ -177,13 +186,19 @@ export class WayPlanner {
     return Math.max(1, Math.floor(ways / Math.max(1, this.#capacity.view().typical?.cpus ?? 1)));
   }
 
-  /** Whether the node will lend the run spare ways. Allocating those ways up front would keep them from other runs. */
+  /**
+   * Whether the node will lend the run spare cache ways. Allocating those ways up front would keep them from other
+   * runs.
+   */
   #getsSpareWays({ fullCacheSeconds }: Prediction, seen: Prediction | null): boolean {
     const isLong = (fullCacheSeconds ?? 0) >= LONG_SECONDS;
     return isLong && seen !== null;
   }
 
-  /** The predicted slowdown with 1, 2, … ways of `cache`; null if more than `ways` are not known to help. */
+  /**
+   * Returns the predicted slowdown with 1, 2, … ways of `cache`; null unless the run is known to gain from having more
+   * than `ways` ways.
+   */
   slowdowns(spec: RunSpec, ways: number, cache: CacheGeometry): readonly number[] | null {
     if (spec.choice === null || !spec.sensitive) return null;
     const slowdown = this.expected(spec, cache)?.predictedCurve.slowdown;
@@ -207,8 +222,8 @@ export class WayPlanner {
   }
 
   /**
-   * The curve for the direct calls that a block serves. The curve is predicted whenever it is requested, so it follows
-   * later benchmarks.
+   * The cache curve for the direct calls that a block of processes serves. The curve is predicted on every request, so
+   * it follows later benchmarks.
    */
   callCurve(block: RunSpec, cache: CacheGeometry): CallCurve | null {
     const { taskId, command } = block;
@@ -274,7 +289,7 @@ export class WayPlanner {
   }
 }
 
-/** The choice in the form that is stored with the run. */
+/** Returns the choice of cache ways in the form that is stored with the run. */
 export function recordedChoice({ choice, maxSlowdown, model }: WayPlan): RunChoice | null {
   if (choice === null) return null;
   const { needed, ways, expected, atMost } = choice;
@@ -311,7 +326,7 @@ export function viewDrift(drift: Drift | null): DriftView | null {
   return { sinceMs, inputSize, ways, beforeSeconds, afterSeconds, message: describeDrift(drift) };
 }
 
-/** The evidence for the task's usual command. */
+/** Returns the measurements of the task's usual command, as input for the predictor. */
 export function taskEvidence(stateStore: StateStore, task: Task, nowMs: number): Evidence {
   return evidenceOf(stateStore.profiles(task.id), runTimesOf(stateStore, task, null), nowMs);
 }

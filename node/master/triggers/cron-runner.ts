@@ -103,7 +103,8 @@ export class CronRunner {
       const skipped = reason ?? failure?.message;
       if (skipped !== undefined) await this.#skip(schedule, step.dueAtMs, skipped);
     } catch (error) {
-      // An error in one schedule must not crash this master, and then each of its successors.
+      // An error in one schedule must not crash this master, because the same error would then crash each later
+      // master.
       logger.error(
         { err: error, schedule: schedule.name, tenant: schedule.tenant },
         'schedule could not be processed',

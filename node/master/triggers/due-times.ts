@@ -5,7 +5,7 @@ import { type CronExpression, parseCron } from '../../lib/cron.ts';
 /** A run that is this late still counts as on time, to allow for an election or a briefly full queue. */
 const ON_TIME_MS = 60_000;
 /**
- * With `missed: all`, due times older than this are not caught up, unless such a time is the schedule's latest due
+ * With `missed: all`, a missed due time that is older than this gets no run, unless it is the schedule's latest due
  * time.
  */
 const CATCH_UP_MS = 86_400_000;

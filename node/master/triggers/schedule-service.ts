@@ -23,7 +23,10 @@ import { requireOptions } from '../runs/option-checks.ts';
 import type { CronRunner } from './cron-runner.ts';
 import { nextDue } from './due-times.ts';
 
-/** The master checks every schedule each second, and every node holds them in memory. */
+/**
+ * The number of schedules is limited, because the master checks every schedule each second, and every node holds all
+ * schedules in memory.
+ */
 export const MAX_SCHEDULES = 1_000;
 
 export interface ScheduleView extends ScheduleState {

@@ -14,7 +14,7 @@ import { type Propose, unavailable } from '../propose.ts';
 import type { WebhookRequest } from '../requests.ts';
 import type { WebhookSender } from './webhook-sender.ts';
 
-/** Every webhook is checked whenever a run finishes. */
+/** The number of webhooks is limited, because every webhook is checked whenever a run finishes. */
 const MAX_WEBHOOKS = 100;
 
 export interface WebhookView extends WebhookState {
@@ -89,7 +89,8 @@ export class WebhookService {
       return fail({ code: 'CONFLICT', message });
     }
     if (request.tenant === undefined) return null;
-    // An older member would ignore the tenant and, as master, send the webhook the runs of every tenant.
+    // A member of an older release would ignore the webhook's tenant. As master, that member would send the runs of
+    // every tenant to the webhook.
     const gate = requireFeature('tenantNames', this.#deps);
     return gate.ok ? null : gate;
   }

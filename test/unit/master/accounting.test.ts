@@ -1,4 +1,4 @@
-/** The master and a node count allocated ways alike, so the master neither overbooks nor wastes ways. */
+/** The master and a node count allocated cache ways alike, so the master neither overbooks nor wastes ways. */
 
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
@@ -27,10 +27,10 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 3, arbitrary: fc.record({ end: fc.nat(20) }) },
 );
 
-/** Enough CPUs that only ways limit placement. */
+/** Enough CPUs that only cache ways limit placement. */
 const CPUS = Array.from({ length: 100 }, (_, cpu) => cpu);
 
-/** No two free ways are adjacent, but the pool can grow by one way on either side for a waiting run. */
+/** No two free cache ways are adjacent, but the shared pool can grow by one way on either side for a waiting run. */
 const WAITS_BETWEEN_PARTITIONS: [Step[], number, 1 | 2] = [
   [
     { ways: 1, sensitive: false },
@@ -93,11 +93,11 @@ for (const [name, make] of NODES) {
             const sensitive = 'sensitive' in todo ? todo.sensitive : true;
             const request = { runId: `r${index}`, attempt: 1, domain: 0, ways, sensitive };
             const answer = await rig.drive(partitions.acquire(request));
-            // Skip requests for more ways than the domain has, which the master never makes.
+            // Skip requests for more cache ways than the domain has, because the master never makes such requests.
             if (placed === null && ways > view.ways) continue;
             const told = `${JSON.stringify(request)} with ${JSON.stringify(view)}`;
             assert.ok(answer.ok || placed === null, `overbooked: ${told}`);
-            // A node accepts every best-effort run, if necessary without ways of its own.
+            // A node accepts every best-effort run, if necessary without dedicated cache ways.
             assert.ok(placed !== null || !answer.ok || !sensitive, `wasted: ${told}`);
             if (answer.ok && placed === null) await partitions.release(answer.value);
             if (placed === null) continue;

@@ -497,7 +497,7 @@ describe('as a member', () => {
     await settled();
     const announced = { type: 'admit', member: newMemberOf(SELF, own) };
     assert.deepEqual(world.calls[0]?.request, announced);
-    // A new API token is announced too, or no other node would know the token.
+    // A new API token is announced to the master too, because no other node would know the token otherwise.
     apply({ type: 'member-put', member: member(SELF, { apiToken: '6'.repeat(64) }) });
     clock.advance(1_000);
     await settled();

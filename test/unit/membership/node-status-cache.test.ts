@@ -7,7 +7,7 @@ import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
 const FAR = Number.MAX_SAFE_INTEGER;
-/** The largest timestamp that a notice can contain. */
+/** The largest timestamp that a capacity report can contain. */
 const FAR_FUTURE = 8_640_000_000_000_000;
 
 function setUp() {

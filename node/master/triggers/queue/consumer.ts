@@ -51,7 +51,7 @@ export class QueueConsumer {
   readonly #logger: Logger;
   readonly #stopping = new AbortController();
   readonly #unfinished = new Set<Job>();
-  /** Jobs whose delivery belongs to the current session and is not settled. */
+  /** Jobs whose delivery belongs to the current broker session, and is not yet acknowledged or rejected. */
   readonly #held = new Set<Job>();
   /** Jobs whose message went back to the queue, oldest first. A job continues when its message is redelivered. */
   #requeued: { readonly fingerprint: string; readonly job: Job }[] = [];

@@ -1,6 +1,6 @@
 /**
- * The work for one message: its run, its reply and its dead letter. A job outlives the session that delivered the
- * message, so that it can retry a failing step without taking the message from the queue again.
+ * The work for one message: its run, its reply and its dead letter. A job outlives the broker session that delivered
+ * the message, so that the job can retry a failing step without taking the message from the queue again.
  */
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
 import type { Trigger } from '../../../../protocols/schema/trigger.ts';
@@ -25,8 +25,8 @@ export class Job {
   /** The error after which the current step is being retried, or null. */
   stall: unknown = null;
   /**
-   * The job's outcome, which is set once only settling the delivery remains. `failure` says why the message was
-   * dead-lettered.
+   * The job's outcome, which is set once only acknowledging or rejecting the delivery remains. `failure` says why the
+   * message was dead-lettered.
    */
   outcome: { readonly failure: string | null } | null = null;
 
@@ -56,8 +56,8 @@ export class Job {
   }
 
   /**
-   * Settles the delivery with the broker. Returns false if the job has not finished, or the delivery's session has
-   * ended.
+   * Acknowledges or rejects the delivery at the broker. Returns false if the job has not finished, or the delivery's
+   * session has ended.
    */
   settle(): boolean {
     if (this.outcome === null) return false;

@@ -14,7 +14,7 @@ export const fingerprintOf = ({ id, replyTo, correlationId, failures, body }: Me
 /**
  * Returns the idempotency key of a message's run. The key is the same on every master and in every release.
  * @param id the message's id, or a random one if it has none
- * @param repeat counts the runs of a dead letter that comes back with an unchanged number of failures
+ * @param repeat distinguishes the runs of a dead-lettered message that is republished with an unchanged failure count
  */
 export function runKey(
   triggerId: string,

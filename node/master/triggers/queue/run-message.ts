@@ -37,7 +37,7 @@ const INVALID: ReadonlySet<ApiFailure['code']> = new Set([
 
 interface Received {
   readonly message: Message;
-  /** The message's id, or a random one. */
+  /** The message's id, or a random id if the message has none. */
   readonly id: string;
   readonly trigger: Trigger;
   readonly atMs: number;
@@ -48,7 +48,8 @@ export async function startRun(
   { message, id, trigger, atMs }: Received,
   { runs }: MessageDependencies,
 ): Promise<Answer<Run | MessageResult>> {
-  // Binary values arrive with replacement characters: two ids could look equal, and a reply would go astray.
+  // Reject binary ids and reply addresses, because they arrive with replacement characters. Two ids could then look
+  // equal, and a reply would go to the wrong place.
   if ([message.id, message.replyTo, message.correlationId].some((text) => text?.includes('\ufffd')))
     return succeed({ reply: null, failure: 'message_id, reply_to and correlation_id must be UTF-8 text' });
   const event = eventOf(message.body);
@@ -64,8 +65,9 @@ export async function startRun(
       secrets: [],
       idempotencyKey: runKey(trigger.id, id, message, repeat),
     });
-    // RabbitMQ 4 resets a message's failure count whenever a client republishes a dead letter. The key may therefore
-    // belong to an earlier return of the message, whose body may have been corrected since.
+    // RabbitMQ 4 resets a message's failure count whenever a client republishes a dead letter. The idempotency key may
+    // therefore belong to the run of an earlier republication, and the message's body may have been corrected since
+    // that run.
     const isSpent = submitted.ok
       ? hadFailed(submitted.value, atMs)
       : submitted.error.code === 'CONFLICT' && repeat === 0;

@@ -12,7 +12,7 @@ import { type Propose, unavailable } from '../../propose.ts';
 import { requireOptions } from '../../runs/option-checks.ts';
 import { type ConsumerDependencies, type ConsumerStatus, QueueConsumer } from './consumer.ts';
 
-/** Each trigger has its own broker connections from the master. */
+/** The number of triggers is limited, because the master opens separate broker connections for each trigger. */
 const MAX_TRIGGERS = 100;
 
 export interface TriggerRequest {
@@ -58,7 +58,8 @@ export class TriggerService {
   }
 
   /**
-   * A health warning about failing triggers, or null. It names no trigger or broker, because every tenant can read it.
+   * A health warning about failing triggers, or null. The warning names no trigger or broker, because every tenant can
+   * read health warnings.
    */
   get healthWarning(): string | null {
     const count = [...this.#consumers.values()].filter(({ status }) => status.error !== null).length;

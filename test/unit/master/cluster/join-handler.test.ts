@@ -249,7 +249,7 @@ test('a worker token creates non-voting members, by join or by invitation', asyn
   const invited = peerId('invited');
   assert.ok((await joinHandler.admitInvited(tokenId(TOKEN), row(invited))).ok);
   for (const id of [STRANGER, invited]) assert.equal(stateStore.member(id)?.mayVote, false);
-  // Announcing a change does not grant a vote either.
+  // A member that announces a change to its row does not become a voter either.
   assert.equal(await send(STRANGER, { type: 'admit', member: row(STRANGER, { name: 'x' }) }), 'ok');
   assert.equal(stateStore.member(STRANGER)?.mayVote, false);
 });

@@ -124,7 +124,7 @@ export function setUp(t: TestContext) {
     return own;
   }
 
-  /** Deploys, and answers every build step with the same lock and environment. */
+  /** Deploys, and answers every build step with the same lock file and environment. */
   async function complete(...request: Parameters<typeof deploy>) {
     const stages: unknown[] = [];
     const stop = stateStore.onApplied((command) => {

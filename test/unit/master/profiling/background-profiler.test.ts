@@ -21,7 +21,7 @@ const PROFILE: Profile = {
   points: [{ ways: 16, seconds: [1] }],
 };
 
-/** A background profiler over a real state store. Its benchmark runs last until `work` finishes them. */
+/** A background profiler over a real state store. A benchmark run stays unfinished until `work` finishes it. */
 function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();

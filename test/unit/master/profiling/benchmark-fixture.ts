@@ -42,7 +42,7 @@ export interface RunOutcome {
   readonly processes?: ProcessCensus;
   /** The misses in the simulated cache. */
   readonly llMisses?: number;
-  /** The times for all way counts, from one execution. */
+  /** The times for every number of cache ways, from one execution. */
   readonly curve?: Measurement['curve'];
   /** Bytes per second, as measured by hardware counters. */
   readonly bandwidth?: number;
@@ -61,8 +61,8 @@ export class Bench {
   domains: readonly DomainOffer[] = [DOMAIN];
   execute: (measure: Measure | null, inputSize: number) => RunOutcome | 'never' = () => ({});
   /**
-   * A predictor without prior knowledge: it assumes that a way count may be too small unless a measured point shows
-   * otherwise.
+   * A predictor without prior knowledge: it assumes that a number of cache ways may be too small unless a measured
+   * point shows otherwise.
    */
   predict = ([known]: readonly MeasuredCurve[], { ways }: CacheGeometry): Prediction => {
     const full = known?.points.at(-1)?.seconds[0] ?? 1;

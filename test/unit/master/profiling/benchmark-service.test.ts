@@ -93,7 +93,7 @@ describe('a benchmark', () => {
       const ways = answer.value.points.map((point) => point.ways);
       assert.deepEqual(bench.measured.slice(0, 2), [null, 20]);
       assert.ok(bench.measured.length <= 1 + executions, `${bench.measured}`);
-      // Bisecting 20 ways takes the full cache and five more executions.
+      // Bisecting 20 cache ways takes one execution with the full cache and five more executions.
       if (executions === 6) assert.ok(ways.includes(edge) && ways.includes(edge - 1), `${edge}: ${ways}`);
       else assert.equal(bench.measured.length, 1 + executions);
     }
@@ -147,7 +147,7 @@ describe('the auto profiler', () => {
     bench.domains = [DOMAIN, busy, { ...DOMAIN, node: 'b', domain: 2, freeWays: 9 }];
     await bench.benchmark();
     assert.deepEqual(bench.plans[0]?.pinnedTo, { node: 'b', domain: 2 });
-    // A domain whose ways are all held by other programs looks idle, but cannot be used.
+    // A domain whose cache ways are all held by other programs looks idle, but cannot be used.
     bench.plans.length = 0;
     bench.domains = [{ ...DOMAIN, node: 'b', domain: 3, ways: 0, freeWays: 0 }, busy];
     await bench.benchmark();

@@ -7,10 +7,13 @@ import { handlerTask } from '../../../builders/handler-task.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
 
-/** The input size that has a cache curve. A run of this size needs two ways. */
+/** The input size that has a cache curve. A run of this size needs two cache ways. */
 const PROFILED_SIZE = 77;
 
-/** One node and a handler with a known duration. At 30 ms a lane holds three runs. */
+/**
+ * One node and a handler with a known duration. At 30 ms per run, a lane (a worker's queue of short runs) holds three
+ * runs.
+ */
 async function warmedUp({ cpus = 1, level = 3, runMs = 30 } = {}) {
   const rig = setUp({
     queueLimit: 1000,
@@ -172,7 +175,7 @@ test('tenants share lanes by weight, and are not charged for waiting in them', a
   }
   const { runs, wayMs } = stateStore.tenants.account('heavy') ?? assert.fail();
   assert.ok(runs >= 70 && runs <= 80, `${runs} of 100 runs`);
-  // Each run holds the lane for 30 ms, plus the 1 ms by which `end` advances the clock.
+  // Each run holds the shared reservation for 30 ms, plus the 1 ms by which `end` advances the clock.
   assert.equal(Math.round(wayMs / runs / 4), 31);
 });
 

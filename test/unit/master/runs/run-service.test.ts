@@ -157,7 +157,7 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
     for (const over of [false, true]) {
       if (over) apply({ type: 'run-cancel', runId: 'run-1', atMs: 5 });
       assert.equal(await submit(1, [{ name: 'A', value: a }]), 'run-1');
-      // Only names and sizes are stored, so the two values cannot be distinguished.
+      // Only the names and sizes of secrets are stored, so the two secret values cannot be distinguished.
       assert.equal(await submit(1, [{ name: 'A', value: b }]), 'run-1');
       assert.equal(await submit(1, [{ name: 'A', value: a.subarray(1) }]), 'CONFLICT');
       assert.equal(await submit(1, [{ name: 'B', value: a }]), 'CONFLICT');

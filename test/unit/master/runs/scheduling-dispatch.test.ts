@@ -45,7 +45,7 @@ describe('a node that could not start a run', () => {
     };
     assert.equal(await placed('r2', 'python3 -O'), second);
     assert.equal(await placed('r3'), second);
-    // Runs that exceed the other node's capacity wait, and runs of other programs overtake them.
+    // The runs that do not fit on the other node have to wait, and runs of other programs overtake them.
     for (const id of ['r4', 'r5']) await placed(id);
     assert.equal(stateStore.run('r5')?.state, 'queued');
     assert.equal(await placed('r6', 'node'), first);

@@ -89,7 +89,8 @@ describe('admission', () => {
     await scheduler.admit(spec('measured', { ways: 2, measure, pinnedTo, purpose: 'benchmark' }));
     await scheduler.admit(spec('beside', { ways: 1 }));
     const states = () => ['before', 'measured', 'beside'].map((id) => stateStore.run(id)?.state);
-    // FakeClock starts long after the runs were created, so the measurement is starving and cannot be overtaken.
+    // FakeClock starts long after the runs were created, so the measurement run has already waited too long to be
+    // overtaken.
     assert.deepEqual(states(), ['assigned', 'queued', 'queued']);
     apply(finish('before'));
     clock.advance(1);

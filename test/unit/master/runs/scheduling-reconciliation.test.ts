@@ -124,7 +124,7 @@ test('the incrementally counted free ways always equal a full recount', async ()
         clock.advance(1);
         await settled();
       }
-      // A fresh notice confirms that the cancelled programs have exited.
+      // A fresh capacity report from the node confirms that the cancelled programs have exited.
       clock.advance(1);
       reportAll();
       const known = nodes.map((node) => ({ ...node, takesRuns: !stateStore.isDrained(node.node) }));

@@ -26,8 +26,8 @@ class MeasuredPredictor extends CurveFitPredictor {
 }
 
 /**
- * A block that was placed before any benchmark. `curve` returns the wanted ways and the one-way slowdown in the
- * block's dispatch.
+ * A block of processes that was placed before any benchmark. `curve` returns two values from the block's dispatch: the
+ * wanted cache ways, and the slowdown with one way.
  */
 function blockWith(changes: Partial<RunSpec>) {
   const { stateStore, apply, statusCache, clock, scheduler } = setUp();

@@ -1,4 +1,6 @@
-/** The pure parts of a guarantee: its correction, its load estimate, its plan and its evidence. */
+/**
+ * The pure parts of a cache guarantee: its correction, its load estimate, its plan and its collection of call times.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TICK_MS } from '../../../../node/invoke/policy.ts';
@@ -20,7 +22,8 @@ import { FakeClock } from '../../../support/fake-clock.ts';
 import { enforcing, samples } from './guarantees-fixture.ts';
 
 /**
- * A first window of 125 ms sets the reference to 100 ms and the limit to 150 ms. Below 125 ms, a way can be removed.
+ * A first window of calls that take 125 ms sets the whole-cache time to 100 ms and the limit to 150 ms. Below 125 ms,
+ * a cache way can be removed.
  */
 const CONDITIONS: Conditions = {
   ...{ inputSize: 1, ways: 4, maxSlowdown: 1.5, predictedSlowdown: 1.25 },

@@ -1,4 +1,4 @@
-/** Guarantees over a real state store, ledger and scheduler. By default, a process needs 4 of 16 ways. */
+/** Cache guarantees over a real state store, ledger and scheduler. By default, a process needs 4 of 16 ways. */
 import { Guarantees } from '../../../../node/master/instances/guarantees.ts';
 import { InstanceLedger } from '../../../../node/master/instances/ledger.ts';
 import { NOTHING_KNOWN } from '../../../../predictor/types.ts';
@@ -22,7 +22,7 @@ export const enforcing = (node = NODE_A, cpus = 4): CapacityNotice => ({
   featureLevel: SUPPORTED_LEVEL,
 });
 
-/** A curve that is twice as slow with fewer than `needed` ways. */
+/** A curve that is twice as slow with fewer than `needed` cache ways. */
 const cliffAt = (needed: number, ways: number): number[] =>
   Array.from({ length: ways }, (_, at) => (at + 1 < needed ? 2 : 1));
 
@@ -43,7 +43,7 @@ export function guaranteed(nodes = [enforcing()], curveOf = cliffAt) {
     new Guarantees({
       ...{ ...common, ledger, term: () => 1, domains: () => scheduler.domains() },
       random: { next: () => 0, id: () => `g${++ids}` },
-      // The input size is the number of ways that a process needs.
+      // In these tests, the input size is the number of cache ways that a process needs.
       planner: {
         expected: ({ taskId, inputSize }, { ways }) =>
           stateStore.profiles(taskId).length === 0
@@ -74,7 +74,7 @@ export function guaranteed(nodes = [enforcing()], curveOf = cliffAt) {
       assignment: assignment({ node }),
       ...{ state: 'active', isAllocated: false, processes },
     });
-  /** A function with a target of 1.1 and one block. */
+  /** Deploys a function with a slowdown target of 1.1 and one block of processes. */
   const deploy = async (name: string, { size = 4 as number | null, changes = {} as Partial<Task> } = {}) => {
     const task = { ...handlerTask(name), settings: { maxSlowdown: 1.1 }, ...changes };
     apply({ type: 'task-create', task });
@@ -89,7 +89,7 @@ export function guaranteed(nodes = [enforcing()], curveOf = cliffAt) {
     await settled();
   };
   const records = ({ id }: Task) => stateStore.instances.ofTask(id).filter(isGuarantee);
-  /** The ways of each of the task's active guarantees. */
+  /** The cache ways of each of the task's active guarantees. */
   const ways = (task: Task) =>
     records(task).flatMap((each) => (each.state === 'active' ? each.assignment.ways : []));
   /** Removes the draining records, as if their nodes had confirmed. */

@@ -91,7 +91,7 @@ test("a tenant's way limit caps a guarantee, and a lowered limit or spent quota 
       type: 'tenant-put',
       tenant: { name: 't', weight: 1, limits: { ...NO_LIMITS, ...limits }, createdAtMs: 1 },
     });
-  // Each of the block's eight processes counts as one way.
+  // Each of the block's eight processes counts as one cache way.
   limit({ ways: 8 + 6 });
   const task = await deploy('f', { changes: { tenant: 't' } });
   report(task, 3);
@@ -203,7 +203,9 @@ for (const [what, changes] of [
     assert.ok(!scheduler.waitOf(blocked.value)?.why.includes(HELD_BY_CALLS));
   });
 
-/** Feeds windows of calls whose CPU time depends on the ways, and returns the guarantee's ways after each window. */
+/**
+ * Feeds windows of calls whose CPU time depends on the cache ways, and returns the guarantee's ways after each window.
+ */
 async function corrected(windows: readonly ((ways: number) => number)[], cache = {}) {
   const { deploy, ways, report, pass } = guaranteed();
   const task = await deploy('f');

@@ -14,7 +14,7 @@ const CURVE = {
   ],
 };
 
-/** A run that took 12 s with two of four ways. */
+/** A run that took 12 s with two of four cache ways. */
 const ran = (changes: Partial<RunResult>): Run => ({
   ...createRun(specOf(), { node: 'a', domain: 0, ways: 2, term: 1, attempt: 1, atMs: 1 }),
   state: 'succeeded',

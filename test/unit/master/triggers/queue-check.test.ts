@@ -5,7 +5,7 @@ import { problemOf } from '../../../../node/net/amqp-queue-check.ts';
 const problem = (code: number, message: string) =>
   problemOf('q', Object.assign(new Error(message), { code }));
 
-// The first two refusals are those of RabbitMQ 3.10.8.
+// The first two error messages in this test are the ones that RabbitMQ 3.10.8 sends.
 test('the queue check concludes that a queue is not a stream only if the broker refuses the stream offset', () => {
   assert.equal(
     problem(
