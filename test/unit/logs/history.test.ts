@@ -154,7 +154,7 @@ for (const fault of ['reserve', 'failing writes'])
   });
 
 for (const when of ['up', 'down'])
-  test(`a new function sees no logs of a same-named one deleted while the node was ${when}`, async (t) => {
+  test(`a new function sees no logs of its namesake that was deleted while the node was ${when}`, async (t) => {
     const rig = await setUp(t);
     const namesake = { ...f, id: 'later' };
     rig.print(f, 'secret');

@@ -39,7 +39,7 @@ test('log pages contain every entry once and in order, even if nodes stop at dif
   );
 });
 
-test("merging logs filters an older node's entries, and keeps an unreachable node's cursor", () => {
+test("merging logs filters entries from a node of an older release, and keeps an unreachable node's cursor", () => {
   const parts = [{ member: member('old'), log: { entries: [entry(1), entry(2), entry(3)] } }];
   const { entries, cursor, gaps } = combineLogs(parts, { search: 'LINE 2' }, parseCursor('down-9'));
   assert.deepEqual([entries.map(({ text }) => text), cursor], [['line 2'], 'down-9.old-3']);

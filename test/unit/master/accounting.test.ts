@@ -114,7 +114,7 @@ for (const [name, make] of NODES) {
   });
 }
 
-test('the master and the node agree that sixteen cache-insensitive runs share four ways', async () => {
+test('the master and the node agree that sixteen cache-insensitive runs share four cache ways', async () => {
   await using rig = new Rig();
   const node = await rig.node();
   const held: Holder[] = [];
@@ -142,7 +142,7 @@ test('the master and the node agree that sixteen cache-insensitive runs share fo
   assert.equal(place(specOf({ ways: 6 }), look())?.ways, 6, 'the other ways can still be allocated');
 });
 
-test('a node reports the same total ways while ways are being allocated or released', async () => {
+test('a node reports a constant total of cache ways while ways are being allocated or released', async () => {
   await using rig = new Rig({ machine: { minCbmBits: 2 } });
   const told = new Set<number | undefined>();
   const look = () => {

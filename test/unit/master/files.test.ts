@@ -57,7 +57,7 @@ test('an upload needs the feature level and a quorum, and concurrent uploads sha
   assert.deepEqual(await Promise.all([upload('small'), upload('small')]), ['ok', 'TOO_LARGE']);
 });
 
-test('an expired upload is retained for its run, and outputs and return values survive a snapshot', async () => {
+test('an expired upload is retained for the run that uses it, and run outputs survive a snapshot', async () => {
   const { upload, files, stateStore, apply, clock } = setUp();
   const retained = (from: StateStore) =>
     [...from.blobs()]

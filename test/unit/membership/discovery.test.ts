@@ -102,7 +102,7 @@ describe('joining through discovered candidates', () => {
   });
 });
 
-test('a member without a master searches for lost members until it has a master', async () => {
+test('a member without a master searches for disconnected members until it finds a master', async () => {
   const clock = new FakeClock();
   const reached: string[] = [];
   let leader: string | null = 'a';

@@ -253,7 +253,7 @@ describe('startup', () => {
     assert.equal(world.identity?.clusterId, 'theirs');
   });
 
-  test('an admitted node that restarts before receiving the log still trusts its introducer', async () => {
+  test('a new member that restarts before receiving the log still trusts the member that admitted it', async () => {
     const joinAnswer = admitted('theirs');
     const first = setUp({ join: ['host:8300'], world: { joinAnswer } });
     await first.membership.start();
@@ -263,7 +263,7 @@ describe('startup', () => {
     assert.deepEqual(again.world.introducers, [OTHER_ID]);
   });
 
-  test('an identity of format 1 loads with no introducer', async () => {
+  test('a stored cluster identity of format 1 loads without the member that admitted the node', async () => {
     const old = { format: 1, clusterId: 'theirs', founder: false, peers: [OTHER], removed: false };
     const identity = await loadIdentity({ get: async () => encodeCbor(old), put: async () => {} });
     assert.deepEqual(identity, {
@@ -364,7 +364,7 @@ describe('incoming join requests and invitations', () => {
     assert.equal(code(await setUp().membership.handleJoin(NEW, joinRequest(NEW), PROOF)), 'NO_CLUSTER');
   });
 
-  test('an unused founding node accepts an invitation, and requests to join if it receives no log', async () => {
+  test('a node with an unused cluster accepts an invitation, and requests to join if it gets no log', async () => {
     const { membership, world, clock } = setUp({ world: inCluster });
     await membership.start();
     const answer = await membership.handleJoin(OTHER_ID, INVITATION, null);
@@ -396,7 +396,7 @@ describe('incoming join requests and invitations', () => {
     }
   });
 
-  test('a peer authenticated for an invitation cannot join without its own proof', async () => {
+  test('a peer that was authenticated for an invitation cannot join without proving a token itself', async () => {
     const { membership, world } = setUp({ world: inCluster });
     await membership.start();
     const answer = await membership.handleJoin(NEW, joinRequest(NEW), null);
@@ -458,7 +458,7 @@ describe('as a member', () => {
     );
   });
 
-  test("the mesh admits a voter that Raft vouches for before the voter's member row arrives", async () => {
+  test("the mesh admits a voter that other nodes report, even before the voter's member row arrives", async () => {
     const { membership, world } = setUp({ world: joined });
     await membership.start();
     world.status = { ...world.status, vouched: [THIRD, 'garbage'] };
@@ -485,7 +485,7 @@ describe('as a member', () => {
     );
   });
 
-  test('a node announces its address to the master only if the members table has a different one', async () => {
+  test('a node announces its address to the master only if the members table has a different address', async () => {
     const { membership, world, apply, clock } = setUp({ world: joined });
     await membership.start();
     apply({ type: 'member-put', member: member(SELF) });

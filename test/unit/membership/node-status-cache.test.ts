@@ -19,7 +19,7 @@ function setUp() {
   return { statusCache, clock, receive, warnings };
 }
 
-test('a notice is accepted only if it is newer than the stored one', () => {
+test("a member's capacity report is accepted only if it is newer than the stored report", () => {
   const { statusCache, receive } = setUp();
   assert.equal(receive({ sequence: 5, startedAtMs: 100 }), true);
   assert.equal(receive({ sequence: 4, startedAtMs: 100 }), false);
@@ -29,7 +29,7 @@ test('a notice is accepted only if it is newer than the stored one', () => {
   assert.equal(statusCache.get('a')?.notice.startedAtMs, 200);
 });
 
-test('replayed notices do not make a silent node appear alive', () => {
+test('replayed capacity reports do not make a silent node appear alive', () => {
   const { statusCache, clock, receive } = setUp();
   receive({ sequence: 9, startedAtMs: 100 });
   receive({ sequence: 3, startedAtMs: 200 });
@@ -40,7 +40,7 @@ test('replayed notices do not make a silent node appear alive', () => {
   assert.deepEqual(statusCache.fresh(5_000), []);
 });
 
-test('a notice with a far-future start time blocks later notices for only a few seconds', () => {
+test('a capacity report with a far-future start time blocks later reports for only a few seconds', () => {
   const { statusCache, clock, receive } = setUp();
   assert.equal(receive({ sequence: FAR, startedAtMs: FAR_FUTURE }), true);
   assert.equal(receive({ sequence: 1, startedAtMs: 300 }), false);
@@ -81,7 +81,7 @@ test('a hardware change without a restart is rejected and logged once', () => {
   assert.equal(statusCache.get('a')?.notice.domains[0]?.ways, 64);
 });
 
-test('the notice of a removed member is discarded', () => {
+test('the capacity report of a removed member is discarded', () => {
   const { statusCache, receive } = setUp();
   receive({ sequence: 5 });
   statusCache.forget('a');

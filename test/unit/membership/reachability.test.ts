@@ -16,7 +16,7 @@ describe('whether others can reach a node', () => {
     }
   });
 
-  test('there is no warning if all nodes are on one machine', async () => {
+  test('there is no reachability warning if all nodes are on one machine', async () => {
     for (const target of [
       '127.0.0.2:8300',
       '[::1]:1',
@@ -29,12 +29,12 @@ describe('whether others can reach a node', () => {
     assert.equal(await explain(LOOPBACK), null);
   });
 
-  test('there is no warning if any advertised address is not loopback', async () => {
+  test('there is no reachability warning if the node advertises an address other than loopback', async () => {
     for (const address of ['/ip4/10.0.0.1/tcp/1', '/ip6/fd00::1/tcp/1', '/dns/node-1.example/tcp/1'])
       assert.equal(await explain([...LOOPBACK, address], '10.0.0.2'), null, address);
   });
 
-  test('the warning names the right port for an IPv6 loopback address', async () => {
+  test('the reachability warning names the right port for an IPv6 loopback address', async () => {
     assert.match((await explain(['/ip6/::1/tcp/7'], '10.0.0.2')) ?? '', /--listen 0\.0\.0\.0:7/);
   });
 });

@@ -110,7 +110,7 @@ async function setUp() {
 }
 
 describe('the first secret', () => {
-  test('the first secret creates a cluster key that a majority stores before use and no worker gets', async () => {
+  test('the first secret creates a cluster key, which most voters store before use and no worker gets', async () => {
     await using cluster = await setUp();
     const { secretService, upload, holders, stateStore, opened, until, keySync } = cluster;
     assert.deepEqual(await secretService.seal(OWNER, []), succeed([]));
@@ -149,7 +149,7 @@ describe('the first secret', () => {
 });
 
 describe('a member without the key', () => {
-  test('a member without the key reports NO_KEY, and fetches the key once another member responds', async () => {
+  test('a member without the cluster key reports NO_KEY, and fetches the key once a peer responds', async () => {
     await using cluster = await setUp();
     const { upload, opened, ids, down, ring, keySync, masterOf, until, current } = cluster;
     down.add(ids.c);
@@ -253,7 +253,7 @@ describe('when a member is removed', () => {
     assert.equal(ring('b').key(current()), null);
   });
 
-  test('a removal during key creation discards the pending key, which the removed member may have', async () => {
+  test('removing a member discards a cluster key that is being created, because the member may have it', async () => {
     await using cluster = await setUp();
     const { secretService, down, ids, apply, ring, stateStore, current } = cluster;
     down.add(ids.b).add(ids.c);

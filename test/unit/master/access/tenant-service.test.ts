@@ -62,7 +62,7 @@ test("an update keeps a tenant's creation time, and a tenant in use cannot be de
   assert.ok(!unknown.ok && unknown.error.code === 'NOT_FOUND');
 });
 
-test('the default tenant has usage without being configured, and its total includes current allocations', () => {
+test('the default tenant has usage without being configured, and its total includes uncharged use', () => {
   const { service, apply } = setUp();
   apply({ type: 'feature-level', level: 4, members: [NODE] });
   const used = (wayMs: number, atMs: number) =>

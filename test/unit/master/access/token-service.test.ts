@@ -101,7 +101,7 @@ test('active tokens are limited per kind, and expired ones do not count', async 
   unwrap(await service.create(API, 'root'));
 });
 
-test('an access key is refused below its feature level', async () => {
+test("an access key is refused while the cluster's feature level is too low", async () => {
   const { service, stateStore } = setUp();
   const made = await service.create(
     { kind: 'api', name: 'ci', scope: 'submit', ttlMs: null, aws: true },
@@ -111,7 +111,7 @@ test('an access key is refused below its feature level', async () => {
   assert.deepEqual(stateStore.tokens.apiTokens(), []);
 });
 
-test('only a new access key with operate scope manages functions, and a rotated old key does not', async () => {
+test('an access key manages functions only if it has operate scope and dates from feature level 4', async () => {
   const { service, stateStore } = setUp();
   const raise = (level: number) => stateStore.applyDecoded({ type: 'feature-level', level, members: [] }, 0);
   const issue = async (scope: 'submit' | 'operate' | 'admin') =>

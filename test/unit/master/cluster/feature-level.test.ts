@@ -90,7 +90,7 @@ test('a snapshot records the feature level only if the level is above 1', () => 
   assert.equal(restored.featureLevel, 1);
 });
 
-test('a refused feature names the members to upgrade, and a committed feature level needs no gossip', () => {
+test('a feature level error names the members to upgrade, and a committed level is accepted without gossip', () => {
   const cluster = setUp('a', 'b', 'c');
   cluster.receive('a', 2);
   cluster.receive('b');
@@ -121,7 +121,7 @@ test('the level guard records the feature level, isolates outdated peers and sto
   assert.match(String(errors[0]), /upgrade fsched/);
 });
 
-test('only a cluster that is founded at level 4 records its founding level, also in snapshots', () => {
+test('a cluster records its initial feature level, also in snapshots, only if it is founded at level 4', () => {
   const raised = (stateStore: StateStore, ...levels: number[]): StateStore => {
     for (const level of levels) stateStore.applyDecoded({ type: 'feature-level', level, members: [] }, 0);
     return stateStore;

@@ -207,7 +207,7 @@ for (const [code, token] of [
   ['REVOKED', { revokedAtMs: 2 }],
   ['USED_UP', { uses: 1, used: 1 }],
 ] as const) {
-  test(`a token that is ${code} when its entry is applied admits no node`, async () => {
+  test(`a join token that is ${code} by the time the join is applied admits no node`, async () => {
     const { joinHandler } = setUp(token);
     const answer = await joinHandler.handle(FRIEND, joinRequest(FRIEND, row(STRANGER)));
     assert.ok(answer.type === 'refused' && answer.code === code, JSON.stringify(answer));
@@ -254,7 +254,7 @@ test('a worker token creates non-voting members, by join or by invitation', asyn
   assert.equal(stateStore.member(STRANGER)?.mayVote, false);
 });
 
-test('an invitation with a revoked token is refused with a remedy', async () => {
+test('an invitation with a revoked token is refused, and the error says what to do', async () => {
   const { joinHandler } = setUp({ revokedAtMs: 3 });
   const answer = await joinHandler.admitInvited(tokenId(TOKEN), row(STRANGER));
   assert.ok(!answer.ok && answer.error.code === 'CONFLICT');
@@ -327,7 +327,7 @@ test('the founding token is committed with its lifetime, and only if the log has
   assert.equal(stateStore.tokens.join(ownToken.id)?.expiresAtMs, null);
 });
 
-test('removing the founding node, or a member that predates tokens, revokes the founding token', async () => {
+test('removing the founding node, or a member that predates tokens, revokes the first join token', async () => {
   const { apply, send, stateStore } = setUp();
   assert.equal(stateStore.member(FRIEND)?.joinedBy, null);
   apply({ type: 'member-remove', id: FRIEND, atMs: 9 });

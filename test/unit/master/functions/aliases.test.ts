@@ -71,7 +71,7 @@ test('an alias change keeps the fields that it omits, and always creates a new r
   );
 });
 
-test('only one concurrent alias change per revision succeeds, but unconditional changes all apply', async () => {
+test('concurrent alias changes all apply, but only one succeeds if they require the same revision', async () => {
   const { stateStore, put, service } = setUp();
   const race = (ifRevision: string | null) =>
     Promise.all([1, 2].map((version) => put({ version, ifRevision })));
@@ -164,7 +164,7 @@ test('aliases survive a snapshot, and keep their tenant from being deleted', asy
   assert.deepEqual(apply({ type: 'tenant-delete', name: 'acme' }), { ok: false, code: 'IN_USE' });
 });
 
-test('an alias move preloads its versions, but waits at most 5 s for a slow version', async () => {
+test('moving an alias preloads its new versions, but waits at most 5 s for a slow version', async () => {
   const { stateStore, put, create, loads, clock } = setUp();
   create('slow');
   await put({ version: 1 });

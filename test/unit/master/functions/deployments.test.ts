@@ -6,7 +6,7 @@ import { settled } from '../../../support/fake-clock.ts';
 import { spec, TASK } from '../../state/fixtures.ts';
 import { setUp } from './deploy-fixture.ts';
 
-test('dependencies are installed once per tenant, lock and platform', async (t) => {
+test('dependencies are installed once per tenant, lock file and platform', async (t) => {
   const { complete, stateStore } = setUp(t);
   assert.deepEqual(await complete('numpy'), ['1 installed', 'resolve', 'install']);
   assert.deepEqual(await complete('numpy'), ['2 reused']);
@@ -64,7 +64,7 @@ test('a slow deployment does not replace a later one', async (t) => {
   assert.equal(await slow, 'CONFLICT');
 });
 
-test('a new master discards the staged tasks of the old one', async (t) => {
+test('a new master discards the versions that the old master staged but never made live', async (t) => {
   const { apply, functions, stateStore } = setUp(t);
   apply({ type: 'task-create', task: { ...TASK, id: 'staged', staged: true } });
   functions.start();
@@ -72,7 +72,7 @@ test('a new master discards the staged tasks of the old one', async (t) => {
   assert.deepEqual(stateStore.tasks(), [TASK]);
 });
 
-test('a new platform gets an environment from the same lock, and runs wait only if no node has one', async (t) => {
+test('a new platform gets dependencies from the same lock file, and runs wait only if no node has them', async (t) => {
   const { complete, build, stateStore, clock, platforms, functions } = setUp(t);
   functions.start();
   await complete('numpy');

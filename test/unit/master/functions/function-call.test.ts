@@ -33,7 +33,7 @@ test('the input size comes from the named field or file', () => {
   assert.throws(() => size('n', '{"n":1,"input_size":2}'), /BAD_REQUEST.*1 and 2/);
 });
 
-test("a handler's event may have an input_size of its own", () => {
+test("a handler's event may use the input_size field for a value that is not a size", () => {
   for (const value of ['[224,224]', '"large"', '-1', 'null']) {
     const parameters = `{"input_size":${value}}`;
     const made = call(HANDLER, { parameters });
@@ -62,7 +62,7 @@ test('an empty event has size 0 only while the handler has no profiles at other 
   assert.deepEqual(call(HANDLER, { parameters: '{}' }, state).sizeGuess, { field: null });
 });
 
-test('with an unsized profile no size is guessed, and the event stays as it is', () => {
+test('no input size is guessed for a handler that was profiled without a size, and its event is unchanged', () => {
   const state = stateWithTask();
   state.apply({ type: 'profile-put', profile: profileOf({ taskId: TASK.id, inputSize: 0, unsized: true }) });
   state.apply({ type: 'profile-put', profile: profileOf({ taskId: TASK.id, inputSize: 1000 }) });
@@ -73,7 +73,7 @@ test('with an unsized profile no size is guessed, and the event stays as it is',
   assert.equal(call(HANDLER, { parameters: '{"input_size":7}' }, state).inputSize, 7);
 });
 
-test('an unsized profile predicts every call, except calls with a size once sized profiles exist', () => {
+test('a profile without an input size predicts a call unless both the call and another profile have a size', () => {
   const [unsized, sized] = [{ inputSize: 0, unsized: true } as const, { inputSize: 1000 }];
   const sizes = (...profiles: (typeof sized)[]) => [null, 0, 7].map((size) => predictedSize(profiles, size));
   assert.deepEqual(sizes(), [null, 0, 7]);

@@ -56,7 +56,7 @@ test('binaries, jars and named scripts are plain programs', async () => {
   assert.deepEqual([script.handler, script.declared?.runtime], [null, 'python']);
 });
 
-test("a #! line selects the interpreter, unless dependencies are built for the node's own interpreter", async () => {
+test('a #! line selects the interpreter, unless the function has dependencies to build', async () => {
   const read = async (path: string) =>
     Buffer.from(path === 'a.py' ? '#!/venv/bin/python -O\nprint()' : 'six');
   for (const [paths, ...expected] of [

@@ -41,7 +41,7 @@ test('a web server without dependencies still gets its interpreter', async () =>
   assert.deepEqual(requirementOf({ handler, dependencies: null }), { runtime: 'python', versions: '' });
 });
 
-test('settings that do not suit a web server are refused, unless a flag overrides them in fsched.json', async () => {
+test('conflicting web server settings are refused, but a flag overrides a conflict in fsched.json', async () => {
   const app = { 'app.py': 'def handler(event): pass' };
   await assert.rejects(inspect(app, { serve: 'x', handler: 'app.handler' }), /"handler"/);
   await assert.rejects(inspect(app, { port: 3000 }), /--serve/);
@@ -58,7 +58,7 @@ test('settings that do not suit a web server are refused, unless a flag override
   assert.equal(await runtimeWith({ serve: 'x', port: 3000 }, { handler: 'app.handler' }), 'python');
 });
 
-test('updating the kind of a function changes its default concurrency, but not an explicit one', async () => {
+test("changing a function's kind changes its default concurrency, but not an explicit concurrency", async () => {
   const after = async (config: FunctionConfig, changes: SettingsPatch) => {
     const { fields, handler } = await inspect({ 'app.py': 'def handler(event): pass' }, config);
     const task = { ...fields, deployment: { handler, dependencies: null } } as Task;

@@ -47,7 +47,7 @@ test('a version that fails to load goes live only if it replaces no working vers
   }
 });
 
-test('verification is skipped on request, or with a warning while some members are not upgraded', async (t) => {
+test('a deployment skips verification on request, or with a warning if members are not upgraded', async (t) => {
   const { deploy, answers, apply } = setUp(t);
   const config = { environment: { LOAD: 'failed' } };
   await deploy('', { config });

@@ -135,7 +135,7 @@ describe('choosing a size for background profiling', () => {
     return nextToProfile(runs, known)?.inputSize ?? null;
   };
 
-  test('background profiling picks the latest run whose size is over a factor of four from every profile', () => {
+  test('background profiling picks the latest run whose size differs over fourfold from every profiled size', () => {
     assert.equal(next([done({ inputSize: 500 }), done({ inputSize: 401 }), done({ inputSize: 400 })]), 401);
     assert.equal(next([done({ inputSize: 24 }), done({ inputSize: 25 })]), 24);
     assert.equal(next([done({ inputSize: 401 })], [PROFILE, { ...PROFILE, inputSize: 1600 }]), null);

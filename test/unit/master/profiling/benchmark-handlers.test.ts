@@ -33,7 +33,7 @@ async function benchmarkHandler(level: number, calls?: number) {
   return { profile: answer.value, measures, warm: measures.map(({ warmCalls }) => warmCalls === true) };
 }
 
-test('a handler is simulated and calibrated on warm calls, with the real way size', async () => {
+test('a handler is simulated and calibrated on warm calls, with the real size of a cache way', async () => {
   const { profile, warm } = await benchmarkHandler(3, 2);
   assert.deepEqual(
     [profile.wayBytes, profile.calls, profile.note, warm],
@@ -62,7 +62,7 @@ async function fromEvent(bench: Bench, parameters: string) {
     .map((each) => [each.profiler, each.inputSize, each.unsized]);
 }
 
-test('a benchmark with only an event stores a calibrated unsized profile, and skips the half size', async () => {
+test('a benchmark with an event but no input size stores one calibrated profile that has no size', async () => {
   for (const event of ['{"rows":1000}', '{}', '[1]'])
     assert.deepEqual(await fromEvent(withHandler(4), event), [
       ['cachegrind', 0, true],
@@ -71,7 +71,7 @@ test('a benchmark with only an event stores a calibrated unsized profile, and sk
   assert.deepEqual((await fromEvent(withHandler(4), '{"input_size":8}'))[0], ['cachegrind', 8, undefined]);
 });
 
-test('a benchmark needs a size for a plain program, for a handler with a size source, and below level 4', async () => {
+test('a benchmark needs an input size for a plain program, with sizeFrom, and below feature level 4', async () => {
   const plain = withHandler(4, { deployment: { handler: null, dependencies: null } });
   assert.equal(await fromEvent(plain, '{"rows":1}'), 'BAD_REQUEST');
   assert.equal(await fromEvent(withHandler(4, { settings: { sizeFrom: 'n' } }), '{"rows":1}'), 'BAD_REQUEST');

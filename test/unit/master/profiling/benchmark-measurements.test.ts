@@ -27,7 +27,7 @@ describe('calibrating the cost of a simulated miss', () => {
   });
   const request = { profiler: 'cachegrind', inputSize: 1 } as const;
 
-  test('two runs with enforced ways calibrate the miss cost, and form a profile of their own', async () => {
+  test('two runs with enforced cache ways calibrate the cache miss cost, and form their own profile', async () => {
     const bench = new Bench({ a: all });
     bench.execute = carryOut;
     const answer = await bench.benchmark(request);
@@ -49,7 +49,7 @@ describe('calibrating the cost of a simulated miss', () => {
     assert.deepEqual(bench.measured, [null, 20], 'the calibration is reused');
   });
 
-  test('calibration is skipped without resctrl, on a busy cache, or with a limit of one execution', async () => {
+  test('miss cost calibration is skipped without resctrl, on a busy cache, or with only one execution', async () => {
     const [unheld, busy, frugal] = [
       new Bench({ a: CACHEGRIND }),
       new Bench({ a: all }),
@@ -83,7 +83,7 @@ describe('half the input size', () => {
   const kept = ({ state }: Bench): string[] =>
     state.stateStore.profiles(TASK.id).map(({ inputSize, profiler }) => `${inputSize} ${profiler}`);
 
-  test('half the input size is measured with one more execution, as a separate profile', async () => {
+  test('a benchmark measures half the input size with one more execution, as a separate profile', async () => {
     const bench = setUp();
     const answer = await bench.benchmark({ inputSize: 701 });
     assert.ok(answer.ok, message(answer));
@@ -95,7 +95,7 @@ describe('half the input size', () => {
     assert.deepEqual(half, { ...answer.value, inputSize: 350 });
   });
 
-  test('the half-size run is skipped if executions are limited to one, or the curve needed several', async () => {
+  test('a benchmark skips half the input size if it may run only once, or its curve took several runs', async () => {
     const one = setUp();
     assert.ok((await one.benchmark({ executions: 1 })).ok);
     assert.deepEqual(one.sizes, [5, 5]);
@@ -107,7 +107,7 @@ describe('half the input size', () => {
     assert.deepEqual(new Set(several.sizes), new Set([5]));
   });
 
-  test('the half-size run is skipped if the command also contains the size', async () => {
+  test('a benchmark does not measure half the input size if the command also contains the size', async () => {
     for (const [command, isHalved] of [
       ['./task --size=700', false],
       ['./task 700', false],
@@ -119,7 +119,7 @@ describe('half the input size', () => {
     }
   });
 
-  test('the half-size run is skipped if that size has a profile from an equal or better profiler', async () => {
+  test('a benchmark skips half the input size if an equal or better profiler has measured that size', async () => {
     for (const [profiler, isHalved] of [
       ['resctrl', false],
       ['cachegrind', false],
@@ -147,7 +147,7 @@ describe('half the input size', () => {
     }
   });
 
-  test('a failed half-size run becomes a note in the requested profile', async () => {
+  test('a failed run at half the input size becomes a note in the requested profile', async () => {
     const bench = setUp();
     bench.execute = (measure, inputSize) =>
       inputSize === 350 ? { state: 'failed', error: 'an even number is needed' } : withCurve(measure);
@@ -160,7 +160,7 @@ describe('half the input size', () => {
     assert.deepEqual(kept(bench), ['700 cachegrind']);
   });
 
-  test('a client that disconnects during the half-size run cancels the benchmark, and no profile is stored', async () => {
+  test('a disconnect while half the input size is measured cancels the benchmark and stores nothing', async () => {
     const bench = setUp();
     const client = new AbortController();
     bench.execute = (measure, inputSize) => {
@@ -186,7 +186,7 @@ describe('the memory bandwidth of a point', () => {
     return answer.value.points.map((point) => [point.ways, point.bandwidthBytesPerSecond]);
   };
 
-  test("with resctrl, a point's bandwidth is the median of the counter readings", async () => {
+  test("with resctrl, a profile point's bandwidth is the median of the counter readings", async () => {
     const bench = new Bench({ a: ['resctrl'] });
     const said = [70, 10, undefined, 30, 90, 20, 80];
     bench.execute = () => {
@@ -201,7 +201,7 @@ describe('the memory bandwidth of a point', () => {
     ]);
   });
 
-  test("with cachegrind, a point's bandwidth is its misses divided by the baseline duration", async () => {
+  test("with cachegrind, a profile point's bandwidth is its misses divided by the unprofiled duration", async () => {
     const bench = new Bench();
     bench.execute = (measure) =>
       measure ? { seconds: 50, llMisses: measure.ways < 20 ? 3000 : 1000, bandwidth: 7 } : { seconds: 0.5 };

@@ -33,7 +33,7 @@ test('a benchmark fails when its node is drained, and a retry uses another node'
 });
 
 describe('a benchmark', () => {
-  test('a cachegrind benchmark reserves one real way, and runs only as often as the curve needs', async () => {
+  test('a cachegrind benchmark reserves one real cache way, and runs only as often as the curve needs', async () => {
     const bench = new Bench();
     bench.execute = (measure) => ({ seconds: measure && measure.ways < 7 ? 3 : 1 });
     const answer = await bench.benchmark();
@@ -78,7 +78,7 @@ describe('a benchmark', () => {
     }
   });
 
-  test('with limited executions, a benchmark measures the most informative way counts', async () => {
+  test('with limited executions, a benchmark measures the most informative numbers of cache ways', async () => {
     for (const [executions, edge] of [
       [2, 7],
       [3, 7],
@@ -107,7 +107,7 @@ describe('a benchmark', () => {
     assert.match(answer.value.note ?? '', /^31 .*70 %.*\/bin\/bash \/shims\/python3/);
   });
 
-  test('a wallclock benchmark reserves no unenforced ways, repeats its points and keeps the samples', async () => {
+  test('a wallclock benchmark reserves only enforced cache ways, and stores repeated timings', async () => {
     const bench = new Bench({ a: ['wallclock'] });
     const answer = await bench.benchmark();
     assert.ok(answer.ok);
@@ -158,7 +158,7 @@ describe('the auto profiler', () => {
     assert.equal(bench.plans[0]?.pinnedTo?.node, 'a');
   });
 
-  test('the auto profiler only times a JIT runtime instead of simulating it, and notes why', async () => {
+  test('the auto profiler times a JIT runtime instead of simulating it, and notes why', async () => {
     for (const command of ['node', '/usr/bin/node --test', 'env java -jar', 'pypy3.10'])
       await wallclock(new Bench(), { command }, /compiles while it runs/);
     for (const command of ['python3', './node-like', 'sh -c node']) {
@@ -169,7 +169,7 @@ describe('the auto profiler', () => {
     assert.ok(named.ok && named.value.profiler === 'cachegrind');
   });
 
-  test('the auto profiler only times a program that valgrind cannot run, and notes why', async () => {
+  test('the auto profiler falls back to timing if valgrind cannot run the program, and notes why', async () => {
     const bench = new Bench();
     bench.execute = (measure) =>
       measure?.profiler === 'cachegrind' ? { state: 'failed', error: 'Illegal instruction.' } : {};
@@ -194,7 +194,7 @@ describe('the auto profiler', () => {
     assert.match(message(named), /resctrl did not enforce the partition/);
   });
 
-  test('the auto profiler only times a program that would take too long to simulate, and notes why', async () => {
+  test('the auto profiler falls back to timing if a simulation would take too long, and notes why', async () => {
     const bench = new Bench();
     bench.execute = () => ({ seconds: 7 });
     await wallclock(bench, {}, /\b7\.0 s\b/);
@@ -211,7 +211,7 @@ describe('a failed benchmark', () => {
     assert.deepEqual(bench.state.stateStore.profiles(TASK.id), []);
   };
 
-  test('a benchmark stores nothing if the baseline run fails', async () => {
+  test('a benchmark stores nothing if its first run, without a profiler, fails', async () => {
     const bench = new Bench();
     bench.execute = () => ({ state: 'failed', error: 'The program ended with exit status 3.' });
     await refused(bench, 'UNPROCESSABLE', /run1 with 1 ways failed .*status 3/);

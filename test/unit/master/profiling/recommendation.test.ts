@@ -39,7 +39,7 @@ function advice(
   });
 }
 
-test('the recommendation for a steep curve gives a command and the ways that the slowdown limit needs', () => {
+test('the recommendation for a cache-sensitive function gives a command and the cache ways that it needs', () => {
   const { verdict, command, ways, maxSlowdown } = advice(STEEP);
   assert.deepEqual(
     [verdict, command, ways, maxSlowdown],
@@ -56,14 +56,14 @@ test("the recommendation uses the function's own slowdown limit, and does not su
   assert.deepEqual([command, ways, maxSlowdown], [null, 2, 1.4]);
 });
 
-test('the recommendation raises a slowdown limit that the system reserve makes impossible to meet', () => {
+test("the recommendation raises a slowdown limit that cannot be met without the system's reserved cache ways", () => {
   const slowdown = [2.2, 1.8, 1.4, 1];
   const { maxSlowdown } = advice(slowdown, { reservedWays: 1 });
   assert.ok(maxSlowdown !== null && maxSlowdown > 1.05);
   assert.equal(advice(slowdown, { reservedWays: 1, maxSlowdown }).maxSlowdown, maxSlowdown);
 });
 
-test('the verdict is cache-does-not-matter for a flat curve, provided that a handler was measured warm', () => {
+test('the verdict is cache-does-not-matter for a flat curve, but a handler must have been measured warm', () => {
   const { verdict, command, ways } = advice(FLAT);
   assert.deepEqual([verdict, command, ways], ['cache-does-not-matter', null, null]);
   const profiles = [profileOf({ taskId: 't', profiler: 'cachegrind', inputSize: 5 })];

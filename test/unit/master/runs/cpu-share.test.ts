@@ -30,7 +30,7 @@ test('a partly used CPU can take a fractional run, but not a run that needs a wh
   );
 });
 
-test('runs that share a handler process divide its CPUs and use the shared pool', () => {
+test('runs that share a handler process divide its CPUs and use the shared pool of cache ways', () => {
   const task = handlerTask('echo', { concurrency: 6 });
   const share = (changes: Partial<RunSpec>, maxSlowdown: number | null = null) => {
     const run = withCpuShare(spec('r', { ways: 8, ...changes }), task, maxSlowdown);

@@ -11,7 +11,7 @@ const instance = (id: string, changes: Partial<Demand> = {}): Demand => ({
   ...changes,
 });
 
-test('a demand holds ways only once it is reserved, and releasing the reservation starts a waiting run', async () => {
+test('an instance holds cache ways only once it is reserved, and releasing the reservation starts a run', async () => {
   const { scheduler, stateStore, clock } = setUp();
   const placement = scheduler.demands.place(instance('i1')) ?? assert.fail();
   assert.deepEqual([placement, scheduler.freeWays()], [{ node: NODE_A, domain: 0, ways: 10 }, 16]);
@@ -24,7 +24,7 @@ test('a demand holds ways only once it is reserved, and releasing the reservatio
   assert.equal(stateStore.run('r1')?.state, 'assigned');
 });
 
-test('a committed demand still counts for its tenant and the plugins, but the state store counts its ways', () => {
+test('a committed instance counts against tenant limits and CPUs, and the state store counts its cache ways', () => {
   const { scheduler, apply } = setUp();
   const { demands } = scheduler;
   apply({
@@ -43,7 +43,7 @@ test('a committed demand still counts for its tenant and the plugins, but the st
   assert.deepEqual(fits(), [true, true]);
 });
 
-test('waiting runs are placed before a demand', async () => {
+test('waiting runs are placed before a function instance', async () => {
   const { scheduler, stateStore, apply } = setUp();
   for (const id of ['r1', 'r2']) await scheduler.admit(spec(id, { ways: 10 }));
   apply(finish('r1'));

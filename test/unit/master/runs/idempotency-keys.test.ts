@@ -15,7 +15,7 @@ test('idempotency keys keep the format that stored runs already use', () => {
   );
 });
 
-test("an idempotency key that another tenant's run holds gets a fallback key, which outlives that run", () => {
+test("an idempotency key that another tenant's run holds is replaced by a fallback key that stays valid", () => {
   const { stateStore, apply } = stateWithTask();
   apply({
     type: 'run-create',

@@ -91,7 +91,7 @@ test('placement uses the largest CPU share that any node measured, until that me
   );
 });
 
-test('measured CPU is ignored for plain programs, explicit CPUs, files, guarantees and older clusters', async () => {
+test('measured CPU is ignored for plain programs, old clusters, and runs with CPUs, files or guarantees', async () => {
   const cases = [
     { taskId: TASK.id },
     { needs: { cpus: 1 } },
@@ -151,7 +151,7 @@ test('runs prefer the node with less direct call load, but still use every CPU o
   }
 });
 
-test('guaranteed runs wait for ways only where partitions exist', async () => {
+test('runs with a slowdown limit wait for free cache ways only on nodes that partition the cache', async () => {
   const choice = {
     needed: 12,
     ways: 12,

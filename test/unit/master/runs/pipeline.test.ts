@@ -50,7 +50,7 @@ async function warmedUp({ cpus = 1, level = 3, runMs = 30 } = {}) {
   return { ...rig, specOf, submit, end, placed, addTenant };
 }
 
-test('short runs take free CPUs first, and then queue in lanes behind earlier runs', async () => {
+test('short runs take free CPUs first, and then queue on a worker behind earlier runs', async () => {
   const { submit, end, placed, scheduler, dispatched, stateStore } = await warmedUp({ cpus: 2 });
   const free = () => scheduler.domains().flatMap(({ freeCpus, freeWays }) => [freeCpus, freeWays]);
   await submit('abcdefg');
@@ -62,7 +62,7 @@ test('short runs take free CPUs first, and then queue in lanes behind earlier ru
   assert.deepEqual([free(), scheduler.usageOf('default').running], [[2, 16], 0]);
 });
 
-test('a plain program joins lanes only after a series of short runs', async () => {
+test('a plain program is pipelined only after a series of short runs', async () => {
   const { submit, end, placed } = await warmedUp({ runMs: 1 });
   const plain = { taskId: TASK.id };
   for (let run = 1; run <= 13; run++) {
@@ -75,7 +75,7 @@ test('a plain program joins lanes only after a series of short runs', async () =
   assert.equal(placed(), 'bc');
 });
 
-test('a lane stays reserved while its only run is still being committed', async () => {
+test("a lane (a worker's queue of short runs) stays reserved while its only run is being committed", async () => {
   const { submit, end, placed, log, scheduler } = await warmedUp();
   await submit('a');
   const commit = Promise.withResolvers<void>();
@@ -104,7 +104,7 @@ test('pipelining skips long runs, runs with deadlines or larger needs, and clust
   }
 });
 
-test("a lane drains for a run of higher priority, unless that run could not use the lane's capacity", async () => {
+test('pipelining stops for a run of higher priority, unless that run could not use the freed capacity', async () => {
   const { submit, end, placed } = await warmedUp();
   await submit('y', { taskId: TASK.id, priority: 9, requires: ['absent'] });
   await submit('abcd');
@@ -116,7 +116,7 @@ test("a lane drains for a run of higher priority, unless that run could not use 
   assert.equal(placed(), 'x');
 });
 
-test('a lane drains for an instance that has priority over the queued runs', async () => {
+test('pipelining stops to free a CPU for an instance that has priority over the queued runs', async () => {
   const { submit, end, scheduler, specOf, clock } = await warmedUp();
   await submit('abcdefg');
   let wasOffered = false;
@@ -128,7 +128,7 @@ test('a lane drains for an instance that has priority over the queued runs', asy
   assert.ok(wasOffered);
 });
 
-test('a stalled lane and a drained node get no more runs', async () => {
+test('no more runs are pipelined behind a stalled run or on a drained node', async () => {
   const { submit, end, placed, clock, apply } = await warmedUp();
   await submit('ab');
   await clock.pass(300);
@@ -155,7 +155,7 @@ test('a run that the worker returns is queued again without using up an attempt'
   );
 });
 
-test('tenants share lanes by weight, and are not charged for waiting in them', async () => {
+test('tenants share pipelined capacity by weight, and are not charged while their runs wait on a worker', async () => {
   const { submit, end, stateStore, clock, apply, addTenant, reportAll } = await warmedUp();
   for (const [tenant, weight] of [
     ['heavy', 3],
@@ -179,7 +179,7 @@ test('tenants share lanes by weight, and are not charged for waiting in them', a
   assert.equal(Math.round(wayMs / runs / 4), 31);
 });
 
-test("a run that joins a lane records a placement reason and the choice of ways for the lane's cache", async () => {
+test('a pipelined run records a placement reason, and the ways chosen for the cache that it runs on', async () => {
   const { submit, stateStore } = await warmedUp();
   const choice = {
     needed: 4,

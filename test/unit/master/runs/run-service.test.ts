@@ -96,19 +96,19 @@ describe('a run of a function', () => {
   const FLAT = [1.02, 1.01, 1, 1];
   const STEEP = [3, 2, 1.5, 1];
 
-  test('a cache-insensitive run goes to the shared pool', async () => {
+  test('a cache-insensitive run goes to the shared pool of cache ways', async () => {
     assert.deepEqual(await specOf([{ profiler: 'cachegrind', seconds: FLAT }]), {
       sensitive: false,
       ways: 1,
     });
   });
-  test('a cache-sensitive run gets dedicated ways', async () => {
+  test('a cache-sensitive run gets dedicated cache ways', async () => {
     assert.equal((await specOf([{ profiler: 'cachegrind', seconds: STEEP }])).sensitive, true);
   });
-  test('a run of a function that was never benchmarked gets an equal share of the ways', async () => {
+  test('a run of a function that was never benchmarked gets an equal share of the cache ways', async () => {
     assert.deepEqual(await specOf([]), { sensitive: true, ways: 1 });
   });
-  test('wallclock times alone never send a run to the shared pool', async () => {
+  test('wallclock times alone never send a run to the shared pool of cache ways', async () => {
     assert.equal((await specOf([{ profiler: 'wallclock', seconds: FLAT }])).sensitive, true);
     const both = await specOf([
       { profiler: 'cachegrind', seconds: STEEP },
@@ -116,7 +116,7 @@ describe('a run of a function', () => {
     ]);
     assert.equal(both.sensitive, true);
   });
-  test('a flat curve at a distant input size does not send a run to the shared pool', async () => {
+  test('a flat cache curve at a very different input size does not send a run to the shared cache pool', async () => {
     assert.equal((await specOf([{ profiler: 'cachegrind', seconds: FLAT }], 5000)).sensitive, true);
   });
 });
@@ -202,7 +202,7 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
     assert.deepEqual(answers, ['task-1', 'task-1', 'CONFLICT', 'task-1', 'CONFLICT']);
   });
 
-  test('a repeated submission is still compared after the run has finished and dropped its parameters', async () => {
+  test('a repeated submission is checked for conflicts after the finished run drops its parameters', async () => {
     const { apply, submit } = setUp();
     assert.equal(await submit({ word: 'a' }), 'run-1');
     apply({ type: 'run-cancel', runId: 'run-1', atMs: 5 });
@@ -277,7 +277,7 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
     assert.equal(await submit('{"n":9007199254740992}'), 'CONFLICT');
   });
 
-  test('different parameters of the same size conflict', async () => {
+  test('a repeated submission conflicts if its parameters differ but have the same size', async () => {
     const { submit } = setUp();
     assert.equal(await submit({ word: 'a' }), 'run-1');
     assert.equal(await submit({ word: 'b' }), 'CONFLICT');
@@ -328,7 +328,7 @@ describe('a function of a tenant', () => {
     }
   });
 
-  test("a run gets no more ways than its tenant's quota", async () => {
+  test("a run gets no more cache ways than its tenant's quota", async () => {
     const { apply, service } = setUp();
     const limits = { ...NO_LIMITS, ways: 2 };
     apply({ type: 'tenant-put', tenant: { name: 'acme', weight: 1, limits, createdAtMs: 1 } });
@@ -364,7 +364,7 @@ test("a function's slowdown limit is the default of its runs, also when a reques
   assert.deepEqual(await submit(1.5, 'b'), [1.5, undefined]);
 });
 
-test('each run of an alias draws a version by weight, and a retry finds its run after an alias move', async () => {
+test('each run of an alias picks a version by weight, and a retry finds its run after an alias change', async () => {
   const { apply, service, random } = setUp();
   apply({ type: 'feature-level', level: 4, members: [] });
   for (const id of ['v2', 'v3']) apply({ type: 'task-create', task: { ...TASK, id } });

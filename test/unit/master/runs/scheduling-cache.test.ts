@@ -97,13 +97,13 @@ describe('best-effort runs', () => {
     });
   }
 
-  test('best-effort runs keep one way each on a node of an older release', async () => {
+  test('best-effort runs keep one cache way each on a node of an older release', async () => {
     const { admit, running } = cluster(server(NODE_A, 40, [{ ways: 11 }], { featureLevel: 2 }));
     for (let i = 0; i < 12; i++) await admit(UNPROFILED);
     assert.equal(running().length, 11);
   });
 
-  test('best-effort runs share the whole cache, and give up all but three ways for a guarantee', async () => {
+  test('best-effort runs share the whole cache, and shrink to three cache ways for a guaranteed run', async () => {
     const { admit, orders } = cluster(server(NODE_A, 40, [{ ways: 15, partitions: 14 }]));
     for (let i = 0; i < 30; i++) await admit(UNPROFILED);
     assert.equal(orders()[0]?.yields?.wanted, 15);
@@ -143,12 +143,12 @@ describe('a virtual machine', () => {
     return fixture;
   }
 
-  test('placement on a VM uses both CPUs unless measured times clearly favour waiting', async () => {
+  test('placement on a VM uses both CPUs unless measured times clearly favour one run at a time', async () => {
     for (const together of [[], [2, 2, 2], [5, 5], [5, 1, 5]])
       assert.equal((await observed(together)).running().length, 2, `${together}`);
   });
 
-  test('placement on a VM delays only runs that slow each other, and only until the evidence expires', async () => {
+  test('placement on a VM delays only runs measured to slow each other, until the measurements expire', async () => {
     const { running, admit, end, clock, reportAll, scheduler } = await observed([3, 3, 3]);
     assert.equal(running().length, 1);
     const other = await admit({ ...PROFILED, inputSize: 7 });
@@ -164,7 +164,7 @@ describe('a virtual machine', () => {
 });
 
 describe('guaranteed runs', () => {
-  test('sizing accounts for the system reserve for guaranteed runs, but not for best-effort runs', async () => {
+  test('cache reserved for the system affects the sizing of guaranteed runs, but not best-effort runs', async () => {
     const falling: typeof expected = (_demand, { ways }) => ({
       predictedCurve: {
         slowdown: Array.from({ length: ways }, (_, i) => 1.01 ** (ways - 1 - i)),
@@ -218,7 +218,7 @@ describe('guaranteed runs', () => {
   });
 });
 
-test('a starving guaranteed run holds back later guaranteed runs, but no best-effort run', async () => {
+test('a long-waiting guaranteed run holds back later guaranteed runs, but no best-effort run', async () => {
   const { admit, end, stateStore, clock } = cluster(server(NODE_A, 4, [{}]));
   await admit(guaranteed(12));
   await admit({ ...guaranteed(12), createdAtMs: clock.nowMs() - 60_000 });

@@ -9,7 +9,7 @@ import { settled } from '../../../support/fake-clock.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { bestFit, NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
-test("a dispatch carries the run's predicted slowdowns, so that the node can lend spare ways", async () => {
+test("a dispatch carries the run's predicted slowdowns, so that the node can lend spare cache ways", async () => {
   const { scheduler, calls } = setUp({ nodes: [notice(NODE_A)] });
   await scheduler.admit(spec('r1', { ways: 3 }));
   const [request] = calls.map((call) => call.request).filter(({ type }) => type === 'dispatch');
@@ -222,7 +222,7 @@ describe('dispatch', () => {
     assert.equal(stateStore.run('r')?.assignment?.attempt, 2);
   });
 
-  test('a dispatch marks a cache-insensitive run, and such runs share one way', async () => {
+  test('a dispatch marks a cache-insensitive run, and such runs share one cache way', async () => {
     const { scheduler, calls } = setUp();
     await scheduler.admit(spec('own'));
     await scheduler.admit(spec('shares', { ways: 1, sensitive: false }));

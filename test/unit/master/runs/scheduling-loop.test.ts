@@ -21,7 +21,7 @@ test('a drained node gets no runs, and a refusal by a stopping node does not use
   assert.deepEqual([stateStore.run('r2')?.attempts, stateStore.run('r2')?.excused], [1, 1]);
 });
 
-test('when ways are scarce, a run starts beside best-effort runs, and the dispatch carries the wanted ways', async () => {
+test('when cache is scarce, a run shares it with best-effort runs, and the dispatch has the wanted size', async () => {
   const slowdown = Array.from({ length: 16 }, (_, i) => 1 + 0.05 * Math.max(0, 7 - i));
   const expected = () => ({ predictedCurve: { slowdown, quantiles: [] } });
   const { scheduler, stateStore, clock, calls, apply } = setUp({
@@ -60,7 +60,7 @@ describe('admission', () => {
     assert.equal(scheduler.freeWays(), 12);
   });
 
-  test('concurrent requests never get the same ways', async () => {
+  test('concurrent requests never get the same cache ways', async () => {
     const { scheduler, stateStore } = setUp();
     await Promise.all(['a', 'b', 'c'].map((id) => scheduler.admit(spec(id, { ways: 8 }))));
     assert.deepEqual(
@@ -69,7 +69,7 @@ describe('admission', () => {
     );
   });
 
-  test('a queued run starts as soon as ways become free', async () => {
+  test('a queued run starts as soon as cache ways become free', async () => {
     const { scheduler, stateStore, apply, clock, dispatched } = setUp();
     await scheduler.admit(spec('a', { ways: 16 }));
     await scheduler.admit(spec('b', { ways: 16 }));
@@ -126,7 +126,7 @@ describe('admission', () => {
   });
 });
 
-test('a queued run starts once the ways that it needs are free, even if it would normally get more', async () => {
+test('a queued run starts once the cache ways that it needs are free, without waiting for extra ways', async () => {
   const { scheduler, stateStore, apply, clock, calls } = setUp();
   const choice = { expectedSlowdown: 1, atMost: 1, maxSlowdown: 1.05, model: 'm', modelVersion: null };
   const wanting = (needed: number, ways: number) => ({ ways, choice: { ...choice, needed, ways } });

@@ -132,7 +132,7 @@ describe('choosing among nodes with capacity', () => {
     assert.equal(await place(2, { spread: true }), 'aa', 'finished runs do not count');
   });
 
-  test('a node that has slowed down is filled last, and is tried again after five minutes', async () => {
+  test('a node that has slowed down is chosen last for runs, and is tried again after five minutes', async () => {
     const { take, place, clock, reportAll } = twoNodes();
     await take(...Array<number>(16).fill(1));
     assert.equal(await take(5, 5, 1, 5, 5, 5, 5, 1), 'aaaaaaab');
@@ -250,7 +250,7 @@ test('runs with high memory traffic are spread, while other runs fill one node f
   assert.equal(await place(), 'a had capacity for it; b had more memory traffic');
 });
 
-test('a run that wants more ways than a domain has starts as soon as the domain is empty', async () => {
+test('a run that wants more cache ways than a domain has starts as soon as the domain is empty', async () => {
   const { scheduler, stateStore, apply } = setUp({ nodes: [notice(NODE_A, 8)] });
   for (const id of ['r1', 'r2']) await scheduler.admit(spec(id, { ways: 16 }));
   apply(finish('r1'));
@@ -258,7 +258,7 @@ test('a run that wants more ways than a domain has starts as soon as the domain 
   assert.equal(stateStore.run('r2')?.assignment?.ways, 8);
 });
 
-test('best-effort runs that share ways are limited by the CPUs, and their placement reason says so', async () => {
+test('best-effort runs that share cache are limited by the CPUs, and their placement reason says so', async () => {
   const slowdown = Array.from({ length: 16 }, (_, i) => 1 + 0.01 * (15 - i));
   const { scheduler, stateStore, apply } = setUp({
     nodes: [{ ...notice(NODE_A, 16, 2) }],

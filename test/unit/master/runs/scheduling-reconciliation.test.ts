@@ -99,7 +99,7 @@ describe('reconciliation', () => {
   });
 });
 
-test('the incrementally counted free ways always equal a full recount', async () => {
+test('the incrementally counted free cache ways always equal a full recount', async () => {
   const nodes = [notice(NODE_A), notice(NODE_B, 12, 3)];
   const step = fc.record({
     what: fc.constantFrom('admit', 'admit', 'admit', 'finish', 'finish', 'requeue', 'cancel', 'drain'),

@@ -85,7 +85,7 @@ async function setUp(
 }
 
 describe('a speculative attempt', () => {
-  test('a speculative attempt starts elsewhere at three times the usual duration, and the loser stops', async () => {
+  test('a run at three times its usual duration gets a second attempt elsewhere, and the loser stops', async () => {
     const { stateStore, apply, pass, calls, cancelled } = await setUp();
     await pass(3 * SECONDS - 1);
     assert.equal(stateStore.run('r')?.rival, undefined);
@@ -148,7 +148,7 @@ describe('a speculative attempt', () => {
     });
 });
 
-test('the usual duration comes from recent runs of that size, or else of the next larger known size', () => {
+test("a run's usual duration comes from recent runs of its input size, or else of the next larger size", () => {
   const timesOf = (...all: readonly number[]) =>
     all.map((seconds) => ({ seconds, ways: 1, llc: LLC, enforcement: 'unenforced' as const, atMs: 1 }));
   const ofSize = (inputSize: number, ...all: readonly number[]) => ({

@@ -72,7 +72,7 @@ function blockWith(changes: Partial<RunSpec>) {
 }
 const NONE = [undefined, undefined];
 
-test("a block's dispatch carries the curve of a later benchmark, even if the block has a fractional CPU", () => {
+test("an instance's dispatch carries the cache curve of a later benchmark, even with a fractional CPU", () => {
   for (const changes of [{ yields: true }, { needs: { cpus: 0.1 }, sensitive: false, ways: 1 }] as const) {
     const { benchmark, curve } = blockWith(changes);
     assert.deepEqual(curve(), NONE);
@@ -81,7 +81,7 @@ test("a block's dispatch carries the curve of a later benchmark, even if the blo
   }
 });
 
-test('a block without an input size gets a curve only from an unsized benchmark', () => {
+test('an instance without an input size gets a cache curve only from a benchmark that had no input size', () => {
   const { benchmark, curve } = blockWith({ inputSize: 0, sizeGuess: { field: null } });
   benchmark();
   assert.deepEqual(curve(), NONE);

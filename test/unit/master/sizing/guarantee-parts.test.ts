@@ -33,7 +33,7 @@ const HOLD_MS = 600_000;
 
 type Step = number | 'distrust' | ({ ms: number; atMs?: number; calls?: number } & Partial<Conditions>);
 
-test('the guarantee correction adds or removes one way per window of calls, and undoes steps that fail', () => {
+test('a cache guarantee gains or loses one way per window of calls, and a step that fails is undone', () => {
   const cases: [steps: Step[], offsets: number[]][] = [
     [
       [150, 151, 124, { ms: 124, atMs: HOLD_MS }],
@@ -167,7 +167,7 @@ test('a recent peak is remembered until the end of the next period', () => {
 const DOMAIN = { cpus: 3, ways: 16, minWays: 2, reservedWays: 0 } as DomainOffer;
 const CURVE: Prediction = { ...NOTHING_KNOWN, mode: 'ASSISTED', slowdown: [3, 2, 1.5, 1.25, 1] };
 
-test('a guarantee plan requests ways for all processes that can compute at once, up to the cache size', () => {
+test('a guarantee plan requests cache ways for all processes that can compute at once, up to the cache size', () => {
   assert.deepEqual(
     [0.5, 2.9, 9].map((ways) => slowdownWith(CURVE, DOMAIN, ways)),
     [3, 2, 1],
@@ -189,7 +189,7 @@ test('a guarantee plan requests ways for all processes that can compute at once,
   }
 });
 
-test('a guarantee plan compares calls with a timed benchmark only at the planned ways and input size', () => {
+test("call times are compared with the benchmark's time only at the planned cache ways and input size", () => {
   const timed = { ...CURVE, mode: 'BENCHMARKED', fullCacheSeconds: 0.05 } as const;
   for (const [curve, granted, calls, expected] of [
     [timed, 4, samples(WINDOW, 100, {}), 5],
@@ -237,7 +237,7 @@ function collecting(featureLevel = 4) {
   return { add, commit };
 }
 
-test('an evidence batch has the latest call times of the four most frequent sizes with at least three calls', () => {
+test('the latest call times are committed for the four most frequent input sizes with at least three calls', () => {
   const { add, commit } = collecting();
   add([...samples(2, 500, {}), ...samples(5, 0, {})]);
   for (const other of [{ node: 'b' }, { taskId: 'new' }, { domain: 7 }]) add(samples(5, 1, {}), other);
@@ -264,7 +264,7 @@ test('an evidence batch has the latest call times of the four most frequent size
   assert.equal(older.commit(), undefined);
 });
 
-test('the evidence collector limits the input sizes per function and the series per batch', () => {
+test('the collector of call times limits the input sizes per function and the series of times per commit', () => {
   const { add, commit } = collecting();
   const fill = () => add(Array.from({ length: 32 }, (_, at) => samples(1, 1, {}, at + 1)).flat());
   fill();

@@ -19,7 +19,7 @@ const withDomain = (changes: object) => {
   return [{ ...node, domains: node.domains.map((domain) => ({ ...domain, ...changes })) }];
 };
 
-test('each partitioned domain with blocks gets one guarantee record, which holds ways but no CPU or memory', async () => {
+test('a function gets one cache guarantee per partitioned domain that it runs on, without CPU or memory', async () => {
   const plain = peerId('plain');
   const { deploy, addBlock, pass, records, scheduler, cost } = guaranteed([
     enforcing(),
@@ -40,7 +40,7 @@ test('each partitioned domain with blocks gets one guarantee record, which holds
   );
 });
 
-test("a guarantee needs a slowdown target and a curve, and drains with the function's last block", async () => {
+test("a cache guarantee needs a slowdown target and a curve, and ends with the function's processes", async () => {
   const { deploy, benchmark, pass, ways, ledger, records, cost } = guaranteed();
   const bestEffort = await deploy('g', { changes: { settings: {} } });
   const task = await deploy('f', { size: null });
@@ -56,7 +56,7 @@ test("a guarantee needs a slowdown target and a curve, and drains with the funct
   );
 });
 
-test('a target that the system reserve makes unreachable gets no guarantee', async () => {
+test('a function gets no cache guarantee if its slowdown target needs the ways reserved for the system', async () => {
   const masks = { reserve: 0xc000, foreign: 0, io: 0, pool: 0 };
   const steep = (_: number, ways: number) => Array.from({ length: ways }, (_, at) => 1.06 ** (ways - 1 - at));
   const { deploy, ways, cost } = guaranteed(withDomain({ freeWays: 14, masks }), steep);
@@ -67,7 +67,7 @@ test('a target that the system reserve makes unreachable gets no guarantee', asy
   assert.deepEqual([ways(tight), cost(tight), ways(loose)], [[], [1], [13]]);
 });
 
-test('a guarantee reclaims ways from best-effort runs even if no CPU is free, but never overbooks ways', async () => {
+test('a cache guarantee takes ways from best-effort runs even without a free CPU, but never overbooks', async () => {
   const { deploy, ways, scheduler, cost } = guaranteed([enforcing(NODE_A, 2)]);
   for (const id of ['a', 'b']) await scheduler.admit(spec(id, { ways: 8, yields: true }));
   const tasks = [
@@ -79,12 +79,12 @@ test('a guarantee reclaims ways from best-effort runs even if no CPU is free, bu
   assert.deepEqual(tasks.flatMap(cost), [0, 1, 0]);
 });
 
-test('there are no more guarantees than CLOSIDs', async () => {
+test('there are no more cache guarantees than CLOSIDs', async () => {
   const { deploy, ways } = guaranteed(withDomain({ partitions: 2 }));
   assert.deepEqual([await deploy('f'), await deploy('g'), await deploy('h')].map(ways), [[4], [4], []]);
 });
 
-test("a tenant's way limit caps a guarantee, and a lowered limit or spent quota ends the guarantee", async () => {
+test("a tenant's limit caps a cache guarantee, and a lowered limit or spent quota ends the guarantee", async () => {
   const { deploy, ways, apply, report, pass, removeDrained } = guaranteed();
   const limit = (limits: object) =>
     apply({
@@ -109,7 +109,7 @@ test("a tenant's way limit caps a guarantee, and a lowered limit or spent quota 
   assert.deepEqual(ways(task), []);
 });
 
-test('a guarantee is sized for the peak input size, and commits no change while the peaks recur', async () => {
+test('a cache guarantee is sized for the peak input size, and stays unchanged while the peaks recur', async () => {
   const { deploy, ways, report, pass, commits } = guaranteed();
   const task = await deploy('f');
   const call = (size: number) => report(task, 0.01, samples(1, 5, { enforcement: 'emulated' }, size));
@@ -124,7 +124,7 @@ test('a guarantee is sized for the peak input size, and commits no change while 
   assert.deepEqual(ways(task), [2]);
 });
 
-test('at equal mean CPU, a guarantee covers one process for serial calls and many for bursts of calls', () => {
+test('at equal mean CPU use, a cache guarantee covers one process for serial calls and many for bursts', () => {
   const computing = (cpusAt: (period: number) => number) => {
     const load = new ComputeLoad();
     for (let period = 0; period < 200; period++)
@@ -136,7 +136,7 @@ test('at equal mean CPU, a guarantee covers one process for serial calls and man
   assert.ok(bursts >= 8 && bursts <= 10, `${bursts}`);
 });
 
-test('a domain covers as many computing processes as it has ways for, or all CPUs without a guarantee', async () => {
+test('a domain allows as many busy processes as its guaranteed cache ways cover, or else one per CPU', async () => {
   const { deploy, covered } = guaranteed([enforcing(NODE_A, 8)]);
   const first = await deploy('f', { size: 5 });
   assert.deepEqual(covered(first), [3]);
@@ -144,7 +144,7 @@ test('a domain covers as many computing processes as it has ways for, or all CPU
   assert.deepEqual([first, second, third].flatMap(covered), [1, 1, 8]);
 });
 
-test('a guarantee gives up its extra ways for concurrent calls if another guarantee would get no ways', async () => {
+test('a function with extra cache ways releases them if another function would otherwise get no ways', async () => {
   const { deploy, ways, report, pass } = guaranteed();
   const busy = await deploy('f');
   report(busy, 4);
@@ -155,7 +155,7 @@ test('a guarantee gives up its extra ways for concurrent calls if another guaran
   assert.deepEqual([ways(busy), ways(late)], [[10], [6]]);
 });
 
-test("a new master keeps a guarantee's ways until nodes have reported the load", async () => {
+test("a new master keeps a function's guaranteed cache ways until nodes have reported the load", async () => {
   const { deploy, ways, report, pass, elect } = guaranteed();
   const task = await deploy('f');
   report(task, 2);
@@ -167,7 +167,7 @@ test("a new master keeps a guarantee's ways until nodes have reported the load",
   assert.deepEqual(ways(task), [4]);
 });
 
-test('a guarantee is withdrawn for a run that needs its ways only if the guarantee is idle', async () => {
+test('a function loses its guaranteed cache ways to a waiting run only if the function is idle', async () => {
   const { deploy, ways, report, pass, scheduler, stateStore, removeDrained } = guaranteed();
   const task = await deploy('f', { size: 10 });
   await pass(2 * IDLE_MS);
@@ -185,7 +185,7 @@ for (const [what, changes] of [
   ['a guaranteed run', { ways: 10 }],
   ['a benchmark', { ways: 3, purpose: 'benchmark', measure: { profiler: 'resctrl', ways: 3, wayBytes: 1 } }],
 ] as const)
-  test(`${what} that waits for a busy guarantee's ways reports why, and blocks no other run`, async () => {
+  test(`${what} that waits for a busy function's cache ways reports why, and blocks no other run`, async () => {
     const { deploy, ways, report, pass, scheduler, stateStore, removeDrained } = guaranteed();
     const task = await deploy('f', { size: 10 });
     const blocked = await scheduler.admit(spec('blocked', changes));
@@ -220,26 +220,26 @@ async function corrected(windows: readonly ((ways: number) => number)[], cache =
 }
 const needing = (needed: number) => (ways: number) => (ways < needed ? 120 : 100);
 
-test('a guarantee returns unneeded ways to the pool, and takes a way back if it misses its target', async () => {
+test("a function's unneeded cache ways return to the pool, and one is restored if calls become too slow", async () => {
   assert.deepEqual(await corrected(Array(5).fill(needing(3))), [3, 2, 3, 3, 3]);
 });
 
-test('a guarantee that misses its target gains ways until the target is met', async () => {
+test('a function that misses its slowdown target gains cache ways until the target is met', async () => {
   const windows = [needing(4), needing(4), ...Array(4).fill(needing(6))];
   assert.deepEqual(await corrected(windows), [3, 4, 5, 6, 6, 6]);
 });
 
-test('a guarantee returns added ways to the pool if they do not speed up the calls', async () => {
+test('cache ways that were added to a guarantee return to the pool if they do not speed up the calls', async () => {
   const windows = [needing(4), needing(4), ...Array(6).fill(() => 150)];
   assert.deepEqual(await corrected(windows), [3, 4, 5, 6, 7, 4, 4, 4]);
 });
 
-test('a guarantee is not corrected by calls that ran with emulated, shared or outdated ways', async () => {
+test('calls that ran with emulated, shared or outdated cache ways do not change the size of a guarantee', async () => {
   for (const cache of [{ enforcement: 'emulated' }, { enforcement: 'shared' }, { ways: 9 }])
     assert.deepEqual(await corrected(Array(2).fill(needing(1)), cache), [4, 4]);
 });
 
-test('call times reach the predictor in batches, and only enforced serial calls inform the curve', async () => {
+test('call times reach the predictor in batches, and only serial, isolated calls shape the cache curve', async () => {
   const { deploy, report, pass, stateStore } = guaranteed();
   const task = await deploy('f');
   const batch = async (cpus: number, cpuMs: number, cache = {}) => {

@@ -32,18 +32,18 @@ function alone(changes: Partial<RunResult>, isKnown = true) {
 }
 
 describe('the slowdown estimate of a run', () => {
-  test('the estimate for a partitioned run uses the ways that it had, including spare ones', () => {
+  test('the slowdown estimate for a partitioned run uses the cache ways that it had, including spare ways', () => {
     assert.deepEqual(alone({ enforcement: 'enforced', neighbours: 0 }), [4, 6, 8]);
     assert.deepEqual(alone({ enforcement: 'enforced', usualWays: 3 }), [6, 8, 10]);
     assert.deepEqual(alone({ enforcement: 'enforced', usualWays: 0 }), [4, 6, 12]);
   });
 
-  test('the estimate for a run that shared the cache ranges from one way to all', () => {
+  test('the slowdown estimate for a run that shared the cache covers the range from one way to all ways', () => {
     assert.deepEqual(alone({ enforcement: 'shared' }), [2, 6, 12]);
     assert.deepEqual(alone({ enforcement: 'unenforced', neighbours: 3 }), [2, 3, 12]);
   });
 
-  test('the estimate for a run with the whole cache is its own duration, even without a curve', () => {
+  test('the estimated time alone of a run that had the whole cache is its own duration, even without a curve', () => {
     assert.deepEqual(alone({ enforcement: 'unenforced', neighbours: 0 }, false), [12, 12, 12]);
   });
 
@@ -56,7 +56,7 @@ describe('the slowdown estimate of a run', () => {
     );
   });
 
-  test('there is no estimate without a curve, without the neighbour count, or for an unsuccessful run', () => {
+  test('a slowdown estimate needs a cache curve, the number of concurrent runs, and a successful run', () => {
     assert.equal(alone({ enforcement: 'enforced' }, false), null);
     assert.equal(alone({ enforcement: 'unenforced' }), null, 'its node did not report the neighbours');
     assert.equal(

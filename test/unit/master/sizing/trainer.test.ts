@@ -97,7 +97,7 @@ describe('when training is due', () => {
     assert.ok(!isTimeToTrain({ tasks: 4, points: 9 }, now, 300_000, rule));
   });
 
-  test('training counts only distinct points of cache-aware curves that have at least two way counts', () => {
+  test('training counts only distinct points, and only of curves measured at two or more cache sizes', () => {
     assert.equal(cachePoints([profile('t')], []), 2);
     assert.equal(cachePoints([profile('t', { profiler: 'wallclock' })], []), 0);
     assert.equal(cachePoints([profile('t', { points: [{ ways: 1, seconds: [1, 1, 1] }] })], []), 0);
@@ -213,7 +213,7 @@ describe('training', () => {
     assert.deepEqual(clock.pending(), []);
   });
 
-  test('no version is created after failed replication, invalid scores or a concurrent model change', async () => {
+  test('failed replication, invalid scores or a concurrent model change prevent a new model version', async () => {
     const { measure, pass, host, trainer, steps, state, apply, stateStore } = setUp();
     measure(4);
     state.replicated = false;

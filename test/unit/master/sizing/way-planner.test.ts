@@ -106,7 +106,7 @@ function setUp(predictor: Predictor = new FakePredictor()) {
 
 const wayRequest = { command: null, inputSize: 100, maxSlowdown: null };
 
-test("a function that was only timed gets an equal share, regardless of the model's prediction", () => {
+test("a function that was only timed gets an equal share of the cache, regardless of the model's prediction", () => {
   const predictor = new FakePredictor();
   const slowdown = Array.from({ length: 16 }, (_, index) => (index < 8 ? 2 : 1));
   predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds: 1 };
@@ -126,7 +126,7 @@ test("a function that was only timed gets an equal share, regardless of the mode
   }
 });
 
-test('the way planner allows for the system reserve only when it sizes a guarantee', () => {
+test("the way planner allows for the system's reserved cache ways only for a run with a slowdown limit", () => {
   const predictor = new FakePredictor();
   const slowdown = Array.from({ length: 16 }, (_, index) => 1.01 ** (15 - index));
   predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds: 1 };
@@ -138,7 +138,7 @@ test('the way planner allows for the system reserve only when it sizes a guarant
   assert.deepEqual([needed(null), needed(1.05)], [12, 14]);
 });
 
-test('the expected bandwidth comes from the next smaller cache size, at the nearest input size', () => {
+test('the expected bandwidth comes from the next smaller measured cache size, at the nearest input size', () => {
   const profile = (
     inputSize: number,
     bandwidths: Readonly<Record<number, number>>,
@@ -169,7 +169,7 @@ test('the expected bandwidth comes from the next smaller cache size, at the near
 });
 
 describe('how many ways', () => {
-  test('a function that was never benchmarked gets an equal share, and runs only through submit', async () => {
+  test('a function without a benchmark gets an equal cache share, and runs only through submit', async () => {
     const { planner, service, admitted, request } = setUp();
     const plan = planner.plan(TASK, wayRequest);
     assert.deepEqual([plan.mode, plan.ways, plan.choice], ['INOP', 4, null]);
@@ -188,7 +188,7 @@ describe('how many ways', () => {
     );
   });
 
-  test('run times give a task a prediction only if they were measured at two counts of enforced ways', async () => {
+  test('run times give a task a prediction only if they cover two sizes of enforced cache partition', async () => {
     const { planner, ran } = setUp();
     for (const ways of [4, 8]) ran(1, 'unenforced', ways);
     assert.equal(planner.plan(TASK, wayRequest).mode, 'INOP');
@@ -210,7 +210,7 @@ describe('how many ways', () => {
     assert.equal(predictor.asked.at(-1)?.known[0]?.origin, 'benchmark');
   });
 
-  test('the slowdown limit and the free ways decide the allocation, and the choice is recorded', async () => {
+  test("the slowdown limit and the free cache ways decide a run's allocation, which is recorded", async () => {
     const { service, apply, admitted, request, state } = setUp();
     apply({ type: 'profile-put', profile: PROFILE });
     state.free = 20;
@@ -238,7 +238,7 @@ describe('how many ways', () => {
     assert.deepEqual(planner.plan(TASK, wayRequest).geometry, { ways: 12, wayBytes: 1024 });
   });
 
-  test('a drift is logged once, and runs with another command do not count towards it', async () => {
+  test('a drift in run times is logged once, and runs with another command do not count as drift', async () => {
     const { planner, apply, ran, warnings } = setUp();
     apply({ type: 'profile-put', profile: PROFILE });
     for (const seconds of [1, 2]) for (let i = 0; i < 6; i += 1) ran(seconds, 'enforced');
@@ -250,7 +250,7 @@ describe('how many ways', () => {
     assert.equal(planner.plan(TASK, { ...wayRequest, command: 'pypy' }).evidence.drift, null);
   });
 
-  test('a repeated idempotency key returns a run that has no prediction, whatever the slowdown limit', async () => {
+  test('a retry with another slowdown limit returns the existing run if that run has no prediction', async () => {
     const { service, apply, request } = setUp();
     apply({ type: 'run-create', spec: spec('old', { idempotencyKey: 'k' }), assignment: null });
     const again = await service.run({ ...request, idempotencyKey: 'k', maxSlowdown: 7 });
@@ -267,7 +267,7 @@ describe('how many ways', () => {
   });
 });
 
-test('a dispatch carries slowdowns only if they are known and more ways would help', () => {
+test('a dispatch carries slowdowns only if they are known and more cache ways would help', () => {
   const predictor = new FakePredictor();
   const slowdown = Array.from({ length: 16 }, (_, index) => (index < 8 ? 2 - index / 8 : 1));
   predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds: 1 };
@@ -303,7 +303,7 @@ test('a run is best effort unless it has both a slowdown limit and a cache curve
   assert.equal(await yields(1.05, 'wallclock'), true, 'run times alone guarantee nothing');
 });
 
-test('a guarantee gets a partition even if one way is enough, and the predictor sees the L2', () => {
+test('a run with a slowdown limit gets a partition even for one cache way, and the predictor gets the L2 size', () => {
   const predictor = new FakePredictor();
   predictor.prediction = { mode: 'BENCHMARKED', slowdown: [1, 1], quantiles: [], fullCacheSeconds: 1 };
   const { apply, planner, state } = setUp(predictor);
@@ -319,7 +319,7 @@ test('a guarantee gets a partition even if one way is enough, and the predictor 
   assert.deepEqual(predictor.asked.at(-1)?.geometry, { ...geometry, ways: LLC.ways });
 });
 
-test('a run that is long enough to borrow spare ways is allocated only the ways that it needs', () => {
+test('a run that is long enough to borrow spare cache ways is allocated only the ways that it needs', () => {
   const predictor = new FakePredictor();
   const slowdown = Array.from({ length: 16 }, (_, index) => 2 - index / 16);
   const ways = (fullCacheSeconds: number): number => {
@@ -331,7 +331,7 @@ test('a run that is long enough to borrow spare ways is allocated only the ways 
   assert.deepEqual([ways(10), ways(0.1)], [5, 16]);
 });
 
-test('an unsized profile is not extrapolated to a run that states a size', () => {
+test('a profile that was measured without an input size is not extrapolated to a run that states a size', () => {
   const { apply, planner } = setUp();
   apply({ type: 'profile-put', profile: { ...PROFILE, inputSize: 0, unsized: true } });
   const modeAt = (inputSize: number) =>

@@ -79,7 +79,7 @@ test('scheduled runs get the options of their schedule', async () => {
 });
 
 describe('due times', () => {
-  test('each due time gets one run, as soon as it arrives', async () => {
+  test('each due time of a schedule gets one run, as soon as that time arrives', async () => {
     const { newMaster, pass, runs } = setUp({}, '2025-01-31T12:00:30.400Z');
     const master = newMaster();
     await pass(4.5 * MINUTE - 401);
@@ -93,7 +93,7 @@ describe('due times', () => {
     assert.equal(runs().length, 3);
   });
 
-  test('a due time gets exactly one run when the master fails while creating it', async () => {
+  test('a due time gets exactly one run when the master fails while creating the run', async () => {
     for (const isCommitted of [true, false]) {
       const { newMaster, clock, state, pass, runs, stateStore, apply, schedule } = setUp();
       const first = newMaster();

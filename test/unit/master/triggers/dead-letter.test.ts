@@ -14,7 +14,7 @@ const FAILURE = { reason: 'no', count: 2 };
 const COUNT = header('fsched-failures', 'I', Buffer.of(0, 0, 0, 2));
 const REASON = textHeader('fsched-error', 'no');
 
-test('a dead letter has the bytes of its message, and the latest failure', () => {
+test('a dead letter contains the bytes of the original message, and the latest failure', () => {
   const stale = ['fsched-error', 'fsched-failures', 'x-delivery-count'].map((name) => textHeader(name, '1'));
   assert.deepEqual(
     deadLetterProperties(propertiesWith([...stale, ...AWKWARD_HEADERS]), FAILURE, 131_000),

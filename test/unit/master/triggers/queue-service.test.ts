@@ -30,7 +30,7 @@ test('creating a trigger fails without its function, its queue, the cluster key 
   assert.deepEqual([await create(), stateStore.triggers.all().length], ['NO_MASTER', 1]);
 });
 
-test('the 101st trigger is refused, but credentials can still be replaced, and the consumer reads them', async () => {
+test('the 101st trigger is refused, but an existing trigger can still get and use new credentials', async () => {
   const { service, world } = await setUp();
   const { credentials } = world.connections[1] ?? assert.fail();
   assert.deepEqual(credentials(), REQUEST.credentials);
@@ -83,7 +83,7 @@ test('a failed message goes to the dead-letter queue, or is rejected without one
   }
 });
 
-test('a consumer reports a blocked and a lost broker differently, and backs off until a session lasts', async () => {
+test('a consumer tells a blocked broker from a lost broker, and backs off until a session stays up', async () => {
   const { world, status, clock, pass, deliver, apply, service } = await setUp();
   const state = () => `${status()?.state} ${status()?.error}`;
   await deliver({ nearsDeliveryLimit: true });
@@ -116,7 +116,7 @@ test('a consumer reports a blocked and a lost broker differently, and backs off 
   assert.equal(state(), 'disconnected reset');
 });
 
-test('a twice-interrupted message keeps one run, and a consumer remembers only 2 × prefetch messages', async () => {
+test('a twice-redelivered message keeps its run, and a consumer remembers only 2 × prefetch messages', async () => {
   const { world, deliver, pass, runCount, events, apply, status } = await setUp(3, { prefetch: 2 });
   const interrupt = () => {
     world.disconnect();

@@ -75,7 +75,7 @@ test('a redelivery finds the run that a master of release b2ef38a6 started', () 
   );
 });
 
-test('a stalled trigger starts no session, and its message is finished once', async () => {
+test('a trigger that cannot reply opens no new broker session, and later finishes the message once', async () => {
   const { apply, service, stateStore, world, events, deliver, pass, runCount } = await setUp();
   const state = () => [
     world.sessions,
@@ -122,7 +122,7 @@ test("a trigger does not reconnect while an unfinished message is near the broke
   }
 });
 
-test('a dead letter runs again each time it returns, until it succeeds', async () => {
+test('a dead letter runs again each time it is republished, until its run succeeds', async () => {
   const { apply, deliver, pass, runCount } = await setUp();
   const counts = [];
   for (const [failures, state] of [

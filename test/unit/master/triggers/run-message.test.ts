@@ -59,7 +59,7 @@ test('a message is rejected only if the message itself is at fault', async () =>
   assert.notEqual((await start({}, [refused('CONFLICT')])).failure, 'm');
 });
 
-test('a returned dead letter gets a new run only if the earlier run failed before the letter arrived', async () => {
+test('a republished dead letter gets a new run only if the earlier run failed before the letter arrived', async () => {
   for (const [state, atMs, submissions] of [
     ['failed', 11, 2],
     ['failed', 10, 1],

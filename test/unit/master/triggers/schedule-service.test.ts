@@ -133,7 +133,7 @@ test("a schedule's time limit and rate expression need feature level 4, and 16 K
   unwrap(await create({ parameters: JSON.stringify('x'.repeat(16 * 1024 - 2)) }));
 });
 
-test("an uncommitted schedule change fails, and a schedule's view shows its last run and current error", async () => {
+test('a schedule change fails without a commit, and a schedule shows its last run and current error', async () => {
   const { create, service, log, apply, stateStore } = setUp();
   const { schedule, nextAtMs, lastRunState } = unwrap(await create());
   log.mayCommit = false;

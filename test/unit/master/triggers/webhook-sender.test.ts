@@ -105,7 +105,7 @@ test('a failed delivery is retried with backoff for a day, and then dropped with
   assert.deepEqual([webhook?.pending, webhook?.lastGivenUp?.reason], [[], 'it answered 500']);
 });
 
-test('a failing event does not block others, and at most eight are delivered at once', async () => {
+test('a failing webhook event does not block other events, and at most eight are sent at once', async () => {
   const { newMaster, end, pass, state, deliveredIds, pendingCount } = setUp();
   newMaster();
   state.answer = 'it answered 500';
