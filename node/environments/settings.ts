@@ -1,6 +1,7 @@
 /**
  * Collects the operator's registry, proxy and CA settings for a build. Only settings on an allow list are passed on.
- * Their contents are copied, because the build runs as another user and cannot read the daemon's home directory.
+ * The values of the settings are copied, because the build runs as another user and cannot read the daemon's home
+ * directory.
  */
 
 import { readFileSync, realpathSync, statSync } from 'node:fs';
@@ -79,7 +80,9 @@ export class OperatorSettings implements InstallerSettings {
     if (url !== undefined) this.registries.add(url);
   }
 
-  /** Reads a configuration file. Returns the empty string if it is absent or the daemon may not read it. */
+  /**
+   * Reads a configuration file. Returns the empty string if the file is absent or the daemon may not read the file.
+   */
   read(path: string): string {
     try {
       return decodeText(readFileSync(this.#expand(path)));

@@ -1,4 +1,4 @@
-/** The directories of one build step, and the processes that it starts. */
+/** The directories of one build step, and the processes that the step starts. */
 import { spawnSync } from 'node:child_process';
 import {
   chmodSync,
@@ -17,11 +17,14 @@ import { type BuildJob, homeOf, type InstallerSettings, scratchOf } from './job.
 export interface Installer {
   /** Returns the resolved versions, without credentials or paths of this build. */
   resolve(): Table;
-  /** Fills the environment directory, given what `resolve` returned on this or another node. */
+  /**
+   * Installs the packages into the environment directory. `resolved` is the result of `resolve` on this or another
+   * node.
+   */
   install(resolved: Table): void;
 }
 
-/** A command ran to its end and reported a failure. */
+/** The error for a command that ran to completion and reported a failure. */
 export class CommandFailure extends DependencyError {}
 
 type Words = readonly [string, ...string[]];
@@ -136,7 +139,7 @@ export const warn = (message: string): void => console.error(`warning: ${message
 
 /**
  * Warns about resolved packages that the author's lock file lacks. Packages of the provided AWS SDK are skipped,
- * because the SDK has its own notice.
+ * because the addition of the SDK is reported in a separate warning.
  */
 export function warnAboutChanges(file: string, locked: readonly string[], resolved: readonly string[]): void {
   const known = new Set(locked);

@@ -22,7 +22,10 @@ const REQUEST_LINE = /^POST \/functions\/(\w[\w.@-]{0,127})\/invoke HTTP\/1\.1$/
 const HEADER_LINE = /^[\w-]+:[\x20-\x7e]*$/;
 /** The daemon treats form-encoded bodies as JSON too, because `curl -d` sends that content type. */
 const JSON_TYPE = /^application\/(json|x-www-form-urlencoded)(; ?charset=utf-8)?$/i;
-/** Headers that only the daemon handles. Each changes the HTTP framing or makes the call a durable run. */
+/**
+ * Headers that only the daemon handles. Each of these headers changes the HTTP framing or makes the call a durable
+ * run.
+ */
 const FOR_THE_DAEMON: ReadonlySet<string> = new Set([
   'transfer-encoding',
   'content-encoding',

@@ -1,6 +1,9 @@
 /** Decides how many gateway processes a node runs. Pure. */
 
-/** Below this rate the daemon's thread is mostly idle, and a gateway would only cost memory. */
+/**
+ * Below this call rate no gateway is started. The daemon's thread is mostly idle, and a gateway would only cost
+ * memory.
+ */
 export const START_CALLS_PER_SECOND = 500;
 const STOP_CALLS_PER_SECOND = 50;
 export const QUIET_SECONDS = 60;

@@ -7,8 +7,8 @@ import { MessageBatch } from './message-batch.ts';
 import type { FromGateway, GatewaySettings, Notice, Query, ToGateway } from './messages.ts';
 
 /**
- * A gateway that sends nothing for this many health checks is killed. A stall of the daemon, however long, counts as a
- * single check.
+ * A gateway that sends nothing for this many health checks is killed. If the daemon itself stalls, the whole stall
+ * counts as a single check.
  */
 export const MAX_SILENT_CHECKS = 10;
 
@@ -16,7 +16,8 @@ export interface GatewayProcess {
   /** Resolves with a description of how the process ended. */
   readonly exited: Promise<string>;
   /**
-   * Sends messages, optionally with a socket. The daemon retains its descriptor of the socket but must not read it.
+   * Sends messages, optionally with a socket. The daemon retains its descriptor of the socket but must not read from
+   * the socket.
    */
   send(messages: readonly ToGateway[], socket?: Socket): void;
   kill(): void;
@@ -92,8 +93,8 @@ export class GatewayLink {
   }
 
   /**
-   * Tells the gateway that its cached state is stale. The message is sent immediately, so that it precedes the
-   * response to the request that changed the state.
+   * Tells the gateway that the gateway's cached state is stale. The message is sent immediately, so that it precedes
+   * the response to the request that changed the state.
    */
   invalidate(): void {
     this.#invalidations += 1;

@@ -17,7 +17,7 @@ const TICK_MS = 1000;
  */
 export const CALLS_BEFORE_MOVING = 32;
 const MAX_RESTART_TICKS = 32;
-/** After this long without a failure, the restart delay is forgotten. */
+/** After this many ticks without a gateway failure, the restart delay is reset. */
 const STABLE_TICKS = 60;
 
 export interface GatewayPoolOptions {
@@ -98,7 +98,7 @@ export class GatewayPool implements CallGateways {
 
   shouldMove(request: IncomingMessage): boolean {
     const streak = (this.#streaks.get(request.socket) ?? 0) + 1;
-    // A client's calls are usually alike, so only one call in each streak is checked.
+    // A client's calls are usually alike, so only one in every CALLS_BEFORE_MOVING calls of a connection is checked.
     const isSampled = streak % CALLS_BEFORE_MOVING === 0;
     const isServable = isSampled && readCallHead(headOf(request)) !== null;
     this.#streaks.set(request.socket, isSampled ? 0 : streak);

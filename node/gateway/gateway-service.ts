@@ -1,6 +1,7 @@
 /**
- * The daemon's decisions for its gateways. They use the same tokens, rate limits, connection shares and routes as the
- * REST server, so every limit counts a node's calls once, whichever process serves them.
+ * Makes the daemon's decisions for its gateway processes. This service uses the same tokens, rate limits, connection
+ * shares and routes as the REST server. Every limit therefore counts each call once, whichever process serves the
+ * call.
  */
 import type { Socket } from 'node:net';
 import type { ExecutedCall } from '../../protocols/schema/invocation.ts';
@@ -24,8 +25,8 @@ import type { Fault } from '../worker/handlers/faults.ts';
 import type { CallGroup, Grant, LoanReport, Queries, Target, Version, Versions } from './messages.ts';
 
 /**
- * The lifetime of a grant. State changes are pushed to gateways, so this only bounds how long a gateway uses stale
- * state if it does not read its messages.
+ * How long a grant (a gateway's permission to serve a caller) is valid. State changes are pushed to gateways, so this
+ * time matters only for a gateway that does not read its messages and therefore has stale state.
  */
 export const GRANT_MS = 1000;
 
@@ -57,7 +58,10 @@ export interface OpenLoan {
 const neverWait = (): Promise<void> => Promise.reject(new ApiError('UNAUTHORIZED', 'unknown token'));
 
 export class GatewayService {
-  /** Calls that gateways executed on a borrowed process, and calls that they passed to the daemon. */
+  /**
+   * Counts of the calls that gateways executed on a borrowed process, and of the calls that they forwarded to the
+   * daemon.
+   */
   readonly calls = { borrowed: 0, forwarded: 0 };
   readonly #deps: ServiceDependencies;
 
@@ -66,8 +70,8 @@ export class GatewayService {
   }
 
   /**
-   * Returns a grant for the credentials, or null if they are refused for any reason. After a refusal the gateway
-   * returns the connection, and the REST server tells the client the reason.
+   * Returns a grant (permission to serve calls) for the credentials, or null if they are refused for any reason. After
+   * a refusal the gateway hands the connection back to the daemon, and the REST server tells the client the reason.
    */
   async authorize(query: Queries['authorize']['query']): Promise<Grant | null> {
     const { backend, listener, expiryOf, clock } = this.#deps;
@@ -116,8 +120,8 @@ export class GatewayService {
   }
 
   /**
-   * Lends a process to a gateway, or returns null. Each slot of the process counts against the function's share of
-   * connections, because a call may occupy the slot for a long time.
+   * Lends a handler process to a gateway. Returns null if no process can be lent. Each call slot of the process counts
+   * against the function's share of the node's connections, because a call may occupy the slot for a long time.
    */
   async lend(taskId: string, borrower: Borrower): Promise<OpenLoan | null> {
     const { invocations, listener } = this.#deps;
@@ -152,7 +156,8 @@ export class GatewayService {
       invocations.recordRejection(found.main, { code: 'QUEUE_FULL', message: refusal.message });
       return presentRefusal(refusal, call.requestId);
     }
-    // Use the version that the gateway picked. Picking again would favour the version without a borrowed process.
+    // Use the version that the gateway picked. A second random pick would skew the traffic split towards the version
+    // for which the gateway has no borrowed process.
     const drawn = [found.main, found.canary?.task].find((task) => task !== undefined && task.id === taskId);
     try {
       const answer = await invokeByName(invocations, query, call, () => socket.destroyed, drawn);

@@ -68,7 +68,7 @@ export interface LoanReport {
   readonly use: LoanUse;
 }
 
-/** Each query has one reply. Null means that the daemon refuses. */
+/** The queries that a gateway sends to the daemon, each with its reply. A null reply means that the daemon refuses. */
 export interface Queries {
   authorize: { query: Credentials & { readonly credits: number }; reply: Grant };
   resolve: { query: Target; reply: Versions };
@@ -90,7 +90,7 @@ export type Ask = <Type extends keyof Queries>(
 ) => Promise<Queries[Type]['reply'] | null>;
 
 export type Notice =
-  /** Sent once when the gateway starts, and in response to each `ping`. */
+  /** This message is sent once when the gateway starts, and in response to each `ping`. */
   | { readonly type: 'alive' }
   | { readonly type: 'idle'; readonly connection: string; readonly isIdle: boolean }
   | { readonly type: 'closed'; readonly connection: string }
@@ -98,7 +98,10 @@ export type Notice =
   | { readonly type: 'returned'; readonly connection: string; readonly bytes: Uint8Array }
   | { readonly type: 'loan-report'; readonly loan: number; readonly report: LoanReport }
   | { readonly type: 'loan-fault'; readonly loan: number; readonly fault: Fault }
-  /** `unusable`: the process must get no further call. `unopened`: the gateway could not open its pipes. */
+  /**
+   * Gives a borrowed process back. The state `unusable` means that the process must get no further call, and
+   * `unopened` means that the gateway could not open the pipes of the process.
+   */
   | {
       readonly type: 'loan-returned';
       readonly loan: number;
@@ -119,5 +122,8 @@ export type ToGateway =
   | { readonly type: 'invalidate' }
   | { readonly type: 'loan-recalled'; readonly loan: number }
   | { readonly type: 'loan-ended'; readonly loan: number; readonly end: LoanEnd }
-  /** Each connection closes after its next response. With `isStopping`, idle connections close at once. */
+  /**
+   * Tells the gateway to close each connection after its next response. With `isStopping`, idle connections close at
+   * once.
+   */
   | { readonly type: 'drain'; readonly isStopping: boolean };

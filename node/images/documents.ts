@@ -25,7 +25,10 @@ const MAX_MANIFESTS = 32;
 export interface ContentSource {
   /** Fetches a manifest or blob. The caller must verify the digest. */
   document(kind: 'manifests' | 'blobs', sha256: string): Promise<Buffer>;
-  /** Only for archives. Returns the position of a blob, or null if the archive does not contain the blob. */
+  /**
+   * Returns the position of a blob in an archive, or null if the archive lacks the blob. A registry does not have this
+   * method.
+   */
   offsetOf?(sha256: string): number | null;
 }
 
@@ -82,7 +85,7 @@ export async function readVerified(source: ContentSource, kind: 'manifests' | 'b
 export interface FoundVariants {
   /** The variants for Linux on the wanted architectures. */
   readonly variants: readonly ImageVariant[];
-  /** The other platforms of the image, such as linux/s390x. */
+  /** The image's platforms that are not among the variants, such as linux/s390x. */
   readonly others: readonly string[];
 }
 
@@ -97,7 +100,7 @@ export async function readVariants(
   const seen = new Set<string>();
   function isWanted({ os, architecture }: Value<typeof Platform>): boolean {
     if (os === 'linux' && architectures.includes(architecture)) return true;
-    // Attestations have the platform unknown/unknown.
+    // Skip attestation manifests, which have the platform unknown/unknown.
     if (os !== 'unknown') others.add(`${os}/${architecture}`);
     return false;
   }

@@ -1,6 +1,6 @@
 /**
  * Reads the unpacked root file system of an image from the host. Its symbolic links are untrusted, so this module
- * resolves them and the kernel never does.
+ * resolves the links itself instead of letting the kernel follow them.
  */
 import { lstatSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { join, posix } from 'node:path';
@@ -9,7 +9,10 @@ import { orNull } from '../lib/or-null.ts';
 import { MAX_LINK_HOPS, partsOf } from './tree.ts';
 
 const MAX_ACCOUNTS_BYTES = 256 * 1024;
-/** Path lookups are synchronous, which is faster for cached inodes. They block the event loop, so they are limited. */
+/**
+ * Path lookups are synchronous, which is faster for cached inodes. The number of lookups is limited because they block
+ * the event loop.
+ */
 const MAX_LOOKUPS = 512;
 
 /** Searches the image for the executable `name` as execvp(3) does. The path found is as seen from inside the image. */
@@ -21,7 +24,7 @@ export function findProgram(
   const candidates = (
     name.includes('/') ? [name] : searchPath.split(':').map((entry) => posix.join(entry, name))
   )
-    // Not normalized: `..` after a link leads to the parent of its target.
+    // The path is not normalized, because `..` after a symbolic link leads to the parent of the link's target.
     .map((path) => (path.startsWith('/') ? path : `${workingDirectory.replace(/\/$/, '')}/${path}`));
   const budget = { lookups: MAX_LOOKUPS };
   let isPresent = false;

@@ -1,9 +1,9 @@
 /**
  * Stores a node's images in its bundle cache as three kinds of entry: root file systems, unpacked layers and
  * downloads. A root keeps its layers in the cache, and a layer keeps its download. Only downloads are reused after a
- * reboot. Their digests are then verified again, so they need no fsync.
- * Every cache key starts with the image's owner. A manifest can name any digest, so a cache shared among tenants would
- * give a private layer to any tenant that knows its digest.
+ * reboot. The digest of a download is then verified again, so downloads need no fsync. Every cache key starts with the
+ * image's owner. A manifest can name any digest, so a cache shared among tenants would give a private layer to any
+ * tenant that knows its digest.
  */
 import { hash } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
@@ -24,7 +24,7 @@ import type { LayerRequest } from './layer.ts';
 import { RegistryClient, type RegistryClientDependencies } from './registry-client.ts';
 import type { MountPoints, RootRequest } from './root.ts';
 
-/** The same limit as on AWS Lambda. */
+/** The maximum size of an image, which is the same as on AWS Lambda. */
 const MAX_IMAGE_BYTES = 10 * 1024 ** 3;
 const LAYERS_AT_A_TIME = 3;
 /** Layers below this size have their own queue, so that new code does not wait behind a large base image. */
@@ -49,7 +49,7 @@ export interface ImageStoreDependencies extends RegistryClientDependencies {
 }
 
 export interface Pull {
-  /** The value of `ownerOfImage`. */
+  /** The owner of the image, as returned by `ownerOfImage`. */
   readonly owner: string;
   readonly source: Image['source'];
   readonly variant: ImageVariant;
@@ -60,7 +60,7 @@ export interface Pull {
 
 export interface ResolvedImage extends FoundVariants {
   readonly sha256: string;
-  /** The manifest whose digest is `sha256`. Null for an archive. */
+  /** The manifest whose digest is `sha256`. Null if the image comes from an archive. */
   readonly manifest: Buffer | null;
 }
 
@@ -98,7 +98,7 @@ export class ImageStore {
     });
   }
 
-  /** Like `resolve`, but for an uploaded archive. */
+  /** Reads the image in an uploaded archive, as `resolve` does for an image in a registry. */
   inspect(sha256: string, architectures: readonly string[]): Promise<Outcome<ResolvedImage, BundleFailure>> {
     return attempt(async () => ({
       ...(await readArchive(await this.#archive(sha256), architectures)),
@@ -106,7 +106,10 @@ export class ImageStore {
     }));
   }
 
-  /** Leases the root file system of an image. A cached root needs no I/O, so the registry may be unreachable. */
+  /**
+   * Leases the root file system of an image. A cached root needs no I/O, so it can be leased even while the registry
+   * is unreachable.
+   */
   async acquire(pull: Pull, signal: AbortSignal): Promise<Outcome<BundleLease, BundleFailure>> {
     const { layers, workingDirectory } = pull.variant;
     const content = JSON.stringify([
@@ -218,7 +221,9 @@ async function runThread(
   }
 }
 
-/** Returns the value, or throws the failure of a cache entry so that the entry that depends on it fails too. */
+/**
+ * Returns the value of a cache entry. If the entry failed, throws its failure so that the dependent entry fails too.
+ */
 function unwrap<T>(outcome: Outcome<T, BundleFailure>): T {
   if (outcome.ok) return outcome.value;
   throw Object.assign(new Error(outcome.error.message), { failure: outcome.error });

@@ -1,4 +1,4 @@
-/** The thread that unpacks one layer or writes one root. */
+/** The thread that unpacks one layer or writes one root file system. */
 import { workerData } from 'node:worker_threads';
 import { reportUnpacking } from '../bundle/unpack-report.ts';
 import { type LayerRequest, unpackLayer } from './layer.ts';

@@ -24,7 +24,7 @@ import { checkDigest } from './errors.ts';
 import { type LayerEntry, MAX_ENTRIES, partsOf } from './tree.ts';
 
 export interface LayerRequest {
-  /** The layer, or the archive that contains it. */
+  /** The path of the layer, or of the archive that contains the layer. */
   readonly path: string;
   readonly layer: ImageLayer;
   /** The directory to unpack into. It must not exist yet. */
@@ -66,7 +66,8 @@ export async function unpackLayer(request: LayerRequest, onUsage: (bytes: number
       diff?.update(chunk);
       yield chunk;
     }
-    // Some tools write neither the last file's padding nor the end marker, and container engines accept that.
+    // Append zero bytes. Some tools write neither the last file's padding nor the end marker, and container engines
+    // accept such layers.
     yield Buffer.alloc(3 * TAR_BLOCK_BYTES - (bytes % TAR_BLOCK_BYTES || TAR_BLOCK_BYTES));
   }
   mkdirSync(directory, 0o700);

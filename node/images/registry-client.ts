@@ -64,7 +64,10 @@ export class RegistryClient implements ContentSource {
     );
   }
 
-  /** Writes a blob to `path`, and verifies it. `onBytes` gets the size so far, and may throw to stop. */
+  /**
+   * Writes a blob to `path`, and verifies the blob. `onBytes` gets the size so far, and may throw to stop the
+   * download.
+   */
   download(
     { sha256, size }: { readonly sha256: string; readonly size: number },
     path: string,
@@ -105,7 +108,8 @@ export class RegistryClient implements ContentSource {
 
   async #open(path: string, signal: AbortSignal): Promise<RegistryResponse> {
     let response = await this.#get(path, signal);
-    // A challenge from the target of a redirect must not get the credentials.
+    // Never answer an authentication challenge from the target of a redirect, because that host must not get the
+    // credentials.
     if (response.status === 401 && response.url.origin === this.#origin.origin) {
       response.message.destroy();
       this.#authorization = await this.#answer(response.message.headers['www-authenticate'] ?? '', signal);

@@ -1,6 +1,6 @@
 /**
  * Sends the GET requests of an image pull. A tenant chooses the registry, so every connection and redirect is checked
- * against the dial rules.
+ * against the node's rules for outgoing connections.
  */
 import { get as getHttp, type IncomingMessage } from 'node:http';
 import { get as getHttps } from 'node:https';
@@ -15,7 +15,7 @@ export type RegistryNetwork = Pick<RegistryPolicy, 'rulesFor'>;
 export interface RegistryRequest {
   readonly url: URL;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Sent only to the origin of `url`. */
+  /** The Authorization header, which is sent only to the origin of `url`. */
   readonly authorization: string | null;
   readonly signal: AbortSignal;
 }

@@ -7,12 +7,12 @@ import type { Variable } from '../../protocols/schema/task.ts';
 const OCI_ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'amd64', ia32: '386', ppc64: 'ppc64le' };
 export const OWN_ARCHITECTURE = OCI_ARCHITECTURES[process.arch] ?? process.arch;
 
-/** Docker's default. */
+/** Docker's default value of PATH. */
 const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 /** If an image exposes several ports, these are the most likely to serve plain HTTP. */
 const HTTP_PORTS = [8080, 80, 8000, 3000];
 
-/** The settings that belong to a single mode, and therefore select that mode. */
+/** The settings that only one execution mode uses. Giving one of these settings selects its mode. */
 const MODE_SETTINGS = [
   ['program', ['command', 'args']],
   ['lambda', ['handler']],

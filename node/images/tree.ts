@@ -1,6 +1,6 @@
 /**
- * The file system of an image, in memory. Layers are applied here and not on disk, so no name or link in a layer can
- * lead a write outside the root. Pure.
+ * The file system of an image, in memory. Layers are applied in memory and not on disk, so no name or link in a layer
+ * can redirect a write to a path outside the root. Pure.
  */
 import { ArchiveError, quoted } from '../bundle/member.ts';
 
@@ -32,7 +32,10 @@ export interface Directory {
 
 export type TreeNode =
   | Directory
-  /** `source` is the number of a layer and of a file in that layer, or null for an empty file. */
+  /**
+   * `source` identifies the content by a layer number and a file number within that layer. It is null for an empty
+   * file.
+   */
   | { readonly kind: 'file'; readonly layer: number; readonly source: readonly [number, number] | null }
   | { readonly kind: 'symlink'; readonly layer: number; readonly target: string };
 
@@ -56,8 +59,8 @@ export class ImageTree {
   }
 
   /**
-   * Makes `path` a directory or file, and removes all symbolic links on the way to it. The launcher mounts onto this
-   * path with the daemon's privileges, so the image must not control where the path leads.
+   * Makes `path` a directory or file, and removes all symbolic links among its parent directories. The launcher mounts
+   * onto this path with the daemon's privileges, so the image must not control where the path leads.
    */
   makeMountPoint(path: string, kind: 'directory' | 'file'): void {
     const parts = partsOf(path);

@@ -42,8 +42,8 @@ interface Collected {
 }
 
 /**
- * Restricts a node's statistics to `range`. A node of an older release ignores the range and sends its last 15
- * minutes.
+ * Restricts a node's statistics to `range`. A node of an older release ignores the range and sends the statistics of
+ * its last 15 minutes.
  */
 function inRange(range: StatsRange | undefined, part: NodeStats): NodeStats {
   if (range === undefined || part.gaps !== undefined) return part;
@@ -66,8 +66,9 @@ const fromReport = ({ name, ...report }: ProcessReport, member: Member): Unnumbe
 });
 
 /**
- * Derives the processes of an older node from its instance records. Such a node reports no processes, but runs one
- * process per record. Once all members are upgraded, a record is only a budget, and the result is empty.
+ * Derives the process list of a node that runs an older release from the node's instance records. Such a node reports
+ * no processes, but runs one process per record. Once all members are upgraded, a record only limits the number of
+ * processes, and the result is empty.
  */
 function fromRecords(member: Member, stateStore: StateStore): readonly Unnumbered[] {
   if (supports(stateStore.featureLevel, 'budgets')) return [];
@@ -97,7 +98,8 @@ export class ClusterActivity implements FunctionActivity {
   async stats(task: ResolvedTask, asked: TimeRange = {}): Promise<FunctionStats> {
     const { stateStore, clock } = this.#deps;
     const range = statsRangeOf(asked, clock.nowMs());
-    // An older node cannot filter by version, so all versions are included until every member is upgraded.
+    // A node of an older release cannot filter by version, so all versions are included until every member is
+    // upgraded.
     const selected = supports(stateStore.featureLevel, 'aliases') ? task.selection?.versions : undefined;
     const only = selected?.map(({ id }) => id);
     const collected = await this.#collect(
@@ -198,7 +200,7 @@ export class ClusterActivity implements FunctionActivity {
 
   #instancesOf(collected: readonly Collected[], within: string | null = null): ListedInstance[] {
     const { stateStore } = this.#deps;
-    // Cache the version numbers, because computing a number scans all tasks.
+    // Cache the version numbers, because computing a version number scans all tasks.
     const versions = new Map<string, number | null>();
     const versionOf = ({ taskId, functionName, tenant }: Unnumbered): number | null => {
       if (!versions.has(taskId))

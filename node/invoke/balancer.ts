@@ -6,18 +6,18 @@ import { takesCalls } from '../worker/functions/budget.ts';
 import type { Policy } from './policy.ts';
 
 /**
- * Each slot is sent enough calls in advance to cover this much handler time, so that a fast handler does not idle
- * during a round trip.
+ * Each call slot is sent enough calls in advance to keep the handler busy for this long. A fast handler therefore does
+ * not idle during a network round trip.
  */
 const PIPELINE_MS = 1;
 const MAX_PIPELINE = 8;
 const MAX_BACKOFF_MS = 250;
-/** After this many refusals in a row (about 130 ms), the slots of a node no longer count as capacity. */
+/** After this many refusals in a row (about 130 ms), a node's call slots no longer count as capacity. */
 const UNUSABLE_AFTER = 7;
 
 export interface Target {
   readonly node: NodeId;
-  /** The number of simultaneous calls that the node's budget allows. */
+  /** The number of simultaneous calls that the node's process budget for the function allows. */
   slots: number;
   /**
    * The number of simultaneous calls that the node last reported it can usefully take. This is a preference and not a
@@ -25,9 +25,15 @@ export interface Target {
    * node.
    */
   capacity: number;
-  /** Whether the node has a process without a reservation. Such a process serves calls while no node has slots. */
+  /**
+   * Whether the node has a process without a CPU reservation. Such a process serves calls only while no node has call
+   * slots.
+   */
   hasUnreserved: boolean;
-  /** The number of ways that a call on the node is charged for, or 0 if an instance record is charged instead. */
+  /**
+   * The number of cache ways that are charged to the tenant for each call on the node. It is 0 if the ways are charged
+   * through an instance record instead.
+   */
   chargedWays: number;
   calls: number;
   refusals: number;
@@ -69,7 +75,7 @@ export class Balancer {
       .sort((a, b) => Number(b.node === this.#self) - Number(a.node === this.#self));
   }
 
-  /** Slots that the master counts as capacity, but that this node cannot use. */
+  /** The number of call slots that the master counts as capacity, but that this router cannot use. */
   get unusableSlots(): number {
     return this.#targets.reduce(
       (sum, { slots, refusals }) => sum + (refusals >= UNUSABLE_AFTER ? slots : 0),
@@ -77,14 +83,14 @@ export class Balancer {
     );
   }
 
-  /** The ways that a call on this node is charged for. */
+  /** The number of cache ways that are charged to the tenant for each call on this node. */
   get localChargedWays(): number {
     return this.#targets.find(({ node }) => node === this.#self)?.chargedWays ?? 0;
   }
 
   /**
-   * Reserves a slot on this node if it has capacity, or else on the least busy node. Returns null if the call has to
-   * wait.
+   * Reserves a call slot on the local node if that node has capacity, or else on the least busy node. Returns null if
+   * the call has to wait.
    */
   acquire(nowMs: number): Target | null {
     const depth = Math.max(1, Math.min(MAX_PIPELINE, Math.floor(PIPELINE_MS / this.#meanDurationMs)));
@@ -112,7 +118,7 @@ export class Balancer {
       target.refusals = 0;
       this.#meanDurationMs += (result.durationMs - this.#meanDurationMs) / 16;
     } else if (target.retryAtMs <= nowMs) {
-      // Even a healthy node is skipped for a moment, so that the call tries another node.
+      // After a refusal, even a healthy node is skipped for a moment, so that the call tries another node.
       target.retryAtMs = nowMs + Math.min(MAX_BACKOFF_MS, 2 ** target.refusals);
       if (result.waitedFor === undefined) target.refusals += 1;
     }

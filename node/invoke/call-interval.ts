@@ -11,7 +11,7 @@ import type { CallCache } from '../../protocols/schema/invocation.ts';
 import { CacheCounts, sumCounts } from './call-counts.ts';
 import type { FinishedCall, TimeRange } from './types.ts';
 
-/** Eight buckets per doubling keep a percentile within 5 %. */
+/** The histogram has eight buckets per doubling of latency, which keeps the error of a percentile within 5 %. */
 const STEPS = 8;
 const SMALLEST_MS = 1 / 32;
 

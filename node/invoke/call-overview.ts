@@ -1,4 +1,4 @@
-/** Combines the nodes' parts of the call overview. Pure. */
+/** Combines the call statistics of all nodes into one overview of the cluster. Pure. */
 import type { CallOverview, NodeOverview, RecentCalls } from '../../protocols/schema/call-overview.ts';
 import type { StateStore } from '../state/state-store.ts';
 import { keyOfFunction } from '../state/task-versions.ts';

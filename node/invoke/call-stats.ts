@@ -1,6 +1,6 @@
 /**
- * Counts and latencies of the calls that this node received from clients. They are stored in intervals that can be
- * summed across nodes. Pure.
+ * Counts and latencies of the calls that this node received from clients. The statistics are stored in intervals that
+ * can be summed across nodes. Pure.
  */
 import { LRUCache } from 'lru-cache';
 import type { NodeOverview } from '../../protocols/schema/call-overview.ts';
@@ -91,7 +91,7 @@ export class CallStats {
       .slice(-MAX_LISTED_VERSIONS);
   }
 
-  /** Returns the cache statistics of a function, summed over the intervals that `read` returns. */
+  /** Returns the cache statistics of a function, summed over the intervals that the `read` callback returns. */
   cacheOf(
     key: FunctionKey,
     nowMs: number,

@@ -27,11 +27,11 @@ import { Router, type RouterDependencies } from './router.ts';
 import type { CallHistory, DirectInvocations, DroppedLogs, FinishedCall, ResolvedTask } from './types.ts';
 
 /**
- * A node serves calls for this long after its state was last known to be current. A revocation therefore takes effect
- * within this time.
+ * A node serves calls for this long after its copy of the cluster state was last known to be current. A token
+ * revocation therefore takes effect within this time.
  */
 export const LEASE_MS = 30_000;
-/** How long a node that has just started or is stopping waits for news from the master. */
+/** How long a node that has just started or is stopping waits for a state update from the master. */
 const NEWS_WAIT_MS = 2_000;
 const POLL_MS = 20;
 const PRELOAD = { waitMs: 1_000, pollMs: 5 };
@@ -48,7 +48,7 @@ export interface InvocationsDependencies extends Pick<RouterDependencies, 'sizeO
   /** Returns how long ago this node's state was last known to be current, or null if it has never been current. */
   readonly staleMs: () => number | null;
   readonly sites: Sites;
-  /** Absent in simulations, which keep no logs. */
+  /** The stored logs and statistics of calls. Absent in simulations, which keep no logs. */
   readonly history?: CallHistory;
   readonly tracing?: Tracing | undefined;
   readonly clock: Clock;
@@ -130,7 +130,7 @@ export class Invocations implements DirectInvocations {
     ];
   }
 
-  /** Resolves when the calls in progress have finished, and routers no longer send calls here. */
+  /** Resolves when the calls in progress have finished, and routers no longer send calls to this node. */
   async drain(signal: AbortSignal): Promise<void> {
     const { stateStore, mesh, clock, leader } = this.#deps;
     this.#host.leave();
@@ -159,8 +159,8 @@ export class Invocations implements DirectInvocations {
   }
 
   /**
-   * Returns to a gateway all versions that a reference resolves to, and for how long the result is valid. Returns null
-   * if `resolve` would fail or wait.
+   * Resolves a function reference for a gateway. Returns all versions that the reference can select, and how long the
+   * result is valid. Returns null if `resolve` would fail or wait.
    */
   resolution(reference: string, tenant: string): (Resolution & { readonly validMs: number }) | null {
     const found = this.#hasLease() ? this.#resolver.find(reference, tenant) : null;
@@ -256,8 +256,8 @@ export class Invocations implements DirectInvocations {
 
   #record(finished: FinishedCall): void {
     const nowMs = this.#deps.clock.nowMs();
-    // Record in the history first. The history may find that the statistics under this name belong to a deleted
-    // function.
+    // Record the call in the history before updating the statistics. The history may find that the statistics under
+    // this function name belong to a deleted function.
     this.#deps.history?.record(finished, nowMs);
     this.#stats.record(finished, nowMs);
     for (const listener of this.#listeners) listener(finished);

@@ -11,7 +11,10 @@ import type { Member } from '../../protocols/schema/member.ts';
 
 type Filter = Omit<LogSelection, 'after'>;
 
-/** A cursor has one position per node, because node clocks differ. The end of a node's peer id is its cursor key. */
+/**
+ * A cursor has one position per node, because node clocks differ. Returns the key of a node's position, which is the
+ * last characters of the node's peer id.
+ */
 export const cursorKey = ({ id }: Pick<Member, 'id'>): string => id.slice(-8);
 
 export const parseCursor = (cursor: string): ReadonlyMap<string, number> =>
@@ -32,7 +35,7 @@ export function matcherOf(filter: Filter): (entry: LogEntry) => boolean {
     (search === undefined || entry.text.toLowerCase().includes(search));
 }
 
-/** The gap reported for a node of an older release, which keeps logs only in memory. */
+/** The log gap that is reported for a node of an older release, which keeps logs only in memory. */
 export const NOT_STORED: LogGap = { reason: 'not_stored', sequence: 0, atMs: null, count: null };
 
 /** Merges a node's log gaps into one gap per reason. */
@@ -45,9 +48,9 @@ export const sumGaps = (node: string, gaps: readonly LogGap[]): FunctionLog['gap
   }));
 
 /**
- * Merges the nodes' logs into one page. Sequence numbers follow the clock, so they order the entries of all nodes. The
- * page ends at the first point where any node stopped reading, because that node's entries beyond the point would be
- * silently missing.
+ * Merges the nodes' logs into one page. Sequence numbers follow the clock, so the numbers order the entries of all
+ * nodes. The page ends at the first point where any node stopped reading, because that node's entries beyond the point
+ * would be silently missing.
  */
 export function combineLogs(
   parts: readonly { readonly member: Pick<Member, 'id' | 'name'>; readonly log: NodeLog }[],

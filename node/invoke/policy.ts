@@ -1,4 +1,7 @@
-/** Rules that the master, the routers and the hosts each derive from their own copy of the state. Pure. */
+/**
+ * The scaling and queueing rules of a function. The master and each node derive these rules from their own copy of the
+ * cluster state. Pure.
+ */
 import { supports } from '../../protocols/schema/features.ts';
 import { DEFAULT_SCALING, type Scaling } from '../../protocols/schema/function.ts';
 import type { Task } from '../../protocols/schema/task.ts';
@@ -27,13 +30,15 @@ export function policyOf(
   return {
     ...scaling,
     minInstances: Math.min(scaling.minInstances, ...quotas.flatMap(({ runs }) => runs ?? [])),
-    // A function's own limit may protect a resource such as a database, so it must bound calls as well as instances.
+    // A function's own concurrency limit may protect a resource such as a database. The limit must therefore bound
+    // calls as well as processes, so each process takes one call at a time.
     concurrency: hasOwnLimit ? 1 : scaling.concurrency,
     isLimited,
-    // During an upgrade an older master may take over, and that master counts only reserved instances against a limit.
+    // During an upgrade a master of an older release may take over, and that master counts only reserved instances
+    // against a limit.
     isReserved:
       task.needs?.cpus !== undefined || (isLimited && !supports(stateStore.featureLevel, 'budgets')),
-    // A cold start needs one place in the queue.
+    // Allow at least one queued call, because a call waits in the queue during a cold start.
     maxQueued: Math.max(1, Math.min(MAX_QUEUED_CALLS, ...quotas.flatMap(({ queued }) => queued ?? []))),
   };
 }

@@ -1,6 +1,6 @@
 /**
  * Under load, delivers results in batches. Alternating between HTTP and the handlers' pipes for every call costs a
- * context switch and cold CPU caches each time. A call is delayed only while others queue, and for at most
+ * context switch and cold CPU caches each time. A call is delayed only while other calls are queued, and for at most
  * MAX_DELAY_MS.
  */
 import type { Cancel, Clock } from '../lib/ports.ts';

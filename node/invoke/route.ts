@@ -26,25 +26,28 @@ export interface RouteDependencies {
   readonly send: (node: NodeId, taskId: string, call: Call) => Promise<CallResult>;
   /** Returns the input size of an event, or null if the size is unknown. */
   readonly sizeOf: (task: Task, event: Uint8Array) => number | null;
-  /** Called when the load rises above the load last reported to the master. */
+  /** Called when the function's load rises above the value that was last reported to the master. */
   readonly onRise: () => void;
   readonly onUsage: (usage: CallUsage) => void;
   readonly clock: Clock;
 }
 
-/** What a gateway has done with a process of this node. */
+/** The work that a gateway has done with a handler process that it borrowed from this node. */
 export interface LentWork {
   readonly calls: number;
   readonly callMs: number;
-  /** Includes the time that calls waited in the gateway. */
+  /** The total time of the calls, including the time that they waited in the gateway. */
   readonly demandMs: number;
 }
 
 interface Period {
   peak: number;
-  /** The sum of `LentWork.demandMs`. Divided by the period, it is the mean number of calls in gateways. */
+  /**
+   * The sum of `LentWork.demandMs`. This sum divided by the length of the period is the mean number of calls in
+   * gateways.
+   */
   lentMs: number;
-  /** Absent until an event has been sampled. */
+  /** The input size of the function's events. Absent until an event has been sampled. */
   inputSize?: number | null;
 }
 
@@ -82,7 +85,7 @@ export class Route {
     return this.#sent + this.#queue.length;
   }
 
-  /** The load to report to the master, covering the current and the previous period. */
+  /** The load to report to the master, covering the current and the previous reporting period. */
   get load(): FunctionLoad {
     const lent = Math.ceil(Math.max(this.#period.lentMs, this.#previous.lentMs) / TICK_MS);
     const peak = Math.max(this.#period.peak, this.#previous.peak) + lent;
@@ -121,7 +124,7 @@ export class Route {
     this.#pump();
   }
 
-  /** Starts the next period, and ends the calls that have waited too long. */
+  /** Starts the next reporting period, and fails the calls that have waited too long. */
   tick(): void {
     this.follow();
     const hasNoNode = this.#shortage?.kind === 'no-node';

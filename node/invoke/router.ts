@@ -1,6 +1,6 @@
 /**
- * Routes the calls that clients send to this node, and reports their load and this node's measurements to the master.
- * The router never commits to the Raft log.
+ * Routes the calls that clients send to this node, and reports the load of those calls and this node's resource
+ * measurements to the master. The router never commits to the Raft log.
  */
 import { type CallUsage, type FunctionUse, MAX_REPORTED } from '../../protocols/schema/instance.ts';
 import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
@@ -21,7 +21,7 @@ export class Router {
   readonly #deps: RouterDependencies;
   readonly #routes = new Map<string, Route>();
   readonly #usage = new UsageBatch();
-  /** Measured at the last tick, and not reported yet. */
+  /** The functions' resource use as measured at the last tick. Null once the measurements have been reported. */
   #uses: readonly FunctionUse[] | null = null;
   #epoch = { calls: 0 };
   #report: 'none' | 'running' | 'again' = 'none';
@@ -103,7 +103,8 @@ export class Router {
       usage,
       ...(uses && { uses }),
     });
-    // Resend usage only after `not-master`. If no response came, the master may already have counted the usage.
+    // Resend the usage totals only after a `not-master` response. If no response came, the master may already have
+    // counted the usage.
     if (response?.type === 'not-master') for (const each of usage) this.#usage.add(each);
     const shortages = new Map(
       response?.type === 'instance-load' ? response.shortages.map((each) => [each.taskId, each]) : [],

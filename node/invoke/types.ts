@@ -45,10 +45,13 @@ export interface Invoker {
 export interface FinishedCall {
   readonly task: Task;
   readonly answer: Answer<Pick<ExecutedCall, 'type' | 'durationMs' | 'coldStartMs' | 'cache'>>;
-  /** Includes queueing, the mesh hop and a cold start. For a streamed response, it ends with the headers. */
+  /**
+   * The call's latency, including queueing, the network hop to another node and a cold start. For a streamed response,
+   * the latency is measured until the headers arrive.
+   */
   readonly latencyMs: number;
   /**
-   * The number of calls that this record represents. The times are then averages.
+   * The number of calls that this record represents. If there are several calls, the times are averages.
    * @default 1
    */
   readonly count?: number;
@@ -63,7 +66,10 @@ export type DroppedLogs = Readonly<Record<'overload' | 'disk' | 'export', number
 
 /** This node's stored logs and statistics. Recording never blocks. Queries for an unknown task return no data. */
 export interface CallHistory {
-  /** The statistics of the last 15 minutes, including calls before a restart. The caller adds new calls to them. */
+  /**
+   * The statistics of the last 15 minutes, including calls before a restart. The caller adds new calls to these
+   * statistics.
+   */
   readonly recent: CallStats;
   readonly dropped: DroppedLogs;
   writerFor(task: Task): LogWriter;
@@ -108,7 +114,7 @@ export interface FunctionActivity {
 }
 
 export interface DirectInvocations extends Invoker {
-  /** False until all members support instances. */
+  /** Whether function instances can be used. False until all members of the cluster support instances. */
   readonly isSupported: boolean;
   readonly activity: FunctionActivity;
   readonly droppedLogs?: DroppedLogs | undefined;

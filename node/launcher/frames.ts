@@ -7,7 +7,7 @@ import type { ProgramUsage } from '../../protocols/schema/run.ts';
 
 /** A sandbox's mounts and namespaces as bubblewrap options. `shared` is applied before `own`. */
 export interface View {
-  /** Options common to many programs. Pass the same array each time, so that it is encoded only once. */
+  /** Options common to many programs. Pass the same array each time, so that the options are encoded only once. */
   readonly shared: readonly string[];
   readonly own: readonly string[];
 }
@@ -15,7 +15,7 @@ export interface View {
 /** A path relative to the run directory, and the content of the file. Null content creates a directory. */
 export type DirectoryEntry = readonly [name: string, content: string | null];
 
-/** Describes a program to start. It inherits no environment variables or descriptors. */
+/** Describes a program to start. The program inherits no environment variables or descriptors. */
 export interface ProgramSpec {
   /** The argument vector. The first element is the absolute path of the program. */
   readonly words: readonly string[];
@@ -34,8 +34,8 @@ export interface ProgramSpec {
   /** Whether to delete the run directory once all processes of the program are dead. */
   readonly isRemoved: boolean;
   /**
-   * The path of a spare run directory. The launcher reuses the empty directories at this path, and moves the emptied
-   * run directory to this path instead of deleting it.
+   * The path at which an empty run directory is kept for reuse. The launcher takes the directory from this path, and
+   * after the run moves the emptied directory back instead of deleting it.
    */
   readonly spare?: string;
   /** The content of the program's standard input, or null for no input. */
@@ -54,14 +54,17 @@ export interface ProgramSpec {
   readonly view: View | null;
   /** The seccomp(2) filter, or null for none. */
   readonly filter: Uint8Array | null;
-  /** Whether the exec waits for a `go` frame. */
+  /** Whether the launcher delays the program's exec until the daemon sends a `go` frame. */
   readonly isHeld: boolean;
   /**
-   * Whether the program warms up and then stops until its request arrives on descriptor 4. Its execution time starts
-   * when it resumes.
+   * Whether the program warms up and then stops until its request arrives on descriptor 4. The execution time is
+   * measured from when the program resumes.
    */
   readonly isWarm: boolean;
-  /** A file to create for a profiler's counts, passed as descriptor 4. Only the daemon's user can open it by name. */
+  /**
+   * A file to create for a profiler's counts, passed as descriptor 4. Only the daemon's user can open the file by
+   * name.
+   */
   readonly countsFile: string | null;
   /**
    * If set, the program is resident: it stays alive to serve calls. The callback receives the paths of the pipes for
@@ -71,12 +74,12 @@ export interface ProgramSpec {
   readonly onPipes?: (paths: readonly string[]) => void;
 }
 
-/** The step at which a start failed. */
+/** The step at which a program failed to start. */
 export type Step = (typeof STEPS)[keyof typeof STEPS];
 
 export interface StartFailure {
   readonly step: Step;
-  /** As in errno(3). */
+  /** The error number, as in errno(3). */
   readonly errno: number;
   /** The path that the failed system call was given, if any. */
   readonly path?: string;
@@ -104,7 +107,10 @@ export type LauncherMessage =
   | { readonly kind: 'unstaged'; readonly errno: number }
   /** The process is fully set up, and only the exec remains. */
   | { readonly kind: 'ready'; readonly id: number; readonly pid: number }
-  /** The pipes of a resident program, as descriptor numbers in the launcher. `pid` is the launcher's process id. */
+  /**
+   * The pipes of a resident program (a program that stays alive to serve calls), as descriptor numbers in the
+   * launcher. `pid` is the launcher's process id.
+   */
   | {
       readonly kind: 'pipes';
       readonly id: number;
@@ -112,7 +118,7 @@ export type LauncherMessage =
       readonly descriptors: readonly number[];
     }
   | { readonly kind: 'begun'; readonly id: number }
-  /** A warm program has finished its warm-up and stopped itself. */
+  /** A pre-started (warm) program has finished its warm-up, and has suspended itself until its request arrives. */
   | { readonly kind: 'warm'; readonly id: number }
   | { readonly kind: 'refused'; readonly id: number; readonly failure: StartFailure }
   | { readonly kind: 'stdout' | 'stderr'; readonly id: number; readonly bytes: Uint8Array }
@@ -207,7 +213,9 @@ export function startFrames(id: number, spec: ProgramSpec): Buffer {
 
 export const goFrame = (id: number): Buffer => frame(id, 'g');
 
-/** Encodes the frames that give a warm program its request and standard input, and resume the program. */
+/**
+ * Encodes the frames that send the request and standard input to a pre-started (warm) program, and resume the program.
+ */
 export const resumeFrames = (id: number, request: string, input: string | null): Buffer =>
   Buffer.concat([
     frame(id, 'r', Buffer.from(request)),
@@ -234,7 +242,7 @@ export class MessageReader {
       messages.push(decode(bytes.subarray(4, end)));
       bytes = bytes.subarray(end);
     }
-    // Copy the remainder, so that it does not keep a large chunk in memory.
+    // Copy the incomplete frame, so that the remaining bytes do not keep a large chunk in memory.
     this.#rest = Buffer.from(bytes);
     return messages;
   }

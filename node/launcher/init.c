@@ -18,13 +18,13 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Init and its child share these variables until the exec. */
+/* The run's init process and its child share these variables until the child calls exec. */
 enum step step;
 static int64_t started_ns;
 static int has_failed;
 static volatile pid_t program;
 static volatile sig_atomic_t is_killed;
-/* True while a warm program is stopped and waits for its request. */
+/* True while a pre-started (warm) program is suspended and waits for its request. */
 static volatile sig_atomic_t is_waiting;
 static int has_namespace;
 
@@ -85,7 +85,10 @@ static void pin(char *text) {
   MUST(sched_setaffinity(0, size, cpus));
 }
 
-/* Uses raw system calls: the C library's wrappers would try to synchronize other threads, and there are none. */
+/*
+ * Uses raw system calls: the C library's wrappers would try to synchronize other threads, and this process has no
+ * other threads.
+ */
 static void drop_privileges(const char *user, int drops_capabilities) {
   if (drops_capabilities) {
     for (unsigned long capability = 0; prctl(PR_CAPBSET_DROP, capability, 0, 0, 0) == 0;) capability++;
@@ -107,7 +110,10 @@ static void drop_privileges(const char *user, int drops_capabilities) {
 
 static int group_fd = -1;
 
-/* Runs in the child and ends in the exec. Until then it shares the memory of init, which is suspended (vfork(2)). */
+/*
+ * Runs in the child process and ends by calling exec. Until then the child shares the memory of init, which is
+ * suspended (vfork(2)).
+ */
 static int start_program(void *argument) {
   struct spec *spec = argument;
   for (size_t i = 0; i < sizeof IGNORED_SIGNALS / sizeof *IGNORED_SIGNALS; i++) signal(IGNORED_SIGNALS[i], SIG_DFL);
@@ -154,7 +160,7 @@ static void on_terminate(int number) {
   errno = saved;
 }
 
-/* Resumes a warm program. Its execution time starts now and excludes the warm-up. */
+/* Resumes a pre-started (warm) program. Its execution time starts now and excludes the warm-up. */
 static void on_resume(int number) {
   (void)number;
   if (!is_waiting) return;
@@ -221,7 +227,7 @@ _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid)
   if (spec->group != NULL) MUST_AT(spec->group, group_fd = open(spec->group, O_WRONLY | O_CLOEXEC));
   step = NAMESPACES;
   if (namespaces & CLONE_NEWUSER) map_user(uid, gid);
-  /* Open the run directory before the mounts change. The descriptor is used to empty it at the end. */
+  /* Open the run directory before the mounts change. The descriptor is used to empty the directory at the end. */
   step = DIRECTORY;
   int directory = open(spec->directory, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   if (directory < 0 && errno == ENOENT && spec->file != NULL) directory = create_directory(spec);

@@ -57,7 +57,9 @@ export class NativeProgram {
     return this.#begun.promise;
   }
 
-  /** Resolves with true when a warm program has warmed up, or with false if it ends first. */
+  /**
+   * Resolves with true when a pre-started program has finished its warm-up, or with false if the program ends first.
+   */
   get warmed(): Promise<boolean> {
     return this.#warmed.promise;
   }
@@ -72,12 +74,12 @@ export class NativeProgram {
     this.#send(goFrame(this.#id));
   }
 
-  /** Resumes a warm program with its request. */
+  /** Resumes a pre-started (warm) program, and passes the request to the program. */
   resume(request: string, input: string | null): void {
     this.#send(resumeFrames(this.#id, request, input));
   }
 
-  /** Kills the program and its descendants. If it has not started yet, the start fails. */
+  /** Kills the program and its descendants. If the program has not started yet, the start fails. */
   kill(): void {
     this.#send(killFrame(this.#id));
   }
@@ -105,7 +107,8 @@ export class NativeProgram {
   }
 
   /**
-   * Records the end of the program. If init was killed before the program started, the start is reported as failed.
+   * Records the end of the program. If the program's init process was killed before the program started, the start is
+   * reported as failed.
    */
   #end(ending: ProgramExit | null): void {
     this.#failStart({ step: 'fork', errno: 0 });
@@ -251,7 +254,7 @@ export class LauncherClient implements AsyncDisposable {
     return fail(version === null ? `${this.path} doesn't run here` : `${this.path} has a different version`);
   }
 
-  /** Warns only once, although the launcher keeps retrying the template. */
+  /** Warns that the mount template could not be built. Warns only once, although the launcher keeps retrying. */
   #warnNoTemplate(errno: number): void {
     if (this.#slowness !== null) return;
     this.#slowness = `each sandbox is built from scratch, which takes a few milliseconds, because the shared mount template is unavailable (${getSystemErrorMessage(-errno)})`;

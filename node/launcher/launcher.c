@@ -54,7 +54,8 @@ void watch(struct source *source) {
 }
 
 /*
- * Removes the descriptor from epoll first: a fork may still have the file open, so events would continue after close.
+ * Closes an event source. The descriptor is removed from epoll first, because a forked child may still have the file
+ * open, and events would then continue after the close.
  */
 void close_source(struct source *source) {
   if (source->fd < 0) return;

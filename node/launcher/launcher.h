@@ -10,17 +10,20 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* The control socket. In the launcher it leads to the daemon; in init and its program, to the launcher. */
+/*
+ * The control socket. In the launcher, the socket connects to the daemon. In init and its program, the socket connects
+ * to the launcher.
+ */
 #define CHANNEL_FD 3
 /* Makes init kill its program. This signal and the next two stay blocked until init has installed its handlers. */
 #define KILL_SIGNAL SIGUSR1
-/* Makes init resume a warm program. */
+/* Makes init resume a pre-started (warm) program. */
 #define RESUME_SIGNAL SIGUSR2
 /* Makes init send SIGTERM to its program. */
 #define TERMINATE_SIGNAL SIGPWR
-/* A warm program reads its request from this descriptor when it resumes. */
+/* A pre-started (warm) program reads its request from this descriptor when it resumes. */
 #define REQUEST_FD 4
-/* A resident program reads calls from CALLS_FD, and writes responses to RESPONSES_FD. */
+/* A program that stays alive to serve calls reads calls from CALLS_FD, and writes responses to RESPONSES_FD. */
 #define CALLS_FD 5
 #define RESPONSES_FD 6
 /* How long to wait for killed processes, which may be stuck in an uninterruptible sleep. */
@@ -39,7 +42,7 @@ struct report {
   int64_t user_ns, system_ns, minor_faults, peak_bytes;
 };
 
-/* The body of the `z` frame that the daemon receives. It is little-endian, like every supported architecture. */
+/* The body of the `z` frame that the daemon receives. The body is little-endian, like every supported architecture. */
 struct __attribute__((packed)) exit_info {
   uint8_t is_contained, is_removed; /* is_removed: the run directory was deleted */
   uint8_t truncated;                /* bit mask: 1 for stdout, 2 for stderr */
@@ -103,7 +106,7 @@ void send_frame(uint32_t id, char kind, const void *body, size_t length);
 int template_for(const struct spec *spec);
 int expire_templates(void);
 
-/* network.c: pools private network namespaces. Each is held by a descriptor; -1 means none. */
+/* network.c: pools private network namespaces. Each namespace is held by a descriptor; -1 means none. */
 int take_network(void);
 void release_network(int fd);
 int open_network(pid_t init);
@@ -112,7 +115,8 @@ int is_network_unused(void);
 
 /* run-directory.c: fills and empties the run directory. */
 /*
- * The launcher does not delete a directory with this many entries or more. The daemon does, as the directory's owner.
+ * The launcher does not delete a directory with this many entries or more. The daemon deletes such a directory
+ * instead, acting as the directory's owner.
  */
 #define MAX_ENTRIES 64
 int is_directory_entry(const char *name);
@@ -130,7 +134,7 @@ void send_report(struct report report);
 /* Returns the time of CLOCK_MONOTONIC in nanoseconds. */
 int64_t now_ns(void);
 
-/* Reads up to `size` - 1 bytes of a file as a string. Returns false if it cannot be read. */
+/* Reads up to `size` - 1 bytes of a file as a string. Returns false if the file cannot be read. */
 int read_text(const char *path, char *text, size_t size);
 
 /* Reports the current `step` and errno to the launcher as a failed start, and exits. */

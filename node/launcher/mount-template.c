@@ -1,8 +1,8 @@
 /*
- * Most mounts are the same in every sandbox, and setting them up often takes longer than the program runs. They are
- * therefore set up once, in a template mount namespace that each program copies (mount_namespaces(7)). A template is
- * rebuilt as soon as the host replaces a file or directory that the template mounts. Other changes to the host's
- * mounts become visible when the template expires.
+ * Most mounts are the same in every sandbox, and setting them up often takes longer than the program runs. These
+ * mounts are therefore set up once, in a template mount namespace that each program copies (mount_namespaces(7)). A
+ * template is rebuilt as soon as the host replaces a file or directory that the template mounts. Other changes to the
+ * host's mounts become visible when the template expires.
  */
 #include "launcher.h"
 
@@ -63,7 +63,10 @@ static size_t join(const struct spec *spec, char *into) {
   return length;
 }
 
-/* Builds the template in a child process, which is killed once we hold a descriptor of its namespace. */
+/*
+ * Builds the template in a child process, which is killed once the launcher holds a descriptor of the child's mount
+ * namespace.
+ */
 static int build_template(const struct spec *spec) {
   int channel[2], fd = -1;
   if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) < 0) return -1;

@@ -64,7 +64,7 @@ static int clone_tree(int opened, const char *path, uint64_t attributes) {
   return fd;
 }
 
-/* The host's root directory while a new root is built, and otherwise -1. */
+/* A descriptor of the host's root directory while a new root is built, and otherwise -1. */
 static int host_root = -1;
 
 static void close_host_root(void) {
@@ -228,7 +228,8 @@ static void clone_trees(char *const *view, int *trees) {
 
 /*
  * Attaches the cloned source of a bind mount. The kernel answers ENOENT if the source has been unlinked since it was
- * cloned, as happens when a package manager renames a new version over it. The new version is then mounted instead.
+ * cloned, as happens when a package manager renames a new version over the source. The new version is then mounted
+ * instead.
  */
 static void attach_source(char *const *bind, int tree) {
   for (int reopens = 0; tree < 0 || attach_tree(tree, bind[2]) < 0; reopens++) {
@@ -301,7 +302,7 @@ void build_root(char *const *view) {
   clone_trees(view, trees);
   MUST_AT("/", host_root = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC));
   is_image = starts_with_root(view);
-  /* The new root hides the host's /tmp only until pivot_root. */
+  /* The new root is mounted on /tmp, which hides the host's /tmp only until pivot_root. */
   if (is_image) MUST_AT("/tmp", attach_tree(trees[0], "/tmp"));
   else MUST_AT("/tmp", mount("tmpfs", "/tmp", "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755"));
   MUST(chdir("/tmp"));

@@ -1,4 +1,7 @@
-/* Fills and empties the run directory. All access is relative to a descriptor, so the program cannot redirect it. */
+/*
+ * Fills and empties the run directory. All access is relative to a descriptor, so the program cannot redirect an
+ * access to another path.
+ */
 #include "launcher.h"
 
 #include <fcntl.h>
@@ -21,7 +24,7 @@ int is_directory_entry(const char *name) { return *name != 0 && name[strlen(name
 
 static void create_entry(int directory, const char *name, const char *content, const char *user) {
   int is_directory = is_directory_entry(name);
-  /* A reused run directory already contains its subdirectories. */
+  /* Accept a subdirectory that already exists, because a reused run directory still contains its subdirectories. */
   if (is_directory && mkdirat(directory, name, 0700) < 0)
     MUST_AT(name, errno == EEXIST ? utimensat(directory, name, NULL, 0) : -1);
   int fd =
@@ -77,7 +80,10 @@ int remove_entry(int directory, const struct dirent *entry, uid_t owner, int *le
   return remove_entries(child, owner, left) && unlinkat(directory, name, AT_REMOVEDIR) == 0;
 }
 
-/* Removes fewer than `*left` entries. Follows no link, and enters only directories of `owner`. */
+/*
+ * Removes the entries of a directory, and decrements `*left` for each. Fails when `*left` reaches 0. Follows no
+ * symbolic link, and enters only directories that belong to `owner`.
+ */
 static int remove_entries(int directory, uid_t owner, int *left) {
   struct stat found;
   DIR *entries = fstat(directory, &found) == 0 && found.st_uid == owner ? fdopendir(directory) : NULL;

@@ -1,4 +1,7 @@
-/* Follows each started run to its end: forwards its reports and output, signals it, and frees it. */
+/*
+ * Follows each started run to its end: forwards the run's reports and output, sends signals to the run, and frees its
+ * resources.
+ */
 #include "runs.h"
 
 #include <fcntl.h>
@@ -25,7 +28,10 @@ void terminate_run(const struct run *run) {
   if (run->reports.fd >= 0) kill(run->init, TERMINATE_SIGNAL);
 }
 
-/* Lets a held program exec, or resumes a warm program whose input and request have been written. */
+/*
+ * Lets a program that waits before its exec proceed, or resumes a pre-started (warm) program whose input and request
+ * have been written.
+ */
 void resume_run(struct run *run) {
   if (run->request < 0) {
     if (run->reports.fd >= 0) (void)!send(run->reports.fd, "g", 1, MSG_NOSIGNAL);
@@ -85,10 +91,13 @@ void read_report(struct run *run) {
   struct msghdr message = {
       .msg_iov = parts, .msg_iovlen = 2, .msg_control = &control, .msg_controllen = sizeof control};
   ssize_t length = recvmsg(run->reports.fd, &message, MSG_CMSG_CLOEXEC);
-  /* ECONNRESET means that init exited with unread input. The reports that it sent can still be read. */
+  /* ECONNRESET means that init exited with unread input. The reports that init sent can still be read. */
   if (length < 0 && (errno == EINTR || errno == ECONNRESET)) return;
   if (length <= 0) {
-    /* Keep the socket open until the result is sent. Init exits when it closes, and that could delay the result. */
+    /*
+     * Keep the socket open until the result is sent. Init exits when the socket closes, and its exit could delay the
+     * result.
+     */
     int held = fcntl(run->reports.fd, F_DUPFD_CLOEXEC, 0);
     close_source(&run->reports);
     finish_run(run);

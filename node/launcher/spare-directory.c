@@ -1,10 +1,9 @@
 /*
  * Reuses the empty directories of one run for the next run. Creating and removing directories is most of the file
  * system's work for a short run. The daemon gives each run a spare path. The run takes its directories from that path,
- * and moves them back at the end.
- * A directory is reused only if the run cannot have left anything on it. That requires a private network namespace.
- * Otherwise the run could use the host's abstract sockets to pass an open descriptor to a process that outlives the
- * run.
+ * and moves them back at the end. A directory is reused only if the run cannot have left anything in or on the
+ * directory. This guarantee requires a private network namespace. Otherwise the run could use the host's abstract
+ * sockets to pass an open descriptor to a process that outlives the run.
  */
 #include "launcher.h"
 
@@ -83,9 +82,12 @@ int make_spare(const struct spec *spec, int directory) {
   struct stat found;
   int left = MAX_ENTRIES;
   if (!is_lent || fstat(directory, &found) < 0) return 0;
-  /* A second descriptor, so that `directory` can still be read from its start. */
+  /* Open a second descriptor, so that `directory` can still be read from its first entry. */
   if (!strip(spec, openat(directory, ".", O_RDONLY | O_CLOEXEC), "", found.st_uid, &left)) return 0;
-  /* Take back ownership, so that the run's user owns nothing. No symbolic link remains to redirect these paths. */
+  /*
+   * Take back ownership of the directories, so that the run's user owns nothing. No symbolic link remains to redirect
+   * these paths.
+   */
   uid_t uid = geteuid();
   gid_t gid = getegid();
   if (fchown(directory, uid, gid) < 0 || fchmod(directory, 0700) < 0) return 0;

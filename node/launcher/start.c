@@ -152,7 +152,7 @@ void start_run(uint32_t id, char *frame, char *end) {
   watch(&run->reports);
   if (spec.is_resident != NULL) {
     /*
-     * Node cannot receive descriptors, so the daemon opens these pipes through /proc. They stay open until the
+     * Node cannot receive descriptors, so the daemon opens these pipes through /proc. The pipes stay open until the
      * daemon's `c` frame, even if the program ends first, so that their numbers are not reused for another program.
      */
     int32_t ends[] = {getpid(), calls[1], responses[0], pipes[0][0], pipes[1][0]};

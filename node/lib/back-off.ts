@@ -6,7 +6,10 @@ export interface BackOffRange {
   readonly longestMs: number;
 }
 
-/** The delay in milliseconds after `failures` earlier failures in a row. It doubles each time, up to `longestMs`. */
+/**
+ * The delay in milliseconds after `failures` earlier failures in a row. The delay doubles with each failure, up to
+ * `longestMs`.
+ */
 export function backOff({ firstMs, longestMs }: BackOffRange, failures: number): number {
   return Math.min(longestMs, firstMs * 2 ** failures);
 }

@@ -1,4 +1,7 @@
-/** A queue of calls that wait for a process, oldest first, bounded in number and bytes. Used by routers and hosts. */
+/**
+ * A queue of calls that wait for a process, oldest first, bounded in number and bytes. Used both where calls are
+ * routed and where they are executed.
+ */
 import type { Call } from '../../protocols/schema/invocation.ts';
 
 /** Limits on the queue of one function version at one node. */
@@ -31,7 +34,7 @@ export class CallQueue<Entry extends QueuedCall> {
     return true;
   }
 
-  /** Reinserts a call in arrival order. It was admitted before, so no limit applies. */
+  /** Reinserts a call in arrival order. The call was admitted before, so the queue limits do not apply. */
   putBack(entry: Entry): void {
     const next = this.#entries.findIndex(({ sinceMs }) => sinceMs >= entry.sinceMs);
     this.#entries.splice(next < 0 ? this.#entries.length : next, 0, entry);

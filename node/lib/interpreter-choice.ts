@@ -1,4 +1,7 @@
-/** Chooses a function's interpreter on one node. The master and the node both use this module, so they agree. */
+/**
+ * Chooses a function's interpreter on one node. The master and the node both use this module, so they choose the same
+ * interpreter.
+ */
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import type { Deployment } from '../../protocols/schema/function.ts';
 import {

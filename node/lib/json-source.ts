@@ -1,6 +1,6 @@
 /**
- * Extracts parts of a JSON text verbatim. Parsing and serializing again would change them: large numbers lose digits,
- * 1.0 becomes 1, and duplicate keys are dropped. All inputs must already have passed `JSON.parse`. Nothing is
+ * Extracts parts of a JSON text verbatim. Parsing and serializing again would change those parts: large numbers lose
+ * digits, 1.0 becomes 1, and duplicate keys are dropped. All inputs must already have passed `JSON.parse`. Nothing is
  * recursive, so deep nesting is safe, and each call reads each character once.
  */
 
@@ -74,7 +74,10 @@ function endOfString(text: string, from: number): number {
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
-/** The bit by which `[` differs from `{`, and `]` from `}`. Setting it treats both kinds of bracket alike. */
+/**
+ * The bit by which `[` differs from `{`, and `]` from `}`. Setting this bit lets one comparison match both kinds of
+ * bracket.
+ */
 const CURLY = 0x20;
 const OPEN = 0x7b;
 const CLOSE = 0x7d;

@@ -1,6 +1,6 @@
 /**
  * Lets concurrent callers share one execution of a costly read. Each caller gets the result of an execution that began
- * after its call. At most one execution runs and one waits, however many callers there are.
+ * after that caller's request. At most one execution runs and one waits, however many callers there are.
  */
 export function shareCalls<T>(read: () => Promise<T>): () => Promise<T> {
   let running: Promise<T> | null = null;

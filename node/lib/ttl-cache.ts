@@ -12,7 +12,7 @@ export const ttlCache = <T extends object>(ttlMs: number, clock: Pick<Clock, 'mo
     // Subtract 1 ms, because lru-cache still serves an entry whose age equals `ttl`.
     ttl: ttlMs - 1,
     perf: { now: () => clock.monotonicMs() },
-    // Any other resolution starts real timers, which a simulated clock does not control.
+    // With any other TTL resolution, lru-cache starts real timers, which a simulated clock does not control.
     ttlResolution: 0,
     memoMethod: (_key, _stale, { context }) => context(),
   });

@@ -1,4 +1,6 @@
-/** Chooses how this node enforces way allocations: with resctrl, with an emulation of it, or not at all. */
+/**
+ * Chooses how this node enforces its allocations of cache ways: with resctrl, with an emulation of it, or not at all.
+ */
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
@@ -21,7 +23,7 @@ import type { Topology } from './types.ts';
 export interface ChosenPartitions {
   readonly partitions: Partitions;
   readonly kind: 'resctrl' | 'emulated' | 'unenforced';
-  /** The geometry that resctrl reports, if it is used; otherwise the given topology. */
+  /** The cache topology as resctrl reports it or, if resctrl is not used, the topology that the caller gave. */
   readonly topology: Topology;
 }
 
@@ -37,7 +39,7 @@ export interface ChoiceOptions {
   /** Search path for external tools. */
   readonly searchPath: string;
   readonly pool: PoolLimits;
-  /** See `PartitionManagerOptions`. */
+  /** Whether to limit each run's memory bandwidth. See `PartitionManagerOptions`. */
   readonly runBandwidth: boolean;
 }
 
@@ -52,9 +54,12 @@ export interface ChoiceDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly onChange: () => void;
-  /** @default the machine's resctrl */
+  /** Detects resctrl. @default detection of this machine's resctrl */
   readonly detect?: typeof detectResctrl;
-  /** @default an emulator of a machine with these caches, whose groups outlive the daemon as the kernel's do */
+  /**
+   * Creates the emulated resctrl.
+   * @default an emulator of a machine with these caches. Its groups outlive the daemon, as real groups do.
+   */
   readonly emulate?: Emulate;
 }
 
@@ -72,7 +77,8 @@ export async function choosePartitions(
     return succeed({ partitions: manage(fs, topology, options, dependencies), kind: mode, topology });
   }
   const found = await (dependencies.detect ?? detectResctrl)();
-  // This user has write access and could use resctrl once it is mounted, so let the manager poll for the mount.
+  // This user has write access and could use resctrl once resctrl is mounted, so let the partition manager poll for
+  // the mount.
   const mayBeMounted = found.kind === 'not-mounted' && mode === 'auto' && (await isWritable(found.root));
   if (mayBeMounted && topology.source !== 'override') {
     dependencies.logger.warn({}, found.message);

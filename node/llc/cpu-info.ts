@@ -1,7 +1,7 @@
 /** What `/proc/cpuinfo` implies about the cache hierarchy. */
 
 export interface CpuInfo {
-  /** Empty on architectures other than x86. */
+  /** The CPU vendor. Empty on architectures other than x86. */
   readonly vendor: string;
   readonly family: number;
   readonly model: number;

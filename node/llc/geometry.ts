@@ -1,6 +1,6 @@
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 
-/** Shape of a last-level cache: `ways` of `wayBytes` each. */
+/** The shape of a last-level cache, which has `ways` cache ways of `wayBytes` bytes each. */
 export interface LlcGeometry {
   readonly ways: number;
   readonly wayBytes: number;
@@ -11,7 +11,7 @@ export interface GeometryFailure {
   readonly message: string;
 }
 
-/** Assumed if the machine reports no geometry. */
+/** The cache geometry that is assumed if the machine reports none. */
 export const ASSUMED_GEOMETRY: LlcGeometry = { ways: 16, wayBytes: 1024 * 1024 };
 
 /** Capacity bit masks of resctrl have 32 bits at most (kernel documentation, filesystems/resctrl.rst). */

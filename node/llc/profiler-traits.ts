@@ -5,15 +5,19 @@ import type { LlcGeometry } from './geometry.ts';
 
 interface Traits {
   readonly deterministic: boolean;
-  /** Whether the profiler simulates the cache. If so, it needs only one real way and disturbs no other run. */
+  /**
+   * Whether the profiler simulates the cache. If so, the profiler needs only one real cache way and disturbs no other
+   * run.
+   */
   readonly simulates: boolean;
   /**
-   * Whether other runs would distort the results. If so, the profiler needs a whole LLC domain for any number of ways.
+   * Whether other runs would distort the results. If so, the profiler needs a whole LLC domain to itself, whatever
+   * number of cache ways it measures.
    */
   readonly needsQuiet: boolean;
   /** Multiplier for a measured run's time limit. Cachegrind slows a program down 30 to 100 times. */
   readonly timeFactor: number;
-  /** The most executions for measuring one curve. */
+  /** The maximum number of times that a function is executed to measure one slowdown curve. */
   readonly maxExecutions: number;
 }
 

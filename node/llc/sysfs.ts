@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { parseCpuList } from './cpu-list.ts';
 import { ASSUMED_GEOMETRY, type LlcGeometry, MASK_BITS } from './geometry.ts';
 
-/** A data or unified cache. `geometry` is null if the kernel does not know it. */
+/** A data or unified cache. `geometry` is null if the kernel does not report the cache's geometry. */
 export interface SysfsCache {
   readonly level: number;
   readonly id: number | null;

@@ -74,7 +74,7 @@ function groupByCache(cpus: readonly SysfsCpu[]): CpuGroup[] | null {
     group[0] === undefined ? [] : [{ cache: group[0].cache, cpus: group.map(({ cpu }) => cpu) }],
   );
   // Without an `id` file (kernels before 4.11), or if a hypervisor reports duplicate ids, use the lowest CPU that
-  // shares the cache. That is stable on a given machine, whichever CPUs this process may use.
+  // shares the cache. That CPU number is stable on a given machine, whichever CPUs this process may use.
   const ids = new Set(groups.map(({ cache }) => cache.id));
   const trusted = !ids.has(null) && ids.size === groups.length;
   return groups.map((group) => ({

@@ -2,7 +2,7 @@
  * Decides which stored log directory belongs to which function. While the node applies commands one by one, it sees
  * every deletion. After a restart or a snapshot the node may have missed a deletion, so a directory is used only once
  * one of its task ids is found in the cluster state. A new function or tenant with the same name therefore never gets
- * the directory of a deleted one.
+ * the directory of a deleted function or tenant.
  */
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
@@ -20,7 +20,7 @@ export interface CatalogDependencies {
   readonly onChange: (files: FunctionFiles) => void;
 }
 
-/** A staged version shares the directory of its function. */
+/** A staged version (deployed but not yet live) shares the log directory of its function. */
 const keyOf = (task: Pick<Task, 'name' | 'tenant'>): FunctionKey =>
   keyOfFunction({ name: task.name, tenant: tenantOf(task) });
 
@@ -96,7 +96,8 @@ export class Catalog {
     for (const files of some) {
       const versions = tasks.get(keyOf(files)) ?? [];
       const live = versions.filter(({ staged }) => !staged);
-      // A version that is still staged when its function is deleted starts a new function.
+      // If a function is deleted while one of its versions is staged (deployed but not yet live), that version counts
+      // as a new function.
       const own = live.length > 0 ? live : versions.filter(({ id }) => files.taskIds.includes(id));
       const taskIds = own.map(({ id }) => id);
       if (taskIds.length === 0) {

@@ -10,7 +10,7 @@ export const PNPM_WORKSPACE = 'pnpm-workspace.yaml';
 const MAX_YAML_LENGTH = 128 * 1024;
 
 export interface NodeProject {
-  /** The directory in which the package manager runs. */
+  /** The project root, which is the directory in which the package manager runs. */
   readonly root: string;
   /** The directory of the handler's package, which is the root or a workspace member. */
   readonly directory: string;
@@ -18,7 +18,7 @@ export interface NodeProject {
   readonly packages: Map<string, Table>;
   /** The directories of the local packages by name, including those of a workspace that the handler is not part of. */
   readonly members: ReadonlyMap<string, string>;
-  /** The content of pnpm-workspace.yaml. */
+  /** The content of pnpm-workspace.yaml, or null if the project has no such file. */
   readonly pnpm: Table | null;
 }
 

@@ -38,7 +38,7 @@ export function addNpmSettings(settings: OperatorSettings, npmDirectory: string)
     if (!KEYS.test(key)) return [];
     const text = /^(["'])(.*)\1/.exec(value)?.[2] ?? value.replace(/\s+[;#].*/, '');
     if (/(?:^|:)registry$/.test(key)) settings.addRegistry(text);
-    // A registry may serve its tarballs from another host, for which the operator has credentials.
+    // Allow each host that has credentials, because a registry may serve its tarballs from another host.
     else if (key.startsWith('//')) settings.addRegistry(`https:${key.replace(/\/?:\w+$/, '')}`);
     if (settings.isProxied && PROXY_KEYS.test(key)) {
       proxies.set(key, /^(?:false|null)$/.test(text) ? '' : text);
@@ -50,7 +50,7 @@ export function addNpmSettings(settings: OperatorSettings, npmDirectory: string)
   const proxy = proxies.get('https-proxy') || proxies.get('proxy');
   settings.preferUpstream({ http: proxy, https: proxy, noProxy: proxies.get('noproxy') });
   settings.files['.npmrc'] = passed.join('');
-  // Without a sandbox, npm would also read the unfiltered global file.
+  // Without a sandbox, npm would also read the operator's global npmrc, whose keys are not filtered.
   settings.variables.npm_config_globalconfig = '/dev/null';
   if (npmDirectory.startsWith(`${DEBIAN_MODULES}/`)) settings.variables.NODE_PATH = DEBIAN_MODULES;
 }

@@ -1,4 +1,4 @@
-/** Decides whether a node's builds go through the proxy, and words the operator's warning if they do not. */
+/** Decides whether a node's builds go through the proxy, and builds the operator's warning if they do not. */
 import type { NodeConfig } from '../../config/config.ts';
 
 /** With `preferred`, builds use the proxy if the node has a sandbox, and the host's network otherwise. */

@@ -18,7 +18,7 @@ import {
   upstreamFor,
 } from '../../net/upstream-proxy.ts';
 
-/** What the operator's settings say about the connections of one build. */
+/** The operator's settings that decide where one build may connect, and through which proxy. */
 export interface BuildRoutes {
   readonly registries: readonly string[];
   readonly upstream: UpstreamSettings;
@@ -72,7 +72,7 @@ export class Dialer {
     const upstream = upstreamFor(this.#upstream, url);
     const endpoint = endpointOf(url);
     if (upstream !== null && this.#policy.lists(endpoint)) return upstream;
-    // Behind a proxy, a node often cannot resolve outside names.
+    // A failed DNS lookup need not be an error, because a node behind a proxy often cannot resolve outside names.
     const found = await this.#resolve(endpoint.host).catch((error: unknown) => {
       if (upstream !== null) return [];
       this.#lookups.delete(endpoint.host);

@@ -1,8 +1,8 @@
 /** The address of a build's proxy. Each build has its own network namespace, so the port is always free. */
 
 /**
- * The host is not 127.0.0.1, because the operator's registry may listen on that address. Requests for 127.0.0.1 must
- * therefore go through the proxy.
+ * The host is not 127.0.0.1, because requests for the relay's host bypass the proxy. The operator's registry may
+ * listen on 127.0.0.1, and a build can reach that registry only through the proxy.
  */
 export const RELAY = { host: '127.0.31.28', port: 3128 } as const;
 /** The name of the proxy's Unix socket in the build's /tmp. */
@@ -18,6 +18,6 @@ export const RELAY_VARIABLES: Readonly<Record<string, string>> = {
   ...{ http_proxy: RELAY_URL, https_proxy: RELAY_URL, no_proxy: RELAY.host },
   // These variables override the project's .npmrc.
   ...{ npm_config_proxy: RELAY_URL, npm_config_https_proxy: RELAY_URL, npm_config_noproxy: RELAY.host },
-  // For install scripts that use Node's own HTTP clients.
+  // This variable makes Node's own HTTP clients use the proxy, for example in install scripts.
   NODE_USE_ENV_PROXY: '1',
 };

@@ -49,7 +49,7 @@ export async function withRelay(program: string, build: () => Promise<void>): Pr
     throw error;
   } finally {
     await relay.terminate();
-    // An install script may have removed the socket.
+    // Ignore a failure to fetch the problems, because an install script may have removed the proxy's socket.
     for (const problem of await fetchProblems().catch(() => [])) warn(problem);
   }
 }

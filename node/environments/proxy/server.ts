@@ -1,6 +1,7 @@
 /**
  * The HTTP proxy of one build (RFC 9110, sections 7.6 and 9.3.6). The proxy listens on a Unix socket, which is the
- * only way out of the build's network namespace. Neither the clients nor the servers that they request are trusted.
+ * only way out of the build's network namespace. Neither the clients nor the servers that the clients connect to are
+ * trusted.
  */
 import { once } from 'node:events';
 import { chown } from 'node:fs/promises';
@@ -37,7 +38,9 @@ function untilClosed(stream: Duplex | ServerResponse): AbortSignal {
 export class BuildProxy implements Disposable {
   readonly #dialer: Dialer;
   readonly #resources = new DisposableStack();
-  /** Refused and failed connections. Installers hide proxy errors, so the build program fetches and prints these. */
+  /**
+   * Refused and failed connections. Installers hide proxy errors, so the build program fetches and prints this list.
+   */
   readonly #problems = new Set<string>();
 
   constructor(dialer: Dialer) {

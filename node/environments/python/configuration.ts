@@ -25,8 +25,8 @@ export function stringsOf(source: string, table: Table, key: string): string[] {
 
 /**
  * Passes to `reader` the settings in `root` that pip also supports, and returns the settings that need uv. Local paths
- * in the result start with "./" and are relative to the reader's directory. `given` is the `[tool.uv]` table of
- * `source`.
+ * in the result start with "./" and are relative to the reader's directory. The parameter `given` is the `[tool.uv]`
+ * table of `source`.
  */
 export async function applySettings(
   inputs: BuildInputs,

@@ -144,7 +144,7 @@ function isVendored(project: PythonProject, paths: readonly string[], entry: str
         if (version !== undefined && !excludesVersion(specifier, version)) return 'present';
         if (marker !== '') return 'conditional';
         if (version === undefined || variants.length > 1) return 'missing';
-        // The vendored copy would shadow the installed one.
+        // A vendored copy of a package would shadow the installed copy.
         throw new DependencyError(
           `${project.source} requires ${name}${specifier}, but the bundle contains ${name} ${version}: update or remove the vendored copy`,
         );

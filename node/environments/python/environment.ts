@@ -14,8 +14,8 @@ import { finishSitePackages } from './site-packages.ts';
 import { normalizeName } from './specifiers.ts';
 
 /**
- * A function that declares no dependencies can import the node's own packages. This line keeps those packages visible
- * when fsched provides the AWS SDK.
+ * A function that declares no dependencies can import the node's own packages. This line of Python keeps those
+ * packages visible when fsched provides the AWS SDK.
  */
 const NODE_PACKAGES = 'import site; any(map(site.addsitedir, site.getsitepackages()))\n';
 

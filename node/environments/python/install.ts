@@ -29,7 +29,10 @@ export class PythonInstaller implements Installer {
   readonly #requirements: Requirements;
   readonly #usesUv: boolean;
   readonly #target: string;
-  /** The directory for generated input files. It is outside the project, or uv would also read the author's files. */
+  /**
+   * The directory for generated input files. The directory is outside the project, because uv would otherwise also
+   * read the author's files.
+   */
   readonly #directory: string;
 
   constructor(declaration: PythonDeclaration, workspace: Workspace, target: string) {
@@ -114,7 +117,8 @@ export class PythonInstaller implements Installer {
   }
 
   #install(pins: Pins): void {
-    // With hashes every version is already pinned, and pip would demand hashes on the constraints too.
+    // If the requirements have hashes, omit the constraints. Every version is already pinned, and pip would demand
+    // hashes on the constraints too.
     const { files, flags } = this.#write(this.#hasHashes() && !this.#usesUv ? NO_PINS : pins);
     const words = ['install', '--target', this.#target, ...files.flatMap((file) => ['-r', file]), ...flags];
     if (this.#requirements.options.includes('--require-hashes')) words.push('--require-hashes');

@@ -18,7 +18,7 @@ const repositoryOf = (line: string): string =>
 
 /**
  * Reads the pins in the output of `uv pip compile` or `pip freeze`. Paths and URLs other than Git URLs need no pin,
- * because the manifest already fixes them.
+ * because the dependency manifest already determines those packages.
  */
 export function parseFrozen(text: string): Pins {
   const lines = text.split('\n');

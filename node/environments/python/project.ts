@@ -15,7 +15,10 @@ import { parseRequirement } from './specifiers.ts';
 
 export interface PythonProject {
   readonly source: string;
-  /** The requirements by file name suffix, such as `3.11` or `arm.3.11`. The empty suffix is the default. */
+  /**
+   * The requirements of each platform variant, keyed by the suffix of the file name, such as `3.11` or `arm.3.11`. The
+   * default variant has the empty suffix.
+   */
   readonly variants: Readonly<Record<string, Requirements>>;
   readonly requiresPython?: string;
   /** The path of the author's lock file in the bundle. */

@@ -13,14 +13,16 @@ import {
 import { findWorkspace, locationOf, readToml, sourcesFor } from './sources.ts';
 import { parseRequirement } from './specifiers.ts';
 
-/** Local paths are relative to the directory of the declaration. */
+/**
+ * The flattened requirements of a function. Local paths are relative to the directory of the dependency declaration.
+ */
 export interface Requirements {
   readonly packages: string[];
   readonly constraints: string[];
   readonly options: string[];
   /**
-   * The sources of the local packages' dependencies, by name. uv finds these sources by itself, but pip would search
-   * the index instead. A value is empty if only uv can express the source.
+   * By package name, where to get each dependency of a local package. uv finds these sources by itself, but pip would
+   * search the package index instead. A value is empty if only uv can express the source.
    */
   readonly sources: Record<string, string>;
 }

@@ -15,9 +15,9 @@ import { normalizeName } from './specifiers.ts';
 
 export interface UvWorkspace {
   readonly root: string;
-  /** The root's pyproject.toml. */
+  /** The parsed pyproject.toml of the workspace root. */
   readonly table: Table;
-  /** Directories by normalized package name. */
+  /** The directories of the workspace members, by normalized package name. */
   readonly members: ReadonlyMap<string, string>;
 }
 
@@ -81,7 +81,7 @@ export function sourcesFor(
   return sources;
 }
 
-/** Translates a source to a path or URL. Returns null if only uv can express it. */
+/** Translates a uv package source to a path or URL. Returns null if only uv can express the source. */
 export function locationOf(source: string, name: string, origin: unknown): string | null {
   if (listOf(origin).some((entry) => tableAt(entry).workspace))
     throw new DependencyError(

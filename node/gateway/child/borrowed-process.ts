@@ -18,8 +18,8 @@ export const REPORT_MS = 50;
 /** A borrowed process is returned to the daemon after this long without a call. */
 export const UNUSED_MS = 50;
 /**
- * A process that logs more than this between two reports is returned to the daemon, which has the rules for dropping
- * logs.
+ * A process that logs more characters than this between two activity reports is returned to the daemon, which has the
+ * rules for dropping logs.
  */
 export const MAX_LOG_CHARS = 1024 ** 2;
 const MAX_UNSENT_BATCHES = 16;
@@ -35,7 +35,7 @@ export interface BorrowedDependencies {
 }
 
 interface Dependencies extends BorrowedDependencies {
-  /** Called when the process stops taking calls for any reason other than being unused. */
+  /** Called when the process stops taking calls for any reason other than its idle timeout. */
   readonly onChange: () => void;
   readonly onReturned: () => void;
 }
@@ -55,7 +55,10 @@ export class BorrowedProcess implements CallProcess {
   #state: 'serving' | 'recalled' | 'returned' = 'serving';
   #isUsable = true;
   #ended: LoanEnd | null = null;
-  /** The number of calls whose result has not been tallied yet. This count decreases later than `uses`. */
+  /**
+   * The number of calls whose result has not been added to the activity report yet. This count decreases later than
+   * `uses`.
+   */
   #pending = 0;
   #unreadBytes = 0;
   #background: CallLog | null = null;
@@ -159,7 +162,8 @@ export class BorrowedProcess implements CallProcess {
       this.#unreadBytes = this.#pipes.close();
       this.session.close();
     }
-    // Deferred, because this method may run during a read of the pipes, and they must not be closed mid-read.
+    // Return the process in a microtask. This method may run during a read of the pipes, and the pipes must not be
+    // closed mid-read.
     queueMicrotask(() => this.#returnIfDone());
   }
 

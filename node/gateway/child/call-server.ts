@@ -1,4 +1,7 @@
-/** Serves one call in a gateway: on a borrowed process if it can, and otherwise through the daemon. */
+/**
+ * Serves one call in a gateway. The call runs on a handler process borrowed from the daemon if possible, and is
+ * otherwise forwarded to the daemon.
+ */
 import type { Call } from '../../../protocols/schema/invocation.ts';
 import type { Random } from '../../lib/ports.ts';
 import { type CallResponse, presentCall } from '../../rest/call-response.ts';
@@ -15,7 +18,10 @@ interface CallServerDependencies extends BorrowedDependencies {
   readonly random: Random;
 }
 
-/** A loan whose reply has not been handled yet. The daemon's recall of the loan can arrive before that reply. */
+/**
+ * A request to borrow a process, whose reply has not been handled yet. The daemon's message that recalls the process
+ * can arrive before that reply.
+ */
 interface PendingLoan {
   recall: { readonly end: LoanEnd | null } | null;
 }

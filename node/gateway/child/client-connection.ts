@@ -9,7 +9,7 @@ import type { CallResponse } from '../../rest/call-response.ts';
 import { type CallHead, CallReader, MAX_HEAD_BYTES } from '../call-head.ts';
 import type { GatewaySettings, Notice } from '../messages.ts';
 
-/** A request that takes longer to arrive goes to the daemon, which has the rules for slow clients. */
+/** A request that takes longer than this to arrive is handed to the daemon, which has the rules for slow clients. */
 const ARRIVAL_MS = 1000;
 /** After this long without a request, the daemon may evict the connection to admit another. */
 const IDLE_MS = 1000;
@@ -93,7 +93,7 @@ export class ClientConnection {
     this.#unserved = this.#unserved.length === 0 ? bytes : Buffer.concat([this.#unserved, bytes]);
     if (this.#state === 'idle') this.#deps.send({ type: 'idle', connection: this.#id, isIdle: false });
     if (this.#state === 'idle' || this.#state === 'waiting') this.#enter('arriving');
-    // Read later, so that a token revocation received in the same event loop turn takes effect first.
+    // Read the request later, so that a token revocation received in the same event loop turn takes effect first.
     if (this.#state === 'arriving') this.#deps.clock.soon(this.#readRequest);
     else this.#socket.pause();
   };
@@ -143,7 +143,7 @@ export class ClientConnection {
     this.#enter(isPipelined ? 'arriving' : 'waiting');
     if (!isPipelined) return;
     this.#readRequest();
-    // Stay paused while many request bytes are buffered, or a client could fill the gateway's memory.
+    // Stay paused while many request bytes are buffered. Otherwise a client could fill the gateway's memory.
     if (this.#unserved.length <= MAX_HEAD_BYTES || (this.#state as State) === 'arriving')
       this.#socket.resume();
   };
@@ -155,7 +155,7 @@ export class ClientConnection {
     if (tls === null) {
       const bytes = Buffer.concat([this.#unserved, socket.read() ?? EMPTY]);
       this.#state = 'gone';
-      // This closes only the gateway's descriptor.
+      // This closes only the gateway's descriptor of the socket. The daemon has its own descriptor.
       socket.destroy();
       this.#deps.send({ type: 'returned', connection: this.#id, bytes });
       return;

@@ -1,5 +1,6 @@
 /**
- * A gateway's copy of the routing state. It holds only the functions that are called often enough to borrow a process.
+ * A gateway's copy of the routing state. The copy holds only the functions that are called so often that the gateway
+ * borrows a handler process for them.
  */
 import { LRUCache } from 'lru-cache';
 import { selectsCanary } from '../../../protocols/schema/alias.ts';
@@ -8,7 +9,7 @@ import type { Ask, Target, Version, Versions } from '../messages.ts';
 
 /** A function name is busy once it gets this many calls in one period, and stays busy through the next period. */
 export const BUSY = { calls: 20, periodMs: 100 };
-/** A cached resolution is refreshed this long before it expires, so that no call has to wait. */
+/** A cached result of name resolution is refreshed this long before it expires, so that no call has to wait. */
 const REFRESH_MS = 250;
 const MAX_NAMES = 1024;
 

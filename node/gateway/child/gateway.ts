@@ -1,4 +1,7 @@
-/** One gateway: it dispatches the daemon's messages to its connections and its borrowed processes. */
+/**
+ * One gateway process. The gateway passes the daemon's messages to its client connections and to the handler processes
+ * that it has borrowed.
+ */
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Clock, Random } from '../../lib/ports.ts';

@@ -15,7 +15,8 @@ interface Entry {
   credits: number;
   creditsUntilMs: number;
   /**
-   * The number of credits last received. The next query asks for twice as many, unless some credits expired unused.
+   * The number of rate limit credits that the daemon last granted. The next query asks for twice as many, unless some
+   * credits expired unused.
    */
   block: number;
   /** The query in flight. Resolves with false if the daemon refuses the credentials. */
@@ -36,7 +37,10 @@ export class Grants {
     this.#clock = clock;
   }
 
-  /** Spends a credit and returns the caller's tenant. Returns null if the daemon must be asked first. */
+  /**
+   * Spends one credit, which allows one call under the rate limit, and returns the caller's tenant. Returns null if
+   * the daemon must be asked first.
+   */
   spend(credentials: Credentials): string | null {
     const entry = this.#entries.get(keyOf(credentials));
     return entry === undefined ? null : this.#spend(entry, this.#clock.monotonicMs());
@@ -48,8 +52,9 @@ export class Grants {
     const fresh = { tenant: '', validUntilMs: 0, credits: 0, creditsUntilMs: 0, block: 0, renewal: null };
     const entry: Entry = this.#entries.get(key) ?? fresh;
     this.#entries.set(key, entry);
-    // A grant's lifetime starts when it is requested, so that a slow reply does not extend the lifetime. Calls that
-    // were already waiting for the grant are admitted even if the reply is late.
+    // The lifetime of a grant (the daemon's permission to serve calls) starts when the grant is requested, so that a
+    // slow reply does not extend the lifetime. Calls that were already waiting for the grant are admitted even if the
+    // reply is late.
     const arrivedAtMs = this.#clock.monotonicMs();
     for (;;) {
       entry.renewal ??= this.#fetch(entry, credentials);
@@ -59,7 +64,10 @@ export class Grants {
     }
   }
 
-  /** Invalidates all grants. Unspent credits are retained, because the daemon has already counted them. */
+  /**
+   * Invalidates all cached permissions (grants). Unspent rate limit credits are retained, because the daemon has
+   * already counted those credits against the limit.
+   */
   invalidate(): void {
     this.#invalidations += 1;
     for (const entry of this.#entries.values()) entry.validUntilMs = Number.NEGATIVE_INFINITY;
@@ -82,7 +90,8 @@ export class Grants {
     entry.renewal = null;
     if (grant === null) return false;
     entry.tenant = grant.tenant;
-    // An invalidation may have come in the same batch as the reply.
+    // Do not mark the grant as valid if an invalidation arrived meanwhile, for example in the same message batch as
+    // the reply.
     if (invalidations === this.#invalidations) entry.validUntilMs = askedAtMs + grant.validMs;
     if (credits > 0)
       Object.assign(entry, {

@@ -1,6 +1,6 @@
 /**
- * The calls of one function version in a gateway. A call waits here only for a moment. Any real backlog goes to the
- * daemon, which has the bounded queue, starts processes, and knows the other nodes.
+ * The calls of one function version in a gateway. A call waits in the gateway only for a moment. Any real backlog goes
+ * to the daemon, which has the bounded queue, starts processes, and knows the other nodes.
  */
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
@@ -11,7 +11,7 @@ import type { BorrowedProcess } from './borrowed-process.ts';
  * forwarded to the daemon.
  */
 export const WAIT_MS = { expected: 5, longest: 25 };
-/** After the daemon refuses or recalls a loan, the route borrows no process for this long. */
+/** After the daemon refuses to lend a process or takes a process back, the route borrows no process for this long. */
 export const BORROW_BACKOFF_MS = 250;
 
 export type Borrowed = Pick<BorrowedProcess, 'freeSlots' | 'slots' | 'isReturned' | 'usedAtMs' | 'execute'>;
@@ -53,8 +53,8 @@ export class LocalRoute {
       if (this.#queue.length === 0) return;
       if (!this.#isBorrowing && sinceMs >= this.#borrowAtMs) void this.#borrow();
       const slots = this.#slots();
-      // Calls wait here for the first loan. If they were forwarded, they would queue at the daemon, which would then
-      // recall the loan immediately.
+      // Calls wait in the gateway until the first process has been borrowed. Forwarded calls would queue at the
+      // daemon, which would then immediately take the lent process back.
       const mayWait =
         slots === 0
           ? this.#isBorrowing

@@ -1,7 +1,7 @@
 /**
- * Allocates LLC ways. Each function is pure: it maps a state and a request to a new state and the mask writes that
- * produce that state. A fragmented domain is compacted rather than refusing a request, unless no safe order of moves
- * exists.
+ * Allocates the ways of the last-level cache (LLC). Each function is pure: it maps a state and a request to a new
+ * state and the mask writes that produce that state. A fragmented domain is compacted rather than refusing a request,
+ * unless no safe order of moves exists.
  */
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { popCount } from '../masks.ts';
@@ -31,15 +31,15 @@ export function openWays(
 
 /**
  * Returns how many more partitions the domain has CLOSIDs for. Each CLOSID has a mask in every domain, and one CLOSID
- * is reserved for the pool.
+ * is reserved for the shared pool.
  */
 export function partitionsLeft(state: WayState, domainId: number): number {
   return state.closids - 1 - (state.domains.find(({ id }) => id === domainId)?.partitions.length ?? 0);
 }
 
 /**
- * Makes all best-effort partitions of a domain share the unreserved ways. This is needed once additional runs (guests)
- * have joined those partitions.
+ * Makes all best-effort partitions of a domain share the unreserved cache ways. This is needed once additional runs
+ * (guests) have joined those partitions.
  */
 export function shareAll(state: WayState, domainId: number): Plan {
   const before = state.domains.find(({ id }) => id === domainId);
@@ -52,7 +52,7 @@ export function shareAll(state: WayState, domainId: number): Plan {
   return { state: withDomain(state, { ...domain, partitions }), steps };
 }
 
-/** Passes a partition or pool slot to another holder. No mask changes. */
+/** Transfers a cache partition, or a place in the shared pool, to another run. No mask changes. */
 export function transfer(state: WayState, from: string, to: string): WayState {
   const rename = <T extends { readonly id: string }>(each: T): T =>
     each.id === from ? { ...each, id: to } : each;
@@ -64,7 +64,10 @@ export function transfer(state: WayState, from: string, to: string): WayState {
   return { ...state, domains };
 }
 
-/** Allocates a partition to a cache-sensitive run. Other runs join the pool, as do all runs if no CLOSID is free. */
+/**
+ * Allocates a partition to a cache-sensitive run. Other runs join the shared pool. If no CLOSID is free, a
+ * cache-sensitive run joins the pool too.
+ */
 export function allocate(state: WayState, request: WayRequest): Outcome<Allocation, Refusal> {
   const domain = state.domains.find(({ id }) => id === request.domain);
   if (domain === undefined) return refuse('UNKNOWN_DOMAIN', `there is no LLC domain ${request.domain}`);
@@ -97,7 +100,10 @@ function allocateIn(state: WayState, domain: DomainState, request: WayRequest): 
   return joinPool(state, domain, request);
 }
 
-/** Releases the ways of `id` and resizes the pool for its remaining members. Moves and promotes no other holder. */
+/**
+ * Releases the cache ways of the run `id`, and resizes the shared pool for its remaining members. No other run's
+ * partition is moved, and no pool member is given a partition.
+ */
 export function release(state: WayState, id: string): Plan {
   const domain = state.domains.find((each) => holds(each, id));
   if (domain === undefined) return { state, steps: [] };
@@ -114,8 +120,8 @@ export function release(state: WayState, id: string): Plan {
 }
 
 /**
- * Gives a partition to the longest-waiting pool member that can have a partition and is not in `except`. Returns null
- * if there is no such member.
+ * Gives a partition to the run that has waited longest in the shared pool, skipping runs that are in `except` or do
+ * not fit. Returns null if there is no such run.
  */
 export function promote(state: WayState, except: ReadonlySet<string> = new Set()): Allocation | null {
   const waiting = state.domains
@@ -134,9 +140,9 @@ export function promote(state: WayState, except: ReadonlySet<string> = new Set()
 }
 
 /**
- * Returns the most ways that one more cache-sensitive run could get now. Without a free CLOSID the run would wait in
- * the pool, and the pool may be able to grow even if no partition fits. If a pool is impossible too, the run's ways
- * are counted but not enforced.
+ * Returns the most cache ways that one more cache-sensitive run could get now. Without a free CLOSID the run would
+ * wait in the pool, and the pool may be able to grow even if no partition fits. If a pool is impossible too, the run's
+ * ways are counted but not enforced.
  */
 export function largestAllocation(state: WayState, domainId: number): number {
   const domain = state.domains.find(({ id }) => id === domainId);
@@ -184,7 +190,7 @@ function joinPool(state: WayState, domain: DomainState, request: WayRequest): Ou
   if (grown > unreservedWays(domain, state.limits)) {
     return refuse('NO_WAYS', `LLC domain ${domain.id} has no ways left for its pool to grow by ${grown}`);
   }
-  // Move partitions only if there would otherwise be no pool at all.
+  // Move partitions only if the shared pool would otherwise get no cache ways at all.
   const found = settle(after, state.limits) ?? place(after, state.limits, { newcomer: null });
   if (found === null) return refuse('NO_WAYS', `LLC domain ${domain.id} has no contiguous ways for a pool`);
   return succeed(allocation({ ...state, nextTicket: state.nextTicket + 1 }, id, found));

@@ -1,4 +1,4 @@
-/** A domain's initial state, and its free ways. */
+/** Creates the initial allocation state of an LLC domain, and computes the domain's free cache ways. */
 import { fullMask, intersect, popCount, unite, without } from '../masks.ts';
 import { poolDemand } from './pool.ts';
 import { placesIn, type Span, spanMask, spansOf } from './spans.ts';
@@ -16,8 +16,8 @@ export interface DomainShape {
 }
 
 /**
- * Creates a domain's initial state. The reserve goes on ways shared with I/O if possible, and is positioned to leave
- * the longest span for partitions.
+ * Creates a domain's initial state. The reserve (the cache ways that are never allocated) uses ways shared with I/O if
+ * possible, and is positioned to leave the longest span for partitions.
  */
 export function openDomain(shape: DomainShape): DomainState {
   const { id, ways } = shape;
@@ -49,7 +49,7 @@ export function openDomain(shape: DomainShape): DomainState {
   return { id, ways, minBits, ioMask, foreignMask, reserve, partitions: [], pool: null, members: [] };
 }
 
-/** The ways that this node can allocate, whether or not they are in use. */
+/** The cache ways that this node can allocate, whether or not they are in use. */
 export function allocatableMask(domain: DomainState): number {
   return without(fullMask(domain.ways), unite(spanMask(domain.reserve), domain.foreignMask));
 }
@@ -63,7 +63,7 @@ export function freeMask(domain: DomainState): number {
 
 /**
  * Returns the number of allocatable ways minus the ways that partitions and pool members need. The result is negative
- * if other programs have taken allocated ways.
+ * if other programs have taken cache ways that this node had allocated.
  */
 export function unreservedWays(domain: DomainState, limits: PoolLimits): number {
   const allocated = domain.partitions.reduce((sum, { span }: { span: Span }) => sum + span.count, 0);

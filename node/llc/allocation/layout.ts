@@ -1,6 +1,7 @@
 /**
  * Searches for layouts that make room for a new partition, cheapest first. A moved partition loses its warm cache
- * lines, so a move costs its number of ways. All other partitions keep exactly the same ways.
+ * lines, so the cost of a move is the partition's number of cache ways. All other partitions keep exactly the same
+ * ways.
  */
 import { intersect, unite, without } from '../masks.ts';
 import { placesIn, type Span, spanMask, spansOf } from './spans.ts';
@@ -32,7 +33,7 @@ export function* arrangements(problem: Problem): Generator<Arrangement> {
   const free = problem.partitions.filter(({ id }) => !problem.mustMove.has(id));
   const forced = problem.partitions.filter(({ id }) => problem.mustMove.has(id));
   const all = arrange(problem, [], problem.partitions);
-  // If moving all partitions fails, a solution must leave some partition in place outside `usable`.
+  // If moving all partitions fails, a solution can exist only if some partition stays in place outside `usable`.
   const clean = problem.partitions.every(({ span }) => without(spanMask(span), problem.usable) === 0);
   if (all === null && clean) return;
   const failed = new Set<string>();
@@ -134,7 +135,7 @@ function* exactly(
   for (let index = from; index <= items.length - size; index++) {
     const item = items[index];
     if (item === undefined || item.span.count > cost) continue;
-    // The items that follow are no larger.
+    // The items are sorted by descending size, so no later item is larger than this item.
     if (item.span.count * size < cost) return;
     for (const rest of exactly(items, index + 1, cost - item.span.count, size - 1)) yield [item, ...rest];
   }
@@ -162,7 +163,7 @@ export function pack(sizes: readonly number[], gaps: readonly number[]): number[
     let last = -1;
     for (const gap of order) {
       const before = capacity[gap] ?? 0;
-      // Gaps of equal length are interchangeable.
+      // Skip a gap that is too small, or that has the same length as a gap that was already tried.
       if (before < size || before === last) continue;
       last = before;
       capacity[gap] = before - size;

@@ -27,7 +27,7 @@ export interface Change {
  */
 export function place(after: DomainState, limits: PoolLimits, change: Change): Placement | null {
   const allocatable = allocatableMask(after);
-  // Use ways that I/O shares only as a last resort.
+  // Use the cache ways that I/O devices also fill only as a last resort.
   const withoutIo = without(allocatable, after.ioMask);
   for (const usable of withoutIo === allocatable ? [allocatable] : [withoutIo, allocatable]) {
     for (const pool of poolOptions(after, limits, change)) {
@@ -53,7 +53,10 @@ export function settle(after: DomainState, limits: PoolLimits): Placement | null
   return buildPlan(after, limits, { newcomer: null }, after.partitions, null);
 }
 
-/** Pool options in order of preference: leave it in place, move it at its full size, or shrink it to its minimum. */
+/**
+ * Returns the options for the shared pool in order of preference: stay in place, move at full size, or shrink to the
+ * minimum size.
+ */
 function poolOptions(after: DomainState, limits: PoolLimits, change: Change): (Span | number)[] {
   const demand = poolDemand(after, limits);
   if (demand === 0) return [0];
@@ -118,7 +121,8 @@ export function positions(partitions: readonly Partition[], pool: Span | null): 
 }
 
 /**
- * Returns the ways that a move may use temporarily: the allocatable ways, plus any that our partitions still occupy.
+ * Returns the ways that a move may use temporarily: the allocatable ways, plus any cache ways that this node's
+ * partitions still occupy.
  */
 function room(domain: DomainState): number {
   return domain.partitions.reduce((mask, { span }) => unite(mask, spanMask(span)), allocatableMask(domain));

@@ -8,7 +8,10 @@ export function poolFloor({ minBits }: DomainState, { minWays }: PoolLimits): nu
   return Math.max(minBits, minWays);
 }
 
-/** Returns how many ways `runs` cache-insensitive runs share. The node and the master both use this formula. */
+/**
+ * Returns the number of cache ways that a given number of cache-insensitive runs share. The node and the master both
+ * use this formula.
+ */
 export function sharedWays(runs: number, floor: number, { membersPerWay }: PoolLimits): number {
   return runs === 0 ? 0 : Math.max(floor, Math.ceil(runs / membersPerWay));
 }

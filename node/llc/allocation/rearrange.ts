@@ -16,8 +16,9 @@ export function resize(state: WayState, domain: number, id: string, ways: number
 }
 
 /**
- * Packs the exclusive partitions at the end farthest from the reserve, so that all other ways adjoin the reserve and
- * fit into one mask. Returns null if no order of safe moves reaches that layout.
+ * Packs the exclusive partitions at the end farthest from the reserve (the cache ways that are never allocated), so
+ * that all other ways adjoin the reserve and fit into one mask. Returns null if no order of safe moves reaches that
+ * layout.
  */
 export function compact(state: WayState, domain: DomainState): Plan | null {
   const distance = ({ start }: Span): number => Math.abs(start - domain.reserve.start);
@@ -41,7 +42,8 @@ export function compact(state: WayState, domain: DomainState): Plan | null {
   const after = { ...domain, partitions, pool: packed.get(null) ?? null };
   const direct = planTo(state, after);
   if (direct !== null) return direct;
-  // A full domain has no room to swap two minimal masks, so best-effort holders move into the reserve temporarily.
+  // A full domain has no room to swap two minimal masks, so best-effort partitions temporarily move to the cache ways
+  // that are reserved for the rest of the machine.
   const { id, reserve, minBits } = domain;
   const aside = holders.filter(([holder]) => !isExclusive(holder));
   const exclusive = new Map(holders.filter(([holder]) => isExclusive(holder)));

@@ -5,14 +5,14 @@ import { spanMask } from './spans.ts';
 import type { DomainState, Plan, PoolLimits, Step, WayState } from './types.ts';
 
 export interface Rebase extends Plan {
-  /** Runs that lost their ways because no space was left. */
+  /** The ids of the runs that lost their cache ways because the domain had no room left. */
   readonly lost: readonly string[];
 }
 
 /**
- * Moves partitions and pools off ways that other programs now hold. A run loses its ways if they fit nowhere else, or
- * if its domain has gone offline. When a domain comes online, all masks are rewritten, because the kernel has given
- * every group all ways of that domain.
+ * Moves partitions and pools off ways that other programs now hold. A run loses its ways if its partition fits nowhere
+ * else, or if its domain has gone offline. When a domain comes online, all masks are rewritten, because the kernel has
+ * given every group all ways of that domain.
  * @param seen the machine's current state, as if this node had allocated nothing
  */
 export function rebase(state: WayState, seen: WayState): Rebase {

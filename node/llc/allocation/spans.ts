@@ -1,4 +1,4 @@
-/** Contiguous ranges of ways, and their bit masks. */
+/** Contiguous ranges of cache ways (spans), and their bit masks. */
 import { fullMask } from '../masks.ts';
 
 export interface Span {
@@ -8,7 +8,7 @@ export interface Span {
 
 export const spanMask = ({ start, count }: Span): number => fullMask(count) * 2 ** start;
 
-/** The maximal spans in a mask, lowest first. */
+/** Returns the maximal contiguous ranges of cache ways in a mask, lowest first. */
 export function spansOf(mask: number): Span[] {
   const spans: Span[] = [];
   let start = -1;
@@ -23,7 +23,7 @@ export function spansOf(mask: number): Span[] {
   return spans;
 }
 
-/** Every span of `count` ways inside `mask`, lowest first. */
+/** Returns every contiguous range of `count` cache ways inside `mask`, lowest first. */
 export function placesIn(mask: number, count: number): Span[] {
   return spansOf(mask).flatMap((gap) =>
     Array.from({ length: Math.max(0, gap.count - count + 1) }, (_, offset) => {

@@ -1,6 +1,6 @@
 /**
- * Spare ways are unallocated ways that adjacent partitions may fill until another run needs the ways. The rest of the
- * allocator still treats spare ways as free.
+ * Spare ways are unallocated cache ways that adjacent partitions may fill until another run needs the ways. The rest
+ * of the allocator still treats spare ways as free.
  */
 import { intersect, unite, without } from '../masks.ts';
 import { freeMask } from './domain.ts';
@@ -8,16 +8,16 @@ import { overlap, type Span, spanMask, spansOf } from './spans.ts';
 import type { DomainState, Step } from './types.ts';
 import { hasYielded, mayShare } from './yielding.ts';
 
-/** Expected slowdown with 1, 2, … ways, relative to the whole cache. */
+/** Expected slowdown with 1, 2, … cache ways, relative to the whole cache. */
 export type Slowdowns = readonly number[];
 
 /** The smallest gain, as a fraction of a run's duration, that justifies rewriting a mask. */
 export const MIN_GAIN = 0.005;
 
 /**
- * Returns the widened span of each partition that gains from spare ways, by id. Each gap, largest first, is divided
- * between its two neighbours to minimize their total slowdown. No partition is moved, because a moved partition loses
- * its warm cache lines.
+ * Returns the widened span of each partition that gains from spare ways, by id. Each gap of free cache ways, largest
+ * first, is divided between the two neighbouring partitions to minimize their total slowdown. No partition is moved,
+ * because a moved partition loses its warm cache lines.
  */
 export function spareSpans(
   domain: DomainState,
@@ -38,7 +38,7 @@ export function spareSpans(
     for (let up = 0; up <= gap.count; up++) {
       for (let down = 0; up + down <= gap.count; down++) {
         const cost = costOf(below, up) + costOf(above, down);
-        // On a tie, keep the earlier split, because it uses fewer ways.
+        // On a tie, keep the earlier split, because that split uses fewer cache ways.
         if (cost < best.cost) best = { up, down, cost };
       }
     }
@@ -58,7 +58,10 @@ function widen(wide: Map<string, Span>, id: string | undefined, how: (span: Span
   if (id !== undefined && span !== undefined) wide.set(id, how(span));
 }
 
-/** Whether a partition may keep the widened `span` during and after the `steps` that lead to `domain`. */
+/**
+ * Whether a partition may keep `span`, which includes borrowed free cache ways, during and after the mask writes
+ * (`steps`) that lead to `domain`.
+ */
 export function mayKeepSpare(id: string, span: Span, domain: DomainState, steps: readonly Step[]): boolean {
   const own = domain.partitions.find((partition) => partition.id === id);
   if (own !== undefined && hasYielded(own)) return mayShare(id, span, domain, steps);

@@ -1,6 +1,6 @@
 /**
- * Orders mask writes so that no two holders ever overlap. A cycle is broken by a detour through free ways, or by
- * narrowing a holder until it can move.
+ * Orders mask writes so that no two holders of cache ways (partitions or the shared pool) ever overlap. If holders
+ * block each other in a cycle, one holder first moves to free ways, or is narrowed until it can move.
  */
 import { unite, without } from '../masks.ts';
 import { overlap, placesIn, type Span, sameSpan, spanMask } from './spans.ts';
@@ -59,7 +59,8 @@ export function orderMoves(from: Positions, to: Positions, room: number, minBits
   }
 
   /**
-   * Moves `holder` after moving other holders off its target. If that fails, first narrows `holder` to the minimum.
+   * Moves `holder` (a partition or the pool) to its target ways, after moving other holders off those ways. If that
+   * fails, first narrows `holder` to the minimum.
    */
   function detour(holder: Holder): boolean {
     const here = now.get(holder);
@@ -79,7 +80,8 @@ export function orderMoves(from: Positions, to: Positions, room: number, minBits
   }
 
   /**
-   * Moves `holder` off `claim`, keeping as many ways as possible and preferring a span that overlaps its current one.
+   * Moves `holder` (a partition or the pool) off the cache ways in `claim`. The holder keeps as many ways as possible,
+   * and preferably gets a span that overlaps its current span.
    */
   function evade(holder: Holder, claim: Span): boolean {
     const here = now.get(holder);

@@ -23,9 +23,9 @@ export interface PoolMember {
   readonly id: string;
   readonly ways: number;
   readonly waiting: boolean;
-  /** Arrival order across all domains. */
+  /** A sequence number that gives the order of arrival across all domains. */
   readonly ticket: number;
-  /** See `Partition.wanted`. */
+  /** The number of cache ways that a best-effort run wants. See `Partition.wanted`. */
   readonly wanted?: number;
 }
 
@@ -38,10 +38,10 @@ export interface DomainState {
   readonly ioMask: number;
   readonly foreignMask: number;
   readonly reserve: Span;
-  /** Ordered by first way. */
+  /** The domain's partitions, ordered by their first cache way. */
   readonly partitions: readonly Partition[];
   readonly pool: Span | null;
-  /** Ordered by ticket. */
+  /** The runs in the domain's shared pool, in order of arrival (`ticket`). */
   readonly members: readonly PoolMember[];
 }
 
@@ -53,10 +53,11 @@ export interface PoolLimits {
    * @default 4
    */
   readonly maxWays: number;
-  /** Insensitive members that share one way. @default 4 */
+  /** The number of cache-insensitive pool members that share one cache way. @default 4 */
   readonly membersPerWay: number;
   /**
-   * The memory bandwidth limit for the whole pool in percent, or null for no limit. The limit costs no ways.
+   * The memory bandwidth limit for the whole pool in percent, or null for no limit. The limit does not use up any
+   * cache ways.
    * @default null
    */
   readonly bandwidthPercent: number | null;
@@ -86,15 +87,21 @@ export interface WayRequest {
   readonly ways: number;
   /** Whether the run benefits from dedicated cache. If not, the run joins the pool. */
   readonly sensitive: boolean;
-  /** See `Partition.wanted`. Greater than `ways` if the caller already knows that ways are scarce. */
+  /**
+   * The number of cache ways that a best-effort run wants (see `Partition.wanted`). It is greater than `ways` if the
+   * caller already knows that ways are scarce.
+   */
   readonly wanted?: number;
-  /** Wait in the pool even if a CLOSID appears to be free, because the kernel refused to create a group. */
+  /**
+   * Whether the run must wait in the shared pool even if a CLOSID appears to be free, because the kernel refused to
+   * create a group.
+   */
   readonly wait?: boolean;
 }
 
 /**
- * One mask write. Steps execute in order. After each, no partition overlaps another partition or the pool, except that
- * a pool being removed may still overlap the new partition of its last member.
+ * One mask write. Steps execute in order. After each step, no partition overlaps another partition or the pool, except
+ * that a pool being removed may still overlap the new partition of its last member.
  */
 export interface Step {
   readonly domain: number;

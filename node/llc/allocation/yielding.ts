@@ -1,7 +1,7 @@
 /**
- * Best-effort runs have no guarantee, so they yield their ways when there are too few ways for all runs. Each run
- * keeps a minimal mask. The runs that have yielded then divide the unowned ways according to their predicted slowdown
- * curves, using masks that may overlap.
+ * Best-effort runs have no cache guarantee, so they yield (give up) cache ways when there are too few ways for all
+ * runs. Each such run keeps a minimal mask. These runs then divide the ways that no run owns according to their
+ * predicted slowdown curves, using masks that may overlap.
  */
 import { type Demand, divideWays } from '../../../predictor/sharing/divide-ways.ts';
 import { unite, without } from '../masks.ts';
@@ -9,7 +9,7 @@ import { freeMask } from './domain.ts';
 import { overlap, type Span, spanMask, spansOf } from './spans.ts';
 import type { DomainState, Partition, Step, WayRequest } from './types.ts';
 
-/** Enough masks to separate streaming, sensitive and intermediate runs. */
+/** Three partitions are enough to separate streaming runs, cache-sensitive runs and the runs in between. */
 const MAX_BEST_EFFORT_PARTITIONS = 3;
 
 /**
@@ -20,7 +20,7 @@ const MAX_BEST_EFFORT_PARTITIONS = 3;
 export const bestEffortPartitions = (partitions = Number.POSITIVE_INFINITY): number =>
   Math.max(1, Math.min(MAX_BEST_EFFORT_PARTITIONS, Math.floor(partitions / 2)));
 
-/** Whether a best-effort partition has fewer ways than it wants. */
+/** Whether a best-effort partition has fewer cache ways than it wants. */
 export const hasYielded = ({ span, wanted = 0 }: Partition): boolean => span.count < wanted;
 
 /**
@@ -37,8 +37,8 @@ export function isOvercommitted(domain: DomainState, { ways, wanted }: WayReques
 }
 
 /**
- * Shrinks every best-effort holder to the minimum mask. Returns the same domain object if none can shrink. The steps
- * only narrow masks, so they are safe in any order.
+ * Shrinks the cache ways of every best-effort run to the minimum mask. Returns the given domain object unchanged if
+ * nothing can shrink. The steps only narrow masks, so they are safe in any order.
  */
 export function shrinkBestEffort(domain: DomainState): {
   readonly domain: DomainState;
@@ -63,7 +63,7 @@ export function shrinkBestEffort(domain: DomainState): {
   return { domain: { ...domain, partitions, members }, steps };
 }
 
-/** A span shared by partitions that have yielded. */
+/** A range of cache ways that is shared by best-effort partitions that had to give up some of their own ways. */
 export interface SharedSpan {
   readonly span: Span;
   /** The ids of the partitions that share the span. */
@@ -71,8 +71,8 @@ export interface SharedSpan {
 }
 
 /**
- * Divides the longest span of unowned ways among the partitions that have yielded, and returns their spans by id.
- * Partitions without an entry in `demands` are left as they are.
+ * Divides the longest span of unowned cache ways among the best-effort partitions that had to shrink, and returns
+ * their spans by id. Partitions without an entry in `demands` are left as they are.
  */
 export function sharedSpans(
   domain: DomainState,
@@ -92,7 +92,8 @@ export function sharedSpans(
   let { start } = region;
   for (const { members, ways } of divided?.shares ?? []) {
     const count = Math.max(ways, domain.minBits);
-    // Masks may overlap, so the last share can start earlier if the minimum mask length would push it past the end.
+    // Masks may overlap, so the last share is moved down if the minimum mask length would extend it past the available
+    // cache ways.
     const span = { start: Math.min(start, region.start + region.count - count), count };
     const ids = members.flatMap((member) => sharers[member]?.id ?? []);
     for (const id of ids) found.set(id, { span, members: ids });
@@ -101,13 +102,18 @@ export function sharedSpans(
   return found;
 }
 
-/** Returns the ways that yielded partitions may share: the free ways and the partitions' own ways. */
+/**
+ * Returns the cache ways that shrunken best-effort partitions may share: the free ways and those partitions' own ways.
+ */
 function sharedMask(domain: DomainState): number {
   const kept = domain.partitions.filter(hasYielded).map(({ span }) => spanMask(span));
   return kept.reduce(unite, without(freeMask(domain), domain.ioMask));
 }
 
-/** Whether a yielded partition may keep `span` during and after the `steps` that lead to `domain`. */
+/**
+ * Whether a shrunken best-effort partition may keep the shared `span` during and after the mask writes (`steps`) that
+ * lead to `domain`.
+ */
 export function mayShare(id: string, span: Span, domain: DomainState, steps: readonly Step[]): boolean {
   if (without(spanMask(span), sharedMask(domain)) !== 0) return false;
   const shared = new Set<string | null>(domain.partitions.filter(hasYielded).map((each) => each.id));

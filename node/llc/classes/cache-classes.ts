@@ -1,8 +1,8 @@
 /**
  * Manages the cache classes of a node with resctrl. `#settle` moves one function from its current class to the class
- * that it should have. Joining, updates, retries and repairs all use `#settle`.
- * A function's guarantee is an exclusive lease, like the lease of a run, so the allocator moves, verifies, reports and
- * recovers guarantees too.
+ * that it should have. Joining, updates, retries and repairs all use `#settle`. A function's guaranteed cache ways are
+ * an exclusive lease, like the lease of a run. The allocator therefore moves, verifies, reports and recovers those
+ * ways too.
  */
 import type { CallCache } from '../../../protocols/schema/invocation.ts';
 import { pause } from '../../lib/pause.ts';
@@ -37,7 +37,7 @@ export interface CacheClassesDependencies extends PlacementParts {
 
 /** Another program may hold the resctrl lock. After waiting this long, a call starts with its current cache ways. */
 const MAX_CALL_DELAY_MS = 2000;
-/** The threads of idle functions are verified only once in this many rounds. */
+/** The threads of idle functions are verified only once in this many maintenance rounds. */
 const IDLE_VERIFY_ROUNDS = 10;
 
 export class CacheClasses implements Functions, MemberHost {
@@ -129,8 +129,8 @@ export class CacheClasses implements Functions, MemberHost {
   demandOf(domain: number): CallDemand {
     const here = [...this.#members].filter(({ request }) => request.domain === domain);
     const called = here.filter(({ isActive, home }) => isActive && !(home instanceof HeldLease));
-    // A guarantee's ways are also shared while its processes move in or out, so that no process is confined to the
-    // reserve meanwhile.
+    // A function's guaranteed cache ways are shared while the function is idle, and also while its processes move in
+    // or out. Otherwise a moving process could be confined to the few ways that are never allocated (the reserve).
     const idlePartitions = here.flatMap(({ lease, isActive, home, leaving }) =>
       lease !== null && (!isActive || home !== lease || leaving !== null) ? [lease.id] : [],
     );
@@ -151,7 +151,10 @@ export class CacheClasses implements Functions, MemberHost {
     }
   }
 
-  /** Retries missing guarantees, repairs the faults found in the previous round, and verifies the classes. */
+  /**
+   * Retries the allocation of guaranteed cache ways that are still missing, repairs the faults found in the previous
+   * maintenance round, and verifies the cache classes.
+   */
   async maintain(mount: Mount): Promise<void> {
     const nowMs = this.#deps.clock.monotonicMs();
     for (const member of [...this.#members]) {
@@ -178,7 +181,8 @@ export class CacheClasses implements Functions, MemberHost {
     const lease = await this.#guarantees.hold(mount, member);
     const home = lease ?? (member.isClosed ? null : await mount.classGroup(classOf(curve)));
     if (home === member.home && member.lease === lease && !member.hasStrays && !member.isClosed) return;
-    // Move the threads out of an old lease, because its group may outlive the lease to serve another domain.
+    // Always move the threads out of a previous lease's resctrl group, because that group may outlive the lease and
+    // serve another domain.
     const mustMove =
       member.hasStrays || member.home instanceof HeldLease || groupOf(home) !== groupOf(member.home);
     member.leaving = { home: member.home };

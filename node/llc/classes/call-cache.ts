@@ -1,4 +1,7 @@
-/** Derives the cache that a function's calls actually get from the masks that were last written or read. */
+/**
+ * Derives the cache allocation that a function's calls actually get. The source is the masks that were last written or
+ * read.
+ */
 import type { CacheClass, CallCache } from '../../../protocols/schema/invocation.ts';
 import { intersect, popCount } from '../masks.ts';
 import { HeldLease } from '../partitions/held-lease.ts';
@@ -11,8 +14,8 @@ export function enforcedCache(which: CacheClass, mask: number, isEmulated: boole
 }
 
 /**
- * Returns the cache that the member's calls get. Returns null if that is unknown because another program has changed
- * the member's group or moved its threads.
+ * Returns the cache allocation that a function's calls get. Returns null if the allocation is unknown because another
+ * program has changed the function's resctrl group or moved the function's threads.
  */
 export function cacheOf(member: Member, unowned: UnownedWays, isEmulated: boolean): CallCache | null {
   const { request, home, leaving, hasStrays, isActive } = member;
@@ -21,7 +24,8 @@ export function cacheOf(member: Member, unowned: UnownedWays, isEmulated: boolea
       mask === null || mask === 0 ? null : enforcedCache(which, mask, isEmulated);
     if (place instanceof HeldLease) {
       if (place.enforcement === 'unenforced') return null;
-      // A guarantee that is idle does not count as shared, because it takes its ways back before a call starts.
+      // The guaranteed cache ways of an idle function do not count as shared, because the function takes those ways
+      // back before a call starts.
       const isShared = isActive && intersect(place.mask ?? 0, unowned.filledIn(request.domain)) !== 0;
       return held(isShared ? 'shared' : 'guaranteed', place.mask);
     }

@@ -64,7 +64,7 @@ export class ClassGroups {
     else this.#groups.set(which, { class: which, name, masks: new Map(), state: 'intact' });
   }
 
-  /** Writes a group's masks. If the write fails, the group is removed, because it might overlap a partition. */
+  /** Writes a group's masks. If the write fails, the group is removed, because its masks might overlap a partition. */
   async write(group: ClassGroup, masks: Masks): Promise<void> {
     if ([...masks].every(([domain, mask]) => group.masks.get(domain) === mask)) return;
     const { fs, topology, logger } = this.#parts;

@@ -25,8 +25,9 @@ export class Guarantees {
   }
 
   /**
-   * Acquires, repairs or resizes the holder's partition. Returns null if the holder wants no partition or cannot have
-   * one now. A partition that is no longer wanted stays until `release`, so that its processes can leave first.
+   * Acquires, repairs or resizes the partition that holds a function's guaranteed cache ways. Returns null if the
+   * function wants no partition or cannot have a partition now. A partition that is no longer wanted stays until
+   * `release`, so that the function's processes can leave first.
    */
   async hold(mount: Mount, holder: GuaranteeHolder): Promise<HeldLease | null> {
     const request = requestOf(holder);
@@ -57,7 +58,9 @@ export class Guarantees {
     }
   }
 
-  /** Counts the holder's guaranteed ways as allocated, for use when nothing can be enforced. */
+  /**
+   * Counts a function's guaranteed cache ways as allocated without enforcing them. Used when resctrl is unavailable.
+   */
   count(holder: GuaranteeHolder, reason: string): void {
     const { accounts, newLease, onChange } = this.#deps;
     const request = requestOf(holder);

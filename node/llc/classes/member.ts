@@ -8,17 +8,25 @@ import type { ClassGroup } from './class-groups.ts';
 import { classOf, IDLE_MS } from './plan.ts';
 import type { CallSpan, ClassMember, ClassRequest } from './types.ts';
 
-/** Where processes are: in the partition of a guarantee, in the group of a class, or in the root group (null). */
+/**
+ * The resctrl group that contains a function's processes: the partition of its guaranteed cache ways, the group of a
+ * cache class, or the root group (null).
+ */
 export type Home = HeldLease | ClassGroup | null;
 
 /** The operations that a `Member` needs from the owner of the cache classes. No method rejects. */
 export interface MemberHost {
   enter(member: Member, pid: number): Promise<void>;
-  /** Applies the member's current request, or removes the member if it has been closed. */
+  /**
+   * Applies the function's current cache request, or removes the function from its cache class if `member` has been
+   * closed.
+   */
   apply(member: Member): Promise<void>;
-  /** Makes an idle member active. Returns a promise if masks must be written before the member's call starts. */
+  /**
+   * Marks an idle function as active. Returns a promise if masks must be written before the function's call starts.
+   */
   wake(member: Member): Promise<void> | null;
-  /** Resolves after `work`, or when a call has waited for too long. */
+  /** Resolves when `work` has finished or the maximum delay of a call has passed, whichever is first. */
   bounded(work: Promise<void>): Promise<void>;
 }
 
@@ -30,7 +38,8 @@ const STRENGTH: Readonly<Record<CallEnforcement, number>> = {
 };
 
 /**
- * Combines the smaller number of ways with the weaker enforcement. The result is guaranteed only if both inputs are.
+ * Returns the worse of two cache allocations: the smaller number of ways, and the weaker isolation. The result is
+ * guaranteed only if both allocations are guaranteed.
  */
 export function least(a: CallCache, b: CallCache): CallCache {
   const fewer = b.ways < a.ways ? b : a;
@@ -42,14 +51,22 @@ export function least(a: CallCache, b: CallCache): CallCache {
 export class Member implements ClassMember {
   request: ClassRequest;
   readonly pids = new Set<number>();
-  /** The lease of the function's guarantee. Null if there is no guarantee, or while its ways are unavailable. */
+  /**
+   * The lease of the function's guaranteed cache ways. Null if the function has no guarantee, or while the ways are
+   * unavailable.
+   */
   lease: HeldLease | null = null;
   home: Home = null;
-  /** During a change of class, the previous home, where some of the function's threads still are. */
+  /**
+   * During a change of cache class, the previous resctrl group, which still contains some of the function's threads.
+   */
   leaving: { readonly home: Home } | null = null;
-  /** Whether some of the function's threads may be outside `home`. */
+  /** Whether some of the function's threads may be outside the resctrl group that they belong in (`home`). */
   hasStrays = false;
-  /** Whether a process entered or left since the last verification. Its children may not have been moved yet. */
+  /**
+   * Whether a process entered or left the class since the last verification. The children of that process may not have
+   * been moved yet.
+   */
   isInTransit = false;
   /** Whether the function has been called within the last `IDLE_MS`. */
   isActive = false;
@@ -89,7 +106,8 @@ export class Member implements ClassMember {
   update(request: ClassRequest): Promise<void> {
     const { guarantee, curve } = this.request;
     this.request = request;
-    // Within a class, a new curve takes effect in the next maintenance round.
+    // If the cache class and the guarantee are unchanged, a new slowdown curve takes effect only in the next
+    // maintenance round.
     const isSame =
       classOf(curve) === classOf(request.curve) && isDeepStrictEqual(guarantee, request.guarantee);
     return isSame ? Promise.resolve() : this.#host.apply(this);
@@ -117,7 +135,7 @@ export class Member implements ClassMember {
     this.lower(cache);
   }
 
-  /** Records that the calls in progress had at most `cache` for part of their time. */
+  /** Records that the calls in progress had no more than the allocation `cache` for part of their duration. */
   lower(cache: CallCache): void {
     for (const call of this.#calls) call.cache = least(call.cache, cache);
   }

@@ -1,4 +1,7 @@
-/** Moves a function's processes into its cache class, and checks that they stay there. Runs under the resctrl lock. */
+/**
+ * Moves a function's processes into its cache class, and checks that the processes stay in the class. Runs under the
+ * resctrl lock.
+ */
 import { HeldLease } from '../partitions/held-lease.ts';
 import { unlessVanished } from '../partitions/survey.ts';
 import { type ListFamilies, moveProcess, strayThreads, type ThreadsOf } from '../partitions/tasks.ts';
@@ -11,7 +14,10 @@ export interface PlacementParts {
   readonly listFamilies: ListFamilies;
 }
 
-/** Processes that fork faster than they are moved count as strays after this many passes. */
+/**
+ * After this many passes, stop moving processes that fork faster than they are moved, and count them as outside their
+ * group.
+ */
 const MAX_PASSES = 4;
 
 /** Returns the name of the resctrl group of `home`. The root group has the empty name. */
@@ -31,8 +37,8 @@ export async function moveInto(home: Home, pids: readonly number[], parts: Place
 }
 
 /**
- * Moves the member's processes and their descendants directly to the member's home. Returns false if a thread is still
- * outside.
+ * Moves a function's processes and their descendants directly to the function's resctrl group. Returns false if a
+ * thread is still outside the group.
  */
 export async function moveFamilies(member: Member, parts: PlacementParts): Promise<boolean> {
   if (member.pids.size === 0) return true;
@@ -46,7 +52,7 @@ export async function moveFamilies(member: Member, parts: PlacementParts): Promi
   return false;
 }
 
-/** Marks the members with threads outside their home, and forgets processes that have ended. */
+/** Marks the functions that have threads outside their resctrl group, and forgets processes that have ended. */
 export async function findStrays(members: readonly Member[], parts: PlacementParts): Promise<void> {
   const { fs, threadsOf, listFamilies } = parts;
   for (const { pids } of members)
@@ -58,7 +64,7 @@ export async function findStrays(members: readonly Member[], parts: PlacementPar
     isInTransit ? [...pids] : [...pids].flatMap(familyOf);
   for (const [group, together] of Map.groupBy(occupied, ({ home }) => groupOf(home))) {
     await unlessVanished(fs, group, async () => {
-      // Reading `tasks` walks all threads of the machine, so the usual case reads it once per group.
+      // Reading `tasks` walks all threads of the machine, so the usual case reads the file once per group.
       if ((await strayThreads(fs, group, together.flatMap(pidsOf), threadsOf)).length === 0) return;
       for (const member of together)
         if ((await strayThreads(fs, group, pidsOf(member), threadsOf)).length > 0) member.hasStrays = true;

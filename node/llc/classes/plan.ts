@@ -13,7 +13,10 @@ import type { ClassRequest } from './types.ts';
 export type BestEffortClass = Exclude<CacheClass, 'guaranteed'>;
 export type Curve = NonNullable<ClassRequest['curve']>;
 
-/** A function is idle after this long without a call. An idle guarantee lends its ways to the other classes. */
+/**
+ * A function is idle after this long without a call. An idle function lends its guaranteed cache ways to the other
+ * classes.
+ */
 export const IDLE_MS = 10_000;
 const STREAMING_WAYS = 2;
 /** A streaming function waits for memory for at least this share of its time, even with the whole cache. */
@@ -30,18 +33,24 @@ export function classOf(curve: Curve | null): BestEffortClass {
   return suffices(1) ? 'shared' : 'sensitive';
 }
 
-/** Describes which holders in a domain share their ways with the root group and the best-effort classes. */
+/**
+ * Describes which partitions and pools in a domain share their cache ways with the root group and the best-effort
+ * classes.
+ */
 export interface Sharing {
   /**
-   * Whether best-effort functions are being called in the domain. They share the ways of best-effort runs and of the
-   * pool.
+   * Whether best-effort functions are being called in the domain. Those functions share the cache ways of best-effort
+   * runs and of the pool.
    */
   readonly hasCalls: boolean;
-  /** The partitions of idle guarantees. */
+  /** The ids of the partitions that hold the guaranteed cache ways of idle functions. */
   readonly idlePartitions: ReadonlySet<string>;
 }
 
-/** Returns the ways that are exclusive to their holders, including the ways that `steps` use temporarily. */
+/**
+ * Returns the cache ways that partitions and the pool own exclusively, including the ways that the mask writes in
+ * `steps` use temporarily.
+ */
 export function ownedMask(domain: DomainState, sharing: Sharing, steps: readonly Step[] = []): number {
   const open = new Set<string | null>(sharing.idlePartitions);
   if (sharing.hasCalls) {
@@ -56,8 +65,8 @@ export function ownedMask(domain: DomainState, sharing: Sharing, steps: readonly
 }
 
 /**
- * Returns the longest span of `allowed` ways that have no owner, or the reserve if there is no such span. Only one
- * span is usable, because a mask must be contiguous.
+ * Returns the longest span of `allowed` ways that have no owner, or the reserve (the cache ways that are never
+ * allocated) if there is no such span. Only one span is usable, because a mask must be contiguous.
  */
 export function unownedSpan({ reserve, foreignMask }: DomainState, allowed: number, owned: number): Span {
   const [longest] = spansOf(without(allowed, unite(owned, foreignMask))).sort(
@@ -67,8 +76,9 @@ export function unownedSpan({ reserve, foreignMask }: DomainState, allowed: numb
 }
 
 /**
- * Divides the unowned ways among the classes. The streaming class gets the end farthest from the reserve. While a
- * streaming function is active, the sensitive class gets only the remaining ways.
+ * Divides the unowned cache ways among the cache classes. The streaming class gets the end farthest from the reserve
+ * (the ways that are never allocated). While a streaming function is active, the sensitive class gets only the
+ * remaining ways.
  * @param curves the curves of the best-effort functions that are being called
  */
 export function divideClasses(
@@ -88,7 +98,8 @@ export function divideClasses(
     count,
   });
   const rest = unowned.count - few;
-  // Separate the classes only if the sensitive class would still have more ways than the reserve.
+  // Separate the streaming and sensitive classes only if the sensitive class would still have more cache ways than the
+  // reserve, which is the part of the cache that is never allocated.
   const isSeparated = streaming.length > 0 && rest > reserve.count;
   return {
     shared: unowned,

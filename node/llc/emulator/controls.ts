@@ -28,7 +28,9 @@ export class Controls {
   readonly schemas: readonly Schema[];
   readonly #machine: CompleteMachine;
   readonly #domains: () => readonly EmulatedDomain[];
-  /** Keyed by resource, domain and CLOSID. A missing value means all ways or full bandwidth. */
+  /**
+   * The control values, keyed by resource, domain and CLOSID. A missing value means all cache ways or full bandwidth.
+   */
   readonly #values = new Map<string, number>();
 
   /** @param domains returns the online domains */

@@ -22,7 +22,7 @@ export interface EmulatorOptions {
    * @default false
    */
   readonly cdp?: boolean;
-  /** How long a freed RMID stays unavailable; Infinity means until `cleanLimbo()`. @default 0 */
+  /** How long a freed monitoring id (RMID) stays unavailable; Infinity means until `cleanLimbo()`. @default 0 */
   readonly limboMs?: number;
 }
 
@@ -56,7 +56,7 @@ export class EmulatedResctrl implements ResctrlFs {
   readonly #lock = new ResctrlLock();
   readonly #online: Set<number>;
   #kernel: MountedKernel | null = null;
-  /** The state as last saved; null until it is first loaded. */
+  /** The emulator's state as last saved. Null until the state is first loaded. */
   #saved: string | null = null;
   /** Serializes all operations, like the kernel's own mutex. */
   readonly #mutex = new Mutex();
@@ -180,7 +180,7 @@ export class EmulatedResctrl implements ResctrlFs {
     return resolve(this.#kernel === null ? UNMOUNTED : rootDirectory(this.#kernel), namesOf(path));
   }
 
-  /** Like `#run`, for an operation on an existing file or directory. */
+  /** Runs an operation as `#run` does, but on a file or directory that must exist. */
   #at<T>(
     kind: 'reads' | 'changes',
     operation: string,

@@ -60,7 +60,10 @@ export class Rmids {
   #limbo: { readonly rmid: number; readonly cleanAtMs: number }[] = [];
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #limboMs: number;
-  /** The value of `info/L3_MON/max_threshold_occupancy`. It can be read and written, but has no effect here. */
+  /**
+   * The value of `info/L3_MON/max_threshold_occupancy`. The value can be read and written, but has no effect in the
+   * emulator.
+   */
   thresholdBytes: number;
 
   constructor(
@@ -73,7 +76,10 @@ export class Rmids {
     this.#clock = clock;
   }
 
-  /** Allocates an RMID. If none is free, returns EBUSY when some are in limbo, and ENOSPC when all are in use. */
+  /**
+   * Allocates an RMID. If none is free, returns EBUSY when some RMIDs are freed but not yet reusable (in limbo), and
+   * ENOSPC when all RMIDs are in use.
+   */
   take(): number | 'EBUSY' | 'ENOSPC' {
     this.#clean(this.#clock.monotonicMs());
     return this.#free.shift() ?? (this.#limbo.length > 0 ? 'EBUSY' : 'ENOSPC');

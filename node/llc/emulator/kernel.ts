@@ -1,4 +1,7 @@
-/** The state of the emulated kernel while resctrl is mounted, and what mkdir, rmdir and reading counters do to it. */
+/**
+ * The state of the emulated kernel while resctrl is mounted, and what mkdir, rmdir and reading counters change in that
+ * state.
+ */
 import type { Clock } from '../../lib/ports.ts';
 import { popCount } from '../masks.ts';
 import type { Errno } from '../resctrl/port.ts';
@@ -29,7 +32,7 @@ export interface KernelParts {
   readonly counters: CounterSource;
   /** Online CPUs. The set can change whether or not resctrl is mounted. */
   readonly online: Set<number>;
-  /** RMIDs belong to the hardware, so they outlive a mount. */
+  /** RMIDs belong to the hardware, so their state outlives a mount. */
   readonly rmids: Rmids;
   readonly status: LastCommandStatus;
 }
@@ -91,7 +94,8 @@ export class MountedKernel {
 
   makeControlGroup(name: string): Errno | null {
     this.clearStatus();
-    // Older kernels allocate the RMID before the CLOSID, so a failed mkdir still sends an RMID to limbo.
+    // Older kernels allocate the RMID before the CLOSID, so a failed mkdir still makes an RMID temporarily unusable
+    // (limbo).
     const early = KERNEL_BEHAVIOURS[this.parts.machine.kernel].takesRmidFirst ? this.#takeRmid() : null;
     if (typeof early === 'string') return early;
     const closid = this.#closids.take();
@@ -181,7 +185,7 @@ export class MountedKernel {
     group.parent.monitors.delete(group.name);
   }
 
-  /** Removes all groups on unmount. Their RMIDs go to limbo as usual. */
+  /** Removes all groups on unmount. As with any removed group, their RMIDs are temporarily unusable (in limbo). */
   removeAll(): void {
     for (const group of this.groups()) {
       if (group !== this.root) this.removeControlGroup(group);

@@ -19,13 +19,13 @@ export interface EmulatedMachine {
   /** The number of cache ways, from 1 to 32. */
   readonly ways: number;
   readonly wayBytes: number;
-  /** The hardware's number of CLOSIDs. Mounting with CDP halves it. @default 16 */
+  /** The hardware's number of CLOSIDs. Mounting with CDP halves this number. @default 16 */
   readonly closids?: number;
-  /** Null for a machine without monitoring. @default 64 */
+  /** The number of monitoring ids (RMIDs), or null for a machine without monitoring. @default 64 */
   readonly rmids?: number | null;
-  /** Ways that I/O devices use too. @default 0 */
+  /** The mask of the cache ways that I/O devices use too. @default 0 */
   readonly shareableBits?: number;
-  /** @default 1 on Intel (Haswell: 2), 0 on AMD */
+  /** The minimum number of cache ways in a mask. @default 1 on Intel (Haswell: 2), 0 on AMD */
   readonly minCbmBits?: number;
   /**
    * Whether masks may have gaps.
@@ -44,7 +44,7 @@ export interface EmulatedMachine {
   readonly mba?: EmulatedMba | null;
   /** Number of possible CPUs, online or not. @default the highest online CPU plus one */
   readonly possibleCpus?: number;
-  /** @default 262144 */
+  /** The initial value of `max_threshold_occupancy`, in bytes. @default 262144 */
   readonly maxThresholdOccupancy?: number;
 }
 
@@ -92,7 +92,7 @@ export function completeMachine(machine: EmulatedMachine): CompleteMachine {
 export function machineLike(topology: Pick<Topology, 'domains'>): EmulatedMachine {
   const [first] = topology.domains;
   if (first === undefined) throw new RangeError('a machine has a cache');
-  // The kernel assumes identical domains, with one way count for all of them.
+  // The kernel assumes identical domains, with the same number of cache ways in each domain.
   return {
     domains: topology.domains.map(({ id, cpus }) => ({ id, cpus })),
     ways: Math.min(32, ...topology.domains.map((domain) => domain.ways)),

@@ -1,4 +1,4 @@
-/** The emulator's view of the machine's processes: threads, their ancestry and their counters. */
+/** The emulator's view of the machine's processes: threads, their ancestry and their cache counters. */
 import { readdirSync, statfsSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { orNull } from '../../lib/or-null.ts';
@@ -44,7 +44,10 @@ const MAX_CACHED = 1024;
 
 /** Reads this machine's real processes from procfs, for running whole nodes on the emulator. */
 export class ProcProcesses implements ProcessTable {
-  /** Each process's first observed parent, which is the process that forked it. Any later parent only adopted it. */
+  /**
+   * Each process's first observed parent, which is the process that forked it. Any later parent only adopted the
+   * orphaned process.
+   */
   #parents = new Map<number, number | null>();
   #last: { version: string | null; threads: readonly ThreadInfo[] } = { version: null, threads: [] };
 
@@ -123,7 +126,7 @@ export async function listFamilies(): Promise<(pid: number) => readonly number[]
 
 /**
  * Emulates cache occupancy as the resident memory of a group's processes, capped at the size of the group's ways. This
- * is not a cache measurement. It only gives nodes on the emulator a counter that changes like the real counter.
+ * is not a cache measurement. The value only gives nodes on the emulator a counter that changes like the real counter.
  */
 export function residentMemory(): CounterSource {
   /** The last occupancy of each group, because cache lines remain after their process exits. */

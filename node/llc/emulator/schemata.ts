@@ -7,7 +7,7 @@ import type { MountedKernel } from './kernel.ts';
 import { parseUnsigned } from './numbers.ts';
 import { KERNEL_BEHAVIOURS } from './versions.ts';
 
-/** Validated values that are not yet applied. The key detects a second value for the same domain. */
+/** Validated values that are not yet applied. The map's key is used to detect a second value for the same domain. */
 type Staged = Map<string, { readonly schema: Schema; readonly domain: number; readonly value: number }>;
 
 /** Applies a write to `schemata`. Returns the kernel's errno, or null on success. */

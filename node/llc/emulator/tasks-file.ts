@@ -10,7 +10,7 @@ export async function writeTasks(kernel: MountedKernel, group: Group, text: stri
   const { status, machine } = kernel.parts;
   if (!KERNEL_BEHAVIOURS[machine.kernel].acceptsTaskLists) {
     const asked = parseInteger(text.trim());
-    // This is rejected before the status is cleared, so the previous status remains.
+    // An invalid thread id is rejected before the status is cleared, so the previous status remains.
     if (asked === null || asked < 0) return 'EINVAL';
     status.clear();
     return moveTask(kernel, group, asked);

@@ -64,7 +64,7 @@ export class TaskAssignments {
     );
   }
 
-  /** Restores a saved assignment. The next `settle` drops it if the thread has exited. */
+  /** Restores a saved assignment. The next `settle` drops the assignment if the thread has exited. */
   restore(tid: number, pid: number, group: Group): void {
     this.#assignments.set(tid, { pid, group });
   }

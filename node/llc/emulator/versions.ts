@@ -1,4 +1,4 @@
-/** Differences between the emulated kernel versions. Each is tested against transcripts from that kernel. */
+/** Differences between the emulated kernel versions. Each version is tested against transcripts from that kernel. */
 
 export type KernelVersion = '6.1' | '6.12' | '7.3';
 

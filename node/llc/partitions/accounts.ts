@@ -1,7 +1,7 @@
 /**
- * Accounts for a node's leases. Unenforced leases are counted by the allocator's rules: a cache-insensitive run uses
- * its share of a pool, and any other run uses the ways that it requested. Unenforced leases must consume capacity, or
- * their number would be unbounded.
+ * Accounts for a node's leases of cache ways. Leases that resctrl does not enforce are counted by the allocator's
+ * rules: a cache-insensitive run uses its share of a pool, and any other run uses the ways that it requested.
+ * Unenforced leases must consume capacity, or their number would be unbounded.
  */
 import { largestAllocation } from '../allocation/allocator.ts';
 import { unreservedWays } from '../allocation/domain.ts';
@@ -16,7 +16,7 @@ import type { DomainAllocations, LeasedWays, PartitionRefusal } from './types.ts
 
 export interface AccountsOptions {
   readonly topology: Pick<Topology, 'domains'>;
-  /** Ways of each domain that are never allocated. */
+  /** The number of cache ways in each domain that are never allocated. */
   readonly reserveWays: number;
   readonly limits: PoolLimits;
 }
@@ -27,11 +27,13 @@ type Share = Pick<HeldLease, 'domain' | 'ways' | 'sensitive'>;
 /** Memoizes `largestAllocation` by domain, which is safe because states are immutable. */
 const known = new WeakMap<WayState, Map<number, number>>();
 
-/** In every method, `mount` is the resctrl mount, or null if there is none. */
+/**
+ * Tracks the leases of cache ways. In every method, `mount` is the resctrl mount, or null if resctrl is not in use.
+ */
 export class Accounts {
-  /** Granted and not yet released. */
+  /** The leases that are granted and not yet released. */
   readonly leases = new Set<HeldLease>();
-  /** Requested and not yet granted. */
+  /** The leases that are requested and not yet granted. */
   readonly asked = new Set<HeldLease>();
   readonly #options: AccountsOptions;
 
@@ -39,7 +41,7 @@ export class Accounts {
     this.#options = options;
   }
 
-  /** The most ways that one more run can get; 0 for an unknown or offline domain. */
+  /** The most cache ways that one more run can get; 0 for an unknown or offline domain. */
   freeWays(domainId: number, mount: Mount | null): number {
     const { topology, reserveWays, limits } = this.#options;
     const counted = this.#waysOf(this.counted(mount), domainId);
@@ -53,7 +55,10 @@ export class Accounts {
     return Math.max(0, Math.min(largestIn(mount.state, domainId), left));
   }
 
-  /** Returns the leases that are counted without enforcement. The allocator does not know about these leases. */
+  /**
+   * Returns the leases whose cache ways are accounted for but not enforced by resctrl. The allocator does not know
+   * about these leases.
+   */
   counted(mount: Mount | null): HeldLease[] {
     const held = heldBy(mount);
     return [...this.leases].filter(({ id, overcommitted }) => !held.has(id) && !overcommitted);
@@ -94,8 +99,8 @@ export class Accounts {
   }
 
   /**
-   * Grants a lease without enforcement, or returns the refusal. A best-effort lease is never refused. If it does not
-   * fit, it is counted as using no ways.
+   * Grants a lease whose cache ways are accounted for but not enforced, or returns the reason for refusing it. A
+   * best-effort lease is never refused. If it does not fit, it is counted as using no ways.
    */
   count(lease: HeldLease, reason: string, mount: Mount | null): PartitionRefusal | null {
     const refusal = this.refuseFull(lease, this.counted(mount), mount);
@@ -109,12 +114,12 @@ export class Accounts {
     return null;
   }
 
-  /** Whether the lease can get its ways only if other leases yield ways. */
+  /** Whether the lease can get its cache ways only if best-effort leases give up some of their ways. */
   #isShort({ domain, ways, sensitive, yields }: HeldLease, mount: Mount | null): boolean {
     return sensitive && (ways < (yields?.wanted ?? 0) || ways > this.freeWays(domain, mount));
   }
 
-  /** Returns the number of ways that best-effort leases would yield to `lease`. */
+  /** Returns the number of cache ways that best-effort leases would give up to make room for `lease`. */
   #yieldedTo(lease: HeldLease, mount: Mount | null): number {
     if (!this.#isShort(lease, mount)) return 0;
     const others = this.#yielding(lease.domain, [...this.leases, ...(mount?.leases ?? [])]);
@@ -127,7 +132,7 @@ export class Accounts {
 
   view(mount: Mount | null): DomainAllocations[] {
     const held = heldBy(mount);
-    // Match `freeWays`: a released lease occupies its ways until the kernel has been updated.
+    // As in `freeWays`, a released lease occupies its cache ways until the kernel has been updated.
     const allocated = [...this.known(mount)].filter((lease) => held.has(lease.id) || this.leases.has(lease));
     return this.#domains(mount).map(({ id, ways, wayBytes }) => {
       const leases = allocated.filter(({ domain }) => domain === id).map(describe);
@@ -222,7 +227,7 @@ function describe({
   };
 }
 
-/** Total occupancy in bytes; null if no lease has a reading. */
+/** Returns the leases' total cache occupancy in bytes, or null if no lease has a counter reading. */
 function sumOf(leases: readonly LeasedWays[]): number | null {
   const counted = leases.map(({ occupancyBytes }) => occupancyBytes).filter((bytes) => bytes !== null);
   return counted.length === 0 ? null : counted.reduce((sum, bytes) => sum + bytes, 0);

@@ -20,7 +20,8 @@ export class GroupNames {
   }
 
   /**
-   * Returns a name such as `fsched-1a2b3c4d-class-streaming`. A partition's name ends in a number, so cannot clash.
+   * Returns a name such as `fsched-1a2b3c4d-class-streaming`. A partition's name ends in a number, so the two kinds of
+   * name cannot clash.
    */
   ofClass(name: string): string {
     return `${this.prefix}class-${name}`;
@@ -36,7 +37,7 @@ export class GroupNames {
   }
 }
 
-/** Whether the group is a best-effort cache class of any fsched node. Such groups own no ways. */
+/** Whether the group is a best-effort cache class of any fsched node. Such groups own no cache ways. */
 export const isClassGroup = (group: string): boolean => /^fsched-\w{8}-class-[a-z]+$/.test(group);
 
 function digest(text: string, length: number): string {

@@ -13,12 +13,17 @@ import { isAbsent, type Masks, readMasks, removeGroup, schemataOf } from './surv
 import { outside, strayThreads, type ThreadsOf } from './tasks.ts';
 import { unenforced } from './types.ts';
 
-/** Why the kernel cannot create a group: no CLOSID, no monitoring id (RMID), or all free RMIDs are in limbo. */
+/**
+ * Why the kernel cannot create a group: no CLOSID, no monitoring id (RMID), or all free RMIDs are in limbo (not yet
+ * reusable).
+ */
 export type Shortage = 'CLOSID' | 'RMID' | 'LIMBO';
 
 export type WriteOutcome =
   | { readonly ok: true }
-  /** `broken` lists the holders whose previous mask could not be restored either. */
+  /**
+   * A mask write failed. `broken` lists the partitions (null for the pool) whose previous mask could not be restored.
+   */
   | { readonly ok: false; readonly cause: unknown; readonly broken: readonly (string | null)[] };
 
 export interface OwnGroupsParts {
@@ -42,7 +47,7 @@ export class OwnGroups {
   /** Whether the pool's group may exist. */
   hasPool = false;
   readonly table = new GroupTable();
-  /** By domain, the widened span of a pool that also fills idle ways. */
+  /** By domain, the widened span of the shared pool while the pool also uses adjacent free cache ways. */
   readonly widePools = new Map<number, Span>();
 
   constructor(parts: OwnGroupsParts) {
@@ -80,7 +85,8 @@ export class OwnGroups {
   }
 
   /**
-   * Gives up a partition, and removes its group unless the group serves another domain. Safe to retry after an error.
+   * Releases a partition, and removes its resctrl group unless the group serves another domain. Safe to retry after an
+   * error.
    */
   async vacate(partition: string, domain: number, domains: readonly DomainState[]): Promise<void> {
     const group = this.table.groupOf(partition);
@@ -134,7 +140,8 @@ export class OwnGroups {
   /**
    * Writes a plan's masks in order, and rolls back all writes if one fails.
    * @param before the state that the steps start from
-   * @param domains the online domains. In each domain where a group has no ways, the group gets the reserve.
+   * @param domains the online domains. In each domain where a group has no ways, the group's mask is the reserve (the
+   * cache ways that are never allocated).
    */
   async applyPlan(
     before: WayState,
@@ -201,7 +208,7 @@ export class OwnGroups {
     if (isSet) lease.bandwidthPercent = held.value;
   }
 
-  /** Lifts the bandwidth limit of a lease before another lease uses its group in that domain. */
+  /** Lifts the bandwidth limit of a lease before another lease reuses the same resctrl group in the same domain. */
   async unlimitRun({ group, domain, bandwidthPercent }: HeldLease): Promise<void> {
     if (group !== null && bandwidthPercent !== null)
       await this.#limit(group, UNLIMITED_PERCENT, (id) => id === domain);
@@ -242,7 +249,7 @@ export async function compare(
   if (masks === null) return;
   for (const [domain, wanted] of expected) {
     const actual = masks.get(domain);
-    // A missing domain has just gone offline, which the next maintenance round handles.
+    // A domain that is missing from the masks has just gone offline. The next maintenance round handles that case.
     if (actual === wanted || actual === undefined) continue;
     const found = `domain ${domain} has mask ${formatMask(actual)}, not ${formatMask(wanted)}`;
     lease.setStatus(unenforced(`another program changed ${group}: ${found}`));
@@ -253,7 +260,10 @@ export async function compare(
   if (strays.length > 0) lease.setStatus(outside(strays));
 }
 
-/** Returns a group's mask for each domain. In a domain where the group has no ways, the mask is the reserve. */
+/**
+ * Returns a group's mask for each domain. In a domain where the group has no ways, the mask is the reserve (the cache
+ * ways that are never allocated).
+ */
 function masksBy(
   domains: readonly DomainState[],
   spanIn: (domain: DomainState) => Span | null | undefined,

@@ -1,7 +1,7 @@
 /**
- * Places best-effort leases for which a domain has no ways or CLOSIDs left. Such a lease is a guest: it runs in the
- * partition or pool slot of another lease, its host, and is counted as using no ways. When the host ends, a guest
- * takes over the host's place, so no thread ever has to move. Pure.
+ * Places best-effort leases for which a domain has no cache ways or CLOSIDs left. Such a lease is called a guest. It
+ * shares the partition or pool slot of another lease, which is called its host. A guest is counted as using no ways.
+ * When the host ends, a guest takes over the host's place, so no thread ever has to move. Pure.
  */
 import { partitionsLeft } from '../allocation/allocator.ts';
 import type { WayState } from '../allocation/types.ts';
@@ -12,7 +12,10 @@ import { sensitivityOf } from './spare-of.ts';
 export const guestsOf = (host: HeldLease, leases: readonly HeldLease[]): HeldLease[] =>
   leases.filter((lease) => lease.host === host);
 
-/** Whether a best-effort lease must be a guest even if ways are free, to leave CLOSIDs and ways for guarantees. */
+/**
+ * Whether a best-effort lease must share another lease's partition even if cache ways are free. Sharing leaves CLOSIDs
+ * and ways available for guaranteed runs.
+ */
 export function mustShare(lease: HeldLease, leases: readonly HeldLease[], state: WayState): boolean {
   if (lease.yields === null || !lease.sensitive) return false;
   const peers = peersOf(lease, leases);
@@ -20,7 +23,10 @@ export function mustShare(lease: HeldLease, leases: readonly HeldLease[], state:
   return partitionsLeft(state, lease.domain) <= 0 && peers.some(({ hold }) => hold === 'partition');
 }
 
-/** Returns the host whose cache use is most similar to the lease's, so that streaming runs share a mask. */
+/**
+ * Returns the lease whose partition `lease` should share. The lease with the most similar cache use is chosen, so that
+ * streaming runs share a mask.
+ */
 export function chooseHost(lease: HeldLease, leases: readonly HeldLease[]): HeldLease | undefined {
   const distance = (host: HeldLease): number =>
     Math.abs(Math.log(sensitivityOf(host) / sensitivityOf(lease))) +

@@ -1,5 +1,6 @@
 /**
- * The partition manager's mutable record of a lease: its current state, and the weakest enforcement that it has had.
+ * The partition manager's mutable record of a lease of cache ways: its current state, and the weakest cache isolation
+ * that the lease has had.
  */
 import type { Hold } from '../../../protocols/schema/capacity.ts';
 import type { Enforcement } from '../../../protocols/schema/run.ts';
@@ -15,7 +16,10 @@ import {
   type PartitionRequest,
 } from './types.ts';
 
-/** A run's time is attributed to a number of ways only if at least this share of the samples had that number. */
+/**
+ * A run's time is attributed to a partition size (in cache ways) only if at least this share of the samples had that
+ * size.
+ */
 const USUAL_WIDTH_SHARE = 0.8;
 
 const STRENGTH: Readonly<Record<Enforcement, number>> = { unenforced: 0, shared: 1, enforced: 2 };
@@ -23,24 +27,29 @@ const STRENGTH: Readonly<Record<Enforcement, number>> = { unenforced: 0, shared:
 export class HeldLease implements Lease {
   /** The lease's key in the allocator, and the name of its resctrl group. */
   readonly id: string;
-  /** Mutable, because a function's guarantee keeps its lease when its instance record is replaced. */
+  /**
+   * The id of the run or instance record that holds the lease. The id is mutable, because a function keeps the lease
+   * of its guaranteed cache ways when its instance record is replaced.
+   */
   runId: string;
   readonly attempt: number;
   readonly domain: number;
   readonly sensitive: boolean;
-  /** Memory bandwidth in bytes per second; null if unknown. */
+  /** The memory bandwidth that the run is expected to need, in bytes per second, or null if unknown. */
   readonly neededBandwidth: number | null;
-  /** The run's predicted slowdown curve. Null if the run gets no spare ways. */
+  /** The run's predicted slowdown curve. Null if the run may not borrow free cache ways. */
   readonly slowdowns: Slowdowns | null;
-  /** False once the kernel has refused a wider mask. */
+  /** Whether the partition may borrow adjacent free cache ways. False once the kernel has refused a wider mask. */
   mayWiden = true;
-  /** The best-effort request of a lease that yields its ways. Null for any other lease. */
+  /** The request of a best-effort lease, which gives up cache ways when they are scarce. Null for any other lease. */
   readonly yields: BestEffortRequest | null;
   readonly exclusive: boolean;
   readonly counters = new CounterHistory();
   /** The processes that have entered the lease. */
   readonly pids = new Set<number>();
-  /** Whether a process entered since the last verification. Its children may not have been moved yet. */
+  /**
+   * Whether a process entered since the last verification. The children of that process may not have been moved yet.
+   */
   isEntering = false;
   /** Whether another run has moved one of this lease's processes into a different group. */
   sharesProcess = false;
@@ -51,19 +60,22 @@ export class HeldLease implements Lease {
    */
   monitor: string | null = null;
   released = false;
-  /** Whether the lease is counted as using no ways, because it is a guest or runs in the reserve. */
+  /**
+   * Whether the lease is counted as using no cache ways, because it shares another lease's ways or uses the ways that
+   * are never allocated (the reserve).
+   */
   overcommitted = false;
   /** The lease whose partition or pool slot this lease shares. See `guests.ts`. */
   host: HeldLease | null = null;
-  /** The ways that the lease may fill in its domain. */
+  /** The mask of the cache ways that the lease may fill in its domain. */
   mask: number | null = null;
   bandwidthPercent: number | null = null;
-  /** The lease's partition including its spare ways, or null if the lease has no spare ways. */
+  /** The lease's partition together with the free cache ways that it has borrowed, or null if it has borrowed none. */
   wide: Span | null = null;
   /** For each partition width in ways, the number of samples that had that width. */
   readonly #widths = new Map<number, number>();
   readonly #emulated: boolean;
-  /** The ways originally requested, before any were yielded. */
+  /** The number of cache ways that the lease requested, before it gave up any ways to other runs. */
   readonly #requestedWays: number;
   #hasShared = false;
   #group: string | null = null;
@@ -106,8 +118,8 @@ export class HeldLease implements Lease {
   }
 
   /**
-   * Whether the lease can be promoted from the pool. Its threads can be told apart in the pool only by a monitor
-   * group.
+   * Whether the lease can move from the shared pool to its own partition. That requires a monitor group, because
+   * nothing else identifies the lease's threads within the pool.
    */
   get canMoveUp(): boolean {
     return this.monitor !== null || this.pids.size === 0;
@@ -129,7 +141,10 @@ export class HeldLease implements Lease {
     return this.#reported(this.#recorded ?? this.#status);
   }
 
-  /** Records that a process has entered. The weakest enforcement is tracked from the first process onwards. */
+  /**
+   * Records that a process has entered the lease. The lease's weakest cache isolation is tracked from the first
+   * process onwards.
+   */
   entered(pid: number): void {
     this.pids.add(pid);
     this.#recorded ??= this.#status;
@@ -141,7 +156,9 @@ export class HeldLease implements Lease {
     this.ways = 1;
   }
 
-  /** Makes this guest take over the place of its host, which has ended. */
+  /**
+   * Takes over the partition or pool slot of `host`. This lease shared those cache ways with `host`, which has ended.
+   */
   succeed(host: HeldLease): void {
     this.overcommitted = false;
     this.host = null;
@@ -193,7 +210,7 @@ export class HeldLease implements Lease {
   }
 
   get usualWays(): number | null {
-    // If other runs also filled these ways, this run's effective share is unknown.
+    // If other runs also filled these cache ways, this run's effective number of ways is unknown.
     if (this.#hasShared) return null;
     const all = [...this.#widths];
     if (all.every(([width]) => width === this.#requestedWays)) return null;
@@ -211,7 +228,10 @@ export class HeldLease implements Lease {
   }
 }
 
-/** Updates each lease's mask from the allocator's state, and each best-effort lease's remaining ways. */
+/**
+ * Updates each lease's mask, and the number of cache ways that each best-effort lease still has, from the allocator's
+ * state.
+ */
 export function updateMasks(
   leases: ReadonlyMap<string, HeldLease>,
   { domains }: WayState,

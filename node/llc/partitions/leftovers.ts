@@ -8,7 +8,7 @@ import { listGroups, type Masks, readMasks } from './survey.ts';
 
 export interface Leftovers {
   readonly groups: readonly string[];
-  /** The root group's masks that the node narrowed and that have not changed since. */
+  /** The masks of the root group that this node narrowed, if no other program has changed them since. */
   readonly narrowed: Masks;
 }
 
@@ -31,8 +31,8 @@ export async function findLeftovers(
 }
 
 /**
- * Returns a message if the root group lacks some ways although no other group exists, regardless of which program
- * narrowed the root group. Otherwise returns null.
+ * Returns a message if the root group lacks some cache ways although no other group exists, and null otherwise. It
+ * does not matter which program narrowed the root group.
  */
 export async function describeUnusedWays(fs: ResctrlFs, root: string): Promise<string | null> {
   if ((await listGroups(fs)).length > 0) return null;

@@ -1,7 +1,7 @@
 /**
- * Enforces way allocations with resctrl, and reports accurately when it cannot. The allocator decides and `Mount`
- * executes, with each operation serialized by `MountMonitor.alone`. This file manages the leases, and retries when the
- * kernel is temporarily out of ids.
+ * Enforces allocations of cache ways with resctrl, and reports when an allocation is not enforced. The allocator
+ * decides and `Mount` executes, with each operation serialized by `MountMonitor.alone`. This file manages the leases,
+ * and retries when the kernel is temporarily out of ids.
  */
 
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
@@ -32,23 +32,29 @@ import {
 } from './types.ts';
 
 export interface PartitionManagerOptions {
-  /** Ways of each domain that are left to everything else. @default 2 */
+  /**
+   * The number of cache ways in each domain that are never allocated, and remain for all other processes.
+   * @default 2
+   */
   readonly reserveWays?: number;
-  /** @default DEFAULT_POOL_LIMITS */
+  /** The size and bandwidth limits of the shared pool. @default DEFAULT_POOL_LIMITS */
   readonly pool?: PoolLimits;
   /**
    * Whether a run in a partition is limited to the memory bandwidth that the run is expected to need.
    * @default false
    */
   readonly runBandwidth?: boolean;
-  /** Attempts to create a group while monitoring ids are in limbo. @default 5 */
+  /**
+   * How many times to try creating a group while all free monitoring ids are in limbo (not yet reusable).
+   * @default 5
+   */
   readonly limboTries?: number;
   /**
    * The delay before the second attempt to create a group. The delay doubles with each further attempt.
    * @default 50
    */
   readonly limboBackoffMs?: number;
-  /** Interval for sampling counters, promoting waiting runs and polling for a lost mount. @default 1000 */
+  /** Interval for sampling counters, giving partitions to waiting runs and polling for a lost mount. @default 1000 */
   readonly maintenanceMs?: number;
   /**
    * Whether resctrl is emulated. The emulator performs every operation but enforces nothing. Leases then report
@@ -161,7 +167,7 @@ export class PartitionManager implements Partitions {
     if (held.released) return;
     held.released = true;
     this.#accounts.leases.delete(held);
-    // `maintain` retries if this fails.
+    // If opening the resctrl mount fails here, `maintain` tries again.
     await this.#monitor.alone(async (mount) => {
       await mount.refresh();
       await mount.release(held);
@@ -208,7 +214,10 @@ export class PartitionManager implements Partitions {
     });
   }
 
-  /** Runs `work` as a round, or joins the round in progress, so that rounds do not pile up when the kernel is slow. */
+  /**
+   * Runs `work` as a maintenance round, or joins the round in progress, so that rounds do not pile up when the kernel
+   * is slow.
+   */
   #once(work: () => Promise<void>): Promise<void> {
     const { logger } = this.#dependencies;
     this.#round ??= work()
@@ -219,7 +228,7 @@ export class PartitionManager implements Partitions {
     return this.#round;
   }
 
-  /** Resolves to null if the lease was granted, whether or not it is enforced. */
+  /** Resolves to null if the lease was granted, whether or not resctrl enforces it, and otherwise to the refusal. */
   async #acquire(lease: HeldLease): Promise<PartitionRefusal | null> {
     const { limboTries, limboBackoffMs } = this.#options;
     const { clock } = this.#dependencies;
@@ -287,7 +296,7 @@ export class PartitionManager implements Partitions {
     return null;
   }
 
-  /** Grants a lease without enforcement. */
+  /** Grants a lease whose cache ways are accounted for but not enforced by resctrl. */
   #count(lease: HeldLease, reason: string): PartitionRefusal | null {
     const refusal = this.#refuse(lease) ?? this.#accounts.count(lease, reason, this.#monitor.mount);
     if (refusal !== null) return refusal;
@@ -324,7 +333,7 @@ export class PartitionManager implements Partitions {
       this.#learn(lease);
     } catch (error) {
       if (!(error instanceof ResctrlError)) throw error;
-      // The next maintenance round diagnoses the problem.
+      // Ignore the error, because the next maintenance round diagnoses the problem.
     }
   }
 

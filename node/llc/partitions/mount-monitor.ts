@@ -1,7 +1,7 @@
 /**
- * Finds the resctrl mount, owns this node's state in the mount, and reports when the mount is lost.
- * The only lock is the filesystem's `ResctrlLock`. Operations take the lock through `alone`, so each operation sees
- * the mount as the previous operation left it. Unenforced accounting is synchronous and needs no lock.
+ * Finds the resctrl mount, owns this node's state in the mount, and reports when the mount is lost. The only lock is
+ * the filesystem's `ResctrlLock`. Operations take the lock through `alone`, so each operation sees the mount as the
+ * previous operation left it. Accounting for leases that are not enforced is synchronous and needs no lock.
  */
 import { readIfThere } from '../resctrl/port.ts';
 import { readResctrlTopology } from '../resctrl/resctrl-topology.ts';
@@ -16,7 +16,7 @@ export interface MountMonitorOptions extends Pick<MountParts, 'reserveWays' | 'l
 export interface MountMonitorDependencies
   extends Pick<MountParts, 'fs' | 'logger' | 'names' | 'functions' | 'note' | 'threadsOf' | 'listFamilies'> {
   readonly topology: Topology;
-  /** Called when allocated or free ways have changed. */
+  /** Called when allocated or free cache ways have changed. */
   readonly onChange?: () => void;
 }
 

@@ -128,7 +128,8 @@ export class Mount {
     this.#root.seen(seen.root);
     this.unowned.hasSiblingNode = names.hasSiblingNode(seen.foreign);
     const { classes, hasSiblingNode } = this.unowned;
-    // Remove the class groups, because another node on this machine could not narrow them before it allocates ways.
+    // Remove the groups of the cache classes if another fsched node uses this machine. That node could not narrow
+    // those groups before it allocates cache ways.
     if (hasSiblingNode) for (const group of classes.all) await classes.remove(group);
     this.#parts.functions.onMasks();
     this.#groups.hasPool = seen.ours.has(names.pool);
@@ -139,7 +140,7 @@ export class Mount {
       await this.#groups.removePool();
       if (!hasSiblingNode) this.#root.adopt();
       this.#state = openState(seen, this.#parts, this.#root);
-      // Other programs may have released ways that the root group originally had.
+      // Widen the root group, because other programs may have released cache ways that the root group originally had.
       if (!hasSiblingNode) await this.#growRoot();
       return;
     }
@@ -149,7 +150,8 @@ export class Mount {
   }
 
   /**
-   * Returns the group of a best-effort class, and creates the group if a CLOSID is spare. Null means the root group.
+   * Returns the group of a best-effort class, and creates the group if a CLOSID is spare. Returns null if the class
+   * must use the root group.
    */
   async classGroup(which: BestEffortClass): Promise<ClassGroup | null> {
     const { classes, hasSiblingNode } = this.unowned;
@@ -178,7 +180,10 @@ export class Mount {
     await this.rebalance(lease.domain);
   }
 
-  /** Allocates ways to a lease. `wait`, if set, is why the lease must wait in the pool even if a CLOSID seems free. */
+  /**
+   * Allocates cache ways to a lease. If `wait` is set, the lease must wait in the shared pool even if a CLOSID seems
+   * free, and `wait` is the reason.
+   */
   async allocate(lease: HeldLease, wait: string | null): Promise<AllocationOutcome> {
     const { id, domain, ways, sensitive, yields } = lease;
     const asked = { id, domain, ways, sensitive, wait: wait !== null };
@@ -212,13 +217,14 @@ export class Mount {
     this.#updateMasks();
     await this.#unconfine(domain);
     await this.#growRoot();
-    // A partition that has yielded has only a minimal mask, so widen it now instead of in the next round.
+    // A best-effort partition that had to give up cache ways has only a minimal mask. Give it shared ways now instead
+    // of in the next maintenance round.
     if (this.#state.domains.some((each) => each.id === domain && each.partitions.some(hasYielded)))
       await this.#distributeSpare(domain);
     return { kind: 'lent' };
   }
 
-  /** Carries out a plan that creates a partition, and gives up the claimed group if that fails. */
+  /** Carries out a plan that creates a partition, and releases the partition's resctrl group if the plan fails. */
   async #create({ id }: HeldLease, next: WayState, steps: readonly Step[]): Promise<string | null> {
     const { table } = this.#groups;
     const failure = await this.#applyPlan(next, steps).catch((error: unknown) => {
@@ -278,7 +284,7 @@ export class Mount {
   }
 
   /**
-   * Moves a lease's processes out of its group. A resident process outlives its lease, and must not stay in a group
+   * Moves a lease's processes out of its group. A handler process outlives its lease, and must not stay in a group
    * that other leases still use.
    */
   async #leaveGroup(lease: HeldLease): Promise<void> {
@@ -303,7 +309,9 @@ export class Mount {
     await this.#growRoot();
   }
 
-  /** Promotes waiting pool members to partitions, while CLOSIDs and monitoring ids last. */
+  /**
+   * Gives partitions to the runs that wait in the shared pool, as long as CLOSIDs and monitoring ids are available.
+   */
   async promoteAll(): Promise<void> {
     const { fs } = this.#parts;
     const passed = new Set(this.leases.filter((lease) => !lease.canMoveUp).map(({ id }) => id));
@@ -317,7 +325,8 @@ export class Mount {
         break;
       }
       const group = this.#groups.table.groupOf(id) ?? id;
-      // The pool is given up only after its last member has left it.
+      // Write the new partition's mask first. The pool releases its cache ways only after its last member has moved
+      // out.
       const own = up.steps.findIndex(({ holder }) => holder === id) + 1;
       if ((await this.#create(lease, up.state, up.steps.slice(0, own))) !== null) continue;
       const monitor = lease.monitor;
@@ -334,15 +343,15 @@ export class Mount {
 
   /** Divides a domain's unowned ways among the root group, the cache classes and adjacent partitions. */
   async rebalance(domain: number): Promise<void> {
-    // Leave the root group to the other node on this machine, because this node has no partitions.
+    // If this node has no leases, let the other fsched node on this machine manage the root group.
     if (this.unowned.hasSiblingNode && this.#leases.size === 0) return;
     await this.#unconfine(domain);
     await this.#distributeSpare(domain);
   }
 
   /**
-   * Moves partitions if direct calls would otherwise have only the reserve. Partitions are not moved in any other case
-   * here, because a moved partition loses its warm cache lines.
+   * Moves partitions if direct calls would otherwise have only the reserve (the cache ways that are never allocated).
+   * Partitions are not moved in any other case here, because a moved partition loses its warm cache lines.
    */
   async #unconfine(id: number): Promise<void> {
     const domain = this.#state.domains.find((each) => each.id === id);
@@ -372,7 +381,8 @@ export class Mount {
   }
 
   /**
-   * Gives a lease spare ways. If the kernel refuses, there is no retry, because the run still has its allocated ways.
+   * Widens a lease's partition into adjacent free cache ways. If the kernel refuses, there is no retry, because the
+   * run still has its allocated ways.
    */
   async #widen(lease: HeldLease, wide: Span | null): Promise<void> {
     try {
@@ -402,7 +412,7 @@ export class Mount {
     const { fs, threadsOf } = this.#parts;
     const { group, monitor } = lease;
     // Record the process under the lock, so that no other operation sees the process before it has been moved, or
-    // promotes the lease without moving the process.
+    // moves the lease to a new partition without the process.
     lease.entered(pid);
     lease.isEntering = true;
     if (group === null) return;
@@ -431,7 +441,8 @@ export class Mount {
       const { pids, isEntering, sharesProcess } = lease;
       lease.isEntering = false;
       if (sharesProcess) lease.share(SHARED_PROCESS);
-      // The processes of a warm handler enter one by one, so those that have not entered are checked next round.
+      // The processes of a pre-started handler enter the lease one by one, so any process that has not entered yet is
+      // checked in the next maintenance round.
       await this.#verify(lease, isEntering || sharesProcess ? [...pids] : [...pids].flatMap(familyOf));
     }
     this.#parts.functions.onMasks();
@@ -476,7 +487,7 @@ export class Mount {
     return messageOf(cause);
   }
 
-  /** Withdraws spare ways before they are allocated to others or any partition moves. */
+  /** Takes borrowed free cache ways back from partitions, before those ways are allocated or any partition moves. */
   async #reclaimSpare({ domains }: WayState, steps: readonly Step[]): Promise<void> {
     for (const [id, wide] of this.#groups.widePools) {
       const isTaken = domains.every(
@@ -537,8 +548,8 @@ export class Mount {
   }
 
   /**
-   * Moves the root group and the cache classes to unowned ways. `incomingWays` gives, for each domain of `next`, the
-   * ways that are about to be owned. Those ways are avoided too.
+   * Moves the root group and the cache classes to cache ways that no lease owns. `incomingWays` gives, for each domain
+   * of `next`, the ways that are about to be owned. Those ways are avoided too.
    */
   async #fit(
     incomingWays: (domain: DomainState) => number = () => 0,

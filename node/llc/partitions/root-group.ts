@@ -1,8 +1,9 @@
 /**
- * Manages the root group, which contains every thread without a partition, including the shared cache class. The root
- * group gives up ways that leases own. Later it gets its original mask back, minus any ways that other programs hold
- * by then. The original mask and the mask that this node wrote are saved in a note, a file that survives a crash. A
- * mask that differs from the written mask is treated as the operator's choice, even after a remount.
+ * Manages the root group, which contains every thread without a partition, including the shared cache class. Cache
+ * ways that leases own are removed from the root group's mask. Later the root group gets its original mask back, minus
+ * any ways that other programs hold by then. The original mask and the mask that this node wrote are saved in a note,
+ * a file that survives a crash. A mask that differs from the written mask is treated as the operator's choice, even
+ * after a remount.
  */
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { readBootId } from '../../os/procfs.ts';
@@ -39,7 +40,7 @@ export class RootGroup {
   readonly #parts: RootGroupParts;
   /** The masks that the operator intends the root group to have. */
   #original: Masks;
-  /** The root group's masks as this node last left them. */
+  /** The root group's masks as they were after this node's last change. */
   #left: Masks;
   #now: Masks;
   /** The text that is currently saved in the `RootMaskStore`. */
@@ -83,7 +84,10 @@ export class RootGroup {
     this.#now = now;
   }
 
-  /** Adopts outside changes to the masks as the operator's choice. Call this only while nothing is allocated. */
+  /**
+   * Treats changes that other programs made to the root group's masks as the operator's intended masks. Call this only
+   * while no cache ways are allocated.
+   */
   adopt(): void {
     const wanted = [...this.#now].filter(([id, mask]) => this.#left.get(id) !== mask);
     this.#original = new Map([...this.#original, ...wanted]);
@@ -123,7 +127,10 @@ export class RootGroup {
     this.#left = new Map([...this.#left, ...changed]);
   }
 
-  /** Saves the original masks and `left` in schemata format. If `left` equals the original masks, deletes the note. */
+  /**
+   * Saves the root group's original masks and the masks that this node wrote (`left`) in schemata format. Deletes the
+   * saved text if the written masks equal the original masks.
+   */
   async #saveMasks(...left: readonly Masks[]): Promise<void> {
     const isWhole = left.every((masks) => this.#isWhole(masks));
     const text = isWhole

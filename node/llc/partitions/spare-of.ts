@@ -1,4 +1,7 @@
-/** Computes the ways that a domain's leases may fill beyond their own, and which leases share those ways. Pure. */
+/**
+ * Computes which free cache ways each lease in a domain may use in addition to its allocated ways, and which leases
+ * share those free ways. Pure.
+ */
 
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
 import type { Demand } from '../../../predictor/sharing/divide-ways.ts';
@@ -14,15 +17,18 @@ import type { HeldLease } from './held-lease.ts';
 export interface Spare {
   /** The widened span of each lease, by lease id. Leases that have only their own ways are omitted. */
   readonly spans: ReadonlyMap<string, Span>;
-  /** By lease id: how many other leases fill the same ways. */
+  /** By lease id: how many other leases fill the same cache ways as that lease. */
   readonly beside: ReadonlyMap<string, number>;
-  /** The span of an overfull pool together with the adjacent idle ways, or null if the pool keeps its size. */
+  /**
+   * The span of the shared pool plus the adjacent free cache ways, if the pool has too many members for its size. Null
+   * if the pool keeps its size.
+   */
   readonly pool: Span | null;
 }
 
 /**
- * The curve assumed for a function without a prediction. It is moderately sensitive, so that the function is never
- * confined to the ways for streaming runs.
+ * The curve assumed for a function without a prediction. The curve is moderately cache-sensitive, so that the function
+ * is never confined to the ways for streaming runs.
  */
 const UNKNOWN_CURVE: Slowdowns = Array.from({ length: MASK_BITS }, (_, i) => 1 + 0.3 / Math.sqrt(i + 1));
 
@@ -31,8 +37,8 @@ export const sensitivityOf = ({ slowdowns }: HeldLease): number =>
   Math.max(1, (slowdowns ?? UNKNOWN_CURVE)[0] ?? 1);
 
 /**
- * Distributes a domain's unowned ways. Partitions that have yielded divide these ways first. The remaining ways go to
- * adjacent partitions as spare ways.
+ * Distributes a domain's unowned cache ways. Best-effort partitions that had to shrink divide these ways first. The
+ * remaining ways go to adjacent partitions as spare ways.
  * @param hasCalls whether direct calls use the unowned ways, in which case no exclusive partition may extend into them
  */
 export function spareOf(domain: DomainState, leases: readonly HeldLease[], hasCalls: boolean): Spare {
@@ -41,7 +47,8 @@ export function spareOf(domain: DomainState, leases: readonly HeldLease[], hasCa
   const active = leases.filter(({ released }) => !released);
   const occupants = Map.groupBy(active, (lease) => (lease.host ?? lease).id);
   for (const [id, all] of occupants) {
-    // A host and its guests share one mask, so use the curve of the most sensitive lease among them.
+    // Leases that share a partition have one mask, so use the slowdown curve of the most cache-sensitive of those
+    // leases.
     const lease = all.reduce((a, b) => (sensitivityOf(b) > sensitivityOf(a) ? b : a));
     if (all.some(({ mayWiden }) => !mayWiden)) continue;
     if (lease.slowdowns !== null && (lease.isBestEffort || !hasCalls)) slowdowns.set(id, lease.slowdowns);
@@ -78,7 +85,7 @@ const demandOf = (slowdown: Slowdowns, { waiting }: { readonly waiting: number }
   waiting,
 });
 
-/** The reason to report for a shared lease; null if its ways are exclusive. */
+/** Returns the reason why a lease's cache ways are shared, or null if the ways are exclusive. */
 export function whyShared({ mask, yields }: HeldLease, others: number): string | null {
   if (mask === null || yields === null || others === 0) return null;
   const runs = others === 1 ? 'another run' : `${others} other runs`;

@@ -14,7 +14,10 @@ export type Masks = ReadonlyMap<number, number>;
 export interface Survey {
   readonly root: Masks;
   readonly ours: ReadonlySet<string>;
-  /** Other programs' groups. A group that has claimed no ways can fill all common ways, including this node's. */
+  /**
+   * The names of other programs' groups. Such a group may never have narrowed its mask, and can then also fill the
+   * cache ways that this node allocates.
+   */
   readonly foreign: readonly string[];
   /** Ways that other programs hold. */
   readonly foreignMasks: Masks;
@@ -66,7 +69,8 @@ export async function survey(fs: ResctrlFs, topology: ResctrlTopology, names: Gr
     for (const [domain, mask] of masks) held.set(domain, unite(held.get(domain) ?? 0, mask));
   };
   for (const { masks, exclusive } of groups) if (exclusive) hold(masks);
-  // Every new group defaults to the ways outside exclusive groups, so such a mask is not a deliberate claim.
+  // The kernel gives every new group all cache ways outside exclusive groups. A group with that default mask has not
+  // deliberately claimed any ways.
   const unchosen = new Map(
     [...root.keys()].map((id) => [id, without(fullMask(topology.ways), held.get(id) ?? 0)]),
   );

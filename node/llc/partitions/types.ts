@@ -13,7 +13,7 @@ import type { CacheUse, Enforcement } from '../../../protocols/schema/run.ts';
 import type { Slowdowns } from '../allocation/spare.ts';
 import type { ClassMember, ClassRequest } from '../classes/types.ts';
 
-/** Describes a best-effort run, which gives up its ways when there are too few for all. */
+/** Describes a best-effort run, which gives up cache ways when there are too few ways for all runs. */
 export interface BestEffortRequest {
   /** The number of ways that the run would get if ways were not scarce. */
   readonly wanted: number;
@@ -34,15 +34,24 @@ export interface PartitionRequest {
    * @default unknown
    */
   readonly bandwidthBytesPerSecond?: number | undefined;
-  /** The predicted slowdown with 1, 2, … ways, relative to the whole cache. If absent, the run gets no spare ways. */
+  /**
+   * The predicted slowdown with 1, 2, … ways, relative to the whole cache. If absent, the run may not borrow free
+   * cache ways.
+   */
   readonly slowdowns?: Slowdowns | undefined;
-  /** Present for a best-effort run. If absent, the ways are guaranteed. */
+  /** Set for a best-effort run, which gives up cache ways when they are scarce. If absent, the ways are guaranteed. */
   readonly yields?: BestEffortRequest | undefined;
-  /** Refuse the request instead of putting it in the pool when no CLOSID or RMID is free. @default false */
+  /**
+   * Whether to refuse the request, instead of putting the run in the shared pool, when no CLOSID or RMID is free.
+   * @default false
+   */
   readonly exclusive?: boolean | undefined;
 }
 
-/** Why a run cannot be accepted. The master then requeues the run. Lack of enforcement is not a reason to refuse. */
+/**
+ * Why a run cannot be accepted. The master then requeues the run. A run is not refused merely because its cache ways
+ * cannot be enforced.
+ */
 export interface PartitionRefusal {
   readonly code: 'UNKNOWN_DOMAIN' | 'BAD_WAYS' | 'FULL' | 'STOPPING';
   readonly message: string;
@@ -55,7 +64,7 @@ export const STOPPING: PartitionRefusal = {
 
 export interface EnforcementStatus {
   readonly enforcement: Enforcement;
-  /** Why enforcement is not `enforced`. */
+  /** Why the cache ways are shared or not enforced. Null if they are enforced. */
   readonly reason: string | null;
 }
 
@@ -63,7 +72,10 @@ export const ENFORCED: EnforcementStatus = { enforcement: 'enforced', reason: nu
 
 export const unenforced = (reason: string): EnforcementStatus => ({ enforcement: 'unenforced', reason });
 
-/** The ways allocated to one attempt. Its fields are live, because a lease can be promoted, moved or lost. */
+/**
+ * The cache ways allocated to one attempt. The fields change over time, because a lease can move from the shared pool
+ * to a partition, move to other ways, or lose its resctrl group.
+ */
 export interface Lease extends EnforcementStatus {
   readonly runId: string;
   readonly attempt: number;
@@ -78,13 +90,13 @@ export interface Lease extends EnforcementStatus {
   /** The memory bandwidth limit of the lease's partition, or null if there is no limit. */
   readonly bandwidthPercent: number | null;
   /**
-   * The enforcement to record with the run: the weakest since the first process entered. Before any process has
-   * entered, this is the current enforcement.
+   * The cache isolation to record with the run, which is the weakest isolation since the first process entered the
+   * lease. Before any process has entered, this is the current isolation.
    */
   readonly recorded: EnforcementStatus;
   /**
-   * For a lease that had spare ways, the number of ways that it had for nearly all of its lifetime, or 0 if the number
-   * varied too much. Null if the lease always had exactly `ways`, or if it shared its ways.
+   * For a lease that borrowed free cache ways, the number of ways that it had for nearly all of its lifetime, or 0 if
+   * the number varied too much. Null if the lease always had exactly `ways`, or if it shared its ways.
    */
   readonly usualWays: number | null;
 }
@@ -98,7 +110,7 @@ export type LeasedWays = Omit<RunShare, 'domain'>;
 
 export interface PartitionsView {
   readonly state: 'holding' | 'lost' | 'counting' | 'stopped';
-  /** Why nothing is enforced. */
+  /** Why no cache allocation is enforced on this node. */
   readonly reason: string | null;
   readonly domains: readonly DomainAllocations[];
 }
@@ -117,7 +129,8 @@ export interface Partitions extends AsyncDisposable {
   /** Samples the counters and summarizes the lease's life so far. A released lease returns its earlier samples. */
   observe(lease: Lease): Promise<CacheUse>;
   /**
-   * Gives a function a cache class on one domain. This never fails, but `CallCache` reports what calls actually get.
+   * Gives a function a cache class on one domain. This never fails. `CallCache` reports the cache allocation that the
+   * calls actually get.
    */
   joinClass(request: ClassRequest): ClassMember;
   view(): PartitionsView;

@@ -1,4 +1,4 @@
-/** Accounts for ways without enforcing them, on machines without resctrl. */
+/** Accounts for cache ways without enforcing them, on machines without resctrl. */
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { CacheUse } from '../../../protocols/schema/run.ts';
 import { DEFAULT_POOL_LIMITS } from '../allocation/types.ts';
@@ -19,15 +19,15 @@ import {
 } from './types.ts';
 
 export interface UnenforcedPartitionsOptions {
-  /** Why nothing is enforced. Recorded with every run. */
+  /** Why cache allocations are not enforced. The reason is recorded with every run. */
   readonly reason: string;
-  /** Ways of each domain that are never allocated. @default 0 */
+  /** The number of cache ways in each domain that are never allocated. @default 0 */
   readonly reserveWays?: number;
 }
 
 export interface UnenforcedPartitionsDependencies {
   readonly topology: Pick<Topology, 'domains'>;
-  /** Called when allocated or free ways have changed. */
+  /** Called when allocated or free cache ways have changed. */
   readonly onChange?: () => void;
 }
 

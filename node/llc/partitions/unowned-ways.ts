@@ -1,4 +1,4 @@
-/** Keeps the root group and the best-effort cache classes on the ways that no lease owns. */
+/** Keeps the root group and the best-effort cache classes on the cache ways that no lease owns. */
 import { allocatableMask } from '../allocation/domain.ts';
 import { type Span, spanMask } from '../allocation/spans.ts';
 import type { DomainState, Step } from '../allocation/types.ts';
@@ -46,7 +46,10 @@ export class UnownedWays {
     return ownedMask(domain, this.demandOf(domain.id), steps);
   }
 
-  /** Returns the spare ways of a domain that the root group and the cache classes must not use. */
+  /**
+   * Returns the free cache ways of a domain that partitions have borrowed. The root group and the cache classes must
+   * not use those ways.
+   */
   ownedSpare(
     domain: number,
     leases: readonly HeldLease[],
@@ -59,7 +62,10 @@ export class UnownedWays {
     return spans.reduce((mask, span) => (span ? unite(mask, spanMask(span)) : mask), 0);
   }
 
-  /** Returns the reason to report if direct calls can fill the ways of this best-effort lease, and null otherwise. */
+  /**
+   * If direct calls can fill the cache ways of this best-effort lease, returns a message that says so. Otherwise
+   * returns null.
+   */
   whyShared({ isBestEffort, mask, domain }: HeldLease): string | null {
     const isShared = isBestEffort && intersect(mask ?? 0, this.filledIn(domain)) !== 0;
     return isShared ? 'direct calls share its ways' : null;
@@ -79,7 +85,10 @@ export class UnownedWays {
     return domains.some((domain) => without(allocatableMask(domain), this.root.original(domain.id)) !== 0);
   }
 
-  /** Whether calls have only the reserve, although there are other unowned ways. */
+  /**
+   * Whether direct calls can use only the reserve (the cache ways that are never allocated), although other ways have
+   * no owner.
+   */
   isConfined(domain: DomainState): boolean {
     if (!this.demandOf(domain.id).hasCalls) return false;
     const owned = this.ownedIn(domain);

@@ -22,7 +22,7 @@ export interface DetectOptions {
   readonly mountPrefix?: string;
 }
 
-/** `message` tells the user the situation and the remedy. */
+/** The result of detecting resctrl. `message` tells the user the situation and the remedy. */
 export type Detection =
   | {
       readonly kind: 'usable';

@@ -3,7 +3,10 @@ import { inGroup, nullIf, type ResctrlFs } from './port.ts';
 
 export interface DomainCounters {
   readonly domain: number;
-  /** Bytes in the cache now. This can exceed the partition's size, because old lines stay where they are. */
+  /**
+   * Bytes in the cache now. This can exceed the partition's size, because cache lines that were loaded before a mask
+   * change are not moved.
+   */
   readonly llcOccupancy: number | null;
   /** Cumulative bytes to and from all memory. Only differences are meaningful. */
   readonly mbmTotal: number | null;

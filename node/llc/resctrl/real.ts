@@ -67,7 +67,10 @@ export class RealResctrl implements ResctrlFs {
     return (await this.#attempt(`list ${path}`, path, (directory) => readdir(directory))).sort();
   }
 
-  /** @throws FlockError if the lock is unavailable and there is no `refused`, or if it was lost while `work` ran */
+  /**
+   * @throws FlockError if the lock is unavailable and no `refused` callback is given, or if the lock was lost while
+   * `work` ran
+   */
   locked<T>(work: () => Promise<T>, refused?: (cause: unknown) => T): Promise<T> {
     return this.#lock.hold(work, refused);
   }

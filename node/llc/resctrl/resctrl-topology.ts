@@ -103,7 +103,7 @@ async function readDomains(
     // `size` reflects the root group's current mask, which may be narrowed or, on AMD, empty.
     const measured = (bytes.get(id) ?? 0) / popCount(mask);
     const bySysfs = ((known?.wayBytes ?? 0) * (known?.ways ?? 0)) / ways;
-    // `size` counts the ways of all sub-NUMA nodes together, but a program fills only those of its own node.
+    // `size` counts the cache of all sub-NUMA nodes together, but a program fills only its own node's part.
     const wayBytes = measured > 0 && known?.subNumaNodes === undefined ? measured : bySysfs;
     return { id, cpus: known?.cpus ?? [], wayBytes: Math.floor(wayBytes) };
   });

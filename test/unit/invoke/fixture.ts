@@ -43,7 +43,7 @@ export function cluster(tasks: Task[], { cpus = 2, ids = [NODE_A, NODE_B], level
   const machine = { fetchMs: 0, loadMs: 20, memoryBytes: 64 * 1024 * MIB, processBytes: 10 * MIB };
   /** `broken` nodes cannot start a process. On `crashing` nodes a process exits during its call. */
   const faults = new Map<string, 'broken' | 'crashing'>();
-  /** What a function does before it starts to wait or compute. */
+  /** By function, the code that a call runs before it starts to wait or compute. */
   const bodies = new Map<string, (event: number) => Promise<unknown>>();
   const launched: { node: string; taskId: string; process: FakeResident }[] = [];
   const alive = (node?: string) =>

@@ -1,4 +1,7 @@
-/** Tests a node's lease for serving calls, its call statistics, and how the node drains and stops. */
+/**
+ * Tests how long a node serves calls without contact with the master (its lease), its call statistics, and how the
+ * node drains and stops.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Invocations, LEASE_MS } from '../../../node/invoke/invocations.ts';

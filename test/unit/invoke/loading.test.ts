@@ -1,4 +1,6 @@
-/** Loading a staged version, on real hosts and a real autoscaler. */
+/**
+ * Tests the loading of a staged function version (deployed but not yet live), with real hosts and a real autoscaler.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Invocations } from '../../../node/invoke/invocations.ts';

@@ -24,9 +24,9 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
   const clock = new FakeClock();
   const world = {
     offers: nodes.map((node) => ({ node, domain: 0, cpus: 2, freeCpus: 2, ways: 16, takesRuns: true })),
-    /** How many more reservations fit. */
+    /** How many more CPU reservations the fake scheduler accepts. */
     free: 99,
-    /** Negative if functions come before the queued runs. */
+    /** The scheduling order. It is negative if functions come before the queued runs. */
     order: -1,
     ...{
       hasQueuedRuns: false,
@@ -107,7 +107,10 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
   const record = (id: string) => stateStore.instances.get(id) as Instance;
   return {
     ...{ stateStore, apply, clock, world, record, master: () => master },
-    /** Makes node `a` report these concurrent calls per task, now and periodically. Returns the shortages. */
+    /**
+     * Makes node `a` report these concurrent calls per task, now and periodically. Returns the capacity shortages that
+     * the master reports in response.
+     */
     async report(
       calls: Record<string, number>,
       more: Partial<LoadReport> = {},
@@ -138,7 +141,10 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
       await settled();
       return answer.type;
     },
-    /** Lists each block as task, node, state and size. `pre` is a preloaded process, and `cpu` is a reservation. */
+    /**
+     * Lists each block (a budget of processes on one node) as task, node, state and size. The size `pre` means a
+     * preloaded process, and `cpu` means a CPU reservation.
+     */
     blocks: () =>
       stateStore.instances
         .all()

@@ -1,4 +1,7 @@
-/** The master's pure decisions: where a block goes, how large it is, and when it ends. */
+/**
+ * Tests the master's pure decisions about a block (a budget of processes on one node): its node, its size, and when it
+ * ends.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TICK_MS } from '../../../node/invoke/policy.ts';

@@ -1,4 +1,4 @@
-/** How many processes a node starts for a function, and when. */
+/** Tests how many processes a node starts for a function, and when the node starts them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { processesToStart, type Situation } from '../../../node/worker/functions/local-scaling.ts';

@@ -1,4 +1,4 @@
-/** Tests when loading a version finishes, depending on the nodes' responses. */
+/** Tests how the nodes' responses determine when the loading of a function version finishes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { loadVersion } from '../../../node/master/instances/version-loader.ts';

@@ -28,7 +28,7 @@ async function start(launcher: LauncherClient, changes: Partial<ProgramSpec> = {
   return started.value;
 }
 
-/** Some tests are skipped because of limitations of the emulator. */
+/** Some tests are skipped because of limitations of the CPU emulator (QEMU). */
 const NEEDS_VFORK = IS_EMULATED && 'qemu-user forks for vfork(2), and so goes on before the exec';
 const NEEDS_REAPER = IS_EMULATED && 'qemu-user refuses prctl(PR_SET_CHILD_SUBREAPER)';
 const NEEDS_OWN_MEMORY = IS_EMULATED && 'the memory of qemu-user counts as that of the program';

@@ -9,7 +9,7 @@ const wayList = ({ start, count }: Span) => Array.from({ length: count }, (_, in
 const wayBits = (mask: number) =>
   Array.from({ length: 32 }, (_, way) => way).filter((way) => (mask >>> way) & 1);
 
-/** Asserts the allocator's invariants. `wanted` has the requested ways, by id. */
+/** Asserts the allocator's invariants. `wanted` has the number of cache ways that each run requested, by run id. */
 export function checkState(
   state: WayState,
   wanted: ReadonlyMap<string, { ways: number; domain: number }>,
@@ -95,7 +95,7 @@ export function bruteForce(domain: DomainState, limits: PoolLimits, ways: number
   const items = domain.partitions.map(({ span }) => span);
   const floor = domain.pool === null ? 0 : poolFloor(domain, limits);
   const start = items.map((span) => span.start);
-  // The pool can shrink to any minimum-size span within its current one.
+  // The pool can shrink to any minimum-size span within its current span.
   const pools = domain.pool === null ? [-1] : runsIn(wayList(domain.pool), floor);
   const queue = pools.map((pool) => [...start, pool]);
   const seen = new Set(queue.map(String));

@@ -126,7 +126,7 @@ function play(
   const step = (next: WayState, steps: Parameters<typeof checkSteps>[2]) => {
     checkSteps(state, next, steps);
     state = next;
-    // Other programs may take CLOSIDs that are in use. That only leaves fewer CLOSIDs for later allocations.
+    // Other programs may take CLOSIDs that are in use. The only effect is fewer CLOSIDs for later allocations.
     if (state.domains.every(({ id }) => partitionsLeft(state, id) >= 0)) checkState(state, wanted);
   };
   for (const [index, action] of actions.entries()) {
@@ -289,7 +289,7 @@ describe('way allocation', () => {
 
 describe('packing', () => {
   test('bin packing finds a solution that greedy packing misses', () => {
-    // The first 3 goes into the tightest gap, and the rest fit only after backtracking.
+    // The first item of size 3 goes into the tightest gap, and the other items fit only after backtracking.
     assert.deepEqual(pack([3, 3, 2, 2], [4, 6]), [1, 1, 0, 0]);
     assert.equal(pack([3, 3], [5, 1]), null);
   });

@@ -1,4 +1,6 @@
-/** Functions on the emulated machine of `partitions-rig.ts`, and what the kernel says about their threads. */
+/**
+ * Creates functions on the emulated machine of `partitions-rig.ts`, and looks up the resctrl groups of their threads.
+ */
 import { type Curve, IDLE_MS } from '../../../node/llc/classes/plan.ts';
 import type { ClassMember, ClassRequest } from '../../../node/llc/classes/types.ts';
 import type { PartitionManager } from '../../../node/llc/partitions/manager.ts';
@@ -31,7 +33,7 @@ export interface Hosted {
   readonly pid: number;
 }
 
-/** Joins a class, and starts one process in it. */
+/** Adds a function to its cache class, and starts one process in that class. */
 export async function host(rig: Rig, node: PartitionManager, request = asking()): Promise<Hosted> {
   const member = node.joinClass(request);
   const pid = rig.processes.fork();

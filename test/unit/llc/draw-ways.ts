@@ -5,7 +5,7 @@ import { spanMask } from '../../../node/llc/allocation/spans.ts';
 import type { DomainState } from '../../../node/llc/allocation/types.ts';
 import { fullMask, unite, without } from '../../../node/llc/masks.ts';
 
-/** In a mask, bit n is way n. Later layers overwrite earlier ones. */
+/** A mask to draw. Bit n of the mask is cache way n. Later layers overwrite earlier layers. */
 interface Layer {
   readonly mask: number;
   readonly letter: string;

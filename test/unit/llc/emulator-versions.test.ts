@@ -1,4 +1,4 @@
-/** Differences between the emulated kernel versions. The recorded transcripts cover more of them. */
+/** Differences between the emulated kernel versions. The recorded transcripts cover further differences. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { KernelVersion } from '../../../node/llc/emulator/versions.ts';

@@ -30,7 +30,7 @@ describe('the emulated resctrl: limits', () => {
     const fs = emulate({ machine: { ...machine, rmids: 3 }, limboMs: 5000 }, { clock });
     await fs.mkdir('a');
     await fs.mkdir('b');
-    // Nothing is in limbo, so waiting wouldn't help.
+    // No freed monitoring id is about to become reusable (none is in limbo), so waiting would not help.
     assert.equal((await refusal(fs.mkdir('c')))?.code, 'ENOSPC');
     await fs.rmdir('a');
     const error = await refusal(fs.mkdir('c'));
@@ -77,7 +77,7 @@ describe('the emulated resctrl: limits', () => {
     const error = await refusal(fs.mkdir('a'));
     assert.deepEqual([error?.code, error?.lastCmdStatus], ['ENOSPC', 'No space on L3:0']);
     assert.ok(!(await fs.list('')).includes('a'));
-    // The failed mkdir frees its CLOSID immediately, but its RMID goes into limbo first.
+    // The failed mkdir frees its CLOSID immediately, but its RMID is temporarily unusable (in limbo).
     assert.equal(fs.rmidsInLimbo, 1);
     await fs.write('mode', 'shareable\n');
     await fs.mkdir('a');
@@ -238,7 +238,7 @@ describe('the emulated resctrl: persistence', () => {
     ];
     const told = (fs: EmulatedResctrl) => Promise.all(files.map((file) => fs.read(file)));
     const before = await told(first);
-    // The first emulator is gone. A process in its group is still alive, and has forked since.
+    // The first emulator is gone. A process in its group is still alive, and has since forked a child.
     const child = processes.fork(inside);
     const second = emulate(options, { processes, memory });
     const after = await told(second);

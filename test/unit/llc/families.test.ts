@@ -1,4 +1,4 @@
-/** Process families, read from this machine's real processes. */
+/** Tests the listing of process families (a process and its descendants) with this machine's real processes. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -280,8 +280,8 @@ describe('PartitionManager', () => {
         }
       },
     );
-    // A past counterexample: the root group moved from a domain's reserve to a longer span while two groups still used
-    // the reserve.
+    // A regression case. The root group moved from a domain's reserve (the cache ways that are never allocated) to a
+    // longer span while two groups still used the reserve.
     const idleDomain: Action[] = [
       { foreign: 0x18 },
       { take: 1, domain: 0, sensitive: false },
@@ -416,7 +416,7 @@ describe('PartitionManager', () => {
   });
 });
 
-/** Checks that the kernel has exactly the leases' groups, with their reported masks, and that no two overlap. */
+/** Checks that the kernel has exactly the leases' groups, with their reported masks, and that no two masks overlap. */
 async function agree(rig: Rig, node: Partitions, held: readonly Lease[]): Promise<void> {
   const ours = (await rig.groups()).filter((name) => name.startsWith('fsched-'));
   const told = new Set(held.map(({ group }) => group).filter((group) => group !== null));
@@ -424,7 +424,7 @@ async function agree(rig: Rig, node: Partitions, held: readonly Lease[]): Promis
   const theirs = (await rig.groups()).includes('theirs') ? await rig.mask('theirs') : 0;
   const taken = new Map<number, number>();
   for (const lease of held) {
-    // A best-effort lease without a group may share the reserve.
+    // A best-effort lease without a group may share the cache ways that are never allocated.
     assert.notEqual(lease.enforcement, lease.group === null ? 'enforced' : 'unenforced', `${lease.reason}`);
     if (lease.group === null) continue;
     assert.equal(await rig.mask(lease.group, lease.domain), lease.mask, 'mask');

@@ -53,7 +53,7 @@ export class Rig implements AsyncDisposable {
   readonly log: { level: string; message: string; fields: object }[] = [];
   /** The number of `onChange` calls. */
   changes = 0;
-  /** The number of scans of all processes. */
+  /** The number of times that the list of all processes was scanned. */
   looks = 0;
   /** Groups of best-effort runs, which may overlap each other. */
   readonly yielding = new Set<string>();
@@ -120,7 +120,10 @@ export class Rig implements AsyncDisposable {
     return this.#topology;
   }
 
-  /** Returns each node's reserve mask. A node's groups get that mask in a domain where they have no ways. */
+  /**
+   * Returns each node's reserve mask (the cache ways that the node never allocates). A node's groups get that mask in
+   * a domain where they have no ways.
+   */
   reserves(domain: number): number[] {
     return this.#managers.flatMap((manager) =>
       manager.view().domains.flatMap(({ id, masks }) => (id === domain ? [masks.reserve] : [])),
@@ -227,8 +230,9 @@ export function watched(rig: Rig): ResctrlFs {
         if (rig.yielding.has(name) && rig.yielding.has(other.name)) continue;
         for (const [domain, mask] of masks) {
           const theirs = other.masks.get(domain) ?? 0;
-          // In a domain where they have no ways, groups share the reserve and the root group's ways. The root group
-          // may have left the reserve for a longer span.
+          // A group that has no cache ways in a domain gets the reserve (the ways that are never allocated), which it
+          // shares with the root group and other such groups. The root group may have moved from the reserve to a
+          // longer span.
           if (mask === theirs && rig.reserves(domain).includes(mask)) continue;
           const shared = mask & theirs & ~(root.get(domain) ?? 0);
           if (shared !== 0)

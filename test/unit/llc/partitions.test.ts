@@ -222,7 +222,7 @@ describe('the pool', () => {
 describe('the memory bandwidth of a run', () => {
   const MBA = { closids: 8, minBandwidth: 10, granularity: 10 };
 
-  /** A node that has measured 1 GB/s on each of two CPUs. */
+  /** Creates a node that has measured a memory bandwidth of 1 GB/s on each of two CPUs. */
   async function warmedUp(rig: Rig, counter: { moved: number }): Promise<PartitionManager> {
     const node = await rig.node();
     const first = await take(rig, node, { bandwidthBytesPerSecond: 1 });

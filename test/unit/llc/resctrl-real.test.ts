@@ -71,7 +71,7 @@ describe('the lock of the real directory', () => {
     const work = fs.locked(async () => {
       held = true;
     });
-    // These checks take longer than acquiring a free lock would have.
+    // These checks take long enough that a free lock would have been acquired by the time they finish.
     for (let round = 0; round < 5; round++) assert.ok(!directory.isFree('s'));
     assert.equal(held, false);
     holder.stdin?.end();
@@ -114,7 +114,8 @@ describe('the lock of the real directory', () => {
       fs.locked(async () => {}),
       (error) => error instanceof FlockError && error.code === 'FLOCK_FAILED',
     );
-    // Four processes have the directory open: the holder's flock and its child, and the waiting helper and its flock.
+    // Four processes have the directory open: the `flock` that holds the lock and its child, and the waiting helper
+    // process and its `flock`.
     await eventually('two who wait', async () => (await holdersOf(directory.path)).length >= 4);
     await fs[Symbol.asyncDispose]();
     await work;

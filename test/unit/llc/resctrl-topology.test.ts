@@ -1,4 +1,4 @@
-/** What is read from a mounted resctrl: schemata, topology, counters. */
+/** Tests the reading of schemata, topology and counters from a mounted resctrl. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';

@@ -1,6 +1,6 @@
 /**
- * Tests that nodes tell the root group's original mask from their own changes, and restore that mask even when other
- * programs use resctrl.
+ * Tests that nodes distinguish the root group's original mask from their own changes, and restore the original mask
+ * even when other programs use resctrl.
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';

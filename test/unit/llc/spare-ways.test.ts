@@ -10,7 +10,7 @@ import { ResctrlError } from '../../../node/llc/resctrl/port.ts';
 import { cases } from '../../support/thorough.ts';
 import { freeWaysOf, Rig, redetect, take } from './partitions-rig.ts';
 
-/** A curve on which each way up to `ways` lowers the slowdown by `by`. */
+/** Returns a slowdown curve on which each cache way up to `ways` lowers the slowdown by the amount `by`. */
 const falling = (ways: number, by: number): number[] =>
   Array.from({ length: 12 }, (_, i) => 1 + by * Math.max(0, ways - i - 1));
 

@@ -1,4 +1,7 @@
-/** Verification of runs whose processes exist before their lease and outlive it. */
+/**
+ * Tests the cache verification of runs whose processes exist before the run's lease of cache ways and outlive the
+ * lease.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Rig, take } from './partitions-rig.ts';

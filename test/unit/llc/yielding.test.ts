@@ -13,7 +13,7 @@ import { freeWaysOf, Rig, take } from './partitions-rig.ts';
 
 const WAYS = 12;
 const RESERVED = 2;
-/** A curve on which each way but the last three lowers the slowdown by 0.1. */
+/** A slowdown curve on which each cache way except the last three lowers the slowdown by 0.1. */
 const gains = Array.from({ length: WAYS }, (_, i) => 1 + 0.1 * Math.max(0, WAYS - 3 - i));
 const yields = (wanted: number): Pick<PartitionRequest, 'ways' | 'slowdowns' | 'yields'> => ({
   ways: wanted,

@@ -17,7 +17,8 @@ export function fromPdm(source: string, pyproject: Table, isLocked: boolean): Tr
     if (!isPypi(index.url)) result.options.push(`--${option} ${index.url}`);
   }
   const resolution = tableAt(pdm, 'resolution');
-  // With a lock file, more settings are accepted. They affect only resolution, and the lock file has its result.
+  // With a lock file, more settings are accepted. Those settings affect only dependency resolution, and the lock file
+  // already contains the resolved versions.
   refuseOthers(source, '[tool.pdm.resolution]', resolution, [
     'overrides',
     ...(isLocked ? ['allow-prereleases', 'respect-source-order', 'exclude-newer'] : []),

@@ -67,7 +67,7 @@ export function fromPoetry(source: string, pyproject: Table, isLocked: boolean):
   const { python, ...declared } = tableAt(poetry, 'dependencies');
   const listed = tableAt(pyproject, 'project').dependencies;
   const names = listOf(listed).map((line) => parseRequirement(String(line).trim())?.name);
-  // Poetry installs an optional dependency that no extra names.
+  // Poetry installs an optional dependency by default unless the dependency is listed in an extra.
   const inExtras = Object.values(tableAt(poetry, 'extras'))
     .flatMap(listOf)
     .map((name) => normalizeName(String(name)));

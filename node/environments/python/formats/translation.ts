@@ -12,7 +12,10 @@ export interface Translation {
 
 export const emptyTranslation = (): Translation => ({ dependencies: [], options: [], uv: { sources: {} } });
 
-/** Whether a URL is absent or points to PyPI. Projects often name PyPI explicitly, but the nodes' mirror is used. */
+/**
+ * Whether a URL is absent or points to PyPI. Projects often name PyPI explicitly, but a build then still uses the
+ * package mirror that is configured on the node.
+ */
 export const isPypi = (url: unknown): boolean =>
   url == null || /^https?:\/\/pypi\.(?:python\.)?org(?:[/:]|$)/.test(String(url));
 
