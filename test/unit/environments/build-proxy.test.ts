@@ -43,7 +43,7 @@ describe('the route of a build', () => {
       assert.equal(await routeOf(`http://${host}`, { registries: ['metadata.test'] }), '--allow-dial', host);
   });
 
-  test("the build proxy routes to the node's own machine only for a listed port", async () => {
+  test("the build proxy connects to the node's own machine only on the port of an allowed registry", async () => {
     const options = { allowed: ['0.0.0.0/0', '::/0'], registries: ['127.0.0.1:5000'] };
     for (const host of ['self.test', '127.0.0.1', '[::1]', '[::ffff:7f00:1]', '0.0.0.0', '[::]'])
       assert.match(await routeOf(`http://${host}:8200`, options), /^--allow-registry/, host);
@@ -70,7 +70,7 @@ describe('the route of a build', () => {
   });
 });
 
-test('builds use the proxy in new clusters, and a node whose builds bypass it has a health warning', () => {
+test('builds use the proxy in new clusters, and a node warns if its builds bypass the proxy', () => {
   for (const [buildNetwork, predatesProxy, sandboxed, use, advice] of [
     ['auto', false, true, 'preferred', undefined],
     ['auto', true, true, 'off', '--build-network proxy'],

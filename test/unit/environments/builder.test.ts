@@ -97,7 +97,7 @@ describe('a build command', () => {
     assert.doesNotMatch(JSON.stringify(command), /withheld|TOKEN/);
   });
 
-  test('the builder uses pip if uv is only a shim', async (t) => {
+  test('the builder uses pip if the uv command is only a shim', async (t) => {
     assert.match((await commandFor(t, 'python', { 'bin/uv': '#!/bin/sh' })).words.join(), /"name":"pip"/);
   });
 

@@ -8,7 +8,7 @@ const PROJECT = { 'pyproject.toml': '[project]\ndependencies = ["a"]' };
 const SCRIPT = '# /// script\r\n# dependencies = [\r\n#  "a"]\r\n#\r\n# ///';
 
 describe('detecting dependencies', () => {
-  test('detection finds no dependencies if nothing is declared or everything is vendored', async () => {
+  test('dependency detection finds nothing if no package is declared or every package is vendored', async () => {
     for (const files of [
       {},
       pip('# none\n--no-index\n'),
@@ -24,7 +24,7 @@ describe('detecting dependencies', () => {
       assert.equal(await detect(files), null);
   });
 
-  test('detection chooses the file that declares the dependencies', async () => {
+  test('dependency detection chooses the file that declares the dependencies', async () => {
     for (const [files, source] of [
       [{ ...pip('a'), 'src/app.py': SCRIPT }, 'src/app.py'],
       [{ ...pip('a'), 'src/requirements.txt': 'b' }, 'src/requirements.txt'],
@@ -87,11 +87,11 @@ describe('detecting dependencies', () => {
       );
   });
 
-  test('detection reads UTF-16 files that have no byte order mark', async () => {
+  test('dependency detection reads UTF-16 files that have no byte order mark', async () => {
     assert.deepEqual(await detect(pip(Buffer.from('a', 'utf16le'))), await detect(pip('a')));
   });
 
-  test('detection names the cause when it refuses a bundle', async () => {
+  test('dependency detection names the cause when it refuses a bundle', async () => {
     for (const [files, reason] of [
       [pip('-r ../base.txt'), /"..\/base.txt", which is outside/],
       [pip('a @ file:///build/a'), /outside the bundle/],

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { parseFrozen, parseLockFile, pinCommit } from '../../../node/environments/python/pins.ts';
 import { excludesVersion } from '../../../node/lib/version-range.ts';
 
-test('pins hold versions and commits, but no paths or credentials', () => {
+test('dependency pins contain versions and Git commits, but no paths or credentials', () => {
   const pins = parseFrozen('My_Lib==1.0\nb @ file:///build/b\nc @ git+https://u:secret@git.test/c.git@abc\n');
   assert.deepEqual(pins, { versions: ['my-lib==1.0'], commits: ['git+https://git.test/c.git@abc'] });
   assert.equal(
@@ -12,7 +12,7 @@ test('pins hold versions and commits, but no paths or credentials', () => {
   );
 });
 
-test('a commit in a lock file applies only to the reference that it was resolved from', () => {
+test('a Git commit in a lock file applies only to the branch or tag that it was resolved from', () => {
   const { commits } = parseLockFile(
     { package: [{ source: { git: 'https://git.test/c?tag=v1#abc' } }] },
     false,
@@ -33,7 +33,7 @@ test('versions pinned in uv.lock and poetry.lock keep their environment markers'
   ]);
 });
 
-test('version clauses compare release numbers', () => {
+test('version specifiers compare release numbers', () => {
   for (const specifier of ['', '>=3.9, <4', '==3.11.*', '~=3.9', '>3.11', '==3.11.7.0'])
     assert.ok(!excludesVersion(specifier, '3.11.7'), specifier);
   for (const specifier of ['>=3.12', '>=3,<3.11', '!=3.11.*', '~=3.9.0', '<=3.11'])

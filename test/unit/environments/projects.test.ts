@@ -71,7 +71,7 @@ describe('lock and configuration files', () => {
     }
   });
 
-  test("a project's files select the pnpm version, and earlier fsched releases cannot build with pnpm", async () => {
+  test("a project's files select the pnpm version, and a pnpm build requires upgraded nodes", async () => {
     const files = { ...NODE, 'pnpm-lock.yaml': "lockfileVersion: '6.0'" };
     assert.deepEqual((await node(files))?.manager, { name: 'pnpm', version: '8.15.9' });
     const named = {
@@ -217,7 +217,7 @@ describe('the AWS SDK', () => {
     });
   });
 
-  test('an added AWS SDK is announced, and is installed alone if all other packages are vendored', async () => {
+  test('adding the AWS SDK causes a warning, and only the SDK is installed if the rest is vendored', async () => {
     const files = { ...NODE, 'node_modules/a/package.json': '', 'app.js': 'require("@aws-sdk/b")' };
     const { isOnlySdk, warnings = [] } = (await detect(files, 'app.js')) ?? {};
     assert.equal(isOnlySdk, true);

@@ -61,7 +61,7 @@ test('a gateway reports calls, their times and their logs, and returns an unused
   assert.deepEqual(returned(), ['usable']);
 });
 
-test('a recalled process takes no new call, and is returned after the call in progress', async () => {
+test('a borrowed process that the daemon recalls finishes its current call and takes no new call', async () => {
   const { process, call, respond, returned } = borrow({ slots: 2 });
   const result = call('a');
   process.recall(null);
@@ -81,7 +81,7 @@ test('a call that exceeds its time limit fails, is logged, and makes the process
   assert.deepEqual([logs(), returned()], [[['a', 'error']], ['unusable']]);
 });
 
-test('when a borrowed process ends, a call that it has read fails, and an unread call may be forwarded', async () => {
+test('when a borrowed process ends, calls that it has read fail, and unread calls may be forwarded', async () => {
   const { process, pipes, call, returned } = borrow({ slots: 2 });
   const results = Promise.all([call('a'), call('b')]);
   pipes.unread = 1;
@@ -93,7 +93,7 @@ test('when a borrowed process ends, a call that it has read fails, and an unread
   );
 });
 
-test('a protocol error is sent to the daemon, which kills the process', async () => {
+test("a gateway reports a handler's protocol error to the daemon, which kills the handler process", async () => {
   const { process, call, write, notices } = borrow();
   const pending = call('a');
   write('garbage\n');
@@ -104,7 +104,7 @@ test('a protocol error is sent to the daemon, which kills the process', async ()
   assert.equal(result?.type === 'error' && result.failure, 'protocol');
 });
 
-test('a process that is in the middle of a frame is not used again', async () => {
+test('a borrowed process that has sent only part of a frame is not used again', async () => {
   const { process, write, returned } = borrow();
   write('- std');
   process.recall(null);
@@ -112,7 +112,7 @@ test('a process that is in the middle of a frame is not used again', async () =>
   assert.deepEqual(returned(), ['unusable']);
 });
 
-test('a gateway returns a process that logs too much, or whose reports the daemon does not read', async () => {
+test('a gateway returns a borrowed process if it logs too much or the daemon stops reading reports', async () => {
   const chatty = borrow();
   for (let chars = 0; chars <= MAX_LOG_CHARS; chars += 200_000) {
     const result = chatty.call(`c${chars}`);
@@ -128,7 +128,7 @@ test('a gateway returns a process that logs too much, or whose reports the daemo
   assert.equal(unread.process.slots, 0);
 });
 
-test('a gateway holds a response until the next poll has delivered the output, or until the pipes close', () => {
+test("a gateway delays a response until the handler's log output is read or its pipes close", () => {
   const [events, turns]: [string[], (() => void)[]] = [[], []];
   const turn = () => turns.splice(0).map((task) => task());
   let own: ProcessListener | undefined;
@@ -182,7 +182,7 @@ function route() {
   return { clock, requests, state, call, grant, outcomes: () => Object.fromEntries(outcomes) };
 }
 
-test('calls wait for the first borrowed process, and then take turns on that process', async () => {
+test('calls in a gateway wait for the first borrowed process, and then take turns on that process', async () => {
   const { call, grant, outcomes } = route();
   await call('a', 'b');
   const lent = await grant();
@@ -192,7 +192,7 @@ test('calls wait for the first borrowed process, and then take turns on that pro
   assert.deepEqual([lent.pipes.sent, outcomes()], [['a', 'b'], { a: 'value' }]);
 });
 
-test('after the daemon refuses a loan, a gateway forwards calls immediately until the backoff ends', async () => {
+test('after the daemon refuses to lend a process, a gateway forwards calls until the backoff ends', async () => {
   const { clock, call, requests, outcomes, state } = route();
   await call('a');
   requests.shift()?.(false);
@@ -203,7 +203,7 @@ test('after the daemon refuses a loan, a gateway forwards calls immediately unti
   assert.equal(state.isUnused, true);
 });
 
-test('a call that waits behind a stuck call is forwarded, so that the daemon can start another process', async () => {
+test('a gateway forwards a call that waits behind a stuck call, so the daemon can start a process', async () => {
   const { clock, call, grant, outcomes, state } = route();
   await call('stuck', 'nested');
   await grant();
@@ -222,7 +222,7 @@ test('calls of a slow function do not queue in the gateway', async () => {
   assert.deepEqual([lent.pipes.sent, outcomes().c], [['a', 'b'], 'forward']);
 });
 
-test('queued calls are forwarded when the last process is recalled', async () => {
+test('a gateway forwards its queued calls when the daemon takes back the last borrowed process', async () => {
   const { call, grant, outcomes } = route();
   await call('a', 'b');
   (await grant()).process.recall(null);

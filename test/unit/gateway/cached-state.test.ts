@@ -28,7 +28,7 @@ function gateways(count: number) {
   return { clock, daemon, admit, first: all[0] as Grants };
 }
 
-test('gateways together admit exactly the rate limit in each window, with few queries', async () => {
+test('several gateways together admit exactly the rate limit in each window, with few daemon queries', async () => {
   const { clock, daemon, admit } = gateways(4);
   for (let window = 0; window < 2; window++) {
     const tenants = await Promise.all(Array.from({ length: 800 }, (_, index) => admit(index % 4)));
@@ -47,7 +47,7 @@ test('a gateway cannot spend the credits of one rate limit window in the next wi
   assert.equal(first.spend(TOKEN), null);
 });
 
-test('a gateway refuses a revoked token after an invalidation, or at the latest when the grant expires', async () => {
+test('a gateway refuses a revoked token once it is notified, or once its cached permission expires', async () => {
   for (const isPushed of [true, false]) {
     const { clock, daemon, admit, first } = gateways(1);
     for (let call = 0; call < 4; call++) assert.equal(await admit(), 'own');
@@ -58,7 +58,7 @@ test('a gateway refuses a revoked token after an invalidation, or at the latest 
   }
 });
 
-test('a gateway discards a grant if an invalidation arrives while the grant is in flight', async () => {
+test('a gateway discards a permission from the daemon if an invalidation arrives during the request', async () => {
   const { daemon, admit, first } = gateways(1);
   daemon.onQuery = () => {
     daemon.isValid = false;
@@ -67,7 +67,7 @@ test('a gateway discards a grant if an invalidation arrives while the grant is i
   assert.equal(await admit(), null);
 });
 
-test('a grant for one tenant header does not cover a different tenant header', async () => {
+test("a gateway's cached permission for one tenant header does not cover another tenant header", async () => {
   const { admit } = gateways(1);
   for (let call = 0; call < 4; call++) await admit();
   assert.equal(await admit(0, { ...TOKEN, tenantHeader: 'acme' }), 'acme');
@@ -106,7 +106,7 @@ test('a gateway chooses between the main and canary versions of an alias for eac
   assert.equal(draw(), 'canary');
 });
 
-test('no call goes to the old version after an invalidation, even if a reply was on its way', async () => {
+test('after an invalidation, a gateway sends no call to the old version, even if a reply was in flight', async () => {
   const { daemon, names, draw, burst } = directory();
   await burst();
   names.invalidate();

@@ -60,7 +60,7 @@ for (const [title, bytes] of Object.entries({
 }))
   test(`${title} goes to the daemon`, () => assert.equal(read(bytes), 'other'));
 
-test("whatever a gateway accepts, Node's HTTP parser reads in the same way", async () => {
+test("Node's HTTP parser agrees with the gateway's parser on every request that a gateway accepts", async () => {
   const parse = (bytes: Buffer) =>
     new Promise((resolve, reject) => {
       const socket = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() });

@@ -103,7 +103,7 @@ test('the number of gateways depends on the CPU count under load, and is zero on
   assert.deepEqual(wanted, [1, 1, 2, 16, 16]);
 });
 
-test('a connection starts a gateway and moves there only if a gateway can serve its calls', async () => {
+test('a connection moves to a gateway, or causes one to start, only if gateways can serve its calls', async () => {
   const { pool, processes, seconds, connect } = await setUp('auto');
   const moves = (url: string, calls: number) => {
     const rawHeaders = ['Host', 'n', 'Authorization', 'Bearer t', 'Content-Length', '2'];
@@ -125,7 +125,7 @@ test('a connection goes to the gateway with the fewest connections', async () =>
   assert.deepEqual(counts, [2, 2]);
 });
 
-test('a crashed gateway loses its connections and loans, and is replaced after a growing delay', async () => {
+test('a crashed gateway loses its connections and borrowed processes, and is replaced with backoff', async () => {
   const { pool, processes, closedLoans, connect, ask, seconds } = await setUp();
   const raw = connect();
   await ask({ type: 'borrow', loan: 1, taskId: 'main' });
@@ -150,7 +150,7 @@ test('a gateway that stops responding is killed', async () => {
   assert.deepEqual([processes[0]?.isKilled, pool.status.failures], [true, 1]);
 });
 
-test("stopping the pool waits for each gateway's connections and loans, and does not count as a failure", async () => {
+test('a gateway pool stops without a failure once all connections and borrowed processes are done', async () => {
   const { pool, processes, connect, ask } = await setUp();
   const [gateway = assert.fail()] = processes;
   connect();
@@ -163,7 +163,7 @@ test("stopping the pool waits for each gateway's connections and loans, and does
   assert.deepEqual([gateway.isKilled, pool.status.failures], [true, 0]);
 });
 
-test('a grant needs a valid token, its scope and its tenant, and ends when the token expires', async () => {
+test("the daemon authorizes a gateway's caller by token, scope and tenant, until the token expires", async () => {
   const { ask } = await setUp();
   const authorize = (token: string, tenantHeader?: string) =>
     ask({ type: 'authorize', authorization: `Bearer ${token}`, tenantHeader, credits: 2 });
@@ -173,7 +173,7 @@ test('a grant needs a valid token, its scope and its tenant, and ends when the t
     assert.equal(await authorize(...refused), null);
 });
 
-test('a forwarded call uses the version the gateway picked, and counts against the connection share', async () => {
+test('a forwarded call uses the version that the gateway picked, and obeys the connection limit', async () => {
   const { connect, ask, invoked, shares } = await setUp();
   connect();
   const forward = {
@@ -189,7 +189,7 @@ test('a forwarded call uses the version the gateway picked, and counts against t
   assert.partialDeepStrictEqual(await ask(forward), { status: 429 });
 });
 
-test("the daemon does not lend a process whose slots exceed the function's share of connections", async () => {
+test("the daemon lends no process that takes more calls than the function's share of connections", async () => {
   const { ask, closedLoans, shares } = await setUp(1, 12);
   assert.deepEqual([await ask({ type: 'borrow', loan: 1, taskId: 'main' }), closedLoans], [null, ['usable']]);
   assert.notEqual(shares.take({ tenant: 'default', subject: 'function main' }, null), null);

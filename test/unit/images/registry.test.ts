@@ -92,7 +92,7 @@ test('an interrupted layer download is retried', async () => {
   assert.deepEqual(contentOf(value(await bench.acquire(pull)).directory), { a: '1' });
 });
 
-test('registries, token services and redirects obey the dial rules, and a redirect gets no credentials', async () => {
+test('image pulls obey the outgoing connection rules, and a redirect target gets no credentials', async () => {
   using storage = await MockRegistry.start();
   using closed = await MockRegistry.start();
   await using bench = await storeFixture({ registries: [storage.host] });

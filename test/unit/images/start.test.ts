@@ -43,7 +43,7 @@ test("an image's port is its PORT variable if that port is exposed, or else the 
   );
 });
 
-test('arguments replace CMD, and a command replaces ENTRYPOINT too', () => {
+test("a function's arguments replace an image's CMD, and its command also replaces ENTRYPOINT", () => {
   assert.deepEqual(argumentVector(variant(), {}), ['start', 'app']);
   assert.deepEqual(argumentVector(variant({ entrypoint: [''] }), {}), ['app']);
   assert.deepEqual(argumentVector(variant(), { args: [] }), ['start']);
@@ -51,7 +51,7 @@ test('arguments replace CMD, and a command replaces ENTRYPOINT too', () => {
   assert.deepEqual(argumentVector(variant(), { serve: 'a b' }), ['/bin/sh', '-c', 'a b']);
 });
 
-test("an image cannot set fsched's own variables", () => {
+test("an image cannot set fsched's own environment variables", () => {
   const environment = ['PATH=/x', 'A=b=c', 'FSCHED_RUN_ID=other', 'BARE'];
   assert.deepEqual(variablesOfImage(variant({ environment })), { PATH: '/x', A: 'b=c' });
 });

@@ -44,7 +44,7 @@ test('a whiteout removes only entries of lower layers, regardless of its positio
   assert.deepEqual(merged(['real/x', 'd -> real'], ['d/', 'd/.wh..wh..opq']), ['d/', 'real/x 0']);
 });
 
-test('links of earlier layers are followed inside the root', () => {
+test("symbolic links from earlier image layers are resolved inside the image's root", () => {
   assert.deepEqual(merged(['lib -> usr/lib', 'up -> ../../..', 'abs -> /etc'], ['lib/a', 'up/b', 'abs/c']), [
     ...['abs -> /etc', 'b 1', 'etc/c 1', 'lib -> usr/lib', 'up -> ../../..', 'usr/lib/a 1'],
   ]);

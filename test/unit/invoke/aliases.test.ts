@@ -56,7 +56,7 @@ test('the resolver accepts only a version or an alias as the qualifier of a name
   );
 });
 
-test("the URL setting of a canary version never makes its alias's URL accessible", () => {
+test('the URL setting of a canary version never grants access to the URL of the alias', () => {
   const canary = { taskId: 'f2', weight: 1 };
   const accessOf = (changes: Partial<Alias>, reference = 'f@live') =>
     resolverWith(aliasOf('f', 'f1', { canary, ...changes }))(reference)?.selection?.url;
@@ -66,7 +66,7 @@ test("the URL setting of a canary version never makes its alias's URL accessible
   );
 });
 
-test('minimum instances and calls move to the new version when an alias is changed', async () => {
+test('when an alias is changed, its calls and its pre-started instances move to the new version', async () => {
   const versions = versionsOf(handlerTask('f', { minInstances: 1, idleTimeoutMs: 0 }));
   const { apply, pass, within, launched, nodes } = cluster(versions);
   const loaded = () =>

@@ -32,7 +32,7 @@ function setUp(records: Instance[], changes: Partial<Policy> = {}) {
   return { balancer, policy, fill, take };
 }
 
-test('the balancer fills the local node, then the least busy node, and uses unreserved processes last', () => {
+test('the balancer prefers the local node, then the least busy node, then processes with no reservation', () => {
   const idle = { state: 'idle' };
   for (const [records, policy, expected] of [
     [[block('a', 2), block('b', 4), block('s', 2)], {}, 'ssabbabb'],
@@ -45,7 +45,7 @@ test('the balancer fills the local node, then the least busy node, and uses unre
     assert.equal(setUp([...records], policy).fill(), expected);
 });
 
-test("a node's reported capacity sends calls elsewhere first, but does not block them", () => {
+test('the balancer prefers other nodes once a node reaches its reported capacity, but still uses the node', () => {
   const { balancer, take, fill } = setUp([block('s', 3), block('a', 2)]);
   for (const more of [{ capacity: 1 }, {}]) balancer.release(take(), served(1, more), 0);
   assert.equal(fill(), 'saass');
@@ -67,7 +67,7 @@ test('the balancer sends up to eight calls per slot to a fast handler, and one t
     }
 });
 
-test('the balancer backs off exponentially from a refusing node, and discounts its slots after seven refusals', () => {
+test('the balancer backs off from a node that refuses calls, and ignores its capacity after seven refusals', () => {
   const { balancer, take } = setUp([block('a', 3)]);
   let nowMs = 0;
   const refuse = (result = REFUSED) => {
@@ -87,7 +87,7 @@ test('the balancer backs off exponentially from a refusing node, and discounts i
   assert.equal(refuse(), '1/0');
 });
 
-test('calls still count after their node leaves and returns, and are not charged for ways that are reserved', () => {
+test('the balancer remembers the calls of a node that rejoins, and charges no call for reserved cache ways', () => {
   const { balancer, take, policy, fill } = setUp([block('a', 1)], { concurrency: 2 });
   const target = take();
   assert.equal(target.chargedWays, 2);

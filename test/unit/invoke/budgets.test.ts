@@ -65,7 +65,7 @@ const record = (id: string, state: Instance['state'], processes?: number): Insta
 });
 const FREE = { concurrency: 1, isLimited: false, isReserved: false };
 
-test('under a limit only active blocks take calls, but without a limit one call needs no reservation', () => {
+test('a function with a concurrency limit needs an active process budget, but others can always take a call', () => {
   const records = [record('a', 'idle'), record('b', 'releasing', 2), record('c', 'draining', 8)];
   const rules = [FREE, { ...FREE, isReserved: true }, { ...FREE, isLimited: true }];
   assert.deepEqual(
@@ -80,7 +80,7 @@ test('under a limit only active blocks take calls, but without a limit one call 
   );
 });
 
-test('a node returns a block only when its other blocks cover the calls that are still running', () => {
+test('a node gives a process budget back to the master only if its other budgets cover the running calls', () => {
   const back = [record('a', 'releasing', 1), record('b', 'draining', 2), record('c', 'draining', 2)];
   const returned = (processes: number, busy: number) =>
     returnable(back, budgetOf(back, FREE), { processes, busy, hasOldWays: false })
@@ -92,7 +92,7 @@ test('a node returns a block only when its other blocks cover the calls that are
   );
 });
 
-test('a guarantee lasts through the last calls on a domain, and is returned once its ways are released', () => {
+test('a node gives guaranteed cache ways back to the master only after the calls end and the ways are freed', () => {
   const records = [record('block', 'draining', 2), record('g', 'draining', 0)];
   const isReturned = (hasCalls: boolean, hasOldWays: boolean) =>
     returnable(records.slice(1), budgetOf(records, FREE, hasCalls), { processes: 0, busy: 0, hasOldWays })

@@ -51,7 +51,7 @@ function entryNode(staleMs: number | null = 0) {
   return { node, stateStore, apply, clock, world, place, resolve };
 }
 
-test('a new node waits two seconds for its first lease, and the lease starts when its state was current', async () => {
+test('a node serves calls only while its state is recent, and waits two seconds for its first update', async () => {
   for (const [staleMs, expected] of [
     [LEASE_MS - 100, 'f'],
     [null, 'UNAVAILABLE'],
@@ -76,7 +76,7 @@ test('a new node waits two seconds for its first lease, and the lease starts whe
   assert.partialDeepStrictEqual(await Promise.race([queued, settled()]), { error: { code: 'UNAVAILABLE' } });
 });
 
-test('a name is resolved again after a deployment or snapshot, and never to a program or staged version', async () => {
+test('name resolution follows deployments and snapshots, and rejects programs and staged versions', async () => {
   const { apply, resolve, stateStore } = entryNode();
   const snapshot = [...stateStore.snapshot()];
   assert.equal(await resolve(), 'f');
@@ -130,7 +130,7 @@ test('a stopped node refuses its queued calls and leaves no timer', async () => 
   assert.deepEqual([clock.pending(), world.stored.length], [[], 1]);
 });
 
-test('a draining node waits for hosted and routed calls, and two seconds for its instances to be moved', async () => {
+test('a draining node waits for its calls, and up to two seconds for the master to move its instances', async () => {
   for (const [via, drained, callMs, hasMaster, waitMs] of [
     [0, 0, 0, true, 2000],
     [0, 0, 0, false, 0],
@@ -168,7 +168,7 @@ test('a node reports the calls that it received, and ends its processes when it 
   assert.equal(alive(), 0);
 });
 
-test("a gateway may use a resolved name until the node's lease ends", () => {
+test('a gateway may use a resolved name only as long as the node may serve calls without a master', () => {
   const { node, clock, world } = entryNode(LEASE_MS - 100);
   assert.partialDeepStrictEqual(node.resolution('f', 'default'), { main: { id: 'f' }, validMs: 100 });
   assert.equal(node.resolution('f', 'red'), null);

@@ -34,7 +34,7 @@ function setUp(live: Task) {
   return { ...world, mute, stage, commit, processesOfNext };
 }
 
-test('under load, the new version has its processes before it gets a call', async () => {
+test('under load, a new function version has its processes ready before it gets a call', async () => {
   const f = handlerTask('f');
   const { load, pass, within, stage, commit, processesOfNext, machine, stateStore } = setUp(f);
   const outcomes = load(f, 12);

@@ -25,7 +25,7 @@ async function warm(scaling = {}) {
   return { ...world, task, node, lend, process: world.launched[0]?.process ?? assert.fail() };
 }
 
-test('a lent process counts against the instance limit, and is recalled when a call queues', async () => {
+test('a process lent to a gateway counts against the instance limit, and is taken back if a call queues', async () => {
   const { task, lend, call, within, alive, process } = await warm({ maxInstances: 1 });
   const loan = (await lend()) ?? assert.fail();
   assert.deepEqual([process.isLent, await lend()], [true, null]);
@@ -35,7 +35,7 @@ test('a lent process counts against the instance limit, and is recalled when a c
   assert.deepEqual([await within(20, queued), process.isLent], ['value', false]);
 });
 
-test('after a recall, the process stays with the daemon for a while', async () => {
+test('a process that the daemon took back from a gateway is not lent again for a while', async () => {
   const { task, lend, call, within, pass } = await warm({ maxInstances: 1 });
   const loan = await lend();
   const queued = call(task);
@@ -59,14 +59,14 @@ test("a gateway's request to borrow a process waits behind earlier calls, but on
   assert.equal(await lend(LOAN_WAIT_MS + 20), null);
 });
 
-test("a gateway's request to borrow a process starts a new process if that is useful", async () => {
+test("a gateway's request to borrow a process starts a new process if another process would help", async () => {
   const { lend, alive } = await warm();
   await lend();
   assert.notEqual(await lend(LOAN_WAIT_MS), null);
   assert.deepEqual([await lend(LOAN_WAIT_MS + 20), alive()], [null, 2]);
 });
 
-test('the borrower learns that its process has ended, and an unusable process is stopped', async () => {
+test('a gateway is told when its borrowed process ends, and a process returned as unusable is stopped', async () => {
   const crashed = await warm();
   const loan = await crashed.lend();
   crashed.process.exit({ exitStatus: 3 });
@@ -77,7 +77,7 @@ test('the borrower learns that its process has ended, and an unusable process is
   assert.equal(broken.process.state, 'ended');
 });
 
-test('a loan is recalled when its instance is stopped, its node drains, or the node loses its lease', async () => {
+test('a lent process is recalled if its instance stops, or its node drains or loses the master', async () => {
   for (const cause of ['stop', 'drain', 'lease']) {
     const { node, lend, pass, state } = await warm();
     const loan = await lend();
@@ -92,7 +92,7 @@ test('a loan is recalled when its instance is stopped, its node drains, or the n
   }
 });
 
-test('a drain waits until a lent process is back', async () => {
+test('a draining node waits until gateways have returned its lent processes', async () => {
   const { node, lend, within } = await warm();
   const loan = await lend();
   const drained = node.drain(new AbortController().signal);

@@ -11,7 +11,7 @@ const use = (processes: number) => ({
   uses: [{ taskId: 'f', domain: 0, cpuShare: 1, cpus: 0, memoryBytes: null, samples: [], processes }],
 });
 
-test("a function's blocks grow with its load, and the newest block ends first after the idle timeout", async () => {
+test("a function's process budgets grow with load, and the newest ends first after the idle timeout", async () => {
   const { report, blocks, pass, tell, world } = masterRig([
     handlerTask('f', { idleTimeoutMs: 2000, concurrency: 2, maxInstances: 100 }),
   ]);
@@ -28,7 +28,7 @@ test("a function's blocks grow with its load, and the newest block ends first af
   assert.deepEqual([await tell('instance-released', 'i2'), blocks()], ['ok', ['f a active 4']]);
 });
 
-test("the master's shortage report tells a router whether waiting can help", async () => {
+test('when a function lacks capacity, the master tells the router whether waiting can help', async () => {
   const limited = { ...f, maxRunning: 5 };
   for (const [task, change, expected] of [
     [f, { offers: [] }, 'no-node: no room'],
@@ -46,7 +46,7 @@ test("the master's shortage report tells a router whether waiting can help", asy
   assert.deepEqual([await report({ f: 1 }), blocks()], [[], ['f a active 2']]);
 });
 
-test('a node that cannot start a function is avoided for five seconds, while its block is not counted', async () => {
+test('the master avoids a node that cannot start a function, and ignores its process budget, for 5 s', async () => {
   const { report, blocks, tell, pass, stateStore } = masterRig([handlerTask('f', { maxInstances: 2 })]);
   await report({ f: 1 });
   assert.deepEqual(
@@ -61,7 +61,7 @@ test('a node that cannot start a function is avoided for five seconds, while its
   assert.deepEqual(blocks(), ['f a active 2']);
 });
 
-test("the master replaces a leaving node's block at once, and removes an unresponsive node's after 5 s", async () => {
+test("the master moves a process budget off a departing node at once, and drops a silent node's in 5 s", async () => {
   const small = handlerTask('f', { maxInstances: 2 });
   const leaving = masterRig([small], { nodes: ['a', 'b'] });
   await leaving.report({ f: 1 });
@@ -79,7 +79,7 @@ test("the master replaces a leaving node's block at once, and removes an unrespo
   assert.deepEqual(blocks(), ['f b active 2']);
 });
 
-test('at the instance limit, the master moves one block at a time off a node that cannot use the block', async () => {
+test("at the instance limit, the master moves a node's unusable process budgets away one at a time", async () => {
   const { report, blocks, world, pass, tell } = masterRig([handlerTask('f', { maxInstances: 12 })]);
   for (const calls of [1, 3, 6]) await report({ f: calls }, use(calls === 3 ? 8 : 50));
   await report({ f: 6 }, use(1));
@@ -91,7 +91,7 @@ test('at the instance limit, the master moves one block at a time off a node tha
   assert.equal(blocks()[2], 'f b active 2');
 });
 
-test('minimum instances follow the live version, fit the CPUs, and replace idle blocks at the limit', async () => {
+test('minimum instances follow the live version, fit the CPUs, and replace idle process budgets', async () => {
   const first = handlerTask('f', { minInstances: 99, maxInstances: 99, idleTimeoutMs: 1000 });
   const { blocks, pass, apply } = masterRig([first]);
   await pass(6000);
@@ -109,7 +109,7 @@ test('minimum instances follow the live version, fit the CPUs, and replace idle 
   assert.deepEqual(full.blocks(), ['f a draining 2']);
 });
 
-test("a deleted function's blocks drain, but are removed on a forced deletion or a node failure", async () => {
+test("a deleted function's process budgets drain, but end on a forced deletion or a node failure", async () => {
   for (const how of ['force', 'lost']) {
     const { report, blocks, pass, apply, master, world } = masterRig([f]);
     await report({ f: 1 });
@@ -123,7 +123,7 @@ test("a deleted function's blocks drain, but are removed on a forced deletion or
   }
 });
 
-test('a dispatch has the latest prediction even after a failover, and its block drains if it fails', async () => {
+test('an instance starts with the latest prediction after a failover, and drains if its dispatch fails', async () => {
   const { report, world, pass, record, master, elect, blocks } = masterRig([handlerTask('f')]);
   const order = () => master().handle('a', { type: 'instance-order', ...fenceOf(record('i1')) });
   await report({ f: 1 }, {}, 7);
@@ -144,7 +144,7 @@ test('a dispatch has the latest prediction even after a failover, and its block 
   assert.deepEqual(blocks(), ['f a draining 2']);
 });
 
-test('the master commits usage every 5 s, for existing tenants and with fields all nodes support', async () => {
+test('the master commits call usage every 5 s, omitting deleted tenants and unsupported fields', async () => {
   const usage = ['default', 'red', 'late', 'gone'].map((tenant) => ({
     tenant,
     calls: 1,
@@ -171,7 +171,7 @@ test('the master commits usage every 5 s, for existing tenants and with fields a
   assert.deepEqual(await masterRig([f], { level: 1 }).report({ f: 1 }), ['refused']);
 });
 
-test("a new version's blocks mirror the old ones, stay idle under a limit, and persist during loading", async () => {
+test("a loading version gets process budgets like the old version's, but inactive ones under a limit", async () => {
   for (const [changes, expected] of [
     [{}, ['f2 a active pre', 'f2 a active 2']],
     [{ maxRunning: 9 }, ['f2 a idle pre', 'f2 a idle pre']],

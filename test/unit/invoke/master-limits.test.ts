@@ -10,7 +10,7 @@ import { masterRig } from './master-rig.ts';
 const reserving = (name: string, more = {}) => ({ ...handlerTask(name), needs: { cpus: 1 }, ...more });
 const limited = (name: string, more = {}) => ({ ...handlerTask(name), maxRunning: 9, ...more });
 
-test('a CPU reservation is held from its proposal until its node releases it, and is renewed under load', async () => {
+test("the master holds a function's CPU reservation from its proposal until the node releases it", async () => {
   const { report, blocks, pass, tell, world, elect } = masterRig([reserving('f')]);
   const reported = report({ f: 2 });
   assert.deepEqual([...world.held.values()], ['pending', 'pending']);
@@ -34,7 +34,7 @@ test('a CPU reservation is held from its proposal until its node releases it, an
   assert.deepEqual(blocks(), Array(2).fill('f a active cpu'));
 });
 
-test('a full cluster serves a function that reserves CPUs from one process, unless a limit applies', async () => {
+test('in a full cluster, a function that reserves CPUs still gets one process, unless it has a limit', async () => {
   for (const [task, expected] of [
     [reserving('f'), ['f a idle pre']],
     [reserving('f', { maxRunning: 9 }), []],
@@ -65,7 +65,7 @@ test('scarce CPUs go to tenants by fair share, and then to the function with the
   }
 });
 
-test("within a tenant, only a function's first block outranks runs, except just after a release", async () => {
+test("a function's first process budget outranks its tenant's runs, except just after being released", async () => {
   for (const task of [reserving('f'), limited('f')])
     for (const [order, before] of [
       [-1, 2],
@@ -89,7 +89,7 @@ test("within a tenant, only a function's first block outranks runs, except just 
   assert.deepEqual([world.events.at(-1), blocks()], ['runs after 0', ['f a active cpu']]);
 });
 
-test("a block is released after its time slice only if other work is waiting for the block's resources", async () => {
+test('a process budget is released after its time slice only if other work waits for its resources', async () => {
   for (const [f, g, change, expected] of [
     [reserving('f'), reserving('g'), { free: 0 }, 'releasing'],
     [reserving('f'), limited('g'), { limit: 'l', sharesLimit: true, blocksRuns: true }, 'active'],
@@ -113,7 +113,7 @@ test("a block is released after its time slice only if other work is waiting for
   }
 });
 
-test('a new quota counts existing blocks and drains large blocks, and idle blocks are reactivated first', async () => {
+test('a new quota drains oversized process budgets, and the master reactivates idle budgets first', async () => {
   const { report, world, quota, pass, blocks, tell } = masterRig([handlerTask('f')]);
   await report({ f: 1 });
   quota('default', 1);

@@ -21,7 +21,7 @@ const use = (changes: Partial<FunctionUse>): FunctionUse => ({
   ...changes,
 });
 
-test('domains rank by guarantee cost, then capacity near existing processes, then load, then call origin', () => {
+test('placement ranks LLC domains by cache guarantee cost, existing processes, load and call origin, in turn', () => {
   const ranked = [
     { held: 1, load: 9 },
     { load: 1, isEntry: true },
@@ -39,7 +39,7 @@ test('domains rank by guarantee cost, then capacity near existing processes, the
   assert.equal(bestCandidate(twins), twins[0]);
 });
 
-test('a new block covers four times the needed processes if useful, or else an even share of twice the need', () => {
+test('a new process budget is four times the need if the node can use that, or else a share of twice the need', () => {
   for (const [need, candidates, size] of [
     [{ processes: 1 }, [], undefined],
     [{ processes: 1 }, [{}], 4],
@@ -59,7 +59,7 @@ test('a new block covers four times the needed processes if useful, or else an e
     assert.equal(nextBlock({ room: 100, isExact: false, ...need }, candidates.map(candidate))?.size, size);
 });
 
-test('a block is removed, drained or released exactly when its time limit is reached', () => {
+test('a process budget is removed, drained or released exactly when its time limit is reached', () => {
   const busy: Situation = {
     ...{ state: 'active', mustLeave: false, silentMs: 0, unusedMs: 0, activeMs: 0, idleTimeoutMs: 9000 },
     ...{ isAllocated: false, isExcess: false, isContended: false },
@@ -81,7 +81,7 @@ test('a block is removed, drained or released exactly when its time limit is rea
     assert.equal(scaleDown({ ...busy, ...changes }), action, JSON.stringify(changes));
 });
 
-test("loads are summed over nodes, and a node's report is valid until its next report or for six ticks", () => {
+test("the master sums the nodes' load reports, and each report lasts until replaced or for six ticks", () => {
   const loads = new Loads();
   const load = (concurrency: number, inputSize: number | null) => [{ taskId: 'f', concurrency, inputSize }];
   const seen = () => [
@@ -102,7 +102,7 @@ test("loads are summed over nodes, and a node's report is valid until its next r
   assert.deepEqual(seen(), [0, null, false, 0]);
 });
 
-test("a candidate domain is rated by its node's measurements, its runs and the function's guarantee", () => {
+test("placement rates an LLC domain by its node's measurements, its runs and the function's cache guarantee", () => {
   const loads = new Loads();
   const offers = ['a', 'b', 'c', 'd'].map((node) => ({ node, domain: 0, cpus: 4, freeCpus: 2 }));
   const candidates = new Candidates(TASK, {

@@ -69,7 +69,7 @@ function setUp(processes = 1) {
   return { router, clock, master, reports, sent, outcomes, messages, call, tick, answer, loads };
 }
 
-test('a router reports rising load at once, one report at a time, and reports a peak for two periods', async () => {
+test('a router reports rising load at once, one report at a time, and repeats a peak for two periods', async () => {
   const { call, tick, answer, loads, master } = setUp(9);
   for (const bytes of [5, 6, 7]) call(bytes);
   await settled();
@@ -90,7 +90,7 @@ test('a router reports rising load at once, one report at a time, and reports a 
   assert.deepEqual(loads(), []);
 });
 
-test('a router resends usage only if it was certainly not counted, and never resends measurements', async () => {
+test('a router resends usage totals only if the master did not count them, and never measurements', async () => {
   const { call, tick, answer, reports, master } = setUp(2);
   for (const step of [call, call, answer, answer]) await step();
   master.leads = false;
@@ -114,7 +114,7 @@ test('a router resends usage only if it was certainly not counted, and never res
   assert.deepEqual([batch.take().length, batch.take().length, batch.isEmpty], [MAX_REPORTED, 1, true]);
 });
 
-test("the master's reason for a shortage decides how long a call waits and how the call fails", async () => {
+test("the master's reason for a lack of capacity decides how long a call waits and how it fails", async () => {
   for (const [kind, processes, limitMs, code] of [
     [null, 0, QUEUE_TIMEOUT_MS, 'UNAVAILABLE'],
     [null, 1, QUEUE_TIMEOUT_MS, 'QUEUE_FULL'],
@@ -158,7 +158,7 @@ test('a router retries a refused call until the queue timeout, which excludes pr
   assert.deepEqual([outcomes, messages[0]?.includes('no interpreter')], [['QUEUE_FULL'], true]);
 });
 
-test('an abandoned call leaves the queue at its turn or at the next tick', async () => {
+test("a call whose client has gone leaves the queue when its turn comes or at the router's next tick", async () => {
   const { call, answer, tick, outcomes, sent } = setUp();
   const gone = new Set<number>();
   for (const id of [0, 1, 2, 3]) call(1, () => gone.has(id));
@@ -169,7 +169,7 @@ test('an abandoned call leaves the queue at its turn or at the next tick', async
   assert.deepEqual([outcomes, sent.length], [['QUEUE_FULL', 'UNAVAILABLE'], 1]);
 });
 
-test('a router delays replies while the node is busy, and a drain waits only for earlier calls', async () => {
+test('a router batches replies while the node is busy, and a drain waits only for calls begun before it', async () => {
   for (const [processes, calls, capacity, isDelayed] of [
     [1, 2, 9, true],
     [3, 3, 1, true],
@@ -189,7 +189,7 @@ test('a router delays replies while the node is busy, and a drain waits only for
   assert.equal(isBusy(), false);
 });
 
-test("calls served by gateways count as load for two periods, and as usage of the local node's ways", async () => {
+test('a router includes the calls that gateways serve in its reports of load and cache usage', async () => {
   const { router, tick, reports } = setUp();
   for (const demandMs of [500, 501]) router.countLent(f, { calls: 2, callMs: 10, demandMs });
   await tick();

@@ -15,7 +15,7 @@ import { cluster } from './fixture.ts';
 
 const f = handlerTask('f', { maxInstances: 1 });
 
-test('calls continue without a master until the lease ends, and resume when a master returns', async () => {
+test('without a master, a node serves calls for a limited time, and resumes when a master returns', async () => {
   const { call, within, pass, state, master, alive } = cluster([f]);
   await within(100, call(f));
   master.stop();
@@ -74,7 +74,7 @@ test('the call queue counts only the bytes of currently queued calls, and keeps 
   assert.deepEqual([offer(7), offer(8), offer(9)], [true, true, false]);
 });
 
-test("a task id does not reach another tenant's function", async () => {
+test("a caller cannot invoke another tenant's function by its task id", async () => {
   const [node] = cluster([{ ...f, id: 'secret', tenant: 'red' }]).nodes;
   const answers = await Promise.all(
     ['red', 'blue', 'default'].map((tenant) => node?.resolve('secret', tenant)),
@@ -85,7 +85,7 @@ test("a task id does not reach another tenant's function", async () => {
   );
 });
 
-test('a stuck call survives a normal deletion, but not a forced deletion or a tenant or process removal', async () => {
+test('a stuck call survives a normal deletion, but not a forced one or removal of its tenant or process', async () => {
   const own = { ...f, tenant: 'red' };
   for (const how of ['force', 'tenant', 'instance']) {
     const { call, within, apply, master, nodes, tenant, alive, states } = cluster([own], { ids: [NODE_A] });
@@ -125,7 +125,7 @@ test('latency percentiles over several intervals are accurate to within 5 %', ()
   assert.deepEqual(stats.read(keyOfFunction(f), 2_000_000), []);
 });
 
-test('a reply waits only during a backlog, and for at most 2 ms', () => {
+test('a reply is delayed for batching only while calls are queued, and for at most 2 ms', () => {
   const clock = new FakeClock();
   const batch = new ReplyBatch(clock);
   const sent: number[] = [];

@@ -11,7 +11,7 @@ const ONE_CPU = { cpus: 1, ids: [NODE_A] };
 
 const reserving = (task: ReturnType<typeof handlerTask>) => ({ ...task, needs: { cpus: 1 } });
 
-test('a function scales from zero and back, and reserves no CPU and no ways', async () => {
+test('a function scales from zero processes and back, and reserves no CPU and no cache ways', async () => {
   const f = handlerTask('f', { concurrency: 2, idleTimeoutMs: 10_000 });
   const { burst, within, pass, states, alive, scheduler } = cluster([f]);
   assert.deepEqual(await within(1200, burst(f, 5, 1000)), ['value']);
@@ -37,7 +37,7 @@ test('each rarely called function causes only one Raft commit', async () => {
   assert.deepEqual([state.commits, launched.length], [10, 10]);
 });
 
-test("a function's explicit CPUs are a reservation that bounds its processes and is released when idle", async () => {
+test('a function that specifies CPUs reserves them, which bounds its processes, until it is idle', async () => {
   const f = reserving(handlerTask('f', { idleTimeoutMs: 10_000 }));
   const { burst, call, within, pass, states, state, alive, scheduler } = cluster([f]);
   const free = () => scheduler.domains().reduce((sum, { freeCpus }) => sum + freeCpus, 0);
@@ -94,7 +94,7 @@ test('under a quota, an unused process budget is released for other functions an
   assert.equal(stateStore.run('r')?.state, 'assigned');
 });
 
-test('a quota that is set during a burst bounds the calls', async () => {
+test('a quota that is set during a burst of calls limits the concurrent calls', async () => {
   const f = handlerTask('f');
   const { load, pass, tenant, state } = cluster([f]);
   const outcomes = load(f, 20);
@@ -106,7 +106,7 @@ test('a quota that is set during a burst bounds the calls', async () => {
   assert.deepEqual([state.peak, new Set(outcomes)], [3, new Set(['value'])]);
 });
 
-test('before every member is upgraded, the log gets only records that an older node understands', async () => {
+test('until every member is upgraded, the Raft log gets only records that an older node understands', async () => {
   const [f, g] = [handlerTask('f'), { ...handlerTask('g'), maxRunning: 1 }];
   const { burst, within, stateStore, apply, pass } = cluster([f, g], { level: 3 });
   assert.deepEqual(await within(1500, Promise.all([burst(f, 10, 1000), burst(g, 2, 10)])), [
@@ -180,7 +180,7 @@ test('tenants share a scarce CPU by weight', async () => {
   assert.equal(Math.round(ofA.length / ofB.length), 3, `${ofA.length} and ${ofB.length}`);
 });
 
-test('calls stop once the daily quota is used, and each is counted once', async () => {
+test('calls stop once the daily quota is used up, and each call is counted once', async () => {
   const f = { ...handlerTask('f'), tenant: 'a' };
   const { load, pass, tenant, stateStore } = cluster([f]);
   tenant('a', { waySecondsPerDay: 24 });
@@ -195,7 +195,7 @@ test('calls stop once the daily quota is used, and each is counted once', async 
   assert.ok(wayMs >= 24_000 && wayMs <= 24_000 + 2 * 5500, `${wayMs}`);
 });
 
-test('the master refuses stale generations and wrong nodes, and a snapshot restores allocations', async () => {
+test('the master refuses stale or misdirected instance requests, and snapshots keep cache allocations', async () => {
   const f = reserving(handlerTask('f'));
   const { call, within, stateStore, apply, master } = cluster([f], ONE_CPU);
   await within(100, call(f));

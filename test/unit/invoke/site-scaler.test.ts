@@ -10,7 +10,7 @@ import { FakeClock } from '../../support/fake-clock.ts';
 const WAITING = { cpuShare: 0.01, callMs: 100, startMs: 100, startShare: 1 };
 const ORDER = dispatchOf();
 
-test('process starts are limited by the queue length, the budget, the CPUs and the cost of starting', () => {
+test('the scaler limits new processes by queue length, process budget, CPU count and startup cost', () => {
   const base: Situation = {
     queued: 100,
     waitedMs: 0,
@@ -67,7 +67,7 @@ function setUp(changes = {}) {
   return { clock, site, estimate, scaler, grow };
 }
 
-test('the scaler adopts idle processes before starting new ones, up to the needed, allowed and useful number', () => {
+test('the scaler reuses idle processes before starting new ones, and takes no more than it needs and may use', () => {
   assert.deepEqual(setUp({ spare: 20, loading: 1 }).grow(5, 100, { concurrency: 2 }), [3, 1]);
   assert.deepEqual(setUp({ spare: 20, loading: 1 }).grow(50, 100, { busy: 5 }), [4, 1]);
   assert.deepEqual(setUp({ spare: 20 }).grow(50), [8, 0]);
@@ -76,7 +76,7 @@ test('the scaler adopts idle processes before starting new ones, up to the neede
   assert.deepEqual(setUp({ delayMs: 1 }).grow(50), [1, 0]);
 });
 
-test('earlier queue waits count towards starting a process, but fade and are reset when a process is ready', () => {
+test('past queue waits help to trigger a new process, but their weight decays and can be reset', () => {
   for (const [afterMs, forgets, started] of [
     [0, false, 1],
     [1800, false, 1],
@@ -91,7 +91,7 @@ test('earlier queue waits count towards starting a process, but fade and are res
   }
 });
 
-test('while growth is possible, the scaler measures every 10 ms, or every 100 ms once it has an estimate', () => {
+test('while it may add processes, the scaler samples CPU use every 10 ms, or 100 ms once it has an estimate', () => {
   for (const [cpuShare, periodMs] of [
     [null, 10],
     [0.25, 100],
@@ -110,7 +110,7 @@ test('while growth is possible, the scaler measures every 10 ms, or every 100 ms
   }
 });
 
-test('for a second after a memory shortage, the scaler counts only the existing processes as useful', () => {
+test('for a second after a memory shortage, the scaler reports that more processes would not help', () => {
   const { scaler, clock, grow, site } = setUp({ room: 2 });
   assert.deepEqual([scaler.useful, grow(50), scaler.useful], [2, [1, 2], 3]);
   clock.advance(999);

@@ -51,7 +51,7 @@ const from =
   (atMs) =>
     atMs < startMs ? 'loading' : state;
 
-test('a first version needs one ready process, and a replacement needs all or a warm-up timeout', async () => {
+test('a first version is loaded once one process is ready, and an update once all are or time is up', async () => {
   const first = await load({ a: from(100, 'partial'), b: from(900, 'loaded') });
   assert.deepEqual([first.end, first.models, first.holds], ['loaded 100', [[]], 0]);
   const replaces = 'old';
@@ -73,7 +73,7 @@ test('loading a version ends on a handler error, a deletion or an abort', async 
     assert.equal((await load({ a: from(900, 'loaded') }, options)).end, end);
 });
 
-test('loading abandons a node after two timeouts in a row, and ends after one second without any node', async () => {
+test('loading a version drops a node after two timeouts in a row, and fails after 1 s with no node', async () => {
   const flaky = await load({ a: (atMs) => (atMs % 100 === 0 ? null : from(900, 'loaded')(atMs)) });
   assert.deepEqual([flaky.end, [...flaky.left]], ['loaded 950', []]);
   const silent = await load({ a: () => null });

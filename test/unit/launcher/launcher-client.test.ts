@@ -50,7 +50,7 @@ describe('the launcher', () => {
     assert.equal(written(program), `${ready.value}\n`);
   });
 
-  test('the launcher reports the step at which a start failed, even if a held program is killed', {
+  test('the launcher reports the step at which a program failed to start, even if killed before its exec', {
     skip: NEEDS_VFORK,
   }, async () => {
     await using launcher = new LauncherClient(path, silentLogger);
@@ -76,7 +76,7 @@ describe('the launcher', () => {
     }
   });
 
-  test('the launcher applies CPUs and limits, and passes no extra descriptors or privileges', async () => {
+  test('the launcher applies CPU affinity and resource limits, and leaks no descriptors or privileges', async () => {
     await using launcher = new LauncherClient(path, silentLogger);
     const script = 'ulimit -n; grep -E "^(Cpus_allowed_list|NoNewPrivs)" /proc/self/status; ls /proc/self/fd';
     const status = await readFile('/proc/self/status', 'latin1');

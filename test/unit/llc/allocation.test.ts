@@ -159,14 +159,14 @@ function play(
 }
 
 describe('way allocation', () => {
-  test('the allocator never allocates a way twice, loses a way or overlaps masks between steps', () => {
+  test('the allocator never allocates a cache way twice, loses a way or overlaps masks between writes', () => {
     fc.assert(
       fc.property(shapes(20, true), scripts(allocations(8)), (shape, actions) => void play(shape, actions)),
       { numRuns: cases(400) },
     );
   });
 
-  test('the allocator moves partitions off ways that other programs take, and never overlaps those ways', () => {
+  test('the allocator moves partitions off cache ways that other programs take, and never overlaps those ways', () => {
     fc.assert(
       fc.property(shapes(16, false), scripts(allocations(6), rebases), (shape, actions) => {
         const state = play({ ...shape, io: 0 }, actions);
@@ -182,7 +182,7 @@ describe('way allocation', () => {
     );
   });
 
-  test('the allocator grants every request that some sequence of moves can satisfy, moving the fewest ways', () => {
+  test('the allocator grants any request that moving partitions can satisfy, and moves the fewest cache ways', () => {
     let compacted = 0;
     let refused = 0;
     fc.assert(
@@ -210,7 +210,7 @@ describe('way allocation', () => {
     assert.ok(compacted > 20 && refused > 20, `compacted ${compacted}, refused ${refused}`);
   });
 
-  test('the allocator promotes every waiting pool member that fits', () => {
+  test('the allocator gives a partition to every run that waits in the shared pool and fits', () => {
     fc.assert(
       fc.property(shapes(16, false), scripts(allocations(4)), (shape, actions) => {
         const last = play({ ...shape, closids: 4 }, [...actions, { kind: 'give', which: 0 }]);
@@ -225,7 +225,7 @@ describe('way allocation', () => {
     );
   });
 
-  test('the allocator grants as many ways as largestAllocation reports, and no more', () => {
+  test('the allocator grants as many cache ways as largestAllocation reports, and no more', () => {
     fc.assert(
       fc.property(shapes(16, true), scripts(allocations(4)), (shape, actions) => {
         const state = play({ ...shape, closids: 40 }, actions);
@@ -296,7 +296,7 @@ describe('packing', () => {
 });
 
 describe('order of moves', () => {
-  test('two adjacent partitions swap without overlapping, and one is briefly narrowed if no way is free', () => {
+  test('two adjacent partitions swap without overlap, and one briefly shrinks if no cache way is free', () => {
     const from = new Map([
       ['a', { start: 0, count: 3 }],
       ['b', { start: 3, count: 3 }],

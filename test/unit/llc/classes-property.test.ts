@@ -55,7 +55,7 @@ interface Called {
   wasOverlapped: boolean;
 }
 
-test('exclusive ways are never shared, no class has only the reserve, and calls report their real cache', async () => {
+test('cache classes never share exclusive ways or get only reserved ways, and calls report their ways', async () => {
   const seen = new Set<string>();
   const property = fc.asyncProperty(
     machine,

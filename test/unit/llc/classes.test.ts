@@ -24,12 +24,12 @@ const OWN_FOUR = { class: 'guaranteed', ways: 4, mask: 0xf, enforcement: 'enforc
 const bestEffort = (ways: number) => ({ ways, yields: { wanted: ways, waiting: 0 } });
 
 describe('class decisions', () => {
-  test("a function's cache class depends only on its own curve", () => {
+  test("a function's cache class depends only on its own slowdown curve", () => {
     const curves = [null, FLAT, STREAMING, SENSITIVE, { ...SENSITIVE, waiting: 0.8 }];
     assert.deepEqual(curves.map(classOf), ['shared', 'shared', 'streaming', 'sensitive', 'sensitive']);
   });
 
-  test('streaming functions get the ways farthest from the reserve', () => {
+  test('streaming functions get the cache ways farthest from the ways reserved for the system', () => {
     const all = { start: 0, count: 12 };
     const divide = (start: number, minBits = 1) =>
       divideClasses(all, { minBits, reserve: { start, count: 2 } }, [STREAMING, SENSITIVE]);
@@ -74,7 +74,7 @@ describe('best-effort classes', () => {
     });
   }
 
-  test('best-effort classes give their CLOSIDs to partitions, and get the CLOSIDs back later', async () => {
+  test('best-effort cache classes give their CLOSIDs to partitions, and get the CLOSIDs back later', async () => {
     await using rig = new Rig({ machine: { closids: 4 } });
     const node = await rig.node('node-a', rig.fs);
     const streaming = await host(rig, node, asking({ curve: STREAMING }));
@@ -99,7 +99,7 @@ describe('best-effort classes', () => {
     assert.equal(await maskOf(rig, streaming.pid), 0x3);
   });
 
-  test('best-effort classes adapt to a run with only mask writes, and a call reports its fewest ways', async () => {
+  test('a cache class shrinks for a run without moving threads, and a call reports its smallest size', async () => {
     await using rig = new Rig();
     const moves: string[] = [];
     const node = await rig.node(
@@ -117,7 +117,7 @@ describe('best-effort classes', () => {
     assert.deepEqual(moves, []);
   });
 
-  test('best-effort classes share the ways of best-effort runs only while their functions are called', async () => {
+  test('best-effort functions share the cache ways of best-effort runs only while being called', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const shared = await host(rig, node);
@@ -134,7 +134,7 @@ describe('best-effort classes', () => {
     );
   });
 
-  test('simultaneous first calls to best-effort classes all wait for the mask write', async () => {
+  test('simultaneous first calls to best-effort functions all wait until the cache masks are written', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const functions = [await host(rig, node), await host(rig, node)];
@@ -142,7 +142,7 @@ describe('best-effort classes', () => {
     assert.deepEqual(await Promise.all(functions.map(call)), [ALL, ALL]);
   });
 
-  test("best-effort classes take a guaranteed run's spare ways, but never its guaranteed ways", async () => {
+  test('best-effort functions take the free cache ways that a run borrowed, but not its guaranteed ways', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const shared = await host(rig, node);
@@ -153,7 +153,7 @@ describe('best-effort classes', () => {
     assert.deepEqual([run.mask, run.enforcement], [0x3, 'enforced']);
   });
 
-  test('partitions are moved so that best-effort classes are not confined to the reserve', async () => {
+  test("partitions are moved if best-effort functions would get only the system's reserved cache ways", async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const shared = await host(rig, node);
@@ -163,7 +163,7 @@ describe('best-effort classes', () => {
     assert.deepEqual([second.mask, (await call(shared)).mask], [0xff, 0xf00]);
   });
 
-  test('the shared class gets its own group if the operator has narrowed the root group', async () => {
+  test('the shared cache class gets its own resctrl group if the operator has narrowed the root group', async () => {
     await using rig = new Rig();
     await rig.fs.write('schemata', 'L3:0=c00\n');
     const node = await rig.node('node-a', rig.fs);
@@ -172,7 +172,7 @@ describe('best-effort classes', () => {
     assert.deepEqual([await maskOf(rig, shared.pid), await rig.mask('')], [0xfff, 0xc00]);
   });
 
-  test('best-effort classes are not narrowed by another node that has no partitions', async () => {
+  test('a second node on the machine does not narrow the cache classes while it has no partitions', async () => {
     await using rig = new Rig();
     const [a, b] = [await rig.node('node-a', rig.fs), await rig.node('node-b', rig.fs)];
     await take(rig, a, { ways: 2 });
@@ -182,7 +182,7 @@ describe('best-effort classes', () => {
     assert.equal(await rig.mask(''), 0xffc);
   });
 
-  test('best-effort classes leave the ways and partitions of another node on the machine alone', async () => {
+  test('best-effort cache classes do not use the cache ways of another node on the same machine', async () => {
     await using rig = new Rig();
     const [a, b] = [await rig.node('node-a', rig.fs), await rig.node('node-b', rig.fs)];
     const sensitive = await host(rig, a, asking({ curve: SENSITIVE }));
@@ -196,7 +196,7 @@ describe('a guarantee', () => {
   const leasesOf = (node: Pick<UnenforcedPartitions, 'view'>) =>
     node.view().domains[0]?.leases.map(({ runId, ways, sensitive }) => [runId, ways, sensitive]);
 
-  test('an idle guarantee shares its ways, and takes them back before the next call', async () => {
+  test('an idle function shares its guaranteed cache ways, and takes them back before its next call', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const [own, shared] = [await host(rig, node, guaranteed(4)), await host(rig, node)];
@@ -217,7 +217,7 @@ describe('a guarantee', () => {
     assert.deepEqual([leasesOf(node), await rig.groups(), await rig.mask('')], [[], [], 0xfff]);
   });
 
-  test('a call reports when its guaranteed ways cannot be taken back in time', async () => {
+  test('a call is reported as sharing the cache if its guaranteed ways cannot be taken back in time', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const own = await host(rig, node, guaranteed(4));
@@ -230,7 +230,7 @@ describe('a guarantee', () => {
     assert.deepEqual(await call(own), OWN_FOUR);
   });
 
-  test('a guarantee is resized next to another partition without moving any thread', async () => {
+  test("a function's guaranteed cache ways are resized beside another partition without moving threads", async () => {
     await using rig = new Rig();
     const moves: string[] = [];
     const node = await rig.node(
@@ -254,7 +254,7 @@ describe('a guarantee', () => {
     assert.deepEqual(moves, []);
   });
 
-  test('a guarantee is best-effort until its ways are free, and no process is confined to the reserve', async () => {
+  test('a function shares all unowned cache ways until its guaranteed ways become free', async () => {
     await using rig = new Rig();
     const watchedPids: number[] = [];
     const masks = new Set<number>();
@@ -277,7 +277,7 @@ describe('a guarantee', () => {
     assert.deepEqual(leasesOf(node), []);
   });
 
-  test('a guarantee does not move a process while a run is using that process', async () => {
+  test("a process is not moved to its function's guaranteed cache ways while a run uses the process", async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const own = await host(rig, node);
@@ -290,7 +290,7 @@ describe('a guarantee', () => {
     assert.deepEqual([run.recorded.enforcement, (await call(own)).enforcement], ['enforced', 'enforced']);
   });
 
-  test('without resctrl, a guarantee is counted but not enforced', async () => {
+  test("without resctrl, a function's guaranteed cache ways are accounted for but not enforced", async () => {
     const topology = { domains: [{ id: 0, cpus: [0], ways: 12, wayBytes: 1 }] };
     await using node = new UnenforcedPartitions({ reason: 'a test' }, { topology });
     const member = node.joinClass(guaranteed(4));
@@ -302,7 +302,7 @@ describe('a guarantee', () => {
     assert.deepEqual([leasesOf(node), freeWaysOf(node, 0)], [[], 12]);
   });
 
-  test('on the emulator, a guarantee reports its enforcement as emulated', async () => {
+  test("on the resctrl emulator, a function's guaranteed cache ways are reported as emulated", async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs, { emulated: true });
     assert.deepEqual(await call(await host(rig, node, guaranteed(4))), {
@@ -343,7 +343,7 @@ describe('after interference', () => {
     });
   }
 
-  test("a call is reported as not enforced if the root group was widened to cover the call's ways", async () => {
+  test("a call is reported as not isolated if the root group was widened to cover the call's cache ways", async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const own = await host(rig, node, guaranteed(4));
@@ -353,7 +353,7 @@ describe('after interference', () => {
     assert.deepEqual([span.end().enforcement, await call(own)], ['shared', OWN_FOUR]);
   });
 
-  test('a node that restarts after a crash removes its classes and restores the root group', async () => {
+  test('a node that restarts after a crash removes its cache classes and restores the root group', async () => {
     await using rig = new Rig();
     const crashed = await rig.node('node-a', rig.fs);
     for (const request of [guaranteed(4), asking({ curve: STREAMING }), asking({ curve: SENSITIVE })])

@@ -25,7 +25,7 @@ async function statusOf(fs: EmulatedResctrl): Promise<string> {
 }
 
 describe('the emulated resctrl: limits', () => {
-  test('the emulator keeps freed RMIDs in limbo for the configured time', async () => {
+  test('the emulator does not reuse a freed monitoring id until the configured time has passed', async () => {
     const clock = new FakeClock();
     const fs = emulate({ machine: { ...machine, rmids: 3 }, limboMs: 5000 }, { clock });
     await fs.mkdir('a');
@@ -68,7 +68,7 @@ describe('the emulated resctrl: limits', () => {
     assert.ok(!(await emulate({ machine }).list('info/L3')).includes('sparse_masks'));
   });
 
-  test('the emulator refuses a new group when an exclusive group has all ways', async () => {
+  test('the emulator refuses a new group when an exclusive group has all cache ways', async () => {
     const fs = emulate({
       machine: { ...machine, ways: 2, minCbmBits: 2, closids: 2, rmids: 8 },
       limboMs: 1e9,
@@ -89,7 +89,7 @@ describe('the emulated resctrl: limits', () => {
     assert.equal((await refusal(fs.write('schemata', '')))?.code, 'EINVAL');
   });
 
-  test('the emulator enforces a minimum mask length of two ways', async () => {
+  test('the emulator enforces a minimum mask length of two cache ways', async () => {
     const fs = emulate({ machine: { ...machine, minCbmBits: 2 } });
     const error = await refusal(fs.write('schemata', 'L3:0=8\n'));
     assert.equal(error?.lastCmdStatus, 'Need at least 2 bits in the mask');
@@ -109,7 +109,7 @@ describe('the emulated resctrl: limits', () => {
 });
 
 describe('the emulated resctrl: exclusive groups with CDP', () => {
-  test("a code mask conflicts with other groups' data masks, but not with the group's own", async () => {
+  test("with CDP, a code mask conflicts with other groups' data masks, but not with its own group's", async () => {
     const fs = emulate({ machine, cdp: true });
     await fs.mkdir('a');
     await fs.write('a/schemata', 'L3DATA:0=f;1=f\nL3CODE:0=f0;1=f0\n');

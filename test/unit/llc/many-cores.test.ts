@@ -21,7 +21,7 @@ describe('CLOSIDs', () => {
     assert.equal((await take(rig, node, GUARANTEED)).enforcement, 'enforced');
   });
 
-  test('one CLOSID serves a partition in each domain, and its group outlives the creating run', async () => {
+  test('one CLOSID serves a partition in each domain, and its group outlives the run that created it', async () => {
     await using rig = new Rig({ machine: { closids: 3 } });
     const node = await rig.node();
     const left = await take(rig, node, GUARANTEED);
@@ -58,7 +58,7 @@ describe('more best-effort runs than ways', () => {
     });
   }
 
-  test("in any order of run arrivals and departures, no other process can fill a run's guaranteed ways", async () => {
+  test("no other process can fill a run's guaranteed cache ways, however runs arrive and depart", async () => {
     const step = fc.record({
       kind: fc.constantFrom<object>(BEST_EFFORT, BEST_EFFORT, POOLED, { exclusive: true }),
       ways: fc.integer({ min: 1, max: 10 }),

@@ -5,7 +5,7 @@ import { freeWaysOf, Rig, take } from './partitions-rig.ts';
 
 const DOMAIN_8 = [2, 3];
 
-test('a domain that goes offline affects only its own runs', async () => {
+test('an LLC domain that goes offline affects only its own runs', async () => {
   await using rig = new Rig();
   const node = await rig.node();
   const [here, there] = [await take(rig, node), await take(rig, node, { domain: 8 })];
@@ -31,7 +31,7 @@ test('a domain that goes offline affects only its own runs', async () => {
   assert.equal(await rig.mask(''), 0xfff, 'root gets back the ways of the others');
 });
 
-test('no ways are allocated in a domain that has just gone offline', async () => {
+test('no cache ways are allocated in an LLC domain that has just gone offline', async () => {
   await using rig = new Rig();
   const node = await rig.node();
   rig.fs.switchCpus(DOMAIN_8, 'off');
@@ -40,7 +40,7 @@ test('no ways are allocated in a domain that has just gone offline', async () =>
   assert.equal(freeWaysOf(node, 8), 0);
 });
 
-test('a domain that comes online is allocatable, and existing groups are confined to its reserve', async () => {
+test('an LLC domain that comes online is allocatable, and existing groups get only its reserved ways', async () => {
   await using rig = new Rig();
   rig.fs.switchCpus(DOMAIN_8, 'off');
   const node = await rig.node();

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { freeWaysOf, Rig, redetect, take } from './partitions-rig.ts';
 
 describe('other programs', () => {
-  test("the partition manager leaves other programs' groups and ways alone", async () => {
+  test("the partition manager leaves other programs' resctrl groups and cache ways unchanged", async () => {
     await using rig = new Rig();
     await rig.fs.mkdir('theirs');
     await rig.fs.write('theirs/schemata', 'L3:0=f\n');
@@ -39,7 +39,7 @@ describe('other programs', () => {
     assert.equal(await rig.mask(''), 0xff0);
   });
 
-  test('a partition moves when another program takes its ways', async () => {
+  test("a partition moves when another program takes the partition's cache ways", async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node, { ways: 4 });
@@ -57,7 +57,7 @@ describe('other programs', () => {
     assert.deepEqual(await rig.groups(), ['theirs']);
   });
 
-  test('a run is shared or unenforced when other programs hold the CLOSIDs', async () => {
+  test('a run gets shared or unenforced cache ways when other programs hold the CLOSIDs', async () => {
     await using rig = new Rig({ machine: { closids: 3 } });
     await rig.fs.mkdir('one');
     const node = await rig.node();
@@ -73,7 +73,7 @@ describe('other programs', () => {
     assert.ok(rig.log.some(({ level }) => level === 'warn'));
   });
 
-  test('a group that another program removed is detected on process entry or during maintenance', async () => {
+  test('the removal of a group by another program is detected when a process enters or in maintenance', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const [a, b, c] = [

@@ -360,7 +360,7 @@ describe('PartitionManager', () => {
     assert.equal(freeWaysOf(node, 0), 10);
   });
 
-  test('the partition manager grants an unenforced lease with a reason if the lock is held elsewhere', async () => {
+  test('the partition manager grants unenforced cache ways and says why if another program has the lock', async () => {
     await using rig = new Rig();
     let isHeldElsewhere = false;
     const fs = watched(rig);
@@ -405,7 +405,7 @@ describe('PartitionManager', () => {
     assert.deepEqual(await rig.groups(), []);
   });
 
-  test('the partition manager restores a root group mask that was set while nothing was allocated', async () => {
+  test('after a run, the root group gets back the mask that the operator had set before the run', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     await rig.fs.write('schemata', 'L3:0=ff0\n');

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { freeWaysOf, Rig, take } from './partitions-rig.ts';
 
 describe('a shortage of monitoring ids', () => {
-  test('the partition manager waits for a monitoring id that is in limbo', async () => {
+  test('the partition manager waits for a freed monitoring id to become reusable', async () => {
     await using rig = new Rig({ machine: { rmids: 2 }, limboMs: 300 });
     const node = await rig.node();
     await node.release(await take(rig, node));
@@ -11,7 +11,7 @@ describe('a shortage of monitoring ids', () => {
     assert.equal(lease.enforcement, 'enforced');
   });
 
-  test('a run waits in the pool while monitoring ids are short, and is promoted afterwards', async () => {
+  test('a run waits in the shared pool while no monitoring id is free, and gets a partition afterwards', async () => {
     await using rig = new Rig({ machine: { rmids: 4 }, limboMs: Number.POSITIVE_INFINITY });
     const node = await rig.node();
     const pooled = await take(rig, node, { sensitive: false });
@@ -27,7 +27,7 @@ describe('a shortage of monitoring ids', () => {
     assert.equal(pooled.enforcement, 'shared');
   });
 
-  test('a run is unenforced if there is no monitoring id for either a partition or the pool', async () => {
+  test("a run's cache ways are not enforced if no monitoring id is free for a partition or the pool", async () => {
     await using rig = new Rig({ machine: { rmids: 1 } });
     const node = await rig.node();
     const lease = await take(rig, node);
@@ -63,7 +63,7 @@ describe('the loss of resctrl', () => {
     assert.deepEqual(await rig.groups(), []);
   });
 
-  test('a request that discovers the loss of resctrl still succeeds', async () => {
+  test('a request for cache ways succeeds even if it finds that resctrl has been unmounted', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const held = await take(rig, node);
@@ -96,7 +96,7 @@ describe('the loss of resctrl', () => {
 });
 
 describe('after a crash', () => {
-  test('after a crash, a node removes its own groups, restores the root group, and leaves other groups', async () => {
+  test('after a crash, a node removes its own groups, restores the root group, and keeps other groups', async () => {
     await using rig = new Rig();
     await rig.fs.mkdir('theirs');
     await rig.fs.write('theirs/schemata', 'L3:0=1\n');

@@ -40,7 +40,7 @@ describe('a dedicated partition', () => {
     assert.equal((await redetect(node, lease)).enforcement, 'enforced');
   });
 
-  test('verification reports no stray threads when threads start and exit meanwhile', async () => {
+  test('partition verification reports no misplaced threads if threads start and exit during the check', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node);
@@ -58,7 +58,7 @@ describe('a dedicated partition', () => {
     assert.deepEqual(await redetect(node, lease), { enforcement: 'enforced', reason: null });
   });
 
-  test('verification skips a process that has not entered its partition yet', async () => {
+  test('partition verification skips a process that has not entered its partition yet', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node);
@@ -69,7 +69,7 @@ describe('a dedicated partition', () => {
     assert.deepEqual(lease.recorded, { enforcement: 'enforced', reason: null });
   });
 
-  test('a partition is moved to make room, and its processes never share a way during the move', async () => {
+  test('a partition is moved to make room, and its processes never share a cache way during the move', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const leases = [];
@@ -92,7 +92,7 @@ describe('a dedicated partition', () => {
     assert.equal((await redetect(node, leases[1] ?? large)).enforcement, 'enforced');
   });
 
-  test('a partition has the same ways for data and code with CDP, and leaves memory bandwidth alone', async () => {
+  test('with CDP, a partition has the same cache ways for data and code, and no bandwidth limit is set', async () => {
     await using rig = new Rig({
       cdp: true,
       machine: { mba: { closids: 8, minBandwidth: 10, granularity: 10 } },
@@ -105,7 +105,7 @@ describe('a dedicated partition', () => {
     assert.match(schemata, /MB:0=\s*100;8=\s*100/);
   });
 
-  test('a partition respects the minimum mask length and avoids ways shared with I/O', async () => {
+  test('a partition respects the minimum mask length and avoids cache ways shared with I/O', async () => {
     await using rig = new Rig({ machine: { minCbmBits: 2, shareableBits: 0xc00 } });
     const node = await rig.node();
     const lease = await take(rig, node, { ways: 1 });
@@ -113,7 +113,7 @@ describe('a dedicated partition', () => {
     assert.equal(await rig.mask(''), 0xffc);
   });
 
-  test('a partition is refused when no ways are free', async () => {
+  test('a partition is refused when no cache ways are free', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     await take(rig, node, { ways: 7 });
@@ -127,7 +127,7 @@ describe('a dedicated partition', () => {
 });
 
 describe('the pool', () => {
-  test('the pool puts all cache-insensitive runs in one group', async () => {
+  test('all cache-insensitive runs share one resctrl group, the pool', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const a = await take(rig, node, { sensitive: false });
@@ -183,7 +183,7 @@ describe('the pool', () => {
     ]);
   });
 
-  test('a run waits for a CLOSID in the pool, and is then promoted together with its descendants', async () => {
+  test('a run waits in the shared pool for a CLOSID, then moves to a partition with its descendants', async () => {
     await using rig = new Rig({ machine: { closids: 4 } });
     const node = await rig.node();
     const a = await take(rig, node);
@@ -207,7 +207,7 @@ describe('the pool', () => {
     assert.equal((await redetect(node, other)).enforcement, 'shared');
   });
 
-  test('the pool is replaced by a partition when its last member is promoted', async () => {
+  test('the shared pool is removed when its last run moves to a partition', async () => {
     await using rig = new Rig({ machine: { closids: 3 } });
     const node = await rig.node();
     const a = await take(rig, node, { ways: 5 });
@@ -274,7 +274,7 @@ describe('the memory bandwidth of a run', () => {
     assert.deepEqual([shares.bandwidthPercent, await bandwidth(rig, shares)], [null, [100, 100]]);
   });
 
-  test("a run's bandwidth is limited when the run is promoted to a partition", async () => {
+  test("a run's memory bandwidth is limited when the run moves from the shared pool to a partition", async () => {
     const counter = { moved: 0 };
     await using rig = rigWith(counter, { machine: { closids: 3 } });
     const node = await warmedUp(rig, counter);

@@ -45,45 +45,45 @@ async function detect(kernel: FakeKernel) {
 }
 
 describe('detection of resctrl', () => {
-  test('detection accepts a resctrl mount that supports L3 allocation', async () => {
+  test('resctrl detection accepts a mount that supports L3 allocation', async () => {
     const found = await detect({ flags: 'cat_l3', mount: mountLine(), files: L3 });
     assert.equal(found.kind, 'usable');
     assert.ok(found.kind === 'usable' && found.root.endsWith(ROOT) && !found.cdp);
   });
 
-  test('detection accepts any mount point, CDP, and a CPU without the feature flag (Haswell)', async () => {
+  test('resctrl detection accepts any mount point, CDP, and a CPU without the feature flag (Haswell)', async () => {
     const files = { schemata: '', 'info/L3DATA/num_closids': '2\n', 'info/L3CODE/num_closids': '2\n' };
     const found = await detect({ mount: mountLine('/mnt/resctrl', 'rw,cdp'), files });
     assert.ok(found.kind === 'usable' && found.root.endsWith('/mnt/resctrl') && found.cdp);
   });
 
-  test('detection explains how to mount resctrl', async () => {
+  test('resctrl detection explains how to mount resctrl', async () => {
     const found = await detect({ flags: 'cat_l3' });
     assert.equal(found.kind, 'not-mounted');
     assert.match(found.message, /run "mount -t resctrl resctrl \/sys\/fs\/resctrl"/);
     assert.equal((await detect({ model: 63 })).kind, 'not-mounted');
   });
 
-  test('detection reports a read-only mount as not permitted', async () => {
+  test('resctrl detection reports a read-only mount as not permitted', async () => {
     const readOnly = await detect({ mount: mountLine(ROOT, 'ro'), files: L3 });
     assert.equal(readOnly.kind, 'not-permitted');
     assert.match(readOnly.message, /as root/);
   });
 
-  test('detection does not mistake the rdtscp flag for cache allocation', async () => {
+  test('resctrl detection does not mistake the rdtscp flag for cache allocation', async () => {
     const found = await detect({ flags: 'rdtscp rdt_a mba', registered: false });
     assert.equal(found.kind, 'cpu-lacks-cat');
     assert.doesNotMatch(found.message, /hypervisor/);
     assert.match((await detect({ flags: 'hypervisor', registered: false })).message, /hypervisor/);
   });
 
-  test('detection recognizes a kernel that was built without resctrl', async () => {
+  test('resctrl detection recognizes a kernel that was built without resctrl', async () => {
     const found = await detect({ flags: 'cat_l3', registered: false });
     assert.equal(found.kind, 'kernel-lacks-resctrl');
     assert.match(found.message, /CONFIG_X86_CPU_RESCTRL/);
   });
 
-  test('detection reports that Skylake-X needs a boot option', async () => {
+  test('resctrl detection reports that Skylake-X needs a boot option', async () => {
     const files = { schemata: 'MB:0=100\n', 'info/MB/num_closids': '8\n' };
     const skylake = { flags: 'cat_l3', model: 85 };
     for (const kernel of [
@@ -100,17 +100,17 @@ describe('detection of resctrl', () => {
     assert.equal((await detect({ flags: 'cat_l3', cmdline: 'rdt=!l3cat' })).kind, 'disabled-at-boot');
   });
 
-  test('detection recognizes a mount that supports only monitoring or bandwidth throttling', async () => {
+  test('resctrl detection recognizes a mount that supports only monitoring or bandwidth throttling', async () => {
     const files = { schemata: 'MB:0=100\n', 'info/MB/num_closids': '8\n', 'info/L3_MON/num_rmids': '64\n' };
     assert.equal((await detect({ mount: mountLine(), files })).kind, 'no-l3-allocation');
   });
 
-  test("detection requires at least one CLOSID besides the root group's", async () => {
+  test("resctrl detection requires at least one CLOSID besides the root group's", async () => {
     const files = { ...L3, 'info/L3/num_closids': '1\n' };
     assert.equal((await detect({ mount: mountLine(), files })).kind, 'no-free-closids');
   });
 
-  test('detection returns a result even without procfs', async () => {
+  test('resctrl detection returns a result even without procfs', async () => {
     const found = await detectResctrl({ procRoot: '/nowhere' });
     assert.equal(found.kind, 'cpu-lacks-cat');
   });

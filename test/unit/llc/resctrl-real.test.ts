@@ -154,7 +154,7 @@ describe('the lock of the real directory', () => {
     await fs.locked(async () => {});
   });
 
-  test('the lock is freed when its holder is killed, and reported as lost when its helper is killed', async () => {
+  test('the lock is freed if its holder is killed, and is reported lost if its helper process is killed', async () => {
     await using directory = await Directory.create();
     const flock = new URL('../../../node/os/flock.ts', import.meta.url).href;
     const program = `
@@ -227,7 +227,7 @@ describe('ResctrlLock', () => {
     assert.deepEqual([a?.status, b?.status, c?.status], ['fulfilled', 'rejected', 'fulfilled']);
   });
 
-  test('ResctrlLock takes the outer lock, and runs the fallback in order if the outer lock is refused', async () => {
+  test('ResctrlLock takes the cross-process lock, and runs the fallback in order if it cannot', async () => {
     const log: string[] = [];
     let refusals = 2;
     const lock = new ResctrlLock({

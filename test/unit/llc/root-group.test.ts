@@ -16,7 +16,7 @@ const theirs = async (rig: Rig): Promise<void> => {
 };
 
 describe('the root group', () => {
-  test('the root group regains all ways after another program leaves, in the next round or on stop', async () => {
+  test("the root group regains all cache ways after another program's group is removed", async () => {
     for (const end of ['next round', 'stop'] as const) {
       await using rig = new Rig();
       await theirs(rig);
@@ -32,7 +32,7 @@ describe('the root group', () => {
     }
   });
 
-  test('the root group regains all ways after another program came and went while ways were allocated', async () => {
+  test("the root group regains all cache ways if another program's group came and went during a run", async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node);

@@ -33,7 +33,7 @@ describe('spare ways', () => {
     return { ...domain, partitions: domain.partitions.filter((each) => each.id !== id) };
   };
 
-  test('spare ways are divided to minimize the total slowdown of both neighbouring partitions', () => {
+  test("free cache ways between two partitions are divided to minimize the partitions' total slowdown", () => {
     const domain = without(domainWith(2, 6, 2), 'r1');
     const curves = { r0: falling(4, 0.1), r2: falling(12, 0.05) };
     const spans = spareSpans(domain, new Map(Object.entries(curves)));
@@ -41,19 +41,19 @@ describe('spare ways', () => {
     assert.deepEqual(spans.get('r2'), { start: 4, count: 6 }, 'what is left');
   });
 
-  test('spare ways go only to an adjacent partition whose curve gains from more ways', () => {
+  test('free cache ways go only to an adjacent partition that is predicted to gain from more ways', () => {
     const domain = domainWith(2, 2);
     assert.equal(spareSpans(domain, new Map([['r1', falling(2, 0.1)]])).size, 0);
     assert.equal(spareSpans(domain, new Map([['r0', falling(9, 0.1)]])).size, 0, 'it has no gap beside it');
   });
 
-  test('spare ways extend past a flat part of the curve to reach a steep drop in slowdown', () => {
+  test('a partition borrows enough free cache ways to pass a flat part of its slowdown curve', () => {
     const cliff = Array.from({ length: 12 }, (_, i) => (i < 7 ? 1.8 : 1));
     assert.deepEqual(spareSpans(domainWith(3), new Map([['r0', cliff]])).get('r0'), { start: 0, count: 8 });
   });
 });
 
-test('spare ways are withdrawn if an intermediate move uses them, even if they end up free', () => {
+test('a partition returns borrowed cache ways if another partition needs them briefly during a move', () => {
   const domain = domainWith(2);
   const wide = { start: 0, count: 6 };
   const move = (holder: string, start: number) => ({
@@ -71,7 +71,7 @@ test('spare ways are withdrawn if an intermediate move uses them, even if they e
 describe('a partition', () => {
   const slowdowns = falling(12, 0.1);
 
-  test('a partition fills adjacent free ways until those ways are allocated', async () => {
+  test('a partition uses adjacent free cache ways until those ways are allocated', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const first = await take(rig, node, { ways: 2, slowdowns });
@@ -92,7 +92,7 @@ describe('a partition', () => {
     assert.equal(await rig.mask(''), 0xfff);
   });
 
-  test('a partition gives up spare ways that another program takes', async () => {
+  test('a partition stops using borrowed cache ways when another program takes those ways', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node, { ways: 2, slowdowns });
@@ -103,7 +103,7 @@ describe('a partition', () => {
     assert.equal(lease.mask, 0xf);
   });
 
-  test('a partition is still verified while it has spare ways', async () => {
+  test("an outside change to a partition's mask is detected even while it borrows free cache ways", async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node, { ways: 2, slowdowns });
@@ -113,7 +113,7 @@ describe('a partition', () => {
     assert.match((await redetect(node, lease)).reason ?? '', /has mask 3, not 3ff/);
   });
 
-  test('a partition keeps its mask and does not retry when the kernel rejects spare ways', async () => {
+  test('a partition keeps its mask and does not retry when the kernel rejects a wider mask', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node, { ways: 2, slowdowns });
@@ -129,7 +129,7 @@ describe('a partition', () => {
     assert.deepEqual([refused, lease.mask, await rig.mask(lease.group ?? '')], [1, 0x3, 0x3]);
   });
 
-  test('a partition reports the number of ways that it had for nearly all of its lifetime', async () => {
+  test('a partition reports the number of cache ways that it had for nearly all of its lifetime', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const lease = await take(rig, node, { ways: 2, slowdowns });
@@ -141,7 +141,7 @@ describe('a partition', () => {
     assert.equal(lease.usualWays, 10);
   });
 
-  test('partitions with spare ways never overlap, in any order of arrivals and departures', async () => {
+  test('partitions that borrow free cache ways never overlap, however runs arrive and depart', async () => {
     const step = fc.record({
       ways: fc.integer({ min: 1, max: 6 }),
       sensitive: fc.boolean(),

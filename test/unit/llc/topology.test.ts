@@ -241,7 +241,7 @@ describe('server topologies', () => {
     return machine;
   }
 
-  test('a server reports L2, inclusiveness and cores, and ignores memory-only or fake NUMA nodes', async () => {
+  test('topology discovery reports L2, inclusiveness and cores, and ignores CPU-less or fake NUMA nodes', async () => {
     await using machine = await server(x86('GenuineIntel', 6, 143), ['0-7', '0-7', ''], '0-4');
     const domain = { id: 0, cpus: [0, 1, 2, 3, 4], cores: 4 };
     assert.deepEqual((await machine.discover()).domains, [

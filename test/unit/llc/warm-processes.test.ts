@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Rig, take } from './partitions-rig.ts';
 
-test('a run stays enforced if it is verified while only some of its processes have been moved', async () => {
+test("a run's partition stays enforced if it is checked while its processes enter one by one", async () => {
   await using rig = new Rig();
   const node = await rig.node();
   const handler = rig.processes.fork();
@@ -19,7 +19,7 @@ test('a run stays enforced if it is verified while only some of its processes ha
   assert.equal(lease.recorded.enforcement, 'enforced');
 });
 
-test('a run becomes unenforced if one of its child processes never enters the partition', async () => {
+test("a run's partition is reported as not enforced if a child process never enters the partition", async () => {
   await using rig = new Rig();
   const node = await rig.node();
   const handler = rig.processes.fork();
@@ -31,7 +31,7 @@ test('a run becomes unenforced if one of its child processes never enters the pa
   assert.equal(lease.recorded.enforcement, 'unenforced');
 });
 
-test('runs that share a process are recorded as shared', async () => {
+test('runs that share a process are recorded as sharing their cache ways', async () => {
   for (const sensitive of [false, true]) {
     await using rig = new Rig();
     const node = await rig.node();

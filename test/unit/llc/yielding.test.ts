@@ -41,7 +41,7 @@ describe('a best-effort run', () => {
     gives: fc.boolean(),
   });
 
-  test('a best-effort run yields its ways, so that guaranteed runs always get all their ways', () => {
+  test('a best-effort run gives up cache ways, so guaranteed runs always get all their ways', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), fc.constantFrom(1, 2), (steps, minBits) => {
         let state = opened(minBits);
@@ -81,7 +81,7 @@ describe('a best-effort run', () => {
     );
   });
 
-  test('a best-effort run keeps all of its ways while there are enough ways for every run', () => {
+  test('a best-effort run keeps all of its cache ways while there are enough ways for every run', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 8 }), (steps) => {
         let state = opened();
@@ -110,7 +110,7 @@ describe('best-effort runs with too few ways', () => {
     return lease;
   };
 
-  test('best-effort runs share scarce ways, and give up ways to a guaranteed run', async () => {
+  test('best-effort runs share scarce cache ways, and give up ways to a guaranteed run', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const first = await start(rig, node, yields(5));
@@ -139,7 +139,7 @@ describe('best-effort runs with too few ways', () => {
     assert.equal(first.usualWays, null);
   });
 
-  test('when ways are scarce, streaming and cache-sensitive best-effort runs get separate masks', async () => {
+  test('when cache ways are scarce, streaming and cache-sensitive best-effort runs get separate masks', async () => {
     await using rig = new Rig();
     const node = await rig.node();
     const flat = Array.from({ length: WAYS }, () => 1);
@@ -188,7 +188,7 @@ describe('best-effort runs with too few ways', () => {
     );
   });
 
-  test('best-effort runs that share ways are counted the same with and without enforcement', async () => {
+  test('without resctrl, best-effort runs still give up cache ways and are never refused', async () => {
     const topology = { domains: [{ id: 0, cpus: [0, 1, 2], ways: 10, wayBytes: 1 }] };
     await using node = new UnenforcedPartitions({ reason: 'a test' }, { topology });
     const ask = (request: Pick<PartitionRequest, 'ways'>, runId: string) =>
