@@ -8,6 +8,7 @@ import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import { unpackTar } from 'modern-tar';
 import { BUNDLE, type DaemonProcess, TestCluster } from '../support/daemon-process.ts';
+import { eventually } from '../support/eventually.ts';
 
 const PLANTED = 'a secret that was planted in the environment';
 const OF_A_FUNCTION = 'a secret of a function';
@@ -42,6 +43,11 @@ test('a support bundle has no secrets, and describes a node with a master, witho
   const node = await cluster.follower();
   const secret = { S: Buffer.from(OF_A_FUNCTION).toString('base64') };
   await node.upload('f.sh', 'echo', { command: 'sh', name: 'f', secrets: JSON.stringify(secret) });
+  // The upload needs the cluster key only at a quorum, so this follower may receive it later.
+  await eventually(
+    'the cluster key',
+    async () => JSON.parse(await readFile(join(node.dataDir, 'cluster-key'), 'utf8')).keys.length > 0,
+  );
   // After the restart, the node's log goes to a file, as it does under many supervisors.
   await node.kill('SIGKILL');
   const logFile = join(node.dataDir, '..', 'node.log');
