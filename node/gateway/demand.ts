@@ -7,7 +7,7 @@
 export const START_CALLS_PER_SECOND = 500;
 const STOP_CALLS_PER_SECOND = 50;
 export const QUIET_SECONDS = 60;
-/** A gateway keeps about three CPUs busy when handlers are very short. */
+/** Leaves most CPUs to the handlers. The ratio is an estimate: it has been measured on two CPUs only. */
 const CPUS_PER_GATEWAY = 4;
 const MAX_AUTOMATIC = 16;
 
