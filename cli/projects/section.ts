@@ -1,7 +1,6 @@
 /**
  * A place in a project file. References are resolved only when a value is read, so the user is never asked for a value
- * that fsched does not use. A section remembers which keys were read, and `reportRest` lists all others, so an unknown
- * property cannot be ignored by accident.
+ * that fsched does not use. A section remembers which keys were read, which verdicts.ts checks.
  */
 import {
   type Data,
@@ -27,6 +26,7 @@ export class Section {
   readonly raw: Data;
   readonly #resolve: Resolve;
   readonly #children = new Map<string, Section>();
+  #items: readonly Section[] | undefined;
 
   constructor(raw: Data, path: string, reading: Reading, resolve: Resolve) {
     this.raw = raw;
@@ -56,6 +56,10 @@ export class Section {
     return child;
   }
 
+  wasRead(key: string): boolean {
+    return this.#children.has(key);
+  }
+
   /** This section if it is set, and otherwise the fallback. */
   or(fallback: Section): Section {
     return this.isSet ? this : fallback;
@@ -69,7 +73,8 @@ export class Section {
   items(): readonly Section[] {
     const { value } = this;
     if (!isList(value)) return value == null ? [] : [this];
-    return value.map((item, index) => this.with(item, `${this.path}[${index}]`)).filter((item) => item.isSet);
+    this.#items ??= value.map((item, index) => this.with(item, `${this.path}[${index}]`));
+    return this.#items.filter((item) => item.isSet);
   }
 
   /** Returns the value as text, which may contain a placeholder for a value that the user has not given yet. */
