@@ -67,6 +67,10 @@ export class Reading {
     if (!this.#findings.has(path)) this.#findings.set(path, { path, effect });
   }
 
+  isReported(path: string): boolean {
+    return this.#findings.has(path);
+  }
+
   /** The user's value for `key`, if there is one. */
   given(key: string): string | undefined {
     this.knownKeys.add(key);

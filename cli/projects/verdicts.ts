@@ -55,7 +55,8 @@ const UNKNOWN = listed('unknown to fsched, and not applied; check its spelling a
 /** Lists or refuses the keys under `section`. Only a `byValue` verdict asks for a value. Throws `ProjectError`. */
 export function judge(section: Section, verdict: Verdict, wasRead = true): void {
   const { reading } = section;
-  if (section.raw == null) return;
+  // A key that the reader has listed itself is left out as a whole, so its parts need no verdicts.
+  if (section.raw == null || reading.isReported(section.path)) return;
   switch (verdict.kind) {
     case 'no effect':
       return;
@@ -77,6 +78,7 @@ export function judge(section: Section, verdict: Verdict, wasRead = true): void 
     default:
       if (reading.unasked(() => isSettled(section)))
         reading.attempt(() => judgeParts(section, verdict, wasRead));
+      else judge(section, TRANSLATED, wasRead);
   }
 }
 
