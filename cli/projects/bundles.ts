@@ -5,7 +5,7 @@ import { ignoreRules, packDirectory } from '../../node/bundle/pack.ts';
 import { checkEnclosingWorkspace } from '../../node/environments/enclosing-workspace.ts';
 import { ProjectError } from './document.ts';
 import { addLayers, inspectLayer, writeGenerated } from './layers.ts';
-import { excludedBy } from './patterns.ts';
+import { MANIFEST, selectedBy } from './patterns.ts';
 import type { Code, PlannedFunction } from './plan.ts';
 import type { Finding } from './reading.ts';
 import { SAM_CONFIG_FILES } from './sam/samconfig.ts';
@@ -45,15 +45,18 @@ export async function bundleCode(
   const staged = join(scratch, 'code');
   const archive = join(scratch, 'code.tar.gz');
   mkdirSync(staged, { recursive: true });
+  let isWanted = (_: string) => false;
   if (code.type === 'inline') writeGenerated(join(staged, code.file), code.text);
   else {
     const source = realpathSync(resolve(project.root, code.path));
     if (!statSync(source).isDirectory()) return source;
     const enclosing = checkEnclosingWorkspace(source);
     if (!enclosing.ok) throw new ProjectError(enclosing.error);
-    const excludes = exclusionsOf(source, code.patterns, project);
-    if (code.layers.length === 0) return await pack(source, archive, excludes);
-    const isIgnored = ignoreRules(source);
+    const selection = selectionOf(source, code.patterns, project);
+    const { excludes } = selection;
+    isWanted = selection.isWanted;
+    if (code.layers.length === 0) return await pack(source, archive, excludes, isWanted);
+    const isIgnored = ignoreRules(source, isWanted);
     const filter = (path: string): boolean => {
       const entry = [relative(source, path), lstatSync(path).isDirectory()] as const;
       return path === source || !(excludes(...entry) || isIgnored(...entry));
@@ -61,28 +64,34 @@ export async function bundleCode(
     cpSync(source, staged, { recursive: true, preserveTimestamps: true, verbatimSymlinks: true, filter });
   }
   addLayers(code.layers, project.root, staged);
-  return await pack(staged, archive);
+  return await pack(staged, archive, undefined, isWanted);
 }
 
 type Excludes = (path: string, isDirectory: boolean) => boolean;
 
 /**
- * Returns the filter for files to exclude from a bundle. The project file is excluded, so that editing one function's
- * settings does not change every function's bundle.
+ * Returns the filters for a bundle. The project file is excluded, so that editing one function's settings does not
+ * change every function's bundle. A pattern can include it, and also a file that is left out by default, such as .env.
  */
-function exclusionsOf(source: string, patterns: readonly string[], { root, file }: ProjectFiles): Excludes {
+function selectionOf(source: string, patterns: readonly string[], { root, file }: ProjectFiles) {
   const projectFiles = new Set([file, ...TOOL_FILES].map((name) => relative(source, join(root, name))));
-  const isExcluded = excludedBy(patterns);
-  // A later pattern may re-include a file inside an excluded directory.
-  const mayInclude = patterns.some((pattern) => !pattern.startsWith('!'));
-  return (path, isDirectory) =>
-    projectFiles.has(path) ||
+  const selects = selectedBy(patterns);
+  const inProject = (path: string): string => join(relative(root, source), path);
+  const isWanted = (path: string): boolean => selects(inProject(path)) === true;
+  const excludes: Excludes = (path, isDirectory) =>
+    (projectFiles.has(path) && (isDirectory || !isWanted(path))) ||
     basename(path) === '__pycache__' ||
-    (isDirectory ? !mayInclude && patterns.includes(`!${path}/**`) : isExcluded(path));
+    (!MANIFEST.test(path) && selects(inProject(path), isDirectory) === false);
+  return { excludes, isWanted };
 }
 
-async function pack(directory: string, archive: string, excludes?: Excludes): Promise<string> {
-  const packed = await packDirectory(directory, archive, undefined, excludes);
+async function pack(
+  directory: string,
+  archive: string,
+  excludes?: Excludes,
+  isWanted?: (file: string) => boolean,
+): Promise<string> {
+  const packed = await packDirectory(directory, archive, undefined, excludes, isWanted);
   if (!packed.ok) throw new ProjectError(packed.error);
   return archive;
 }

@@ -1,33 +1,37 @@
-/** The Serverless Framework's `package.patterns`. */
+/** The Serverless Framework's `package.patterns`, matched with the library that the framework uses. */
 import { posix } from 'node:path';
+import picomatch from 'picomatch';
 
 /**
- * Dependency manifests are never excluded. The framework packs installed dependencies, but fsched installs them from
- * these files.
+ * Matches the files from which fsched installs dependencies. Patterns never exclude them, because the framework packs
+ * installed dependencies instead.
  */
-const MANIFEST =
-  /^(?:package(?:-lock)?\.json|npm-shrinkwrap\.json|yarn\.lock|\.npmrc|tsconfig.*\.json|requirements.*\.txt|pyproject\.toml|(?:uv|poetry)\.lock)$/;
+export const MANIFEST =
+  /^(?:package(?:-lock)?\.json|npm-shrinkwrap\.json|pnpm-(?:lock|workspace)\.yaml|\.npmrc|tsconfig.*\.json|requirements.*\.txt|(?:pyproject|pylock|uv)\.toml|Pipfile|(?:yarn|uv|poetry|pdm|Pipfile)\.lock)$/;
 
 /**
- * Replaces the leading dot of each path component with a look-alike character. The Serverless Framework's wildcards
- * match names that start with a dot, but Node's wildcards do not.
+ * Returns the decision of the last pattern that matches a file: false if it starts with `!`, true if it does not, and
+ * undefined if none matches. For a directory, false means that every file in it is excluded.
  */
-const undotted = (path: string): string => path.replace(/^(?:\.\/)+/, '').replace(/(^|[/{,])\./g, '$1\u2024');
+export function selectedBy(patterns: readonly string[]) {
+  const rules = patterns.flatMap((pattern) => {
+    const glob = pattern.replace(/^!?(?:\.\/)*/, '');
+    if (glob === '') return [];
+    const includes = !pattern.startsWith('!');
+    const matches = picomatch(glob, { dot: true });
+    const { base } = picomatch.scan(glob);
+    const decides = (directory: string): boolean =>
+      includes
+        ? base === '' || `${base}/`.startsWith(`${directory}/`) || directory.startsWith(`${base}/`)
+        : /(?:^|\/)\*\*$/.test(glob) && matches(directory);
+    return [{ includes, matches, decides }];
+  });
+  return (path: string, isDirectory = false): boolean | undefined =>
+    rules.findLast(({ matches, decides }) => (isDirectory ? decides(path) : matches(path)))?.includes;
+}
 
-/**
- * Returns a predicate for excluded files. A file is excluded if the last pattern that matches the file or one of its
- * parent directories starts with `!`.
- */
-export function excludedBy(patterns: readonly string[]): (file: string) => boolean {
-  const rules = patterns.map((pattern) => ({
-    excludes: pattern.startsWith('!'),
-    glob: undotted(pattern.replace(/^!/, '').replace(/\/$/, '')),
-  }));
-  return (file) => {
-    if (MANIFEST.test(file)) return false;
-    const path = undotted(file);
-    const matches = (glob: string): boolean =>
-      posix.matchesGlob(path, glob) || (!glob.endsWith('*') && posix.matchesGlob(path, `${glob}/**`));
-    return rules.findLast(({ glob }) => matches(glob))?.excludes ?? false;
-  };
+/** The framework does not enter a directory that an excluding pattern names without a wildcard in its last part. */
+export function withDirectories(pattern: string): string[] {
+  const isLiteral = pattern.startsWith('!') && !picomatch.scan(posix.basename(pattern.slice(1))).isGlob;
+  return isLiteral ? [pattern, `${pattern.replace(/\/$/, '')}/**`] : [pattern];
 }

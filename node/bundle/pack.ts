@@ -19,11 +19,12 @@ export async function packDirectory(
   targetFile: string,
   onProgress?: TarOptions['onProgress'],
   alsoExcludes?: TarOptions['excludes'],
+  isWanted?: (file: string) => boolean,
 ): Promise<Outcome<PackProgress, string>> {
   try {
     const root = realpathSync(directory);
     const target = join(realpathSync(dirname(targetFile)), basename(targetFile));
-    const isIgnored = ignoreRules(root);
+    const isIgnored = ignoreRules(root, isWanted);
     const excludes = (path: string, isDirectory: boolean) =>
       join(root, path) === target ||
       alsoExcludes?.(path, isDirectory) === true ||
@@ -38,8 +39,14 @@ export async function packDirectory(
   }
 }
 
-/** As in Git, the nearest ignore file with a matching rule decides. The defaults apply if none has one. */
-export function ignoreRules(root: string): (path: string, isDirectory: boolean) => boolean {
+/**
+ * As in Git, the nearest ignore file with a matching rule decides. The defaults apply if none has one, except to a
+ * file that `isWanted`.
+ */
+export function ignoreRules(
+  root: string,
+  isWanted?: (file: string) => boolean,
+): (path: string, isDirectory: boolean) => boolean {
   const loaded = new Map<string, Ignore | null>();
   const rulesIn = (directory: string): Ignore | null | undefined => {
     if (!loaded.has(directory)) loaded.set(directory, readRules(join(root, directory, IGNORE_FILE)));
@@ -63,7 +70,7 @@ export function ignoreRules(root: string): (path: string, isDirectory: boolean) 
       }
       return false;
     }
-    if (EXCLUDED_NAMES.test(basename(path))) return true;
+    if (EXCLUDED_NAMES.test(basename(path))) return isDirectory || !isWanted?.(path);
     return ENVIRONMENT_MARKERS.some((marker) => existsSync(join(root, path, marker)));
   };
 }

@@ -5,6 +5,7 @@ import { toCorsFields } from '../../../protocols/schema/cors.ts';
 import { type Data, fieldOf, isList, isMapping } from '../document.ts';
 import { imageSettings } from '../image-settings.ts';
 import { assemble, EFFECTS, labelOf, readLimits, readVariables } from '../lambda-parts.ts';
+import { withDirectories } from '../patterns.ts';
 import { type Code, defined, IN_REGISTRY, type Layer, type Plan, type Unit } from '../plan.ts';
 import type { Reading } from '../reading.ts';
 import type { Section } from '../section.ts';
@@ -120,7 +121,7 @@ function readCode(service: Service, definition: Section): Code {
   const packages = [service.root.get('package'), definition.get('package')] as const;
   const texts = (key: string): string[] => packages.flatMap((each) => each.get(key).texts() ?? []);
   const excluded = texts('exclude').map((glob) => (glob.startsWith('!') ? glob.slice(1) : `!${glob}`));
-  const written = [...excluded, ...texts('include'), ...texts('patterns')];
+  const written = [...excluded, ...[...texts('include'), ...texts('patterns')].flatMap(withDirectories)];
   const isCompiled = service.plugins().some((plugin) => COMPILER_PLUGIN.test(plugin.required()));
   if (isCompiled && written.length > 0)
     packages[0].report("its patterns describe a plugin's output; exclude sources with .fschedignore");

@@ -1,7 +1,6 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the variables of serverless.yml look like templates
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { excludedBy } from '../../../cli/projects/patterns.ts';
 import { planOf, read, refusal, serverless, variablesOf } from './read.ts';
 
 const withVariable = (value: string, rest = ''): string =>
@@ -150,11 +149,4 @@ test('plugins, resources, events and keys that fsched does not support are repor
     'provider.iam',
     'resources.Resources.Queue',
   ]);
-});
-
-test('the last matching package pattern decides whether a file is bundled, but manifests always are', () => {
-  const files = ['app.py', 'package.json', 'src/a.py', 'src/.key', 'src/test/b.py', 'docs/.hidden/c'];
-  const kept = (...patterns: string[]) => files.filter((file) => !excludedBy(patterns)(file));
-  assert.deepEqual(kept('!./**', 'src/**', '!src/test'), ['package.json', 'src/a.py', 'src/.key']);
-  assert.deepEqual(kept('!*.py', '!{docs,src/test}/**', '!**/.key'), ['package.json', 'src/a.py']);
 });
