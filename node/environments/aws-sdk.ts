@@ -1,4 +1,5 @@
 /** Finds imports of the AWS SDK, which Lambda provides and functions therefore often do not declare. */
+import { LAYERS_DIRECTORY } from '../../protocols/schema/function.ts';
 import type { BundleFiles } from '../bundle/types.ts';
 
 const MAX_FILES = 2000;
@@ -17,11 +18,31 @@ const NODE_IMPORT = /\b(?:from|import|require)\s{0,4}\(?\s{0,40}["'](@aws-sdk\/[
 /** Matches optional native packages that are not real imports. A bundled SDK only mentions them in error messages. */
 const NOT_PROVIDED = /crt$|signature-v4a$/;
 
+/** These match the path of a file in a layer's package. The group is the package's file or directory name. */
+const IN_LAYER = {
+  python: /^python\/(?:lib\/python3[.\d]+\/site-packages\/)?([^/]+)/,
+  node: /^nodejs\/(?:node\d+\/)?node_modules\/((?:@[^/]+\/)?[^/]+)\//,
+};
+
+/** The packages of the function's layers. As on Lambda, they take precedence over the provided SDK. */
+export function layerPackages({ paths }: BundleFiles, runtime: keyof typeof IN_LAYER): string[] {
+  const names = paths
+    .filter((path) => path.startsWith(`${LAYERS_DIRECTORY}/`))
+    .flatMap((path) => IN_LAYER[runtime].exec(path.slice(LAYERS_DIRECTORY.length + 1))?.[1] ?? []);
+  return [...new Set(names)];
+}
+
+/** A layer's Python packages count, because they are often shared code that relies on Lambda's SDK. */
+const isLayerSource = (path: string): boolean =>
+  path.startsWith(`${LAYERS_DIRECTORY}/`) &&
+  !NOT_DEPLOYED.test(path.slice(LAYERS_DIRECTORY.length).replace('/site-packages/', '/'));
+
 /** Yields the source files that contain one of `words`, those nearest to `entry` first, up to a total size limit. */
 async function* sourcesWith(files: BundleFiles, entry: string, extension: RegExp, words: readonly string[]) {
   const directory = entry.slice(0, entry.lastIndexOf('/') + 1);
   const own = files.paths.filter((path) => extension.test(path) && !NOT_DEPLOYED.test(path));
-  const ordered = new Set([entry, ...own.filter((path) => path.startsWith(directory)), ...own]);
+  const ofLayers = files.paths.filter((path) => extension.test(path) && isLayerSource(path));
+  const ordered = new Set([entry, ...own.filter((path) => path.startsWith(directory)), ...own, ...ofLayers]);
   let remaining = MAX_TOTAL_BYTES;
   for (const path of [...ordered].slice(0, MAX_FILES)) {
     const bytes = Buffer.from((await files.read(path, remaining)) ?? []);
@@ -63,6 +84,7 @@ export async function findNodeSdk(
       const isType = /\b(?:import|export) type [^'";=]*$/.test(before);
       if (!isComment && !isType) found.set(name, path);
     }
+  for (const name of layerPackages(files, 'node')) found.delete(name);
   return found;
 }
 

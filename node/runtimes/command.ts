@@ -22,12 +22,13 @@ export function interpreterCommand(
   flags: readonly string[],
   variables: Readonly<Record<string, string>>,
 ): SandboxCommand {
-  const { codeDirectory, environmentDirectory } = code;
+  const { codeDirectory, environmentDirectory, layers } = code;
   return {
     words: [executable, ...flags],
     variables: {
       FSCHED_CODE_DIR: codeDirectory,
       ...(environmentDirectory !== null && { FSCHED_DEPENDENCIES_DIR: environmentDirectory }),
+      ...(layers !== undefined && { FSCHED_LAYERS_DIR: layers.directory }),
       ...(isLegacy(code) && { FSCHED_LEGACY_RUNTIME: '1' }),
       ...variables,
     },

@@ -30,6 +30,13 @@ export interface SandboxCommand {
   readonly aliases?: Readonly<Record<string, string>>;
 }
 
+/** A function's Lambda layers, as the function sees them. */
+export interface Layers {
+  readonly directory: string;
+  /** The directories in which its interpreter looks for packages, after the function's own. */
+  readonly packages: readonly string[];
+}
+
 /** The directories of a function's code and dependencies, as the sandbox sees them. The caller mounts both. */
 export interface Code {
   readonly codeDirectory: string;
@@ -38,6 +45,7 @@ export interface Code {
   readonly revision?: number;
   /** The directory of a Python function's virtual environment, which refers to the other two. */
   readonly virtualEnvironment?: string | undefined;
+  readonly layers?: Layers | undefined;
 }
 
 /** The installation that a function runs on, and that its dependencies were built for. */

@@ -140,10 +140,12 @@ const legacyFlags = Object.fromEntries(Object.keys(LEGACY_FLAGS).map((flag) => [
   typeof Flag
 >;
 
-/** What a node's sandbox cannot give servers and images, each with the cause. */
+/** What a node's sandbox cannot give functions, each with the cause. */
 export const SandboxLacks = Type.Object({
   writableLayer: Type.Optional(sentence({ maxLength: 1024 })),
   privatePort: Type.Optional(sentence({ maxLength: 1024 })),
+  /** Lambda layers at /opt. */
+  opt: Type.Optional(sentence({ maxLength: 1024 })),
 });
 export type SandboxLacks = Value<typeof SandboxLacks>;
 

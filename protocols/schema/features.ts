@@ -49,6 +49,7 @@ export const FEATURES = {
   storedImages: { level: 5, title: 'stored image layers' },
   runtimeRevisions: { level: 5, title: 'runtime revisions' },
   buildCommands: { level: 5, title: 'build commands and retained builds' },
+  layers: { level: 5, title: 'layers at /opt' },
   oneOffCommands: { level: 5, title: 'release commands and one-off commands' },
 } as const;
 export type Feature = keyof typeof FEATURES;

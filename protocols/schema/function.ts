@@ -124,6 +124,9 @@ export const wantsLayer = (of: { readonly deployment?: Deployment | undefined })
   hasBehaviour(of, 'writableLayer') &&
   (isServer(of) || (of.deployment?.image !== undefined && of.deployment.handler === null));
 
+/** The directory of a bundle that holds the function's merged Lambda layers. It needs the feature `layers`. */
+export const LAYERS_DIRECTORY = '.fsched-layers';
+
 /** File names in the working directory of a build run. */
 export const LOCK_FILE = 'fsched.lock';
 export const ENVIRONMENT_FILE = 'fsched-environment.tar.gz';

@@ -1,7 +1,8 @@
 /** The environment in which a build command and its installers run. */
-import { rmSync, symlinkSync } from 'node:fs';
+import { rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
-import type { CommandRequest } from '../job.ts';
+import { shellQuoted } from '../../lib/shell-quote.ts';
+import type { BuildJob, CommandRequest } from '../job.ts';
 import type { Words, Workspace } from '../workspace.ts';
 
 /** A function's own values of these variables describe where it runs, and would cut the build off from its proxy. */
@@ -47,6 +48,15 @@ export class Shell {
     const ofNpm = npm === undefined ? {} : { npm, npx: join(dirname(npm), 'npx-cli.js') };
     for (const [name, program] of Object.entries({ ...ofNpm, ...command.shell.aliases }))
       this.link(name, program);
+    if (job.step.runtime === 'python' && job.pythonInstaller !== undefined)
+      this.#providePip(job.pythonInstaller);
+  }
+
+  /** The virtual environment has no pip, and the node's own may install for another Python version. */
+  #providePip({ name, words }: BuildJob['installer']): void {
+    const pip = [...words, ...(name === 'uv' ? ['pip'] : [])].map(shellQuoted).join(' ');
+    for (const each of ['pip', 'pip3'])
+      writeFileSync(join(this.#workspace.programs, each), `#!/bin/sh\nexec ${pip} "$@"\n`, { mode: 0o700 });
   }
 
   /** Puts a program first on the PATH. */

@@ -31,12 +31,22 @@ const CARGO_TABLES = ['source', 'registries', 'registry', 'http', 'net'];
 /** Bundler's mirrors and certificates, and credentials, whose keys are host names with `__` for each dot. */
 const BUNDLER_KEY = /^BUNDLE_(?:MIRROR__|SSL_|(?!BUILD__|LOCAL__|GEM__)[A-Z0-9]+__)/;
 
-/** Returns a toolchain that the command's first program needs and the search path lacks, or null. */
+/**
+ * Returns a toolchain that the command needs and the search path lacks, or null. The command needs its first program,
+ * and those that it checks for by starting with `command -v NAME &&`.
+ */
 export function missingToolchain(command: string, searchPath: string): string | null {
+  const isMissing = (name: string) =>
+    !searchPath.split(delimiter).some((each) => existsSync(join(each, name)));
+  const [check, name = ''] = /^\s*command -v ([\w.+-]+)(?: ?> ?\/dev\/null)? &&/.exec(command) ?? [];
+  if (check !== undefined)
+    return TOOLCHAINS.includes(name) && isMissing(name)
+      ? name
+      : missingToolchain(command.slice(check.length), searchPath);
   // Only the first program is certain: a later one may have been installed by the command itself.
   const [, assignments = '', program = ''] = /^\s*((?:\w+=\S*\s+)*)(\S+)/.exec(command) ?? [];
   if (!TOOLCHAINS.includes(program) || /\bPATH=/.test(assignments)) return null;
-  return searchPath.split(delimiter).some((each) => existsSync(join(each, program))) ? null : program;
+  return isMissing(program) ? program : null;
 }
 
 export function addToolchainSettings(settings: OperatorSettings): void {

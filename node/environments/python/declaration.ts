@@ -1,7 +1,7 @@
 /** Chooses the file that declares the dependencies of a Python function. */
 import { basename, dirname, join } from 'node:path';
 import { excludesVersion } from '../../lib/version-range.ts';
-import { findPythonSdk, sdkNotice } from '../aws-sdk.ts';
+import { findPythonSdk, layerPackages, sdkNotice } from '../aws-sdk.ts';
 import { ancestorsOf, type BuildInputs, DependencyError, type Table, tableAt } from '../inputs.ts';
 import { applySettings } from './configuration.ts';
 import { type PythonProject, readInlineMetadata, readOtherFormats, readPyproject } from './project.ts';
@@ -15,6 +15,8 @@ export interface PythonDeclaration extends PythonProject {
   readonly directory: string;
   /** The AWS SDK package that the function imports but does not declare. */
   readonly sdk?: string;
+  /** The entries of the layers' package directories, which the SDK's dependencies must not hide. */
+  readonly ofLayers?: readonly string[];
   readonly isOnlySdk: boolean;
 }
 
@@ -41,7 +43,7 @@ export async function readPythonDeclaration(
         directory: '.',
         source: sdk.file,
         variants: {},
-        sdk: sdk.name,
+        ...sdk.fields,
         isOnlySdk: true,
       }
     );
@@ -51,7 +53,7 @@ export async function readPythonDeclaration(
     runtime: 'python',
     directory: dirname(project.source),
     ...project,
-    ...(sdk && { sdk: sdk.name }),
+    ...sdk?.fields,
     isOnlySdk: false,
   };
 }
@@ -63,17 +65,20 @@ async function findUndeclaredSdk(
   source: string,
 ) {
   const declared = packages.map((line) => parseRequirement(line)?.name);
+  const ofLayers = layerPackages(inputs.files, 'python');
   const vendored = (name: string): string[] =>
     [...VENDOR_DIRECTORIES, ...ancestorsOf(entry)].flatMap((directory) =>
       [`${name}/__init__.py`, `${name}.py`].map((file) => join(directory, file)),
     );
   const isPresent = async (name: string): Promise<boolean> =>
-    declared.includes(name) || (await inputs.existing('.', vendored(name))).length > 0;
+    declared.includes(name) ||
+    ofLayers.includes(name) ||
+    (await inputs.existing('.', vendored(name))).length > 0;
   const sdk = (await isPresent('boto3')) ? null : await findPythonSdk(inputs.files, entry);
   if (sdk === null || (await isPresent(sdk.name))) return null;
   inputs.warn(sdkNotice([sdk.name], sdk.file, source));
   inputs.needsNewNodes = true;
-  return sdk;
+  return { file: sdk.file, fields: { sdk: sdk.name, ...(ofLayers.length > 0 && { ofLayers }) } };
 }
 
 const packagesOf = ({ variants, uv }: PythonProject): string[] =>

@@ -20,7 +20,7 @@ import { normalizeName } from './specifiers.ts';
 const NODE_PACKAGES = 'import site; any(map(site.addsitedir, site.getsitepackages()))\n';
 
 export function pythonInstaller(declaration: PythonDeclaration, workspace: Workspace): Installer {
-  const { sdk, isOnlySdk, uv, ...rest } = declaration;
+  const { sdk, ofLayers = [], isOnlySdk, uv, ...rest } = declaration;
   const target = join(workspace.environment, 'site-packages');
   const side = join(scratchOf(workspace.job.workDirectory), 'sdk');
   const own = isOnlySdk ? null : new PythonInstaller(declaration, workspace, target);
@@ -49,7 +49,7 @@ export function pythonInstaller(declaration: PythonDeclaration, workspace: Works
       own?.install(lock);
       if (sdk !== undefined && isTable(lock.sdk)) {
         sdkInstaller(lock).install(lock.sdk);
-        moveMissing(side, target);
+        moveMissing(side, target, ofLayers);
       }
       if (isOnlySdk) writeFileSync(join(target, NODE_PACKAGES_FILE), NODE_PACKAGES);
       finishSitePackages(target, workspace);
@@ -57,12 +57,12 @@ export function pythonInstaller(declaration: PythonDeclaration, workspace: Works
   };
 }
 
-function moveMissing(from: string, to: string): void {
+function moveMissing(from: string, to: string, ofLayers: readonly string[]): void {
   mkdirSync(to, { recursive: true });
   const distributionOf = (name: string) =>
     name.endsWith('.dist-info') && normalizeName(name.split('-')[0] ?? '');
-  const installed = new Set(readdirSync(to).map(distributionOf).filter(Boolean));
+  const installed = new Set([...readdirSync(to), ...ofLayers].map(distributionOf).filter(Boolean));
   for (const name of readdirSync(from))
-    if (!existsSync(join(to, name)) && !installed.has(distributionOf(name)))
+    if (!existsSync(join(to, name)) && !ofLayers.includes(name) && !installed.has(distributionOf(name)))
       renameSync(join(from, name), join(to, name));
 }

@@ -1,6 +1,6 @@
 /** Reads the bundles of a deployment from the master's cache. */
 
-import type { Runtime } from '../../../protocols/schema/function.ts';
+import { LAYERS_DIRECTORY, type Runtime } from '../../../protocols/schema/function.ts';
 import { CONFIG_FILE, type FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { revisionHas } from '../../../protocols/schema/runtime-revision.ts';
@@ -50,6 +50,8 @@ export interface InspectedCode extends Inspection {
   readonly hints: readonly string[];
   /** The hints that may explain why the function does not start. */
   readonly advice: readonly string[];
+  /** Whether the code has Lambda layers. */
+  readonly hasLayers?: boolean;
   /** Present if the code still has to be built. The handler is unknown until then. */
   readonly pendingBuild?: PendingBuild;
 }
@@ -107,7 +109,13 @@ async function inspectDirectory(
   const isLikeLambda = revisionHas(fields.settings?.runtimeRevision ?? options.revision, 'lambdaConventions');
   const shadowed =
     handler?.runtime === 'python' && isLikeLambda ? await shadowWarnings(files, handler.file) : [];
-  return succeed({ ...inspected.value, hints: [...warnings, ...advice, ...hints, ...shadowed], advice });
+  const hasLayers = files.paths.some((path) => path.startsWith(`${LAYERS_DIRECTORY}/`));
+  return succeed({
+    ...inspected.value,
+    hints: [...warnings, ...advice, ...hints, ...shadowed],
+    advice,
+    hasLayers,
+  });
 }
 
 /**

@@ -12,6 +12,7 @@ import { inspectCode, type PendingBuild } from './deploy-code.ts';
 import type { Draft, DraftDependencies, Sketch } from './deploy-draft.ts';
 import type { Code } from './deploy-types.ts';
 import { admitChoice } from './runtime-choice.ts';
+import { layerWarnings } from './sandbox-warnings.ts';
 
 /** Completes a draft with the result of its build command, in which the handler or server is then found. */
 export async function withBuiltCode(
@@ -49,7 +50,10 @@ export async function sketchCode(
 ): Promise<Answer<Sketch>> {
   const inspected = await inspectCode(code, config, { ...options, isBuilt: built !== undefined }, deps);
   if (!inspected.ok) return inspected;
-  const { fields, handler, declared, runtimeChoice, hints, advice, pendingBuild } = inspected.value;
+  const { fields, handler, declared, runtimeChoice, hints, advice, pendingBuild, hasLayers } =
+    inspected.value;
+  const mounted = hasLayers ? requireFeature('layers', deps) : succeed(undefined);
+  if (!mounted.ok) return mounted;
   const supported = requireFeature('runtimeVersions', deps);
   const admitted = admitChoice(
     runtimeChoice,
@@ -73,7 +77,7 @@ export async function sketchCode(
     secrets,
     declared,
     inherited: null,
-    warnings: [...warnings, ...hints],
+    warnings: [...warnings, ...hints, ...(hasLayers ? layerWarnings(deps.nodes()) : [])],
     advice,
     pendingBuild,
   });

@@ -54,12 +54,22 @@ async function candidates(places: SearchPlaces): Promise<readonly string[]> {
   return majors.sort((a, b) => b.major - a.major).map(({ path }) => path);
 }
 
-/** The runtime client itself loads the classes and lib/*.jar of the working directory, as on Lambda. */
-function classPathOf({ handler, codeDirectory }: HandlerOptions, environment: string): string[] {
+/**
+ * The runtime client itself loads the classes and lib/*.jar of the working directory, as on Lambda. It prefers the
+ * class path, so with layers those files must be on the class path too.
+ */
+function classPathOf({ handler, codeDirectory, layers }: HandlerOptions, environment: string): string[] {
   const client = [join(environment, CLIENT_DIRECTORY), join(environment, CLIENT_DIRECTORY, '*')];
-  if (handler.file !== PROJECT_FILE) return [...client, join(codeDirectory, '*')];
   const task = join(environment, TASK_DIRECTORY);
-  return [...client, task, join(task, 'lib/*')];
+  const own = handler.file === PROJECT_FILE ? [task, join(task, 'lib/*')] : [join(codeDirectory, '*')];
+  if (layers === undefined) return [...client, ...own];
+  return [
+    ...client,
+    ...own,
+    codeDirectory,
+    join(codeDirectory, 'lib/*'),
+    join(layers.directory, 'java/lib/*'),
+  ];
 }
 
 function flagsOf({ version }: Installation, memoryBytes: number | null): string[] {

@@ -6,6 +6,7 @@ import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import Module, { createRequire, isBuiltin, type LoadHookSync, type ResolveHookSync } from 'node:module';
 import { dirname, join, resolve as resolvePath } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { importFromNodePath } from './layer-packages.ts';
 import { IS_LEGACY } from './legacy.ts';
 import { packageNameOf, WORKSPACE_MIRROR } from './packages.ts';
 import { isCommonJs, recordLoad } from './syntax.ts';
@@ -176,6 +177,7 @@ const load: LoadHookSync = (url, context, next) => {
   return next(url, context);
 };
 
+if (process.env.FSCHED_LAYERS_DIR !== undefined) importFromNodePath();
 // Before Node 22.15, packages are found through the node_modules link beside package.json.
 Module.registerHooks?.({ resolve, load });
 

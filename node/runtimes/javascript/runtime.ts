@@ -1,7 +1,7 @@
 /** The Node runtime. The default interpreter is the daemon's own, and other versions come from PATH, nvm and fnm. */
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { excludesVersion } from '../../lib/version-range.ts';
 import { isSystemPath } from '../../worker/isolation/installation.ts';
@@ -92,12 +92,16 @@ export const javascript: Language = {
   },
 
   // Worker threads and forked processes inherit --require.
-  scriptCommand: (installed, code) =>
-    interpreterCommand(installed, code, ['--require', programPath('loader-program.cjs')], {
-      ...(code.environmentDirectory !== null && {
-        NODE_PATH: join(code.environmentDirectory, 'node_modules'),
-      }),
-    }),
+  scriptCommand(installed, code) {
+    const { environmentDirectory, layers } = code;
+    const packages = [
+      ...(environmentDirectory === null ? [] : [join(environmentDirectory, 'node_modules')]),
+      ...(layers?.packages ?? []),
+    ];
+    return interpreterCommand(installed, code, ['--require', programPath('loader-program.cjs')], {
+      ...(packages.length > 0 && { NODE_PATH: packages.join(delimiter) }),
+    });
+  },
 
   serverVariables: (memoryBytes) => ({
     NODE_OPTIONS: [

@@ -1,10 +1,11 @@
-/** Recognizes a bundle for Lambda's OS-only runtimes, which has a program named `bootstrap` at its top. */
-import type { Handler, Runtime } from '../../../protocols/schema/function.ts';
+/** Recognizes a bundle for Lambda's OS-only runtimes, which has a program named `bootstrap` at its top or in a layer. */
+import { type Handler, LAYERS_DIRECTORY, type Runtime } from '../../../protocols/schema/function.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
 import { detectHandler } from '../detect.ts';
 
 const BOOTSTRAP = 'bootstrap';
+const PLACES = [BOOTSTRAP, `${LAYERS_DIRECTORY}/${BOOTSTRAP}`];
 const HEAD_BYTES = 64 * 1024;
 const MAX_HANDLER_LENGTH = 255;
 
@@ -19,13 +20,14 @@ export async function detectBootstrap(
   files: BundleFiles,
   wanted: string | null,
 ): Promise<Outcome<Bootstrap | null, string>> {
-  const bytes = files.paths.includes(BOOTSTRAP) ? await files.read(BOOTSTRAP, HEAD_BYTES) : null;
-  if (bytes === null) return succeed(null);
+  const file = PLACES.find((path) => files.paths.includes(path));
+  const bytes = file === undefined ? null : await files.read(file, HEAD_BYTES);
+  if (file === undefined || bytes === null) return succeed(null);
   const head = Buffer.from(bytes).toString('latin1');
   const isBinary = head.startsWith('\x7fELF');
   const detected = isBinary ? null : await detectHandler(files, wanted);
   // Ignore a `bootstrap` that looks like a project's set-up script, if the bundle has an ordinary handler.
-  if (detected?.ok && !/lambda|_HANDLER/i.test(head)) return succeed(null);
+  if (file === BOOTSTRAP && detected?.ok && !/lambda|_HANDLER/i.test(head)) return succeed(null);
   if (!isBinary && !head.startsWith('#!'))
     return fail(
       'bootstrap is neither a Linux executable nor a script with a #! line; build it for Linux (GOOS=linux)',
@@ -37,7 +39,7 @@ export async function detectBootstrap(
   if (name.length > MAX_HANDLER_LENGTH)
     return fail(`the handler name is longer than ${MAX_HANDLER_LENGTH} characters; shorten it`);
   return succeed({
-    handler: { runtime: 'provided', file: BOOTSTRAP, name },
+    handler: { runtime: 'provided', file, name },
     runtimes: isBinary
       ? []
       : detected?.ok && detected.value.runtime === 'node'

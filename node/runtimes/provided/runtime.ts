@@ -2,7 +2,8 @@
  * The runtime for clients of Lambda's Runtime API, such as a `bootstrap`. A bridge process serves that API to them.
  */
 import { existsSync } from 'node:fs';
-import { delimiter, dirname, join } from 'node:path';
+import { basename, delimiter, dirname, join } from 'node:path';
+import { LAYERS_DIRECTORY } from '../../../protocols/schema/function.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { isLegacy, lambdaVariables, libraryPath, protocolArguments } from '../command.ts';
 import { PROGRAM_DIRECTORY } from '../programs.ts';
@@ -50,5 +51,11 @@ export function bridgeCommand(
 
 export const provided: HandlerRuntime = {
   command: './bootstrap',
-  handlerCommand: (options) => bridgeCommand(options, [join(options.codeDirectory, options.handler.file)]),
+  handlerCommand(options) {
+    const { codeDirectory, layers, handler } = options;
+    const isInLayer = layers !== undefined && dirname(handler.file) === LAYERS_DIRECTORY;
+    return bridgeCommand(options, [
+      join(isInLayer ? layers.directory : codeDirectory, basename(handler.file)),
+    ]);
+  },
 };

@@ -29,6 +29,8 @@ export interface Contents {
   /** Whether the packages of the node's interpreter are visible too. */
   readonly hasNodePackages: boolean;
   readonly project: OwnProject | null;
+  /** The directories of packages in the function's layers. */
+  readonly layers?: readonly string[] | undefined;
 }
 
 export type Entry = { readonly target: string } | { readonly text: string; readonly isExecutable?: true };
@@ -88,6 +90,7 @@ export function virtualEnvironmentOf(contents: Contents): Map<string, Entry> {
   const paths = [
     ...(packages === null ? [] : [addSite(packages.directory)]),
     ...(project?.roots ?? []).map((root) => addSource(join(codeDirectory, root))),
+    ...(contents.layers ?? []).map(addSite),
     ...(isNested ? [addSite(join(installed.executable, '../..', site))] : []),
   ];
   const settings = `home = ${dirname(baseExecutable)}

@@ -148,6 +148,11 @@ export class Isolator implements AsyncDisposable {
     return reach(program, lease.user) !== null;
   }
 
+  /** The paths of the node that a run sees if it needs `needed`, besides the system's. Null without a sandbox. */
+  nodePaths(needed: readonly string[]): readonly string[] | null {
+    return this.#parts.sandbox?.nodePaths(needed) ?? null;
+  }
+
   get pins(): boolean {
     return this.launcher !== null || this.#parts.chain.taskset !== null;
   }

@@ -109,7 +109,11 @@ export async function probeIsolation(
 export async function probeLacks(isolator: Isolator, context: ProbeContext): Promise<SandboxLacks> {
   if (!isolator.runsImages) {
     const cause = 'the node lacks the sandbox of the native launcher';
-    return { writableLayer: cause, privatePort: cause };
+    return {
+      writableLayer: cause,
+      privatePort: cause,
+      ...(!isolator.sandboxed && { opt: 'the node has no sandbox' }),
+    };
   }
   const owner = isolator.ownerOf(probeUser(context.parts.identity));
   const port = await tryProgram(isolator, context, {

@@ -17,6 +17,7 @@ import { orNull } from '../../lib/or-null.ts';
 import { SHOWN_SECRETS, showImage } from './image-view.ts';
 import { installationOf, isInside, isSystemPath, type PrivatePaths } from './installation.ts';
 import { hideLayers, showFiles } from './layer-view.ts';
+import type { OptMount } from './opt-view.ts';
 import { ANYBODY, parentsOf, reach } from './reach.ts';
 import { FILTER_DESCRIPTOR, filterFor } from './seccomp/filter.ts';
 import type { FilterFile } from './seccomp/filter-file.ts';
@@ -130,7 +131,7 @@ export class Sandbox {
    * Returns the mounts and namespaces for a program that may write in `directory`. This reads the node's file system.
    */
   view(directory: string, program: string, access: RunAccess): SandboxView {
-    const { image, bundles = {}, readOnly = [], network = this.#options.network } = access;
+    const { image, bundles = {}, opt = [], readOnly = [], network = this.#options.network } = access;
     if (image !== undefined) {
       const { own, mountParents } = this.#own(directory, access, []);
       const system = showImage(image, access, network);
@@ -141,11 +142,19 @@ export class Sandbox {
         mountParents,
       };
     }
-    const extra = this.#notYetShown(readOnly);
+    const ofLayers = opt.map(({ path }) => path);
+    const extra = this.#notYetShown(
+      readOnly.filter((path) => !ofLayers.some((each) => isInside(path, each))),
+    );
     const targets = Object.keys(bundles).map((kind) => MOUNT_POINTS[kind as BundleKind]);
-    const { options, shown } = this.#showProgram(program, [directory, ...targets], extra);
+    const { options, shown } = this.#showProgram(program, [directory, ...targets, ...ofLayers], extra);
     const shared = this.#shared(
-      [...extra.flatMap(showReadOnly), ...options, ...targets.flatMap((target) => ['--dir', target])],
+      [
+        ...extra.flatMap(showReadOnly),
+        ...options,
+        ...targets.flatMap((target) => ['--dir', target]),
+        ...opt.flatMap(prepareOpt),
+      ],
       network,
       Object.keys(access.replaced ?? {}),
     );
@@ -156,9 +165,14 @@ export class Sandbox {
       : { shared: [], own: [...shared, ...own], mountParents };
   }
 
+  /** The paths of the node that a program sees if it needs `needed`, besides the system's. */
+  nodePaths(needed: readonly string[]): string[] {
+    return [this.#root, ...this.#shown, ...needed, ...needed.map(resolveLinks)];
+  }
+
   /** The mounts that belong to one program. */
   #own(directory: string, access: RunAccess, shown: readonly string[]): Omit<SandboxView, 'shared'> {
-    const { secrets, cwd = directory, bundles = {} } = access;
+    const { secrets, cwd = directory, bundles = {}, opt = [] } = access;
     const cover = this.#coverOf(Object.keys(access.scratch ?? {}), shown);
     const below = [...parentsOf(directory), directory].filter((path) => isInside(dirname(path), cover));
     const scratch = this.#scratch(cover, access.scratch ?? {}, shown);
@@ -167,6 +181,7 @@ export class Sandbox {
         ...Object.entries(bundles).flatMap(([kind, source]) =>
           showFiles(source, MOUNT_POINTS[kind as BundleKind], access),
         ),
+        ...opt.flatMap(({ kind, source, path }) => (kind === 'link' ? [] : ['--ro-bind', source, path])),
         ...Object.entries(access.replaced ?? {}).flatMap(([path, source]) => ['--ro-bind', source, path]),
         ...scratch.options,
         ...(secrets === undefined ? [] : ['--ro-bind', secrets, SHOWN_SECRETS]),
@@ -359,6 +374,12 @@ function showReadOnly(path: string): string[] {
  */
 function makeMountPoint(path: string): string[] {
   return [...makeParents(path), '--ro-bind', '/dev/null', path];
+}
+
+/** Creates a link of the layers, or the mount point for one of their files or directories. */
+function prepareOpt({ kind, source, path }: OptMount): string[] {
+  if (kind === 'file') return makeMountPoint(path);
+  return [...makeParents(path), ...(kind === 'link' ? ['--symlink', source, path] : ['--dir', path])];
 }
 
 function makeParents(path: string): string[] {

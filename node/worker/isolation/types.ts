@@ -1,6 +1,7 @@
 /** Types for isolating a program from the machine, the daemon and other programs. */
 
 import type { DirectoryEntry } from '../../launcher/frames.ts';
+import type { OptMount } from './opt-view.ts';
 import type { UidRange } from './uid-range.ts';
 
 /** A user of this machine. The numeric ids are authoritative, because programs differ in how they resolve names. */
@@ -65,6 +66,8 @@ export interface RunAccess {
   pending?: readonly DirectoryEntry[];
   /** Unpacked bundles, mounted read-only at MOUNT_POINTS. */
   bundles?: Partial<Record<BundleKind, string>>;
+  /** The mounts and links that show the function's Lambda layers. */
+  opt?: readonly OptMount[];
   /** An unpacked image that replaces the node's system, and the directory with the run's inputs and outputs. */
   image?: { readonly root: string; readonly workDirectory: string };
   /** Directories of the run's code that are also mounted read-only inside the run directory, keyed by mount point. */

@@ -61,6 +61,7 @@ export const handlerStep: StepFactory = (run, services) => {
         environmentDirectory: plan.environmentDirectory,
         revision: plan.revision,
         virtualEnvironment: plan.virtualEnvironment,
+        layers: plan.layers,
         responsePath: order.resident ? null : join(directory, RESPONSE_FILE),
         function: {
           ...(order.function ?? { name: order.fileName, version: 1 }),

@@ -10,7 +10,7 @@ import type { BuildProxy } from '../../environments/proxy/server.ts';
 import type { Images } from '../../images/image-store.ts';
 import type { Mutex } from '../../lib/mutex.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
-import type { Installation } from '../../runtimes/types.ts';
+import type { Installation, Layers } from '../../runtimes/types.ts';
 import type { CommandFailure } from '../command.ts';
 import type { Argv, Capability, ProcessSpec } from '../exec/driver.ts';
 import type { Collected, LaunchFailure, LaunchSpec } from '../exec/executor.ts';
@@ -108,6 +108,7 @@ export interface Plan {
   environmentDirectory: string | null;
   /** The directory of a Python function's virtual environment, if it has one. */
   virtualEnvironment?: string;
+  layers?: Layers;
   /** The container image that is the run's root, or null if there is none. */
   image: ImagePlan | null;
   file: ProcessSpec['file'];

@@ -2,6 +2,7 @@
 import { delimiter } from 'node:path';
 import { DEFAULT_SCALING } from '../../../protocols/schema/function.ts';
 import { variableOf } from '../../../protocols/schema/secret.ts';
+import { withLayerPaths } from '../../runtimes/layers.ts';
 import { type LaunchSpec, notStarted } from '../exec/executor.ts';
 import { loginName } from '../isolation/accounts.ts';
 import { homeOf, temporaryDirectoryOf } from './layout.ts';
@@ -38,12 +39,10 @@ export const variablesStep: StepFactory = (
     });
     const declared = order.build === undefined ? [...(order.environment ?? []), ...secret] : [];
     const ofTask = Object.fromEntries(declared.map(({ name, value }) => [name, value]));
+    const ofRuntime = withLayerPaths(plan.runtimeVariables, plan.layers);
     const untrusted = plan.image
-      ? { ...plan.runtimeVariables, ...plan.image.variables, ...ofTask }
-      : merge(plan.runtimeVariables, {
-          ...('PATH' in plan.runtimeVariables && { PATH: searchPath }),
-          ...ofTask,
-        });
+      ? { ...ofRuntime, ...plan.image.variables, ...ofTask }
+      : merge(ofRuntime, { ...('PATH' in ofRuntime && { PATH: searchPath }), ...ofTask });
     const isDirect = capabilities.has('direct-exec');
     plan.environment = {
       ...{ PATH: searchPath, HOME: homeOf(run, plan), TMPDIR: usesPath ? temporary : '/tmp', LANG: lang },

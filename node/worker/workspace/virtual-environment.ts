@@ -22,9 +22,11 @@ const ENTRIES_AT_A_TIME = 4;
 
 export const virtualEnvironmentStep: StepFactory = ({ order, directory: runDirectory, owner }, services) => {
   const isPython = requirementOf(order.deployment)?.runtime === 'python';
-  if (!isPython || buildsDependencies(order) || !hasBehaviour(order, 'virtualEnvironment')) return null;
+  if (!isPython || buildsDependencies(order)) return null;
   return {
     async prepare(plan) {
+      const layers = plan.layers?.packages;
+      if (layers === undefined && !hasBehaviour(order, 'virtualEnvironment')) return PREPARED;
       const code = plan.access.bundles?.code;
       const interpreter = findInterpreter(order, services);
       if (code === undefined || !interpreter.ok || interpreter.value === null) return PREPARED;
@@ -34,12 +36,12 @@ export const virtualEnvironmentStep: StepFactory = ({ order, directory: runDirec
         packagesOf(plan),
       ]);
       // A lone handler or script has nothing to put into an environment, and starts faster without one.
-      if (project === null && packages === null && !isServer(order) && order.build === undefined)
+      if ((project ?? packages ?? layers) === undefined && !isServer(order) && order.build === undefined)
         return PREPARED;
       const { installed } = interpreter.value;
       const directory = join(runDirectory, 'venv');
       const entries = virtualEnvironmentOf({
-        ...{ directory, installed, packages, project, codeDirectory: plan.codeDirectory },
+        ...{ directory, installed, packages, project, layers, codeDirectory: plan.codeDirectory },
         baseExecutable: await realpath(installed.executable),
         hasNodePackages: packages?.entries.includes(NODE_PACKAGES_FILE) ?? true,
       });

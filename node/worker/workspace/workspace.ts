@@ -17,6 +17,7 @@ import { commandStep } from './command.ts';
 import { handlerStep } from './handler.ts';
 import { imageStep, replaceEnvProgram } from './image.ts';
 import { inputsStep } from './inputs.ts';
+import { lambdaLayersStep } from './lambda-layers.ts';
 import { layersStep } from './layers.ts';
 import { isFilledByDriver, layoutStep } from './layout.ts';
 import { networkStep } from './network.ts';
@@ -77,6 +78,7 @@ const STEPS: readonly StepFactory[] = [
   taskFileStep,
   bundlesStep,
   layersStep,
+  lambdaLayersStep,
   buildTreeStep,
   virtualEnvironmentStep,
   inputsStep,

@@ -65,6 +65,15 @@ test('a node refuses a build only if it lacks the toolchain that the command sta
     commands.map((command) => missingToolchain(command, path)),
     [null, 'cargo', null, null, null],
   );
+  const checked = [
+    'command -v go && command -v make && sh x',
+    'command -v go >/dev/null && sh x',
+    'command -v x && cargo',
+  ];
+  assert.deepEqual(
+    checked.map((command) => missingToolchain(command, path)),
+    ['make', null, 'cargo'],
+  );
 });
 
 test("a function's variables extend the lists of a build, and cannot replace its proxy or home", () => {

@@ -1,0 +1,53 @@
+/** Shows the bundle's LAYERS_DIRECTORY at /opt, and tells the runtime where the layers' packages are. */
+import { lstatSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { LAYERS_DIRECTORY } from '../../../protocols/schema/function.ts';
+import { orNull } from '../../lib/or-null.ts';
+import { packageDirectories } from '../../runtimes/layers.ts';
+import { PROGRAM_DIRECTORY } from '../../runtimes/programs.ts';
+import { usesBundle } from '../exec/executor.ts';
+import { OPT, optMounts } from '../isolation/opt-view.ts';
+import { findInterpreter } from './runtime.ts';
+import { PREPARED, type StepFactory } from './step.ts';
+
+/**
+ * Node's `import` ignores NODE_PATH, and before 22.15 no module hook can add to it. It does search these directories,
+ * because they are above the code.
+ */
+const ABOVE_CODE = ['/var/node_modules', '/node_modules'];
+
+export const lambdaLayersStep: StepFactory = ({ order }, services) => {
+  if (!usesBundle(order) || order.build !== undefined) return null;
+  return {
+    async prepare(plan) {
+      const code = plan.access.bundles?.code;
+      const source = code && join(code, LAYERS_DIRECTORY);
+      if (!source || !lstatSync(source, { throwIfNoEntry: false })?.isDirectory()) return PREPARED;
+      const interpreter = findInterpreter(order, services);
+      if (!interpreter.ok) return interpreter;
+      const installed = interpreter.value?.installed;
+      const needed = [PROGRAM_DIRECTORY, installed?.executable ?? [], installed?.readOnly ?? []].flat();
+      const occupied = services.isolator.nodePaths(needed);
+      const mounts = occupied && optMounts(source, occupied);
+      if (occupied !== null && mounts === null)
+        services.logger.warn(
+          { taskId: order.taskId, occupied: occupied.filter((path) => path.startsWith(OPT)) },
+          "the function's layers collide with the node's own files in /opt, so only its search paths find them",
+        );
+      const directory = mounts === null ? join(plan.codeDirectory, LAYERS_DIRECTORY) : OPT;
+      const list = (path: string): string[] => orNull(() => readdirSync(join(source, path))) ?? [];
+      const packages = (installed ? packageDirectories(installed, list) : [])
+        .filter((path) => list(path).length > 0)
+        .map((path) => join(directory, path));
+      const linked = installed?.runtime === 'node' ? packages : [];
+      plan.layers = { directory, packages };
+      plan.access.opt = [
+        ...(mounts ?? []),
+        ...ABOVE_CODE.flatMap((path, index) =>
+          linked[index] === undefined ? [] : [{ kind: 'link', source: linked[index], path } as const],
+        ),
+      ];
+      return PREPARED;
+    },
+  };
+};

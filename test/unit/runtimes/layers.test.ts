@@ -1,0 +1,64 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { layerPackages } from '../../../node/environments/aws-sdk.ts';
+import { packageDirectories, withLayerPaths } from '../../../node/runtimes/layers.ts';
+import { detectBootstrap } from '../../../node/runtimes/provided/detect.ts';
+import { bundleOf, detect } from '../environments/detection.ts';
+
+test("a layer's packages for the interpreter's version come first, and those for other versions last", () => {
+  const names: Record<string, string[]> = {
+    'python/lib': ['python3.9', 'python3.11', 'python3.12', 'other'],
+    nodejs: ['node_modules', 'node20', 'node22'],
+  };
+  const list = (directory: string) => names[directory] ?? [];
+  assert.deepEqual(packageDirectories({ runtime: 'python', version: '3.11.7' }, list), [
+    'python/lib/python3.11/site-packages',
+    'python',
+    'python/lib/python3.12/site-packages',
+    'python/lib/python3.9/site-packages',
+  ]);
+  assert.deepEqual(packageDirectories({ runtime: 'node', version: '22.1.0' }, list), [
+    'nodejs/node22/node_modules',
+    'nodejs/node_modules',
+    'nodejs/node20/node_modules',
+  ]);
+  assert.deepEqual(packageDirectories({ runtime: 'java', version: '17' }, list), []);
+});
+
+test("a layer's programs and libraries come after the function's", () => {
+  const variables = { LD_LIBRARY_PATH: '/var/task', TZ: ':UTC' };
+  assert.deepEqual(withLayerPaths(variables, undefined), variables);
+  assert.deepEqual(withLayerPaths(variables, { directory: '/opt', packages: [] }), {
+    LD_LIBRARY_PATH: '/var/task:/opt/lib',
+    PATH: '/opt/bin',
+    TZ: ':UTC',
+  });
+});
+
+test("a layer's bootstrap starts only if the code has none", async () => {
+  const layered = {
+    '.fsched-layers/bootstrap': '#!/bin/sh\n',
+    'app.py': 'def handler(event, context): pass',
+  };
+  const fileOf = async (files: Record<string, string>) => {
+    const found = await detectBootstrap(bundleOf(files), 'app.handler');
+    return found.ok && found.value?.handler.file;
+  };
+  assert.equal(await fileOf(layered), '.fsched-layers/bootstrap');
+  assert.equal(await fileOf({ ...layered, bootstrap: '\x7fELF' }), 'bootstrap');
+});
+
+test("the AWS SDK is provided for a layer's code, and never hides the one in a layer", async () => {
+  const python = { 'src/app.py': '', '.fsched-layers/python/shared.py': 'import boto3' };
+  assert.equal((await detect(python))?.isOnlySdk, true);
+  const vendored = { ...python, '.fsched-layers/python/lib/python3.13/site-packages/boto3/__init__.py': '' };
+  assert.equal(await detect(vendored), null);
+  assert.deepEqual(layerPackages(bundleOf(vendored), 'python'), ['shared.py', 'boto3']);
+  const node = {
+    'package.json': '{}',
+    'src/app.js': '',
+    '.fsched-layers/nodejs/a.js': 'require("@aws-sdk/x")',
+  };
+  assert.equal((await detect(node))?.isOnlySdk, true);
+  assert.equal(await detect({ ...node, '.fsched-layers/nodejs/node_modules/@aws-sdk/x/index.js': '' }), null);
+});
