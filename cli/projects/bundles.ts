@@ -1,14 +1,31 @@
 /** Turns the code of a planned function into a file to upload. */
-import { cpSync, lstatSync, mkdirSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, join, relative, resolve } from 'node:path';
+import { ArchiveError } from '../../node/bundle/member.ts';
 import { ignoreRules, packDirectory } from '../../node/bundle/pack.ts';
+import { writeTar } from '../../node/bundle/write-tar.ts';
 import { checkEnclosingWorkspace } from '../../node/environments/enclosing-workspace.ts';
+import { parseJson } from '../../protocols/input/text.ts';
+import { LAYERS_DIRECTORY } from '../../protocols/schema/function.ts';
+import { CONFIG_FILE } from '../../protocols/schema/function-config.ts';
+import {
+  buildCommand,
+  buildScript,
+  FUNCTION_SOURCES,
+  layerSources,
+  needsScript,
+  SCRIPT_FILE,
+  type Steps,
+} from './build-script.ts';
+import { copyLayers } from './copied-layers.ts';
 import { ProjectError } from './document.ts';
-import { addLayers, inspectLayer, writeGenerated } from './layers.ts';
+import { buildOf, inspectLayer, keepModuleFormat, stageLayer } from './layers.ts';
 import { MANIFEST, selectedBy } from './patterns.ts';
-import type { Code, PlannedFunction } from './plan.ts';
+import type { Code, PlannedFunction, Recipe } from './plan.ts';
+import { projectTree } from './project-tree.ts';
 import type { Finding } from './reading.ts';
 import { SAM_CONFIG_FILES } from './sam/samconfig.ts';
+import { copyInto, type Excludes, unpack, writeGenerated } from './staging.ts';
 
 export interface ProjectFiles {
   /** The real path of the project file's directory. */
@@ -18,19 +35,48 @@ export interface ProjectFiles {
 
 const TOOL_FILES = ['.aws-sam', '.serverless', ...SAM_CONFIG_FILES];
 
+export interface BundleOptions {
+  /** Whether the cluster is below feature level 5, and so has neither /opt nor build commands. */
+  readonly isOldCluster?: boolean;
+  /** The function's `build` setting. */
+  readonly build?: string | undefined;
+}
+
+type Uploaded = Exclude<Code, { type: 'registry' }>;
+
 /**
  * Checks that the code exists, and returns findings for the parts that cannot be deployed.
  * @throws ProjectError
  */
-export function inspectCode({ name, code }: PlannedFunction, root: string): readonly Finding[] {
-  if (code.type === 'path') {
-    const stats = statSync(resolve(root, code.path), { throwIfNoEntry: false });
-    if (stats === undefined)
-      throw new ProjectError(`${name}: there is no ${code.path}; build it first, or correct the path`);
-    if (!stats.isDirectory() && code.layers.length > 0)
-      throw new ProjectError(`${name}: layers cannot be added to the archive ${code.path}; unpack it`);
-  }
-  return code.layers.map((layer) => inspectLayer(layer, root));
+export async function inspectCode(
+  { name, code }: PlannedFunction,
+  root: string,
+): Promise<readonly Finding[]> {
+  if (code.type === 'path' && code.recipe === undefined && !existsSync(resolve(root, code.path)))
+    throw new ProjectError(`${name}: there is no ${code.path}; build it first, or correct the path`);
+  const findings = [];
+  for (const layer of code.layers) findings.push(...(await inspectLayer(layer, root)));
+  return findings;
+}
+
+/** Returns the `build` setting for the file that `bundleCode` makes. */
+export function buildSettingOf(
+  code: Code,
+  { root }: ProjectFiles,
+  options: BundleOptions,
+): string | undefined {
+  const steps = stepsOf(code, root, options);
+  return needsScript(steps) ? buildCommand(steps) : options.build;
+}
+
+function stepsOf(code: Code, root: string, { isOldCluster, build }: BundleOptions): Steps {
+  if (isOldCluster) return { layers: [], recipe: undefined, own: build };
+  const layers = code.layers.map((layer) => buildOf(layer, root).recipe);
+  if (code.type !== 'path') return { layers, recipe: undefined, own: build };
+  if (code.recipe !== undefined) return { layers, recipe: code.recipe, own: undefined };
+  const settings = parseJson(projectTree(root).text(join(code.path, CONFIG_FILE)) ?? '{}');
+  const written = settings.ok ? Object(settings.value.value).build : undefined;
+  return { layers, recipe: undefined, own: build ?? (typeof written === 'string' ? written : undefined) };
 }
 
 /**
@@ -38,36 +84,74 @@ export function inspectCode({ name, code }: PlannedFunction, root: string): read
  * @throws ProjectError
  */
 export async function bundleCode(
-  code: Exclude<Code, { type: 'registry' }>,
+  code: Uploaded,
   project: ProjectFiles,
   scratch: string,
+  options: BundleOptions = {},
 ): Promise<string> {
-  const staged = join(scratch, 'code');
-  const archive = join(scratch, 'code.tar.gz');
-  mkdirSync(staged, { recursive: true });
-  let isWanted = (_: string) => false;
-  if (code.type === 'inline') writeGenerated(join(staged, code.file), code.text);
-  else {
-    const source = realpathSync(resolve(project.root, code.path));
+  const { root } = project;
+  const [staged, archive] = [join(scratch, 'code'), join(scratch, 'code.tar.gz')];
+  const steps = stepsOf(code, root, options);
+  const isBuilt = needsScript(steps);
+  mkdirSync(scratch, { recursive: true });
+  if (code.type === 'path' && code.layers.length === 0 && !isBuilt) {
+    const source = realpathSync(resolve(root, code.path));
     if (!statSync(source).isDirectory()) return source;
-    const enclosing = checkEnclosingWorkspace(source);
-    if (!enclosing.ok) throw new ProjectError(enclosing.error);
-    const selection = selectionOf(source, code.patterns, project);
-    const { excludes } = selection;
-    isWanted = selection.isWanted;
-    if (code.layers.length === 0) return await pack(source, archive, excludes, isWanted);
-    const isIgnored = ignoreRules(source, isWanted);
-    const filter = (path: string): boolean => {
-      const entry = [relative(source, path), lstatSync(path).isDirectory()] as const;
-      return path === source || !(excludes(...entry) || isIgnored(...entry));
-    };
-    cpSync(source, staged, { recursive: true, preserveTimestamps: true, verbatimSymlinks: true, filter });
+    checkWorkspace(source);
+    const { excludes, isWanted } = selectionOf(source, code.patterns, project);
+    const packed = await packDirectory(source, archive, undefined, excludes, isWanted);
+    if (!packed.ok) throw new ProjectError(packed.error);
+    return archive;
   }
-  addLayers(code.layers, project.root, staged);
-  return await pack(staged, archive, undefined, isWanted);
+  // Sources below the top of the bundle keep the build from installing the function's packages in its own way.
+  const isHidden = isBuilt && steps.own === undefined;
+  const sources = isHidden ? join(staged, FUNCTION_SOURCES) : staged;
+  await stageCode(code, steps.recipe, project, sources);
+  if (isHidden && code.type === 'path') {
+    const settings = projectTree(root).text(join(code.path, CONFIG_FILE));
+    if (settings !== null) writeGenerated(join(staged, CONFIG_FILE), settings);
+  }
+  if (options.isOldCluster) await copyLayers(code.layers, { root, staged, scratch });
+  else
+    for (const [index, layer] of code.layers.entries()) {
+      const target = join(staged, isBuilt ? layerSources(index) : LAYERS_DIRECTORY);
+      await stageLayer(layer, buildOf(layer, root), {
+        root,
+        target,
+        scratch: join(scratch, `layer-${index}`),
+      });
+    }
+  if (steps.layers.length > 0) keepModuleFormat(sources, join(staged, LAYERS_DIRECTORY));
+  if (isBuilt) writeGenerated(join(staged, SCRIPT_FILE), buildScript(steps));
+  try {
+    await writeTar(staged, archive, { gzipLevel: 3 });
+  } catch (error) {
+    if (!(error instanceof ArchiveError)) throw error;
+    throw new ProjectError(`cannot pack ${code.type === 'path' ? code.path : code.file}: ${error.message}`);
+  }
+  return archive;
 }
 
-type Excludes = (path: string, isDirectory: boolean) => boolean;
+/** Puts the function's files, or the sources of its recipe, into `target`, which does not exist yet. */
+async function stageCode(
+  code: Uploaded,
+  recipe: Recipe | undefined,
+  project: ProjectFiles,
+  target: string,
+): Promise<void> {
+  if (code.type === 'inline') return writeGenerated(join(target, code.file), code.text);
+  const source = realpathSync(resolve(project.root, recipe?.root ?? code.path));
+  if (!statSync(source).isDirectory()) return await unpack(source, target);
+  if (recipe === undefined) checkWorkspace(source);
+  const { excludes, isWanted } = selectionOf(source, recipe?.patterns ?? code.patterns, project);
+  const isIgnored = ignoreRules(source, isWanted);
+  copyInto(source, target, { excludes: (...entry) => excludes(...entry) || isIgnored(...entry) });
+}
+
+function checkWorkspace(source: string): void {
+  const enclosing = checkEnclosingWorkspace(source);
+  if (!enclosing.ok) throw new ProjectError(enclosing.error);
+}
 
 /**
  * Returns the filters for a bundle. The project file is excluded, so that editing one function's settings does not
@@ -83,15 +167,4 @@ function selectionOf(source: string, patterns: readonly string[], { root, file }
     basename(path) === '__pycache__' ||
     (!MANIFEST.test(path) && selects(inProject(path), isDirectory) === false);
   return { excludes, isWanted };
-}
-
-async function pack(
-  directory: string,
-  archive: string,
-  excludes?: Excludes,
-  isWanted?: (file: string) => boolean,
-): Promise<string> {
-  const packed = await packDirectory(directory, archive, undefined, excludes, isWanted);
-  if (!packed.ok) throw new ProjectError(packed.error);
-  return archive;
 }

@@ -1,9 +1,10 @@
 /** `fsched deploy` for a project file: plan, uploads and one request. */
-import { rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import type { DeployRequest, ProjectDeployment, ProjectRequest } from '../../client/index.ts';
+import { BASE_LEVEL, supports } from '../../protocols/schema/features.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient } from '../api-command.ts';
 import { awaitDeployment, type Report, reportFor, summarize } from '../deploy/await-deployment.ts';
@@ -12,7 +13,7 @@ import { CliError, EXIT } from '../exit-codes.ts';
 import { plural } from '../format.ts';
 import { note, show } from '../output.ts';
 import { uploadFile } from '../upload.ts';
-import { bundleCode, inspectCode, type ProjectFiles } from './bundles.ts';
+import { buildSettingOf, bundleCode, inspectCode, type ProjectFiles } from './bundles.ts';
 import { ProjectError } from './document.ts';
 import { loadProject } from './load.ts';
 import { defined, type Plan, type PlannedFunction } from './plan.ts';
@@ -55,10 +56,7 @@ async function run(
   const amend = (planned: PlannedFunction) => override(planned, settings, sealed);
   const project = await loadProject(path, { name, stage, region, answers, overridden, amend, asks });
   const { plan, questions } = project;
-  const ofCode =
-    plan === null || questions.length > 0
-      ? []
-      : plan.functions.flatMap((each) => inspectCode(each, project.root));
+  const ofCode = plan === null || questions.length > 0 ? [] : await inspectAll(plan, project.root);
   const findings = [...project.findings, ...new Map(ofCode.map((each) => [each.path, each])).values()];
   if (flags.dryRun) showPlan(plan, findings, questions, flags);
   if (plan === null || questions.length > 0) throw unanswered(questions, project.file);
@@ -89,6 +87,14 @@ async function run(
   show(flags, { ...deployed, unsupported: findings }, () =>
     deployed.functions.map((task) => `${task.name}@${task.version}`),
   );
+}
+
+/** Functions with the same code are inspected once. */
+async function inspectAll({ functions }: Plan, root: string): Promise<Finding[]> {
+  const findings = [];
+  for (const each of new Map(functions.map((each) => [JSON.stringify(each.code), each])).values())
+    findings.push(...(await inspectCode(each, root)));
+  return findings;
 }
 
 function override(
@@ -130,17 +136,20 @@ async function upload(client: ApiClient, plan: Plan, project: ProjectFiles, repo
   const scratch = await mkdtemp(join(tmpdir(), 'fsched-deploy-'));
   process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
   const uploaded = new Map<string, Pick<DeployRequest, 'sha256' | 'file_name'>>();
+  const isOldCluster = await lacksLayers(client, plan, project, report);
   const bodies = [];
   for (const { name, alias, code, config, secretEnvironment } of plan.functions) {
-    const key = JSON.stringify(code);
+    const options = { isOldCluster, build: config.build };
+    const key = JSON.stringify([code, options]);
     let stored = uploaded.get(key);
     if (stored === undefined && code.type !== 'registry') {
-      const file = await bundleCode(code, project, join(scratch, `${uploaded.size}`));
+      const file = await bundleCode(code, project, join(scratch, `${uploaded.size}`), options);
       stored = { sha256: (await uploadFile(client, file)).sha256, file_name: basename(file) };
       uploaded.set(key, stored);
     }
     bodies.push({
       ...(config as DeployFields),
+      ...defined({ build: buildSettingOf(code, project, options) }),
       ...stored,
       name,
       alias,
@@ -149,6 +158,21 @@ async function upload(client: ApiClient, plan: Plan, project: ProjectFiles, repo
   }
   report(`uploaded ${plural(uploaded.size, 'bundle')} for ${plural(bodies.length, 'function')}`);
   return bodies;
+}
+
+/** Whether the plan has layers or recipes, and the cluster's feature level is too low for them. */
+async function lacksLayers(client: ApiClient, { functions }: Plan, { root }: ProjectFiles, report: Report) {
+  const affected = functions.filter(({ code }) => code.layers.length > 0 || 'recipe' in code);
+  if (affected.length === 0) return false;
+  const { feature_level: level = BASE_LEVEL } = await client.get('/cluster');
+  if (supports(level, 'layers')) return false;
+  for (const { name, code } of affected)
+    if (code.type === 'path' && !existsSync(resolve(root, code.path)))
+      throw new ProjectError(`${name}: there is no ${code.path}; build it first, or upgrade every node`);
+  report(
+    `warning: until every node is upgraded, no BuildMethod is run, /opt does not exist, and the packages of layers are copied into the code, where they hide its dependencies: ${affected.map(({ name }) => name).join(', ')}`,
+  );
+  return true;
 }
 
 async function planFunction(client: ApiClient, body: DeployRequest) {

@@ -1,133 +1,94 @@
-/** Copies layers into a function's code, where its imports find them. The function's own files take precedence. */
-import {
-  cpSync,
-  existsSync,
-  globSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  utimesSync,
-  writeFileSync,
-} from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
-import { readJson, readText } from '../../protocols/input/text.ts';
+/** Prepares a function's layers for the directory of its bundle that nodes show at /opt. */
+import { existsSync, statSync } from 'node:fs';
+import { basename, join, resolve } from 'node:path';
+import { readEntries } from '../../node/bundle/entries.ts';
+import { archiveFaultOf, BUNDLE_LIMITS, formatOf } from '../../node/bundle/member.ts';
+import { ignoreRules } from '../../node/bundle/pack.ts';
 import { ProjectError } from './document.ts';
+import { type LayerBuild, layerBuildOf } from './layer-builds.ts';
+import { selectedBy } from './patterns.ts';
 import type { Layer } from './plan.ts';
+import { projectTree } from './project-tree.ts';
 import type { Finding } from './reading.ts';
+import { copyInto, type Excludes, unpack, writeGenerated } from './staging.ts';
 
-const PYTHON_MANIFEST = 'requirements.txt';
-const NODE_MANIFEST = 'package.json';
-/**
- * The modification time of generated files. It is fixed, because otherwise each deploy would create a new function
- * version.
- */
-const GENERATED_AT = new Date('2000-01-01T00:00:00Z');
+const TOOL_DIRECTORIES = ['__pycache__', '.aws-sam', '.serverless'];
 
-/** The directories that Lambda's runtimes search under /opt, each with its destination in the bundle. */
-const SEARCHED = [
-  ['python/lib/python3*/site-packages', '.'],
-  ['python', '.'],
-  ['nodejs/node*/node_modules', 'node_modules'],
-  ['nodejs/node_modules', 'node_modules'],
-] as const;
-
-/** Writes a generated file. An existing symbolic link at `path` is replaced instead of followed. */
-export function writeGenerated(path: string, text: string): void {
-  mkdirSync(dirname(path), { recursive: true });
-  rmSync(path, { force: true });
-  writeFileSync(path, text);
-  utimesSync(path, GENERATED_AT, GENERATED_AT);
+/** Checks that a layer exists, and reports its parts that do not run. @throws ProjectError */
+export async function inspectLayer(layer: Layer, root: string): Promise<Finding[]> {
+  const { path, origin } = layer;
+  const stats = statSync(resolve(root, path), { throwIfNoEntry: false });
+  if (stats === undefined)
+    throw new ProjectError(`${origin}: there is no ${path}; build it first, or correct the path`);
+  if (!stats.isDirectory() && formatOf(asArchive(path)) === null)
+    throw new ProjectError(`${origin}: ${path} is neither a directory nor a zip or tar archive`);
+  buildOf(layer, root);
+  const source = resolve(root, path);
+  const hasExtensions = stats.isDirectory()
+    ? existsSync(join(source, 'extensions'))
+    : await hasExtensionsIn(source, layer);
+  return hasExtensions ? [{ path: `${origin} (/opt/extensions)`, effect: 'extensions are not started' }] : [];
 }
 
-/** Reports the parts of a layer that cannot go into a bundle. @throws ProjectError if it is not a directory */
-export function inspectLayer({ path, origin, isSource }: Layer, root: string): Finding {
-  const directory = resolve(root, path);
-  if (!statSync(directory, { throwIfNoEntry: false })?.isDirectory())
-    throw new ProjectError(`${origin}: ${path} is not a directory; build or unpack the layer first`);
-  const others = isSource
-    ? []
-    : readdirSync(directory).filter((name) => !/^(?:python|nodejs|\..*)$/.test(name));
-  const rest = others.length === 0 ? '' : `; left out: ${others.join(', ')}`;
-  return {
-    path: `${origin} (/opt)`,
-    effect: `packages are importable by name, but paths under /opt do not exist${rest}`,
-  };
-}
-
-/** Copies the layers into `staged`, which is a copy of the function's code. */
-export function addLayers(layers: readonly Layer[], root: string, staged: string): void {
-  // On Lambda, a later layer replaces an earlier layer's files. Copying never overwrites, so copy in reverse order.
-  for (const [index, layer] of [...layers.entries()].reverse()) {
-    const directory = resolve(root, layer.path);
-    const packages = [directory, join(directory, 'nodejs')]
-      .map((each) => join(each, NODE_MANIFEST))
-      .find(existsSync);
-    if (layer.isSource && packages !== undefined) {
-      declarePackages(packages, staged, layer);
-    } else if (layer.isSource) {
-      copyMissing(directory, staged);
-      declareRequirements(directory, staged, `.layer-${index}`);
-    } else {
-      for (const [pattern, target] of SEARCHED)
-        for (const found of globSync(pattern, { cwd: directory }).sort())
-          copyMissing(join(directory, found), join(staged, target));
+async function hasExtensionsIn(archive: string, { origin }: Layer): Promise<boolean> {
+  try {
+    for await (const entry of readEntries(archive, 'zip', BUNDLE_LIMITS)) {
+      if (entry.path === 'extensions') return true;
+      if (entry.kind === 'file') for await (const _ of entry.content);
     }
+    return false;
+  } catch (error) {
+    const fault = archiveFaultOf(error);
+    throw fault === null ? error : new ProjectError(`${origin}: ${fault}`);
   }
 }
 
-function copyMissing(source: string, target: string): void {
-  const isLeftOut = (path: string): boolean =>
-    (dirname(path) === source &&
-      /^(?:requirements\.txt|pyproject\.toml|fsched\.json)$/.test(basename(path))) ||
-    /\/python\/lib\/python3[^/]*$/.test(path);
-  cpSync(source, target, {
-    recursive: true,
-    force: false,
-    dereference: true,
-    preserveTimestamps: true,
-    filter: (path) => !isLeftOut(path),
-  });
+/** Lambda unpacks a layer that is a jar like any other zip. */
+const asArchive = (path: string): string => basename(path).replace(/\.jar$/i, '.zip');
+
+export const buildOf = (layer: Layer, root: string): LayerBuild => layerBuildOf(layer, projectTree(root));
+
+/**
+ * Merges a layer into `target`, where it replaces the files of earlier layers. A layer with a recipe gives its sources.
+ * @param scratch a path that does not exist yet
+ */
+export async function stageLayer(
+  layer: Layer,
+  { path, subdirectory, recipe }: LayerBuild,
+  { root, target, scratch }: Readonly<Record<'root' | 'target' | 'scratch', string>>,
+): Promise<void> {
+  const directory = recipe?.root ?? path;
+  const [source, kept] = [resolve(root, directory), selectedBy(recipe?.patterns ?? [])];
+  if (statSync(source).isDirectory())
+    return copyInto(source, join(target, subdirectory), {
+      excludes: exclusionsOf(
+        source,
+        layer.patterns ?? [],
+        (each) => kept(join(directory, each), true) === false,
+      ),
+    });
+  await unpack(source, scratch, asArchive(source));
+  copyInto(scratch, target);
 }
 
-/** Adds a layer's Python requirements to the function's, so that one build installs both. */
-function declareRequirements(layer: string, staged: string, name: string): void {
-  const requirements = textAt(join(layer, PYTHON_MANIFEST));
-  if (requirements === null) return;
-  const own = textAt(join(staged, PYTHON_MANIFEST));
-  if (own === null && /^\s*dependencies\s*=/m.test(textAt(join(staged, 'pyproject.toml')) ?? ''))
-    throw new ProjectError(
-      `the requirements of the layer ${layer} cannot join a pyproject.toml; declare them there`,
-    );
-  writeGenerated(join(staged, `${name}.txt`), requirements);
-  writeGenerated(join(staged, PYTHON_MANIFEST), `${own ?? ''}\n-r ${name}.txt\n`);
+/** On a node without /opt, the package.json of the code would otherwise turn the layers' files into ES modules. */
+export function keepModuleFormat(code: string, layers: string): void {
+  const manifest = join(layers, 'package.json');
+  if (/"type"\s*:\s*"module"/.test(projectTree(code).text('package.json') ?? '') && !existsSync(manifest))
+    writeGenerated(manifest, '{}\n');
 }
 
-function declarePackages(manifest: string, staged: string, { origin }: Layer): void {
-  const { dependencies = {} } = packageAt(manifest);
-  const local = Object.keys(dependencies).find((name) =>
-    /^(?:file:|link:|\.)/.test(dependencies[name] ?? ''),
-  );
-  if (local !== undefined)
-    throw new ProjectError(
-      `${origin}: the local package ${local} is not supported; install it into nodejs/node_modules`,
-    );
-  const own = packageAt(join(staged, NODE_MANIFEST));
-  const merged = { ...own, dependencies: { ...dependencies, ...own.dependencies } };
-  writeGenerated(join(staged, NODE_MANIFEST), JSON.stringify(merged, null, 2));
-}
-
-function packageAt(path: string): { readonly dependencies?: Readonly<Record<string, string>> } {
-  if (!existsSync(path)) return {};
-  const json = readJson(readFileSync(path));
-  if (!json.ok) throw new ProjectError(`${path} ${json.error}`);
-  return Object(json.value.value);
-}
-
-function textAt(path: string): string | null {
-  if (!existsSync(path)) return null;
-  const text = readText(readFileSync(path));
-  if (!text.ok) throw new ProjectError(`${path} ${text.error}`);
-  return text.value;
+function exclusionsOf(
+  source: string,
+  patterns: readonly string[],
+  isOutput: (path: string) => boolean,
+): Excludes {
+  const selects = selectedBy(patterns);
+  const isIgnored = ignoreRules(source, (path) => selects(path) === true);
+  return (path, isDirectory) =>
+    TOOL_DIRECTORIES.includes(basename(path)) ||
+    (isDirectory && isOutput(path)) ||
+    selects(path, isDirectory) === false ||
+    // A layer is often made with `python -m venv python`.
+    (path !== 'python' && isIgnored(path, isDirectory));
 }

@@ -32,6 +32,7 @@ export const planAsJson = (plan: Plan) => ({
     name,
     alias,
     path: code.type === 'path' ? code.path : null,
+    ...('recipe' in code && { built_with: code.recipe.title }),
     layers: code.layers.map(({ path }) => path),
     ...config,
     secret_environment: Object.keys(secretEnvironment),
@@ -55,6 +56,7 @@ function pairsOf(planned: PlannedFunction, { http, schedules }: Plan): Pair[] {
     functionName === referenceTo(planned);
   return [
     ['code', code.type === 'path' ? code.path : code.type],
+    ...('recipe' in code ? [['built with', code.recipe.title] satisfies Pair] : []),
     ...code.layers.map(({ path }): Pair => ['layer', path]),
     ...Object.entries({ ...settings, ...defined({ alias }) }).map(
       ([key, value]): Pair => [key, typeof value === 'string' ? value : JSON.stringify(value)],

@@ -3,10 +3,39 @@ import type { Cors } from '../../protocols/schema/cors.ts';
 import type { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import type { Route, RouteSet } from '../../protocols/schema/route-set.ts';
 
+/** What the `Metadata` of a SAM function or layer says about its build. Paths are relative to the project file. */
+export interface BuildRequest {
+  readonly logicalId: string;
+  /** Absent if the runtime decides. */
+  readonly method?: string;
+  /** The program to build, if a Cargo project has several. */
+  readonly binary?: string;
+  readonly trimsPaths?: boolean;
+  readonly sourceDirectory?: string;
+  readonly makefileDirectory?: string;
+  readonly workingDirectory?: string;
+}
+
+/** A build that runs on the cluster. */
+export interface Recipe {
+  readonly title: string;
+  /** The directory of sources to upload, and patterns that exclude the results of local builds. */
+  readonly root: string;
+  readonly patterns: readonly string[];
+  /** The toolchains that a node needs. */
+  readonly tools: readonly string[];
+  /** Shell commands that start in `root` and put their result into $ARTIFACTS_DIR. */
+  readonly script: string;
+}
+
 export interface Layer {
+  /** A directory or an archive. */
   readonly path: string;
   /** True if the layer holds sources that `sam build` would arrange. False if it is already laid out like /opt. */
-  readonly isSource: boolean;
+  readonly isSource?: boolean;
+  readonly build?: BuildRequest | undefined;
+  /** Globs that include files of the directory, or exclude them with a leading `!`. */
+  readonly patterns?: readonly string[];
   /** The location in the project file that defines the layer. */
   readonly origin: string;
 }
@@ -27,6 +56,8 @@ export type Code =
       readonly layers: readonly Layer[];
       /** Globs that include files, or exclude them with a leading `!`. The last match decides. */
       readonly patterns: readonly string[];
+      /** The build whose result is the code. `path` need not exist then. */
+      readonly recipe?: Recipe;
     };
 
 export const IN_REGISTRY: Code = { type: 'registry', layers: [] };

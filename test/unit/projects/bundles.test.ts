@@ -6,7 +6,6 @@ import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { bundleCode } from '../../../cli/projects/bundles.ts';
 import { projectFileOf } from '../../../cli/projects/detect.ts';
-import type { Layer } from '../../../cli/projects/plan.ts';
 
 function directoryWith(files: Record<string, string>) {
   const directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-project-'));
@@ -18,13 +17,13 @@ function directoryWith(files: Record<string, string>) {
 }
 
 /** Bundles a project and returns the bundle's files. Also checks that packing twice gives the same bytes. */
-async function bundled(files: Record<string, string>, path: string, layers: Omit<Layer, 'origin'>[] = []) {
+async function bundled(files: Record<string, string>, path: string) {
   using project = directoryWith(files);
   using scratch = directoryWith({});
   const code = {
     type: 'path',
     path,
-    layers: layers.map((each) => ({ ...each, origin: 'L' })),
+    layers: [],
     patterns: [],
   } as const;
   const pack = (name: string) =>
@@ -47,44 +46,6 @@ test("a bundle omits the project's template, configuration, build output and .en
     '.env': '',
   };
   assert.deepEqual(await bundled(files, '.'), { 'app.py': 'a' });
-});
-
-test('function files override layers, later layers override earlier ones, and requirements are merged', async () => {
-  const files = {
-    'src/app.py': 'own',
-    'src/.env': '',
-    'src/requirements.txt': 'own',
-    'one/python/app.py': 'one',
-    'one/python/shared.py': 'one',
-    'one/python/lib/python3.13/site-packages/library.py': 'one',
-    'two/shared.py': 'two',
-    'two/requirements.txt': 'two',
-  };
-  const layers = [
-    { path: 'one', isSource: false },
-    { path: 'two', isSource: true },
-  ];
-  assert.deepEqual(await bundled(files, 'src', layers), {
-    'app.py': 'own',
-    'shared.py': 'two',
-    'library.py': 'one',
-    'requirements.txt': 'own\n-r .layer-1.txt\n',
-    '.layer-1.txt': 'two',
-  });
-});
-
-test("a Node layer's packages and dependencies are merged with those of the function", async () => {
-  const files = {
-    'src/package.json': '{"dependencies": {"a": "1"}}',
-    'one/nodejs/node_modules/x/index.js': 'x',
-    'two/package.json': '{"dependencies": {"a": "2", "b": "2"}}',
-  };
-  const bundle = await bundled(files, 'src', [
-    { path: 'one', isSource: false },
-    { path: 'two', isSource: true },
-  ]);
-  assert.equal(bundle['node_modules/x/index.js'], 'x');
-  assert.deepEqual(JSON.parse(bundle['package.json'] ?? ''), { dependencies: { a: '1', b: '2' } });
 });
 
 test('a directory is a project only if its fsched.json has functions', () => {

@@ -1,0 +1,42 @@
+/** Decides how a layer's sources become the files under /opt, as `sam build` does. */
+import { join } from 'node:path/posix';
+import { ProjectError } from './document.ts';
+import { defined, type Layer, type Recipe } from './plan.ts';
+import type { ProjectTree } from './project-tree.ts';
+import { javaRecipe, makefileOf, makeRecipe, npmLayerRecipe, pipLayerRecipe } from './recipes.ts';
+
+export interface LayerBuild {
+  /** The layer's directory or archive. */
+  readonly path: string;
+  /** Where under /opt its files go, if it needs no recipe. */
+  readonly subdirectory: string;
+  /** The language of a layer whose sources `sam build` would arrange. */
+  readonly language?: 'python' | 'nodejs';
+  readonly recipe?: Recipe;
+}
+
+/** @throws ProjectError if the layer's build method is not supported */
+export function layerBuildOf({ path, build, isSource, origin }: Layer, tree: ProjectTree): LayerBuild {
+  const project = [path, join(path, 'nodejs')].find((each) => tree.has(join(each, 'package.json')));
+  const request = isSource
+    ? { logicalId: origin, method: project === undefined ? 'python3' : 'nodejs' }
+    : build;
+  const asItIs = { path, subdirectory: '' };
+  const method = request?.method;
+  if (request === undefined || method === undefined || /\.(?:zip|jar)$/i.test(path)) return asItIs;
+  if (method === 'makefile')
+    return tree.has(makefileOf(path, request)) ? { ...asItIs, recipe: makeRecipe(path, request) } : asItIs;
+  if (method.startsWith('java'))
+    return { ...asItIs, ...defined({ recipe: javaRecipe(path, 'layer', tree) ?? undefined }) };
+  if (/^python\d/.test(method))
+    return /^\s*[^#\s]/m.test(tree.text(join(path, 'requirements.txt')) ?? '')
+      ? { ...asItIs, language: 'python', recipe: pipLayerRecipe(path) }
+      : { path, language: 'python', subdirectory: 'python' };
+  if (!method.startsWith('nodejs'))
+    throw new ProjectError(
+      `${origin}: the BuildMethod ${method} is not run for a layer; run "sam build", and deploy .aws-sam/build/template.yaml`,
+    );
+  return project === undefined
+    ? { path, language: 'nodejs', subdirectory: 'nodejs' }
+    : { path: project, subdirectory: '', language: 'nodejs', recipe: npmLayerRecipe(project, tree) };
+}

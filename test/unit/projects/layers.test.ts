@@ -1,0 +1,159 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { readFileSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import {
+  type BundleOptions,
+  buildSettingOf,
+  bundleCode,
+  inspectCode,
+} from '../../../cli/projects/bundles.ts';
+import type { Layer } from '../../../cli/projects/plan.ts';
+import { unpack } from '../../../cli/projects/staging.ts';
+import { openBundleFiles } from '../../../node/bundle/files.ts';
+import { directoryWith } from '../../builders/directories.ts';
+
+const layer = (path: string, method?: string): Layer => ({
+  ...{ path, origin: 'L' },
+  ...(method && { build: { logicalId: 'L', method } }),
+});
+const codeOf = (path: string, layers: Layer[]) => ({ type: 'path', path, layers, patterns: [] }) as const;
+const pack = (root: string, name: string) =>
+  execFileSync('tar', ['cf', `../${name}.tar`, '.'], { cwd: join(root, name) });
+
+/** Returns the files that the function would get, after any build. Also checks that packing twice gives equal bytes. */
+async function bundled(
+  t: TestContext,
+  root: string,
+  path: string,
+  layers: Layer[],
+  options: BundleOptions = {},
+) {
+  const [scratch, project, code] = [directoryWith(t), { root, file: 'template.yaml' }, codeOf(path, layers)];
+  const archive = await bundleCode(code, project, join(scratch, 'one'), options);
+  assert.deepEqual(
+    readFileSync(await bundleCode(code, project, join(scratch, 'two'), options)),
+    readFileSync(archive),
+  );
+  const tree = join(scratch, 'tree');
+  await unpack(archive, tree);
+  const build = buildSettingOf(code, project, options);
+  if (build !== undefined) execFileSync('sh', ['-c', build], { cwd: tree });
+  const { paths } = await openBundleFiles(tree);
+  return Object.fromEntries(
+    paths.map((each) => [
+      each.replace('.fsched-layers', '/opt'),
+      readFileSync(join(tree, each), 'utf8').trim(),
+    ]),
+  );
+}
+
+test('layers are merged apart from the code, and a later one replaces files and directories', async (t) => {
+  const root = directoryWith(t, {
+    ...{ 'src/app.py': 'own', 'src/.env': '', 'shared/linked.py': 'linked' },
+    ...{ 'one/python/app.py': 'one', 'one/python/shared.py': 'one', 'one/data/file': 'one', 'one/.env': '' },
+    ...{ 'one/python/pyvenv.cfg': 'home', 'one/python/__pycache__/app.pyc': '' },
+    ...{ 'two/data': 'two', 'three/shared.py': 'three', 'three/requirements.txt': '# none' },
+  });
+  symlinkSync('../../shared', join(root, 'one/python/outside'));
+  symlinkSync('shared.py', join(root, 'one/python/inside.py'));
+  assert.deepEqual(
+    await bundled(t, root, 'src', [layer('one'), layer('two'), layer('three', 'python3.13')]),
+    {
+      'app.py': 'own',
+      '/opt/data': 'two',
+      '/opt/python/app.py': 'one',
+      '/opt/python/pyvenv.cfg': 'home',
+      '/opt/python/outside/linked.py': 'linked',
+      '/opt/python/shared.py': 'three',
+      '/opt/python/inside.py': 'three',
+      '/opt/python/requirements.txt': '# none',
+    },
+  );
+});
+
+test('code and layers may be archives, which lose no file, and the code may be a jar', async (t) => {
+  const root = directoryWith(t, { 'src/.env': 'own', 'one/bin/.env': 'one', 'app.jar': 'jar' });
+  for (const name of ['src', 'one']) pack(root, name);
+  const layers = [layer('one.tar')];
+  assert.deepEqual(await bundled(t, root, 'src.tar', layers), { '.env': 'own', '/opt/bin/.env': 'one' });
+  assert.deepEqual(await bundled(t, root, 'app.jar', layers), { 'app.jar': 'jar', '/opt/bin/.env': 'one' });
+});
+
+test("a layer has its own patterns, and does not take the code's module format", async (t) => {
+  const root = directoryWith(t, {
+    'src/package.json': '{"type": "module"}',
+    'one/a.js': 'a',
+    'one/a.md': '',
+  });
+  assert.deepEqual(await bundled(t, root, 'src', [{ ...layer('one'), patterns: ['!*.md'] }]), {
+    'package.json': '{"type": "module"}',
+    '/opt/package.json': '{}',
+    '/opt/a.js': 'a',
+  });
+});
+
+test("a layer's Makefile is run in its turn, and before the function's own build", async (t) => {
+  const files = {
+    ...{ 'src/app.py': 'own', 'one/a': 'one', 'one/b': 'one', 'three/b': 'three' },
+    'two/Makefile': 'build-L:\n\techo made | tee $(ARTIFACTS_DIR)/a > $(ARTIFACTS_DIR)/b',
+  };
+  const layers = [layer('one'), layer('two', 'makefile'), layer('three')];
+  const expected = { 'app.py': 'own', '/opt/a': 'made', '/opt/b': 'three' };
+  const root = directoryWith(t, files);
+  assert.deepEqual(await bundled(t, root, 'src', layers), expected);
+  assert.deepEqual(await bundled(t, root, 'src', layers, { build: 'echo flag > x' }), {
+    ...expected,
+    x: 'flag',
+  });
+  const withSettings = directoryWith(t, { ...files, 'src/fsched.json': '{"build": "echo file > x"}' });
+  assert.equal((await bundled(t, withSettings, 'src', layers)).x, 'file');
+});
+
+test('below feature level 5, packages are copied into the code and requirements are merged', async (t) => {
+  const root = directoryWith(t, {
+    ...{
+      'src/app.py': 'own',
+      'src/requirements.txt': 'own',
+      'src/package.json': '{"dependencies": {"a": "1"}}',
+    },
+    ...{
+      'one/python/app.py': 'one',
+      'one/python/shared.py': 'one',
+      'one/nodejs/node_modules/x/index.js': 'x',
+    },
+    'one/python/lib/python3.13/site-packages/library.py': 'one',
+    ...{ 'two/shared.py': 'two', 'two/requirements.txt': 'two' },
+    'three/package.json': '{"dependencies": {"a": "2", "b": "2"}}',
+  });
+  const layers = [layer('one'), layer('two', 'python3.13'), layer('three', 'nodejs22.x')];
+  const { 'package.json': manifest = '', ...files } = await bundled(t, root, 'src', layers, {
+    isOldCluster: true,
+  });
+  assert.deepEqual(JSON.parse(manifest), { dependencies: { a: '1', b: '2' } });
+  assert.deepEqual(files, {
+    'app.py': 'own',
+    'shared.py': 'two',
+    'library.py': 'one',
+    'node_modules/x/index.js': 'x',
+    'requirements.txt': 'own\n-r .layer-1.txt',
+    '.layer-1.txt': 'two',
+  });
+});
+
+test('extensions are listed, and a layer that is missing, damaged or cannot be built is refused', async (t) => {
+  const root = directoryWith(t, { 'one/extensions/agent': '', 'two/a': '', 'bad.zip': 'text', 'a.txt': '' });
+  for (const name of ['one', 'two']) pack(root, name);
+  const inspect = async (each: Layer) =>
+    (
+      await inspectCode({ name: 'f', code: codeOf('.', [each]), config: {}, secretEnvironment: {} }, root)
+    ).map(({ path }) => path);
+  for (const path of ['one', 'one.tar'])
+    assert.deepEqual(await inspect(layer(path)), ['L (/opt/extensions)']);
+  for (const path of ['two', 'two.tar']) assert.deepEqual(await inspect(layer(path)), []);
+  await assert.rejects(inspect(layer('none')), /L: there is no none/);
+  await assert.rejects(inspect(layer('a.txt')), /L: a.txt is neither/);
+  await assert.rejects(inspect(layer('bad.zip')), /L: .*archive/);
+  await assert.rejects(inspect(layer('two', 'dotnet8')), /L: the BuildMethod dotnet8/);
+});
