@@ -568,6 +568,8 @@ export type DeployRequest = {
   max_slowdown?: number | undefined;
   /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
   url?: "token" | "public" | undefined;
+  /** The alias that the URL calls. Default: the URL calls the newest version. */
+  url_alias?: string | undefined;
   /** Format of events and responses: 1.0 as in API Gateway's REST APIs, 2.0 as in its HTTP APIs. */
   url_payload?: "1.0" | "2.0" | undefined;
   /** CORS settings. */
@@ -701,6 +703,8 @@ export type Deployment = {
     max_slowdown?: number | undefined;
     /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
     url?: "token" | "public" | undefined;
+    /** The alias that the URL calls. Default: the URL calls the newest version. */
+    url_alias?: string | undefined;
     /** Format of events and responses: 1.0 as in API Gateway's REST APIs, 2.0 as in its HTTP APIs. */
     url_payload?: "1.0" | "2.0" | undefined;
     /** CORS settings. */
@@ -1339,6 +1343,7 @@ export type FunctionUpdate = {
   network?: boolean | null | undefined;
   max_slowdown?: number | null | undefined;
   url?: "token" | "public" | null | undefined;
+  url_alias?: string | null | undefined;
   url_payload?: "1.0" | "2.0" | null | undefined;
   url_cors?: {
     /** Origins that may call. `*` matches any text, as in https://*. */
@@ -1886,6 +1891,8 @@ export type ProjectDeployment = {
       max_slowdown?: number | undefined;
       /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
       url?: "token" | "public" | undefined;
+      /** The alias that the URL calls. Default: the URL calls the newest version. */
+      url_alias?: string | undefined;
       /** Format of events and responses: 1.0 as in API Gateway's REST APIs, 2.0 as in its HTTP APIs. */
       url_payload?: "1.0" | "2.0" | undefined;
       /** CORS settings. */
@@ -2016,6 +2023,8 @@ export type ProjectRequest = {
     max_slowdown?: number | undefined;
     /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
     url?: "token" | "public" | undefined;
+    /** The alias that the URL calls. Default: the URL calls the newest version. */
+    url_alias?: string | undefined;
     /** Format of events and responses: 1.0 as in API Gateway's REST APIs, 2.0 as in its HTTP APIs. */
     url_payload?: "1.0" | "2.0" | undefined;
     /** CORS settings. */
@@ -2097,6 +2106,8 @@ export type ProjectRequest = {
     } | undefined;
     /** The `requestContext.stage` of 1.0 events. It is never part of the path. */
     stage?: string | undefined;
+    /** The `stageVariables` of every event. */
+    stage_variables?: { [key: string]: string } | undefined;
     /** Content types, such as image/*, whose request bodies are always base64 in 1.0 events. */
     binary_media_types?: Array<string> | undefined;
   } | undefined;
@@ -2314,6 +2325,8 @@ export type RouteSet = {
   } | undefined;
   /** The `requestContext.stage` of 1.0 events. It is never part of the path. */
   stage?: string | undefined;
+  /** The `stageVariables` of every event. */
+  stage_variables?: { [key: string]: string } | undefined;
   /** Content types, such as image/*, whose request bodies are always base64 in 1.0 events. */
   binary_media_types?: Array<string> | undefined;
   updated_at: string;
@@ -2367,6 +2380,8 @@ export type RouteSetRequest = {
   } | undefined;
   /** The `requestContext.stage` of 1.0 events. It is never part of the path. */
   stage?: string | undefined;
+  /** The `stageVariables` of every event. */
+  stage_variables?: { [key: string]: string } | undefined;
   /** Content types, such as image/*, whose request bodies are always base64 in 1.0 events. */
   binary_media_types?: Array<string> | undefined;
 };
@@ -2984,6 +2999,8 @@ export type Task = {
     max_slowdown?: number | undefined;
     /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
     url?: "token" | "public" | undefined;
+    /** The alias that the URL calls. Default: the URL calls the newest version. */
+    url_alias?: string | undefined;
     /** Format of events and responses: 1.0 as in API Gateway's REST APIs, 2.0 as in its HTTP APIs. */
     url_payload?: "1.0" | "2.0" | undefined;
     /** CORS settings. */
@@ -3122,6 +3139,8 @@ export type TaskDetail = {
     max_slowdown?: number | undefined;
     /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
     url?: "token" | "public" | undefined;
+    /** The alias that the URL calls. Default: the URL calls the newest version. */
+    url_alias?: string | undefined;
     /** Format of events and responses: 1.0 as in API Gateway's REST APIs, 2.0 as in its HTTP APIs. */
     url_payload?: "1.0" | "2.0" | undefined;
     /** CORS settings. */

@@ -50,6 +50,7 @@ export const FEATURES = {
   runtimeRevisions: { level: 5, title: 'runtime revisions' },
   buildCommands: { level: 5, title: 'build commands and retained builds' },
   layers: { level: 5, title: 'layers at /opt' },
+  projectUrls: { level: 5, title: 'URLs that follow an alias, and stage variables' },
   oneOffCommands: { level: 5, title: 'release commands and one-off commands' },
 } as const;
 export type Feature = keyof typeof FEATURES;

@@ -4,6 +4,7 @@
  */
 
 import Type from 'typebox';
+import { AliasName } from './alias.ts';
 import { Cors, CorsFields, toCors, toCorsFields } from './cors.ts';
 import {
   Command,
@@ -276,6 +277,20 @@ export const VERSION_SETTINGS = {
       flag: { usage: '--url <access>', kind: 'choice', help: 'serve the handler at a function URL' },
       label: 'url',
       feature: 'lambda',
+      needsHandler: true,
+    },
+  ),
+  url_alias: setting(
+    'urlAlias',
+    { ...AliasName, description: 'The alias that the URL calls. Default: the URL calls the newest version.' },
+    {
+      flag: {
+        usage: '--url-alias <alias>',
+        kind: 'text',
+        help: 'make the URL call this alias, not the newest version',
+      },
+      label: 'url alias',
+      feature: 'projectUrls',
       needsHandler: true,
     },
   ),

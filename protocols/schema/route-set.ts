@@ -41,6 +41,13 @@ export const RouteSet = Type.Object({
   stage: Type.Optional(
     name(128, { description: 'The `requestContext.stage` of 1.0 events. It is never part of the path.' }),
   ),
+  /** Needs the feature `projectUrls`. */
+  stageVariables: Type.Optional(
+    Type.Record(Type.String(), Type.String({ maxLength: 512 }), {
+      maxProperties: 100,
+      description: 'The `stageVariables` of every event.',
+    }),
+  ),
   binaryMediaTypes: Type.Optional(
     listOf(name(128), 25, {
       description: 'Content types, such as image/*, whose request bodies are always base64 in 1.0 events.',

@@ -29,7 +29,7 @@ export class RouteService {
 
   /** Creates the route set, or replaces all of it. */
   async put(wanted: RouteSetRequest): Promise<Answer<RouteSet>> {
-    const supported = requireFeature('routes', this.#deps);
+    const supported = requireFeature(wanted.stageVariables ? 'projectUrls' : 'routes', this.#deps);
     const valid = supported.ok ? this.#check(wanted) : supported;
     if (!valid.ok) return valid;
     const routeSet = { ...wanted, updatedAtMs: this.#deps.clock.nowMs() };

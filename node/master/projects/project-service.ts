@@ -41,7 +41,7 @@ export class ProjectService {
 
   async deploy(request: ProjectRequest, onProgress?: OnProgress): Promise<Answer<DeployedProject>> {
     const { stateStore, deploys, clock } = this.#deps;
-    const supported = requireFeature('projects', this.#deps);
+    const supported = requireFeature(request.http?.stageVariables ? 'projectUrls' : 'projects', this.#deps);
     const valid = supported.ok ? checkProject(request, stateStore, clock.nowMs()) : supported;
     if (!valid.ok) return valid;
     const audited = await request.audit?.();

@@ -137,7 +137,7 @@ class FunctionUrls {
     const { task } = endpoint;
     if (task === null) {
       const message =
-        'the function of this route was deleted or has no handler; deploy it, or change the route';
+        'the function or alias of this route was deleted or has no handler; deploy it, or change the route';
       return errorResponse(502, 'NO_FUNCTION', message);
     }
     admitCall(reply, task, this.#context);

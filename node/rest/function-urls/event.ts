@@ -42,6 +42,7 @@ function eventV2(request: HttpRequest, { requestId, urlId, nowMs, body, match }:
     // API Gateway's HTTP APIs pass cookies only in the `cookies` list. Lambda's function URLs also keep the header.
     headers: match ? { ...headers, cookie: undefined } : headers,
     ...(rawQuery !== '' && { queryStringParameters: mapValues(queryOf(rawQuery), (all) => all.join(',')) }),
+    ...(match?.set.stageVariables && { stageVariables: match.set.stageVariables }),
     ...(match?.parameters && { pathParameters: match.parameters }),
     requestContext: {
       accountId: principal === null && match === null ? 'anonymous' : ACCOUNT,
@@ -82,7 +83,7 @@ function eventV1(request: HttpRequest, { requestId, urlId, nowMs, body, match }:
     queryStringParameters: query.size > 0 ? mapValues(query, (values) => values.at(-1)) : null,
     multiValueQueryStringParameters: query.size > 0 ? Object.fromEntries(query) : null,
     pathParameters,
-    stageVariables: null,
+    stageVariables: match?.set.stageVariables ?? null,
     requestContext: {
       accountId: ACCOUNT,
       apiId: urlId,

@@ -25,7 +25,7 @@ export interface Endpoint {
   readonly access: Route['access'];
   readonly payload: PayloadFormat;
   readonly cors: Cors | undefined;
-  /** The version to call. Null if the route's function was deleted or no longer has a handler. */
+  /** The version to call. Null if the function or its alias was deleted, or if it no longer has a handler. */
   readonly task: ResolvedTask | null;
   /** The matching route, or null for a function URL. */
   readonly match: (RouteMatch & { readonly set: RouteSet }) | null;
@@ -86,17 +86,13 @@ async function findUrl(backend: Backend, { name, tenant }: QualifiedName): Promi
   // Use the CORS settings of the alias's first version, because a preflight request and the call that follows may be
   // routed to different versions.
   const cors = (task.selection?.versions[0] ?? task).settings?.urlCors;
-  const payload = task.settings?.urlPayload ?? '2.0';
-  return {
-    type: 'endpoint',
-    tenant,
-    urlId: hostPrefixOf(name, tenant),
-    access,
-    payload,
-    cors,
-    task,
-    match: null,
-  };
+  // The newest version still decides who may call, so that rolling the alias back never reopens a URL.
+  const alias = isOwn ? task.settings?.urlAlias : undefined;
+  const called =
+    alias === undefined ? task : taskOf(await backend.invoker.resolve(`${name}@${alias}`, tenant));
+  const payload = called?.settings?.urlPayload ?? '2.0';
+  const urlId = hostPrefixOf(name, tenant);
+  return { type: 'endpoint', tenant, urlId, access, payload, cors, task: called, match: null };
 }
 
 async function findRoute(backend: Backend, set: RouteSet, request: RequestHead): Promise<Destination> {

@@ -9,7 +9,7 @@ import { timestamp } from '../json.ts';
 import { named, Timestamp } from './fields.ts';
 
 const { method, path, functionName, payload, access } = Route.properties;
-const { name, tenant, stage, binaryMediaTypes } = RouteSet.properties;
+const { name, tenant, stage, stageVariables, binaryMediaTypes } = RouteSet.properties;
 
 const preflight = Type.Optional({
   ...CorsFields,
@@ -22,6 +22,7 @@ const settings = {
     description: 'Answers preflight requests, and replaces the CORS headers of every response.',
   }),
   stage,
+  stage_variables: stageVariables,
   binary_media_types: binaryMediaTypes,
 };
 const common = { method: 'GET', path: '/items/{id}', function_name: 'get-item' } as const;
@@ -81,6 +82,7 @@ export const toRouteSet = (owner: QualifiedName, body: Static<typeof RouteSetBod
   })),
   ...(body.cors && { cors: toCors(body.cors) }),
   ...(body.stage !== undefined && { stage: body.stage }),
+  ...(body.stage_variables && { stageVariables: body.stage_variables }),
   ...(body.binary_media_types && { binaryMediaTypes: body.binary_media_types }),
 });
 
@@ -98,6 +100,7 @@ export const presentRouteSet = (set: RouteSet, url: string | null): Static<typeo
   })),
   ...(set.cors && { cors: toCorsFields(set.cors) }),
   ...(set.stage !== undefined && { stage: set.stage }),
+  ...(set.stageVariables && { stage_variables: set.stageVariables }),
   ...(set.binaryMediaTypes && { binary_media_types: [...set.binaryMediaTypes] }),
   updated_at: timestamp(set.updatedAtMs),
 });
