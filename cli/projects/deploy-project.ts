@@ -54,7 +54,8 @@ async function run(
   const asks = !flags.json && process.stdin.isTTY === true && process.stderr.isTTY === true;
   const answers = await answersOf(flags);
   const amend = (planned: PlannedFunction) => override(planned, settings, sealed);
-  const project = await loadProject(path, { name, stage, region, answers, overridden, amend, asks });
+  const { runtime } = settings;
+  const project = await loadProject(path, { runtime, name, stage, region, answers, overridden, amend, asks });
   const { plan, questions } = project;
   const ofCode = plan === null || questions.length > 0 ? [] : await inspectAll(plan, project.root);
   const findings = [...project.findings, ...new Map(ofCode.map((each) => [each.path, each])).values()];

@@ -1,19 +1,18 @@
 /** Decides whether the argument of `deploy` is a project. Every deploy runs this check, so it imports no parser. */
 import { readFileSync, statSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { readJson } from '../../protocols/input/text.ts';
 import { CONFIG_FILE } from '../../protocols/schema/function-config.ts';
+import { templateIn } from './output-directory.ts';
 
 const MAX_CONFIG_BYTES = 1024 ** 2;
 
-/** Returns the project file for `path`, or null. A directory is a project only if its fsched.json has `functions`. */
+/** Returns the project file for `path`, or null. A directory is a project if its fsched.json has `functions`, or if a
+ * tool packaged one into it. */
 export function projectFileOf(path: string): string | null {
-  if (!isDirectory(path))
-    return /\.(?:ya?ml|template)$|^(?:fsched|template|serverless)\.(?:.*\.)?json$/i.test(basename(path))
-      ? path
-      : null;
+  if (!isDirectory(path)) return /\.(?:ya?ml|template|json)$/i.test(path) ? path : null;
   const file = join(path, CONFIG_FILE);
-  return hasFunctions(file) ? file : null;
+  return hasFunctions(file) ? file : templateIn(path);
 }
 
 function isDirectory(path: string): boolean {

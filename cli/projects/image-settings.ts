@@ -10,3 +10,15 @@ export function imageSettings(uri: Section, command: Section | null, unsupported
     command?.refuse('only one word, the handler, can replace CMD; set it in the Dockerfile');
   return { image: uri.required(), image_mode: 'lambda', ...defined({ handler }) } as const;
 }
+
+export const UNBUILT_IMAGE = 'fsched builds no container images; build this one, push it, and give its name';
+
+/** Returns the image that the user gives instead of a function's code. It is asked for if fsched lacks the runtime. */
+export function imageFor(runtime: Section, key: string): string | undefined {
+  const [, language] = /^(dotnet|ruby)/.exec(runtime.reading.inputs.runtime ?? runtime.settled() ?? '') ?? [];
+  if (language === undefined) return runtime.reading.given(key);
+  return runtime.reading.ask(
+    key,
+    `fsched has no ${language} runtime; copy the built code to /var/task of AWS's ${language} base image, push that, and give its name`,
+  );
+}

@@ -12,6 +12,7 @@ import {
 } from './document.ts';
 import type { Reading } from './reading.ts';
 import { Section } from './section.ts';
+import { parseYaml } from './yaml.ts';
 
 export interface Scope {
   /** The value of `Ref: NAME`, or of `Fn::GetAtt` for NAME.ATTRIBUTE. */
@@ -27,6 +28,7 @@ const DYNAMIC_REFERENCE = /\{\{resolve:((ssm|ssm-secure|secretsmanager):[^{}]+)\
 export class Intrinsics {
   readonly #reading: Reading;
   readonly #scope: Scope;
+  readonly #included = new Map<string, Data>();
 
   constructor(reading: Reading, scope: Scope) {
     this.#reading = reading;
@@ -112,9 +114,26 @@ export class Intrinsics {
         return reading
           .settled(reading.ask('Fn::GetAZs', 'availability zones, separated by commas'))
           .split(',');
+      case 'Fn::Transform':
+        return this.#evaluate(this.#include(argument));
       default:
         throw new ProjectError(`${name} is not supported here; write the value itself`);
     }
+  }
+
+  /** Reads the file of an `AWS::Include`, which `sam deploy` would upload first. */
+  #include(transform: Data): Data {
+    const name = this.#settled(fieldOf(transform, 'Name'));
+    if (name !== 'AWS::Include') throw new ProjectError(`the macro ${name} runs only in CloudFormation`);
+    const location = this.#evaluate(fieldOf(fieldOf(transform, 'Parameters'), 'Location'));
+    if (typeof location !== 'string' || location.startsWith('s3://'))
+      throw new ProjectError('the included file is in S3; download it, and give its path');
+    if (!this.#included.has(location)) {
+      const bytes = this.#reading.inputs.read(this.#reading.settled(location));
+      if (bytes === null) throw new ProjectError(`there is no file ${location}`);
+      this.#included.set(location, parseYaml(bytes, location, '1.1'));
+    }
+    return this.#included.get(location);
   }
 
   #truth(written: Data): boolean {

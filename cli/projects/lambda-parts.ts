@@ -7,7 +7,7 @@ import type { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { DEFAULT_ROUTE, type Route } from '../../protocols/schema/route-set.ts';
 import { translateSchedule } from './aws-schedule.ts';
 import { ProjectError } from './document.ts';
-import { defined, type Plan, type PlannedFunction, type Unit } from './plan.ts';
+import { type Api, defined, type Plan, type PlannedFunction, type Unit } from './plan.ts';
 import type { Reading } from './reading.ts';
 import type { Section } from './section.ts';
 
@@ -16,6 +16,8 @@ export const EFFECTS = {
   event: 'nothing calls the function for this event',
   queue: 'not connected; use "fsched trigger add"',
   resource: 'not created',
+  foreign: 'it refers to no function or alias of this project, so it is left out',
+  rollout: 'the alias moves at once; "fsched alias" shifts traffic gradually',
   token: 'cannot be enforced, so the routes that it protects need an fsched token',
   layer: 'only local layers are included; declare its packages as dependencies',
   architecture: "the function runs on the nodes' architecture",
@@ -125,7 +127,7 @@ export function readCors(
   keys: readonly [string, string, string, string, string, string],
 ): Cors {
   const [origins, methods, headers, exposed, credentials, maxAge] = keys;
-  const cors = defined({
+  return defined({
     allowOrigins: readCorsList(section.get(origins)),
     allowMethods: readCorsList(section.get(methods)),
     allowHeaders: readCorsList(section.get(headers)),
@@ -133,8 +135,6 @@ export function readCors(
     allowCredentials: section.get(credentials).flag(),
     maxAgeSeconds: readCorsList(section.get(maxAge))?.map(Number)[0],
   });
-  section.reportRest();
-  return cors;
 }
 
 /** Parses a CORS list. REST APIs write it as a header value: in single quotes, and separated by commas. */
@@ -165,6 +165,7 @@ export function assemble(name: string, units: readonly Unit[], reading: Reading)
   const shared = defined({
     cors: isShared ? cors : undefined,
     stage: apis.find((api) => api.stage)?.stage,
+    stageVariables: mergeStageVariables(apis, reading),
     binaryMediaTypes: types.length === 0 ? undefined : types,
   });
   return {
@@ -173,4 +174,17 @@ export function assemble(name: string, units: readonly Unit[], reading: Reading)
     schedules: units.flatMap((unit) => unit.schedules),
     http: routes.length === 0 ? null : { routes, ...shared },
   };
+}
+
+function mergeStageVariables(apis: readonly Api[], reading: Reading): Record<string, string> | undefined {
+  const merged = new Map<string, string>();
+  for (const { path, variables = {} } of apis)
+    for (const [name, value] of Object.entries(variables)) {
+      if ((merged.get(name) ?? value) !== value && reading.questions.size === 0)
+        throw new ProjectError(
+          `${path}: another API gives the stage variable ${name} another value, and a project has one set; rename it`,
+        );
+      merged.set(name, value);
+    }
+  return merged.size === 0 ? undefined : Object.fromEntries(merged);
 }

@@ -1,5 +1,5 @@
 /** Reads a project from the disk, and asks for the values that it lacks. */
-import { readFileSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { messageOf } from '../exit-codes.ts';
 import type { ProjectFiles } from './bundles.ts';
@@ -10,7 +10,7 @@ import type { Inputs } from './reading.ts';
 import { YAML_LIMITS } from './yaml.ts';
 
 export interface LoadOptions
-  extends Pick<Inputs, 'answers' | 'overridden' | 'amend' | 'name' | 'stage' | 'region'> {
+  extends Pick<Inputs, 'answers' | 'overridden' | 'amend' | 'runtime' | 'name' | 'stage' | 'region'> {
   readonly asks: boolean;
 }
 
@@ -26,8 +26,18 @@ export async function loadProject(
   const answers = new Map(given.answers);
   // `sam build` writes its template to .aws-sam/build, and its settings stay in the project's directory.
   const home = root.replace(/\/\.aws-sam\/build$/, '');
-  const read = (name: string) => readFile(resolve(name.startsWith('samconfig.') ? home : root, name));
-  const inputs = { ...given, file, directoryName: basename(home), read, environment: process.env, answers };
+  const read = (name: string, maxBytes?: number) =>
+    readFile(resolve(name.startsWith('samconfig.') ? home : root, name), maxBytes);
+  const has = (name: string): boolean => existsSync(resolve(root, name));
+  const inputs = {
+    ...given,
+    file,
+    directoryName: basename(home),
+    read,
+    has,
+    environment: process.env,
+    answers,
+  };
   for (;;) {
     const reading = readProject(inputs);
     const [question] = reading.questions;
@@ -36,12 +46,12 @@ export async function loadProject(
   }
 }
 
-function readFile(path: string): Uint8Array | null {
+function readFile(path: string, maxBytes: number = YAML_LIMITS.bytes): Uint8Array | null {
   try {
     const stats = statSync(path, { throwIfNoEntry: false });
     if (stats === undefined) return null;
     if (!stats.isFile()) throw new Error('it is not a regular file');
-    if (stats.size > YAML_LIMITS.bytes) throw new Error('it is larger than 1 MiB');
+    if (stats.size > maxBytes) throw new Error(`it is larger than ${maxBytes / 1024 ** 2} MiB`);
     return readFileSync(path);
   } catch (cause) {
     throw new ProjectError(`cannot read ${path}: ${messageOf(cause)}`, { cause });

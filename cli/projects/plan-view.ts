@@ -15,6 +15,7 @@ export function eventFieldsOf({ http, schedules }: Plan) {
   const shared = defined({
     cors: http?.cors && toCorsFields(http.cors),
     stage: http?.stage,
+    stage_variables: http?.stageVariables,
     binary_media_types: http?.binaryMediaTypes && [...http.binaryMediaTypes],
   });
   return {

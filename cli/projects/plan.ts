@@ -87,6 +87,7 @@ export interface Api {
   readonly path: string;
   readonly cors?: Cors | undefined;
   readonly stage?: string | undefined;
+  readonly variables?: Readonly<Record<string, string>> | undefined;
   readonly binaryMediaTypes?: readonly string[] | undefined;
 }
 
@@ -98,7 +99,7 @@ export interface Plan {
   readonly name: string;
   readonly functions: readonly PlannedFunction[];
   readonly schedules: readonly PlannedSchedule[];
-  readonly http: Pick<RouteSet, 'routes' | 'cors' | 'stage' | 'binaryMediaTypes'> | null;
+  readonly http: Pick<RouteSet, 'routes' | 'cors' | 'stage' | 'stageVariables' | 'binaryMediaTypes'> | null;
 }
 
 /** One function of a file, with its events. */

@@ -8,7 +8,7 @@ import { fieldOf, ProjectError } from './document.ts';
 import { readNative } from './native.ts';
 import type { Plan } from './plan.ts';
 import { type Finding, type Inputs, type Question, Reading } from './reading.ts';
-import { readSam } from './sam/read.ts';
+import { readTemplate } from './sam/read.ts';
 import { readServerless } from './serverless/read.ts';
 import { parseYaml } from './yaml.ts';
 
@@ -37,12 +37,18 @@ export function readProject(inputs: Inputs): ProjectReading {
 
 function readPlan(bytes: Uint8Array, reading: Reading): Plan {
   const { file, stage, region } = reading.inputs;
-  const document = parseYaml(bytes, file, '1.2');
-  if (fieldOf(document, 'Resources') !== undefined) return readSam(parseYaml(bytes, file, '1.1'), reading);
-  if (fieldOf(document, 'service') !== undefined) return readServerless(document, reading);
-  if (!file.endsWith('.json') || fieldOf(document, 'functions') === undefined)
+  const isNative = /^fsched\.(?:.*\.)?json$/i.test(file);
+  const document = isNative ? null : parseYaml(bytes, file, '1.2', () => {});
+  if (fieldOf(document, 'Resources') !== undefined) {
+    const onDuplicate = (place: string, key: string): void =>
+      reading.report(`${place} (${key})`, 'the key appears twice; as on AWS, the earlier value is dropped');
+    return readTemplate(parseYaml(bytes, file, '1.1', onDuplicate), reading);
+  }
+  if (fieldOf(document, 'service') !== undefined)
+    return readServerless(parseYaml(bytes, file, '1.2'), reading);
+  if (!isNative && (!file.endsWith('.json') || fieldOf(document, 'functions') === undefined))
     throw new ProjectError(
-      `${file} has neither "Resources", as a SAM template has, nor "service", as serverless.yml has`,
+      `${file} has neither "Resources", as a SAM or CloudFormation template has, nor "service", as serverless.yml has`,
     );
   if ((stage ?? region) !== undefined) throw new ProjectError(`--stage and --region do not apply to ${file}`);
   const json = readJson(bytes);

@@ -27,13 +27,17 @@ export interface Inputs {
   readonly file: string;
   readonly directoryName: string;
   /** Reads a file relative to the project file's directory. Returns null if the file does not exist. */
-  readonly read: (path: string) => Uint8Array | null;
+  readonly read: (path: string, maxBytes?: number) => Uint8Array | null;
+  /** Whether there is a file or a directory at a path relative to the project file's directory. */
+  readonly has: (path: string) => boolean;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly answers: ReadonlyMap<string, Answer>;
   /** Variables that the command line sets for every function. Their values in the file are not needed. */
   readonly overridden: ReadonlySet<string>;
   /** Applies the command line's settings to a function, before the plan is checked. */
   readonly amend?: (planned: PlannedFunction) => PlannedFunction;
+  /** The runtime that the command line sets for every function. */
+  readonly runtime?: string | undefined;
   readonly name?: string | undefined;
   readonly stage?: string | undefined;
   readonly region?: string | undefined;

@@ -48,10 +48,9 @@ export class Section {
     return new Section(raw, path, this.reading, this.#resolve);
   }
 
-  get(key: string): Section {
-    const child =
-      this.#children.get(key) ??
-      this.with(fieldOf(this.#mapping(), key), this.path ? `${this.path}.${key}` : key);
+  /** The first call for a key decides the path under which messages show it. */
+  get(key: string, path = this.path ? `${this.path}.${key}` : key): Section {
+    const child = this.#children.get(key) ?? this.with(fieldOf(this.#mapping(), key), path);
     this.#children.set(key, child);
     return child;
   }
@@ -65,8 +64,12 @@ export class Section {
     return this.isSet ? this : fallback;
   }
 
+  keys(): readonly string[] {
+    return Object.keys(this.#mapping() ?? {});
+  }
+
   entries(): readonly (readonly [string, Section])[] {
-    return Object.keys(this.#mapping() ?? {}).map((key) => [key, this.get(key)]);
+    return this.keys().map((key) => [key, this.get(key)]);
   }
 
   /** Returns the items of a list. A single value is treated as a list with one item. */

@@ -99,7 +99,7 @@ const isSettled = ({ value, reading }: Section): boolean =>
   value != null && !(typeof value === 'string' && reading.isPending(value));
 
 /** Whether a key has a value that is not empty. A value that cannot be resolved here counts as one. */
-function hasValue(section: Section): boolean {
+export function hasValue(section: Section): boolean {
   try {
     const found = section.reading.unasked(() => ({ value: section.value }));
     if (found === undefined) return true;

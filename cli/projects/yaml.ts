@@ -1,6 +1,6 @@
 /** Parses a project file within fixed limits. CloudFormation's short tags, such as `!Ref`, become their long forms. */
 import * as YAML from 'yaml';
-import { readText } from '../../protocols/input/text.ts';
+import { parseJson, readText } from '../../protocols/input/text.ts';
 import { type Data, isList, isMapping, type Mapping, ProjectError, Spelling } from './document.ts';
 
 /**
@@ -12,7 +12,16 @@ export const YAML_LIMITS = { bytes: 1024 ** 2, depth: 64, values: 100_000 } as c
 /** SAM reads YAML 1.1, where `on` is a boolean and `12:30` a number. The Serverless Framework reads 1.2. */
 export type YamlVersion = '1.1' | '1.2';
 
-export function parseYaml(bytes: Uint8Array, file: string, version: YamlVersion): Data {
+/** Is told the place of a key that appears twice. The later value counts, as it does for SAM and CloudFormation. */
+type OnDuplicate = (place: string, key: string) => void;
+
+/** Without `onDuplicate`, a key that appears twice is refused. */
+export function parseYaml(
+  bytes: Uint8Array,
+  file: string,
+  version: YamlVersion,
+  onDuplicate?: OnDuplicate,
+): Data {
   if (bytes.length > YAML_LIMITS.bytes) throw new ProjectError(`${file} is larger than 1 MiB`);
   const text = readText(bytes);
   if (!text.ok) throw new ProjectError(`${file} ${text.error}`);
@@ -24,16 +33,16 @@ export function parseYaml(bytes: Uint8Array, file: string, version: YamlVersion)
   const documents = [...composer.compose(tokensOf(source, file, lines))];
   for (const { errors } of documents) {
     const [error] = errors;
-    if (error)
-      throw new ProjectError(
-        `${placeOf(error.pos[0])} is not valid YAML: ${error.message}${hintFor(source)}`,
-      );
+    if (!error) continue;
+    const json = file.endsWith('.json') ? parseJson(source) : null;
+    if (json?.ok === false) throw new ProjectError(`${file} ${json.error}`);
+    throw new ProjectError(`${placeOf(error.pos[0])} is not valid YAML: ${error.message}${hintFor(source)}`);
   }
   const [document, second] = documents.filter(({ contents }) => !isEmpty(contents));
   if (document === undefined) throw new ProjectError(`${file} is empty`);
   if (second !== undefined)
     throw new ProjectError(`${placeOf(second.range[0])} starts a second YAML document; keep only one`);
-  return new Converter(version, placeOf).convert(document.contents, 0);
+  return new Converter(version, placeOf, onDuplicate).convert(document.contents, 0);
 }
 
 /** Returns a hint about common causes of a syntax error that the parser's message does not mention. */
@@ -63,12 +72,18 @@ function* tokensOf(source: string, file: string, lines: YAML.LineCounter): Gener
 class Converter {
   readonly #version: YamlVersion;
   readonly #placeOf: (offset: number) => string;
+  readonly #onDuplicate: OnDuplicate | undefined;
   /** Each anchor's value, with the number of values in it and its own depth. */
   readonly #anchors = new Map<string, { data: Data; values: number; height: number }>();
   #values = 0;
   #deepest = 0;
 
-  constructor(version: YamlVersion, placeOf: (offset: number) => string) {
+  constructor(
+    version: YamlVersion,
+    placeOf: (offset: number) => string,
+    onDuplicate: OnDuplicate | undefined,
+  ) {
+    this.#onDuplicate = onDuplicate;
     this.#version = version;
     this.#placeOf = placeOf;
   }
@@ -122,8 +137,13 @@ class Converter {
       if (key.source === '<<' && key.type === 'PLAIN') {
         for (const each of isList(data) ? data : [data])
           merged.unshift(isMapping(each) ? each : this.#refuse(key, '<< merges only mappings'));
-      } else if (own.has(key.source)) this.#refuse(key, `the key ${key.source} appears twice; remove one`);
-      else own.set(key.source, data);
+        continue;
+      }
+      if (own.has(key.source)) {
+        if (!this.#onDuplicate) this.#refuse(key, `the key ${key.source} appears twice; remove one`);
+        this.#onDuplicate(this.#placeOf(key.range[0]), key.source);
+      }
+      own.set(key.source, data);
     }
     return Object.fromEntries([...merged.flatMap((each) => Object.entries(each)), ...own]);
   }

@@ -1,122 +1,161 @@
-/**
- * The routes of SAM's REST and HTTP APIs. A route is public only if nothing in the template restricts it: every
- * authorizer, key, policy or firewall that fsched cannot enforce makes it require a token instead.
- */
+/** SAM's REST and HTTP APIs, whose routes come from the events of functions and from an OpenAPI definition. */
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { DEFAULT_ROUTE } from '../../../protocols/schema/route-set.ts';
-import { isMapping } from '../document.ts';
-import { EFFECTS, readCors, readCorsList, routeOf } from '../lambda-parts.ts';
-import { type Api, defined, type PlannedRoute } from '../plan.ts';
-import type { Section } from '../section.ts';
-import type { Template } from './template.ts';
+import { CORS_KEYS } from '../cloudformation/aliases.ts';
+import { HTTP_API, REST_API } from '../cloudformation/apis.ts';
+import type { Draft } from '../cloudformation/draft.ts';
+import {
+  addRoutes,
+  type Operation,
+  payloadOf,
+  readMediaTypes,
+  readStageVariables,
+  restrictionsOf,
+} from '../cloudformation/gateway.ts';
+import { type DefinedOperation, readDefinition } from '../cloudformation/openapi.ts';
+import type { Resources } from '../cloudformation/resources.ts';
+import { fieldOf, isMapping } from '../document.ts';
+import { readCors, readCorsList, routeOf } from '../lambda-parts.ts';
+import { defined } from '../plan.ts';
+import { Section } from '../section.ts';
+import { apiGuards, routeGuards } from './auth.ts';
+import { IMPLICIT_APIS } from './globals.ts';
 
-export const CORS_KEYS = [
-  'AllowOrigins',
-  'AllowMethods',
-  'AllowHeaders',
-  'ExposeHeaders',
-  'AllowCredentials',
-  'MaxAge',
-] as const;
 const REST_CORS_KEYS = ['AllowOrigin', ...CORS_KEYS.slice(1)] as never as typeof CORS_KEYS;
 
-export function readRoute(
-  template: Template,
-  kind: 'Api' | 'HttpApi',
+/** An `Api` or `HttpApi` event. */
+export interface ApiEvent extends Omit<Operation, 'restrictions'> {
+  readonly apiId: string;
+}
+
+/** Returns undefined for an event that only gives a plain API the permission to call the function. */
+export function readApiEvent(
+  resources: Resources,
+  kind: keyof typeof IMPLICIT_APIS,
   event: Section,
-): Omit<PlannedRoute, 'functionName'> {
+  functionName: string,
+): ApiEvent | undefined {
   const isRest = kind === 'Api';
   const reference = event.get(isRest ? 'RestApiId' : 'ApiId');
-  const stated = template.idIn(reference);
-  const implicit = isRest ? 'ServerlessRestApi' : 'ServerlessHttpApi';
-  const id = stated ?? implicit;
-  if (id !== implicit && template.typeOf(id) !== `AWS::Serverless::${kind}`)
-    reference.refuse(`${id} is not an AWS::Serverless::${kind} of this template`);
-  const properties = template.properties(id, kind);
+  const chosen = resources.chosen(reference.raw);
+  const stated = fieldOf(chosen, 'Ref') ?? chosen;
+  const apiId = stated == null || stated === 'AWS::NoValue' ? IMPLICIT_APIS[kind] : stated;
+  if (typeof apiId !== 'string') return reference.refuse('expected a Ref to a resource of this template');
   const path = isRest ? event.get('Path').required() : (event.get('Path').settled() ?? DEFAULT_ROUTE);
-  const route = routeOf(event, path === DEFAULT_ROUTE ? 'ANY' : event.get('Method').required(), path);
-  const restrictions = [
-    ...apiRestrictions(template, properties),
-    ...authRestrictions(properties.get('Auth'), event.get('Auth')),
-  ];
-  for (const restriction of restrictions) restriction.report(EFFECTS.token);
-  const format = isRest ? '1.0' : (event.get('PayloadFormatVersion').settled() ?? '2.0');
-  const preflight = isRest ? readRestCors(properties.get('Cors')) : undefined;
-  const api = readApi(properties, isRest);
-  event.reportRest({ RequestModel: NOT_VALIDATED, RequestParameters: NOT_VALIDATED });
-  return {
-    ...route,
-    payload: Number(format) === 1 ? '1.0' : '2.0',
-    access: restrictions.length > 0 ? 'token' : 'public',
-    ...defined({ preflight }),
-    api,
-  };
+  const route = routeOf(
+    event,
+    event.get('Method').settled() ?? (path === DEFAULT_ROUTE ? 'ANY' : event.get('Method').required()),
+    path,
+  );
+  const payload = isRest ? '1.0' : payloadOf(event.get('PayloadFormatVersion'));
+  if (resources.typeOf(apiId) === (isRest ? REST_API : HTTP_API)) return undefined;
+  if (resources.typeOf(apiId) !== `AWS::Serverless::${kind}`)
+    reference.refuse(`${apiId} is not an AWS::Serverless::${kind} of this template`);
+  const integration = { type: 'function', functionName, payload } as const;
+  return { ...route, apiId, place: event, integration, isEssential: true };
 }
 
-const NOT_VALIDATED = 'requests are not validated before they reach the function';
+export function readSamApis(resources: Resources, draft: Draft, events: readonly ApiEvent[]): void {
+  const byApi = Map.groupBy(events, (event) => event.apiId);
+  for (const [id, own] of byApi) resources.reading.attempt(() => readApi(resources, draft, id, own));
+  for (const id of resources.ofType(/^AWS::Serverless::(?:Http)?Api$/)) {
+    const isDefined = ['DefinitionBody', 'DefinitionUri'].some((key) =>
+      fieldOf(resources.properties(id).raw, key),
+    );
+    if (byApi.has(id)) continue;
+    if (Object.values<string>(IMPLICIT_APIS).includes(id)) resources.leaveOut(id);
+    else if (isDefined)
+      resources.tolerate(
+        () => readApi(resources, draft, id, []),
+        (effect) => resources.leaveOut(id, effect),
+      );
+  }
+}
 
-function readApi(properties: Section, isRest: boolean): Api {
+function readApi(resources: Resources, draft: Draft, id: string, events: readonly ApiEvent[]): void {
+  const properties = resources.use(id);
+  if (properties === undefined) return;
+  const isRest = resources.typeOf(id) === 'AWS::Serverless::Api';
+  const found = readDefinition(
+    draft,
+    properties.get('DefinitionBody'),
+    properties.get('DefinitionUri'),
+    isRest,
+  );
+  const definition = found instanceof Section ? undefined : found;
+  // SAM adds an event's route and its `Auth` to a REST API's own definition only on request.
+  const isClosed = isRest && definition !== undefined && !properties.get('MergeDefinitions').flag();
+  const auth = properties.get('Auth');
+  const operations = combine(events, definition?.operations ?? [], isRest, isClosed).map(
+    ({ operation, event, described }): Operation => ({
+      ...operation,
+      restrictions: [
+        ...(described?.restrictions ?? []),
+        ...routeGuards(auth, event?.place.get('Auth'), {
+          ...operation,
+          isRest,
+          isClosed,
+          isExempt: described?.isExempt === true,
+        }),
+      ],
+    }),
+  );
+  const domain = properties.get('Domain');
+  const restrictions = [
+    ...restrictionsOf(resources, properties),
+    ...apiGuards(
+      auth,
+      events.map(({ place }) => place.get('Auth')),
+    ),
+    ...(/MutualTls/.test(JSON.stringify(resources.chosen(domain.raw ?? null))) ? [domain] : []),
+    ...(found instanceof Section ? [found] : (found?.restrictions ?? [])),
+  ];
   const api = {
     path: properties.path,
-    cors: isRest ? undefined : readHttpCors(properties.get('CorsConfiguration')),
+    cors: isRest ? undefined : (readHttpCors(properties.get('CorsConfiguration')) ?? definition?.cors),
     stage: properties.get('StageName').text() ?? (isRest ? 'Prod' : undefined),
-    binaryMediaTypes: properties
-      .get('BinaryMediaTypes')
-      .texts()
-      ?.map((type) => type.replaceAll('~1', '/')),
+    binaryMediaTypes: readMediaTypes(properties.get('BinaryMediaTypes')) ?? definition?.binaryMediaTypes,
+    variables: readStageVariables(properties.get(isRest ? 'Variables' : 'StageVariables')),
   };
-  properties.skip('Name', 'Description', 'OpenApiVersion', 'FailOnWarnings', 'AlwaysDeploy');
-  properties.reportRest({
-    Domain: "the project's host name is under --function-domain",
-    DefinitionBody: 'only the routes that functions declare as events are served',
-    Models: NOT_VALIDATED,
+  const preflight = isRest ? readRestCors(properties.get('Cors')) : undefined;
+  if (events.length === 0) resources.requireAnswers(api);
+  addRoutes(resources, draft, { api, restrictions, preflight, operations });
+}
+
+interface Combined {
+  readonly operation: Omit<Operation, 'restrictions'>;
+  readonly event: ApiEvent | undefined;
+  readonly described: DefinedOperation | undefined;
+}
+
+/** Matches the events with the definition's operations, and decides which of the two gives each route its function. */
+function combine(
+  events: readonly ApiEvent[],
+  definition: readonly DefinedOperation[],
+  isRest: boolean,
+  isClosed: boolean,
+): Combined[] {
+  const isSame = (one: ApiEvent, other: DefinedOperation) =>
+    one.method === other.method && one.path === other.path;
+  const fromEvents = events.flatMap((event): Combined[] => {
+    const described = definition.find((each) => isSame(event, each));
+    const own = described?.integration ?? null;
+    if (isClosed && own === null) {
+      event.place.report("the API's own definition has no integration for this route, so it is not served");
+      return [];
+    }
+    // With a foreign integration, the event tells which function a literal ARN or a stage variable stands for.
+    const keepsOwn = own !== null && own.type !== 'foreign' && (isClosed || !isRest);
+    return [{ operation: keepsOwn ? { ...event, integration: own } : event, event, described }];
   });
-  return api;
-}
-
-/** Returns the settings that restrict access to every route of the API. */
-function apiRestrictions(template: Template, api: Section): Section[] {
-  const endpoint = api.get('EndpointConfiguration');
-  const definition = JSON.stringify(api.get('DefinitionBody').raw ?? null);
-  if (definition !== 'null' && !GUARDED_DEFINITION.test(definition))
-    api.get('DefinitionBody').report('only the routes that functions declare as events are served');
-  const firewalls = template.root.get('Resources').entries();
-  return [
-    (isMapping(endpoint.value) ? endpoint.get('Type') : endpoint).settled() === 'PRIVATE' && endpoint,
-    /MutualTls/.test(JSON.stringify(template.chosen(api.raw ?? null))) && api.get('Domain'),
-    api.get('DisableExecuteApiEndpoint').flag() === true && api.get('DisableExecuteApiEndpoint'),
-    api.get('DefinitionUri').raw !== undefined && api.get('DefinitionUri'),
-    api.get('Policy').raw !== undefined && api.get('Policy'),
-    GUARDED_DEFINITION.test(definition) && api.get('DefinitionBody'),
-    ...firewalls.map(
-      ([id, resource]) => /::WebACLAssociation$/.test(template.typeOf(id) ?? '') && resource.with(null, id),
-    ),
-  ].filter((section) => section !== false);
-}
-
-/** Matches an OpenAPI definition that has security settings, or that includes a file which might have some. */
-const GUARDED_DEFINITION =
-  /"(?:security|x-amazon-apigateway-(?:policy|auth|endpoint-configuration)|Fn::Transform)"/;
-
-/**
- * Returns a route's authorization settings. The event overrides the API's defaults, and unknown keys count as
- * restrictions.
- */
-function authRestrictions(api: Section, event: Section): Section[] {
-  const authorizer = event.get('Authorizer').or(api.get('DefaultAuthorizer'));
-  const key = event.get('ApiKeyRequired').or(api.get('ApiKeyRequired'));
-  const harmless =
-    /^(?:Authorizers?|DefaultAuthorizer|ApiKeyRequired|EnableIamAuthorizer|AddDefaultAuthorizerToCorsPreflight|AddApiKeyRequiredToCorsPreflight|InvokeRole|AuthorizationScopes|OverrideApiAuth|UsagePlan)$/;
-  if (api.get('UsagePlan').raw !== undefined)
-    api.get('UsagePlan').report('quotas and throttling are not applied');
-  const others = [...api.entries(), ...event.entries()].filter(
-    ([name, { raw }]) => raw != null && !harmless.test(name),
-  );
-  return [
-    ...((authorizer.settled() ?? 'NONE') === 'NONE' ? [] : [authorizer]),
-    ...(key.flag() ? [key] : []),
-    ...others.map(([, section]) => section),
-  ];
+  const others = definition
+    .filter((each) => !events.some((event) => isSame(event, each)))
+    .map((each) => ({
+      operation: { ...each, integration: each.integration ?? ({ type: 'other' } as const) },
+      event: undefined,
+      described: each,
+    }));
+  return [...fromEvents, ...others];
 }
 
 function readRestCors(section: Section): Cors | undefined {

@@ -22,6 +22,7 @@ export function read(
       const content = all.get(path.replace(/^\.\//, ''));
       return content === undefined ? null : Buffer.from(content);
     },
+    has: (path) => [...all.keys()].some((each) => `${each}/`.startsWith(`${path}/`)),
     environment: {},
     answers: new Map(Object.entries(answers).map(([key, value]) => [key, { value, secret: false }])),
     overridden: new Set(),

@@ -152,7 +152,7 @@ test('every SAM resource and property that fsched does not support is reported',
         'Policies: [!Ref Unknown]',
         'Invented: 1',
         'Layers: [arn:aws:lambda:x]',
-        'Events: {Q: {Type: SQS}, A: {Type: HttpApi, Properties: {RouteSettings: {}}}}',
+        'Events: {Q: {Type: SQS}, A: {Type: HttpApi, Properties: {RouteSettings: {ThrottlingRateLimit: 1}}}}',
       ],
       '  Queue: {Type: AWS::SQS::Queue}\n  Api: {Type: AWS::Serverless::Api}\nOutputs: {A: 1}',
     ),
@@ -219,7 +219,6 @@ test('a function with a registry image runs as a Runtime API client, with its co
 test("a SAM template is refused if ignoring an unsupported feature would change the template's meaning", () => {
   const route = '{Type: Api, Properties: {Path: /, Method: get}}';
   for (const [template, message] of [
-    [sam(['PackageType: Image']), /container images/],
     [sam(['ImageUri: a.example/b', 'ImageConfig: {EntryPoint: [x]}']), /EntryPoint/],
     [sam(['ReservedConcurrentExecutions: 0']), /0 disables/],
     [sam([], 'Transform: [AWS::Serverless-2016-10-31, MyMacro]'), /MyMacro/],

@@ -1,0 +1,87 @@
+/** A file's functions, while the resources around them add aliases, URLs, routes and schedules. */
+import { routeKeyOf, routeSetProblem } from '../../../protocols/schema/route-set.ts';
+import { labelOf } from '../lambda-parts.ts';
+import {
+  type PlannedFunction,
+  type PlannedRoute,
+  type PlannedSchedule,
+  referenceTo,
+  type Unit,
+} from '../plan.ts';
+import type { Section } from '../section.ts';
+
+/** A function's name, its ARN or API Gateway's URI for it, each with an optional qualifier. */
+const FUNCTION_REFERENCE =
+  /(?:^|:function:)([^:/]+)(?::([^:/]+))?(?:\/(?:response-streaming-)?invocations)?$/;
+
+export interface Target {
+  readonly planned: PlannedFunction;
+  /** NAME or NAME@ALIAS. */
+  readonly reference: string;
+}
+
+export class Draft {
+  readonly name: string;
+  #units: readonly Unit[];
+
+  constructor(name: string, units: readonly Unit[]) {
+    this.name = name;
+    this.#units = units;
+  }
+
+  get units(): readonly Unit[] {
+    return this.#units;
+  }
+
+  /**
+   * Finds the function or alias of this project that a value names. The user is not asked for the region or the
+   * account in an ARN.
+   */
+  target(section: Section): Target | undefined {
+    const { text = '' } = section.reading.unasked(() => ({ text: section.text() })) ?? {
+      text: section.text(),
+    };
+    const [, name = '', qualifier = '$LATEST'] = FUNCTION_REFERENCE.exec(text) ?? [];
+    const functions = this.#units.map((unit) => unit.planned);
+    const planned =
+      functions.find((each) => each.name === name) ??
+      functions.find((each) => each.config.url !== undefined && each.name === labelOf(name));
+    if (planned === undefined) return undefined;
+    if (qualifier === '$LATEST') return { planned, reference: planned.name };
+    return qualifier === planned.alias ? { planned, reference: referenceTo(planned) } : undefined;
+  }
+
+  amend(planned: PlannedFunction): void {
+    this.#change(planned.name, (unit) => ({ ...unit, planned }));
+  }
+
+  /** `place` defines the route, and is named if the route is refused. */
+  addRoute(route: PlannedRoute, place: Section): void {
+    const others = this.#units.flatMap((unit) => unit.routes);
+    const rival = others.find(
+      (other) => shapeOf(other) === shapeOf(route) && other.api.path !== route.api.path,
+    );
+    if (rival !== undefined)
+      place.refuse(
+        `${rival.api.path} also has the route ${routeKeyOf(route)}, and all APIs of a project share one host name; change one of the paths`,
+      );
+    const problem = routeSetProblem({
+      routes: [...others.filter((each) => shapeOf(each) === shapeOf(route)), route],
+    });
+    if (problem !== null) place.refuse(problem);
+    this.#change(route.functionName, (unit) => ({ ...unit, routes: [...unit.routes, route] }));
+  }
+
+  addSchedule(schedule: PlannedSchedule): void {
+    this.#change(schedule.functionName, (unit) => ({ ...unit, schedules: [...unit.schedules, schedule] }));
+  }
+
+  #change(reference: string, change: (unit: Unit) => Unit): void {
+    const at = this.#units.findIndex(({ planned }) =>
+      [planned.name, referenceTo(planned)].includes(reference),
+    );
+    this.#units = this.#units.map((unit, index) => (index === at ? change(unit) : unit));
+  }
+}
+
+const shapeOf = (route: PlannedRoute): string => routeKeyOf(route).replace(/\{[^}+]+/g, '{');

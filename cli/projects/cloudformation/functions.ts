@@ -1,0 +1,155 @@
+/** The properties that AWS::Lambda::Function and AWS::Serverless::Function share, and their code. */
+import { posix } from 'node:path';
+import { type Data, fieldOf, isList } from '../document.ts';
+import { imageFor, imageSettings, UNBUILT_IMAGE } from '../image-settings.ts';
+import { EFFECTS, readLimits, readVariables } from '../lambda-parts.ts';
+import { type Code, defined, IN_REGISTRY, type Layer, type PlannedFunction } from '../plan.ts';
+import { readEsbuild } from '../sam/esbuild.ts';
+import type { Section } from '../section.ts';
+import { mentionsIn, type Resources } from './resources.ts';
+import { SAM_FUNCTION, type Template } from './template.ts';
+
+const LAYER = 'AWS::Lambda::LayerVersion';
+const SAM_LAYER = 'AWS::Serverless::LayerVersion';
+
+/** Where a function's code is. SAM has a property for each place, and CloudFormation has them under `Code`. */
+interface Places {
+  readonly archive: Section;
+  readonly inline: Section;
+  readonly image: Section;
+}
+
+export function readFunction(template: Template, id: string): PlannedFunction {
+  const properties = template.resources.properties(id);
+  const metadata = template.resources.get(id).get('Metadata');
+  const places = placesOf(properties, template.resources.typeOf(id) === SAM_FUNCTION);
+  const image = readImage(template, id, places.image);
+  const name = template.functionName(id);
+  const variables = readVariables([properties.get('Environment').get('Variables')], template.region);
+  const logLevel = properties.get('LoggingConfig').get('ApplicationLogLevel').text();
+  const runtime = image !== undefined ? null : properties.get('Runtime').required();
+  const config = {
+    ...(runtime === null
+      ? image
+      : { handler: readHandler(properties.get('Handler').required(), metadata), runtime }),
+    environment: { ...defined({ AWS_LAMBDA_LOG_LEVEL: logLevel }), ...variables.environment },
+    ...readLimits({
+      memory: properties.get('MemorySize'),
+      timeout: properties.get('Timeout'),
+      reserved: properties.get('ReservedConcurrentExecutions'),
+      provisioned: properties.get('ProvisionedConcurrencyConfig').get('ProvisionedConcurrentExecutions'),
+    }),
+  };
+  const code = runtime === null ? IN_REGISTRY : readCode(template, id, places, runtime);
+  return { name, code, config, secretEnvironment: variables.secretEnvironment };
+}
+
+/** Whether CloudFormation itself calls the function, to create a custom resource. */
+export function isResourceProvider(resources: Resources, id: string): boolean {
+  const path = resources.get(id).get('Metadata').get('aws:cdk:path').text() ?? '';
+  return (
+    /\/framework-on(?:Event|Timeout)\/|\/framework-isComplete\//.test(path) ||
+    resources
+      .ofType(/^Custom::|::CustomResource$/)
+      .some((custom) => mentionsIn(resources.properties(custom).get('ServiceToken').raw).includes(id))
+  );
+}
+
+function placesOf(properties: Section, isSam: boolean): Places {
+  if (isSam)
+    return {
+      archive: properties.get('CodeUri'),
+      inline: properties.get('InlineCode'),
+      image: properties.get('ImageUri'),
+    };
+  const archive = properties.get('Code');
+  // `aws cloudformation package` and `sam build` accept a local path instead of the mapping.
+  const code = typeof archive.value === 'string' ? archive.with({}) : archive;
+  return { archive, inline: code.get('ZipFile'), image: code.get('ImageUri') };
+}
+
+/** Returns undefined for a function that runs from its code. `--param ID.ImageUri` replaces any function's code. */
+function readImage(template: Template, id: string, uri: Section) {
+  const { reading } = uri;
+  const properties = template.resources.properties(id);
+  const options = properties.get('ImageConfig');
+  const key = `${id}.ImageUri`;
+  if (properties.get('PackageType').settled() !== 'Image' && uri.raw === undefined) {
+    const name = imageFor(properties.get('Runtime'), key);
+    return name === undefined ? undefined : imageSettings(uri.with(name), properties.get('Handler'), []);
+  }
+  const stated = reading.unasked(() => uri.text());
+  const isUnbuilt = !uri.isSet || stated === '' || template.packaged?.buildsImage(stated ?? '') === true;
+  const name = isUnbuilt ? reading.ask(key, UNBUILT_IMAGE) : reading.given(key);
+  return imageSettings(name === undefined ? uri : uri.with(name), options.get('Command'), [
+    options.get('EntryPoint'),
+    options.get('WorkingDirectory'),
+  ]);
+}
+
+function readHandler(handler: string, metadata: Section): string {
+  const method = metadata.get('BuildMethod');
+  const options = metadata.get('BuildProperties');
+  // `sam build` adds SamResourceId to the template that it writes. In such a template, CodeUri already points to the
+  // finished bundle.
+  if (method.text() === 'esbuild')
+    return metadata.get('SamResourceId').isSet ? handler : readEsbuild(handler, options);
+  if (method.isSet && !/^(?:python|nodejs)/.test(method.required()))
+    method.report('the build is not run; CodeUri must hold its result');
+  return handler;
+}
+
+function readCode(template: Template, id: string, { archive, inline }: Places, runtime: string): Code {
+  const layers = readLayers(template, template.resources.properties(id).get('Layers'));
+  const text = inline.text();
+  if (text !== undefined)
+    return { type: 'inline', file: runtime.startsWith('python') ? 'index.py' : 'index.js', text, layers };
+  const key = `${id}.${archive.path.split('.').at(-1)}`;
+  const path =
+    archive.raw == null
+      ? '.'
+      : (localPath(template, id, archive) ?? archive.reading.ask(key, 'a local path for the code in S3'));
+  return { type: 'path', path, layers, patterns: [] };
+}
+
+/** The local path of a function's or a layer's content. It is undefined if the content is only in S3. */
+function localPath({ resources, packaged }: Template, id: string, content: Section): string | undefined {
+  const { value } = content;
+  if (typeof value === 'string')
+    return value.startsWith('s3://') ? undefined : posix.join(value.replaceAll('\\', '/'), '.');
+  const key = content.reading.unasked(() => content.get('S3Key').text());
+  return (
+    (key === undefined ? undefined : packaged?.artifact(key)) ??
+    resources.get(id).get('Metadata').get('aws:asset:path').text()
+  );
+}
+
+/**
+ * Reads a function's layers. A `Ref` to a layer is read as written, because resolving the `Ref` would prompt the user
+ * for the layer's ARN.
+ */
+function readLayers(template: Template, layers: Section): Layer[] {
+  const { resources } = template;
+  const chosen = resources.chosen(layers.raw);
+  return (isList(chosen) ? chosen : [chosen]).flatMap((written: Data, index) => {
+    const item = resources.chosen(written);
+    if (item == null || fieldOf(item, 'Ref') === 'AWS::NoValue') return [];
+    const id = resources.idIn(item, LAYER, SAM_LAYER);
+    const layer = id === undefined ? undefined : readLayer(template, id);
+    if (layer === undefined) layers.reading.report(`${layers.path}[${index}]`, EFFECTS.layer);
+    return layer ?? [];
+  });
+}
+
+function readLayer(template: Template, id: string): Layer | undefined {
+  const { resources } = template;
+  const properties =
+    resources.use(id) ?? resources.get(id).refuse('a function uses it, but its condition is false');
+  const content = properties.get(resources.typeOf(id) === SAM_LAYER ? 'ContentUri' : 'Content');
+  const path = localPath(template, id, content) ?? content.reading.given(`${id}.Content`);
+  const method = resources.get(id).get('Metadata').get('BuildMethod');
+  if (method.text() === 'makefile') method.report('the build is not run; ContentUri must hold its result');
+  return path === undefined
+    ? undefined
+    : { path, isSource: method.isSet && method.text() !== 'makefile', origin: id };
+}

@@ -1,0 +1,88 @@
+/** What `cdk synth` and `serverless package` write beside a template: its name, its region and its code. */
+import { posix } from 'node:path';
+import { readJson } from '../../../protocols/input/text.ts';
+import { type Data, fieldOf, isMapping, ProjectError } from '../document.ts';
+import type { Inputs } from '../reading.ts';
+
+export interface Packaged {
+  readonly stackName: string | undefined;
+  readonly region: string | undefined;
+  /** The local path of the object that the tool would upload to S3 under this key. */
+  readonly artifact: (key: string) => string | undefined;
+  /** Whether the tool would build this image itself. */
+  readonly buildsImage: (uri: string) => boolean;
+}
+
+/** These files repeat the template, and can hold stack traces. */
+const MAX_BYTES = 64 * 1024 ** 2;
+
+/** Returns null for a template that neither tool wrote. */
+export const readPackaged = (inputs: Inputs): Packaged | null => readAssembly(inputs) ?? readService(inputs);
+
+function readAssembly(inputs: Inputs): Packaged | null {
+  if (!inputs.has('cdk.out') && !inputs.has('../cdk.out')) return null;
+  const artifacts = Object.entries(mappingAt(load(inputs, 'manifest.json'), 'artifacts'));
+  const [id, stack] =
+    artifacts.find(([, each]) => textAt(each, 'properties.templateFile') === inputs.file) ?? [];
+  const manifests = artifacts.flatMap(([, each]) =>
+    textAt(each, 'type') === 'cdk:asset-manifest'
+      ? [load(inputs, textAt(each, 'properties.file') ?? '')]
+      : [],
+  );
+  const assets = (kind: string): Data[] => manifests.flatMap((each) => Object.values(mappingAt(each, kind)));
+  const destinations = (asset: Data, key: string) =>
+    Object.values(mappingAt(asset, 'destinations')).map((each) => textAt(each, key));
+  const region = textAt(stack, 'environment')?.split('/').at(-1);
+  return {
+    stackName: textAt(stack, 'properties.stackName') ?? id ?? inputs.file.replace(/\..*/, ''),
+    region: region === 'unknown-region' ? undefined : region,
+    artifact: (key) =>
+      textAt(
+        assets('files').find((asset) => destinations(asset, 'objectKey').includes(key)),
+        'source.path',
+      ),
+    buildsImage: (uri) =>
+      assets('dockerImages').some((asset) => destinations(asset, 'imageTag').includes(uri.split(':').at(-1))),
+  };
+}
+
+function readService(inputs: Inputs): Packaged | null {
+  if (!inputs.file.startsWith('cloudformation-template-')) return null;
+  const service = fieldOf(load(inputs, 'serverless-state.json'), 'service');
+  if (service === undefined) return null;
+  const owners = [
+    service,
+    ...['functions', 'layers'].flatMap((key) => Object.values(mappingAt(service, key))),
+  ];
+  // An artifact that the service built itself stays where it is, relative to the service's directory.
+  const prebuilt = owners.flatMap((each) => textAt(each, 'package.artifact') ?? []);
+  return {
+    stackName: `${textAt(service, 'service')}-${textAt(service, 'provider.stage')}`,
+    region: textAt(service, 'provider.region'),
+    artifact: (key) => {
+      const name = posix.basename(key);
+      const paths = prebuilt.filter((path) => posix.basename(path) === name);
+      return [name, ...paths.map((path) => (posix.isAbsolute(path) ? path : posix.join('..', path)))].find(
+        inputs.has,
+      );
+    },
+    buildsImage: () => false,
+  };
+}
+
+function load({ read }: Inputs, file: string): Data {
+  const bytes = read(file, MAX_BYTES);
+  const json = bytes && readJson(bytes);
+  if (json?.ok === false) throw new ProjectError(`${file} ${json.error}`);
+  return json?.value.value as Data;
+}
+
+function textAt(data: Data, path: string): string | undefined {
+  const value = path.split('.').reduce(fieldOf, data);
+  return typeof value === 'string' ? value : undefined;
+}
+
+function mappingAt(data: Data, key: string): Readonly<Record<string, Data>> {
+  const value = fieldOf(data, key);
+  return isMapping(value) ? value : {};
+}

@@ -1,0 +1,40 @@
+/** Reads the plain resources of a template: its functions, and what calls them. */
+import { explain, isValid } from '../../../protocols/schema/check.ts';
+import { FunctionConfig } from '../../../protocols/schema/function-config.ts';
+import type { Unit } from '../plan.ts';
+import { readAliases, readUrls } from './aliases.ts';
+import { readApis } from './apis.ts';
+import type { Draft } from './draft.ts';
+import { isResourceProvider, readFunction } from './functions.ts';
+import type { Resources } from './resources.ts';
+import { readSchedules } from './schedules.ts';
+import { FUNCTION, type Template } from './template.ts';
+
+export function readPlainFunctions(template: Template): Unit[] {
+  const { resources } = template;
+  const { inputs } = resources.reading;
+  const units: Unit[] = [];
+  resources.each(FUNCTION, (id, properties) => {
+    if (isResourceProvider(resources, id)) return 'not deployed, because only CloudFormation calls it';
+    const planned = readFunction(template, id);
+    resources.requireAnswers(planned);
+    resources.judge(id);
+    // These checks also come later, but there they would stop the whole deploy.
+    const { code, config } = inputs.amend?.(planned) ?? planned;
+    if (resources.isSupplement && !isValid(FunctionConfig, config))
+      properties.refuse(explain(FunctionConfig, config));
+    if (resources.isSupplement && code.type === 'path' && !inputs.has(code.path))
+      properties.refuse(`there is no ${code.path}`);
+    units.push({ planned, routes: [], schedules: [] });
+    return null;
+  });
+  return units;
+}
+
+/** Adds aliases, URLs, routes and schedules to the functions of `draft`, whichever format defined these. */
+export function readCallers(resources: Resources, draft: Draft): void {
+  readAliases(resources, draft);
+  readUrls(resources, draft);
+  readApis(resources, draft);
+  readSchedules(resources, draft);
+}
