@@ -70,6 +70,10 @@ export interface PlannedFunction {
   readonly secretEnvironment: Readonly<Record<string, string>>;
   /** The alias that is moved to the deployed version. */
   readonly alias?: string | undefined;
+  /** From a reader: how `sam build` would build the code. In the finished plan, the code has a recipe instead. */
+  readonly build?: BuildRequest | undefined;
+  /** From a reader: whether a layer is the Lambda Web Adapter. In the finished plan, the function is a server instead. */
+  readonly hasWebAdapter?: boolean;
 }
 
 export interface PlannedSchedule {

@@ -4,12 +4,15 @@ import { explain, isValid } from '../../protocols/schema/check.ts';
 import { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { RouteSet, routeSetProblem } from '../../protocols/schema/route-set.ts';
 import { DEFAULT_TENANT } from '../../protocols/schema/tenant.ts';
+import { withRecipe } from './builds.ts';
 import { fieldOf, ProjectError } from './document.ts';
 import { readNative } from './native.ts';
-import type { Plan } from './plan.ts';
+import { type Plan, type PlannedFunction, referenceTo } from './plan.ts';
+import { treeOf } from './project-tree.ts';
 import { type Finding, type Inputs, type Question, Reading } from './reading.ts';
 import { readTemplate } from './sam/read.ts';
 import { readServerless } from './serverless/read.ts';
+import { asServer, detectWebAdapter } from './web-adapter.ts';
 import { parseYaml } from './yaml.ts';
 
 export interface ProjectReading {
@@ -25,7 +28,9 @@ export function readProject(inputs: Inputs): ProjectReading {
   if (bytes === null) throw new ProjectError(`there is no file ${inputs.file}`);
   const reading = new Reading(inputs);
   const read = reading.attempt(() => readPlan(bytes, reading));
-  const plan = read ? { ...read, functions: read.functions.map(inputs.amend ?? ((each) => each)) } : null;
+  const plan = read
+    ? { ...read, functions: read.functions.map((each) => complete(each, read, reading)) }
+    : null;
   const questions = [...reading.questions.values()];
   if (plan !== null && questions.length === 0) {
     const stray = [...inputs.answers.keys()].find((key) => !reading.knownKeys.has(key));
@@ -33,6 +38,21 @@ export function readProject(inputs: Inputs): ProjectReading {
     checkPlan(plan, inputs.file);
   }
   return { plan, questions, findings: reading.findings };
+}
+
+/** Applies the command line's settings, and then what does not depend on the file's format. */
+function complete(planned: PlannedFunction, { http }: Plan, reading: Reading): PlannedFunction {
+  const tree = treeOf(reading.inputs);
+  const amended = reading.inputs.amend?.(planned) ?? planned;
+  // The file's values may still be placeholders.
+  if (reading.questions.size > 0) return amended;
+  const routes = http?.routes.filter(({ functionName }) => functionName === referenceTo(planned)) ?? [];
+  const built = withRecipe(detectWebAdapter(amended, tree, reading), tree, reading);
+  return asServer(
+    built,
+    routes.map(({ path }) => path),
+    reading,
+  );
 }
 
 function readPlan(bytes: Uint8Array, reading: Reading): Plan {
