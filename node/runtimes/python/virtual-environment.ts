@@ -46,6 +46,10 @@ const addSite = (path: string): string =>
 const addSource = (path: string): string =>
   `import os, sys; p = ${literal(path)}; p in sys.path or not os.path.isdir(p) or sys.path.append(p)\n`;
 
+/** On Lambda the dependencies are in the code, so they precede a layer even if PYTHONPATH names it. */
+const addSiteLast = (path: string): string =>
+  `import os, sys; p = ${literal(path)}; p in sys.path and (sys.path.remove(p), sys.path.append(p))\n${addSite(path)}`;
+
 function scriptOf(reference: string): string {
   const [module, object = 'main'] = reference.split(':');
   return `#!/usr/bin/env python3
@@ -87,11 +91,12 @@ export function virtualEnvironmentOf(contents: Contents): Map<string, Entry> {
   const library = `${installed.platform.startsWith('pypy') ? 'pypy' : 'python'}${minor}${isFreeThreaded ? 't' : ''}`;
   const site = `lib/${library}/site-packages`;
   const isNested = hasNodePackages && installed.executable !== baseExecutable;
+  const { layers = [] } = contents;
+  const ofNode = isNested ? [join(installed.executable, '../..', site)] : [];
   const paths = [
     ...(packages === null ? [] : [addSite(packages.directory)]),
     ...(project?.roots ?? []).map((root) => addSource(join(codeDirectory, root))),
-    ...(contents.layers ?? []).map(addSite),
-    ...(isNested ? [addSite(join(installed.executable, '../..', site))] : []),
+    ...[...layers, ...ofNode].map(layers.length === 0 ? addSite : addSiteLast),
   ];
   const settings = `home = ${dirname(baseExecutable)}
 include-system-site-packages = ${hasNodePackages && !isNested}
