@@ -16,11 +16,7 @@ export interface LayerBuild {
 }
 
 /** @throws ProjectError if the layer's build method is not supported */
-export function layerBuildOf({ path, build, isSource, origin }: Layer, tree: ProjectTree): LayerBuild {
-  const project = [path, join(path, 'nodejs')].find((each) => tree.has(join(each, 'package.json')));
-  const request = isSource
-    ? { logicalId: origin, method: project === undefined ? 'python3' : 'nodejs' }
-    : build;
+export function layerBuildOf({ path, build: request, origin }: Layer, tree: ProjectTree): LayerBuild {
   const asItIs = { path, subdirectory: '' };
   const method = request?.method;
   if (request === undefined || method === undefined || /\.(?:zip|jar)$/i.test(path)) return asItIs;
@@ -36,6 +32,7 @@ export function layerBuildOf({ path, build, isSource, origin }: Layer, tree: Pro
     throw new ProjectError(
       `${origin}: the BuildMethod ${method} is not run for a layer; run "sam build", and deploy .aws-sam/build/template.yaml`,
     );
+  const project = [path, join(path, 'nodejs')].find((each) => tree.has(join(each, 'package.json')));
   return project === undefined
     ? { path, language: 'nodejs', subdirectory: 'nodejs' }
     : { path: project, subdirectory: '', language: 'nodejs', recipe: npmLayerRecipe(project, tree) };

@@ -1,11 +1,13 @@
 /** The properties that AWS::Lambda::Function and AWS::Serverless::Function share, and their code. */
 import { posix } from 'node:path';
+import { readBuildRequest } from '../builds.ts';
 import { type Data, fieldOf, isList } from '../document.ts';
 import { imageFor, imageSettings, UNBUILT_IMAGE } from '../image-settings.ts';
 import { EFFECTS, readLimits, readVariables } from '../lambda-parts.ts';
 import { type Code, defined, IN_REGISTRY, type Layer, type PlannedFunction } from '../plan.ts';
 import { readEsbuild } from '../sam/esbuild.ts';
 import type { Section } from '../section.ts';
+import { isAdapterLayer } from '../web-adapter.ts';
 import { mentionsIn, type Resources } from './resources.ts';
 import { SAM_FUNCTION, type Template } from './template.ts';
 
@@ -41,7 +43,9 @@ export function readFunction(template: Template, id: string): PlannedFunction {
     }),
   };
   const code = runtime === null ? IN_REGISTRY : readCode(template, id, places, runtime);
-  return { name, code, config, secretEnvironment: variables.secretEnvironment };
+  const build = readBuildRequest(id, metadata);
+  const hasWebAdapter = chosenLayers(template, properties.get('Layers')).some(isAdapterLayer);
+  return { name, code, config, secretEnvironment: variables.secretEnvironment, build, hasWebAdapter };
 }
 
 /** Whether CloudFormation itself calls the function, to create a custom resource. */
@@ -88,15 +92,10 @@ function readImage(template: Template, id: string, uri: Section) {
 }
 
 function readHandler(handler: string, metadata: Section): string {
-  const method = metadata.get('BuildMethod');
-  const options = metadata.get('BuildProperties');
   // `sam build` adds SamResourceId to the template that it writes. In such a template, CodeUri already points to the
   // finished bundle.
-  if (method.text() === 'esbuild')
-    return metadata.get('SamResourceId').isSet ? handler : readEsbuild(handler, options);
-  if (method.isSet && !/^(?:python|nodejs)/.test(method.required()))
-    method.report('the build is not run; CodeUri must hold its result');
-  return handler;
+  const isSource = metadata.get('BuildMethod').text() === 'esbuild' && !metadata.get('SamResourceId').isSet;
+  return isSource ? readEsbuild(handler, metadata.get('BuildProperties')) : handler;
 }
 
 function readCode(template: Template, id: string, { archive, inline }: Places, runtime: string): Code {
@@ -130,15 +129,18 @@ function localPath({ resources, packaged }: Template, id: string, content: Secti
  */
 function readLayers(template: Template, layers: Section): Layer[] {
   const { resources } = template;
-  const chosen = resources.chosen(layers.raw);
-  return (isList(chosen) ? chosen : [chosen]).flatMap((written: Data, index) => {
-    const item = resources.chosen(written);
-    if (item == null || fieldOf(item, 'Ref') === 'AWS::NoValue') return [];
+  return chosenLayers(template, layers).flatMap((item, index) => {
+    if (item == null || fieldOf(item, 'Ref') === 'AWS::NoValue' || isAdapterLayer(item)) return [];
     const id = resources.idIn(item, LAYER, SAM_LAYER);
     const layer = id === undefined ? undefined : readLayer(template, id);
     if (layer === undefined) layers.reading.report(`${layers.path}[${index}]`, EFFECTS.layer);
     return layer ?? [];
   });
+}
+
+function chosenLayers({ resources }: Template, layers: Section): Data[] {
+  const chosen = resources.chosen(layers.raw);
+  return (isList(chosen) ? chosen : [chosen]).map((written: Data) => resources.chosen(written));
 }
 
 function readLayer(template: Template, id: string): Layer | undefined {
@@ -147,9 +149,6 @@ function readLayer(template: Template, id: string): Layer | undefined {
     resources.use(id) ?? resources.get(id).refuse('a function uses it, but its condition is false');
   const content = properties.get(resources.typeOf(id) === SAM_LAYER ? 'ContentUri' : 'Content');
   const path = localPath(template, id, content) ?? content.reading.given(`${id}.Content`);
-  const method = resources.get(id).get('Metadata').get('BuildMethod');
-  if (method.text() === 'makefile') method.report('the build is not run; ContentUri must hold its result');
-  return path === undefined
-    ? undefined
-    : { path, isSource: method.isSet && method.text() !== 'makefile', origin: id };
+  const build = readBuildRequest(id, resources.get(id).get('Metadata'));
+  return path === undefined ? undefined : { path, origin: id, ...(build?.method && { build }) };
 }

@@ -40,7 +40,10 @@ export const API_TIMEOUT = listed("the function's own time limit applies");
 export const NO_PERIOD = refused('a schedule cannot be limited to a period; remove the date');
 const NO_TRANSFORM = refused('the event of a schedule cannot be transformed; give it as Input');
 
-export const BUILD_METADATA = keys(all(TRANSLATED, 'BuildMethod BuildProperties'), NO_EFFECT);
+export const BUILD_METADATA = keys(
+  all(TRANSLATED, 'BuildMethod BuildProperties ContextPath WorkingDirectory ProjectRootDirectory'),
+  NO_EFFECT,
+);
 
 /** The properties that AWS::Lambda::Function and AWS::Serverless::Function share. */
 export const FUNCTION_KEYS: Table = {

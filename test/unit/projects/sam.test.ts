@@ -26,8 +26,8 @@ Globals:
     ),
   );
   const layers = [
-    { path: 'shared', isSource: false, origin: 'Shared' },
-    { path: 'own', isSource: true, origin: 'Own' },
+    { path: 'shared', origin: 'Shared' },
+    { path: 'own', build: { logicalId: 'Own', method: 'python3.13' }, origin: 'Own' },
   ];
   const config = {
     handler: 'app.handler',

@@ -1,0 +1,135 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { buildSettingOf, bundleCode } from '../../../cli/projects/bundles.ts';
+import type { Plan } from '../../../cli/projects/plan.ts';
+import { unpack } from '../../../cli/projects/staging.ts';
+import { directoryWith } from '../../builders/directories.ts';
+import { planOf, read, refusal, serverless } from './read.ts';
+
+type Files = Record<string, string>;
+
+const template = (runtime: string, metadata = '', uri = 'src') => `Resources:
+  Fn:
+    Type: AWS::Serverless::Function
+    Metadata: {${metadata}}
+    Properties: {Runtime: ${runtime}, Handler: hello, CodeUri: ${uri}}`;
+
+function recipeIn({ functions: [first] }: Plan) {
+  return first?.code.type === 'path' ? first.code.recipe : undefined;
+}
+
+/** Describes the build as its title and the directory that is uploaded. */
+function built(text: string, files: Files): string | undefined {
+  const recipe = recipeIn(planOf(text, { files }));
+  return recipe && `${recipe.title} in ${recipe.root}`;
+}
+
+const MAKEFILE = { 'src/Makefile': 'build-Fn:' };
+
+test("a Makefile is run for its BuildMethod, or for a custom runtime if it has the function's target", () => {
+  const other = { 'src/Makefile': 'all:' };
+  assert.equal(built(template('python3.13', 'BuildMethod: makefile'), other), 'make build-Fn in src');
+  assert.equal(built(template('python3.13'), MAKEFILE), undefined);
+  for (const text of ['build-Fn:', 'build-%:', 'include rules.mk'])
+    assert.equal(built(template('provided.al2'), { 'src/Makefile': text }), 'make build-Fn in src');
+  for (const text of ['all:', 'include rules.mk'])
+    assert.equal(built(template('provided.al2'), { 'src/Makefile': text, 'src/bootstrap': '' }), undefined);
+});
+
+test('code that is built already, or that the command line builds, has no recipe', () => {
+  for (const more of ['SamResourceId: Fn', 'SkipBuild: true']) {
+    const text = template('provided', `BuildMethod: makefile, ContextPath: src, ${more}`);
+    assert.equal(built(text, MAKEFILE), undefined);
+    assert.deepEqual(read(text).findings, []);
+  }
+  assert.equal(
+    built(template('provided', 'BuildMethod: makefile', 'a.zip'), { 'a.zip/Makefile': '' }),
+    undefined,
+  );
+  const plan = planOf(template('provided'), {
+    files: MAKEFILE,
+    amend: (each) => ({ ...each, config: { ...each.config, build: 'make' } }),
+  });
+  assert.equal(recipeIn(plan), undefined);
+});
+
+test('a BuildMethod that cannot run is listed, and each of the BuildProperties has a verdict', () => {
+  const listed = (metadata: string) => read(template('provided', metadata)).findings.map(({ path }) => path);
+  for (const method of ['makefile', 'go1.x', 'rust-cargolambda', 'dotnet7'])
+    assert.deepEqual(listed(`BuildMethod: ${method}`), ['Fn.Metadata.BuildMethod']);
+  assert.deepEqual(listed('BuildMethod: python3.13, BuildProperties: {UseNpmCi: true}'), []);
+  assert.match(listed('BuildProperties: {Other: 1}').join(), /BuildProperties.Other$/);
+  assert.throws(() => listed('BuildProperties: {ParentPackageMode: auto}'), refusal(/sam build/));
+});
+
+test('a Go build gets its module and what that replaces, and go1.x becomes a custom runtime', () => {
+  const go = (runtime: string, metadata = '') => template(runtime, metadata, 'app/cmd/web');
+  const module = { 'app/go.mod': '' };
+  assert.equal(built(go('provided.al2', 'BuildMethod: go1.x'), module), 'go build in app');
+  assert.equal(built(go('go1.x'), { 'app/go.mod': 'replace a => ../shared' }), 'go build in .');
+  assert.equal(built(go('go1.x'), { ...module, 'go.work': '' }), 'go build in .');
+  const plan = planOf(go('go1.x', 'BuildProperties: {TrimGoPath: true}'), { files: module });
+  assert.equal(plan.functions[0]?.config.runtime, 'provided.al2023');
+  assert.match(recipeIn(plan)?.script ?? '', /^cd \.\/cmd\/web\n.* -trimpath /);
+});
+
+test('a Cargo build gets its workspace and local packages, without the local target directory', () => {
+  const text = template(
+    'provided',
+    'BuildMethod: rust-cargolambda, BuildProperties: {Binary: web}',
+    'all/app',
+  );
+  const title = 'cargo build --release --bin web';
+  assert.equal(built(text, { 'all/app/Cargo.toml': '' }), `${title} in all/app`);
+  assert.equal(built(text, { 'all/app/Cargo.toml': 'a = { path = "../../a" }' }), `${title} in .`);
+  const recipe = recipeIn(
+    planOf(text, { files: { 'all/app/Cargo.toml': '', 'all/Cargo.toml': '[workspace]' } }),
+  );
+  assert.deepEqual([recipe?.root, recipe?.patterns], ['all', ['!all/target/**']]);
+});
+
+test('Gradle projects and Maven modules have a recipe; the dependency build compiles a lone POM', () => {
+  const java = template('java21');
+  assert.equal(built(java, { 'src/pom.xml': '' }), undefined);
+  assert.equal(built(java, { 'src/pom.xml': '', 'pom.xml': '<module>other</module>' }), undefined);
+  assert.equal(built(java, { 'src/pom.xml': '', 'pom.xml': '<module>src</module>' }), 'mvn install in .');
+  assert.equal(built(java, { 'src/pom.xml': '', 'src/build.gradle.kts': '' }), 'gradle build in src');
+  const toolsOf = (files: Files) =>
+    recipeIn(planOf(java, { files: { 'src/build.gradle': '', ...files } }))?.tools;
+  assert.deepEqual([toolsOf({}), toolsOf({ gradlew: '' })], [['gradle'], []]);
+});
+
+test('a Java artifact is built only if it does not exist, by the tool in whose directory it is', () => {
+  const service = (artifact: string) =>
+    serverless([], ['runtime: java21'], `package: {artifact: ${artifact}}`);
+  assert.equal(built(service('target/a.jar'), { 'pom.xml': '' }), 'mvn install in .');
+  assert.equal(built(service('target/a.jar'), { 'pom.xml': '', 'target/a.jar': '' }), undefined);
+  assert.equal(
+    built(service('api/build/distributions/a.zip'), { 'api/build.gradle': '' }),
+    'gradle build in api',
+  );
+  assert.equal(built(service('build/a.zip'), { 'pom.xml': '' }), undefined);
+  assert.equal(built(template('java21', '', 'target/a.jar'), { 'pom.xml': '' }), 'mvn install in .');
+});
+
+test('a Makefile runs in the directories that Metadata names, and only its artifacts stay', async (t) => {
+  const files = {
+    'tools/Makefile': 'build-Fn:\n\tcat here ../top > "$(ARTIFACTS_DIR)/.made"',
+    ...{ 'my code/top': 'top', 'my code/src/here': 'here ', 'my code/src/fsched.json': '{}' },
+  };
+  const metadata = 'ProjectRootDirectory: my code, ContextPath: tools, WorkingDirectory: my code/src';
+  const code = planOf(template('provided', metadata, 'my code/src'), { files }).functions[0]?.code;
+  assert.ok(code?.type === 'path');
+  const [project, scratch] = [{ root: directoryWith(t, files), file: 'template.yaml' }, directoryWith(t)];
+  const tree = join(scratch, 'tree');
+  await unpack(await bundleCode(code, project, scratch), tree);
+  const command = buildSettingOf(code, project, {}) ?? '';
+  assert.match(command, /^command -v make && /);
+  execFileSync('sh', ['-c', command], { cwd: tree });
+  assert.deepEqual(readdirSync(tree).sort(), ['.made', 'fsched.json']);
+  assert.equal(readFileSync(join(tree, '.made'), 'utf8'), 'here top');
+  assert.equal(buildSettingOf(code, project, { isOldCluster: true }), undefined);
+});
