@@ -94,7 +94,7 @@ export async function bundleCode(
   const steps = stepsOf(code, root, options);
   const isBuilt = needsScript(steps);
   mkdirSync(scratch, { recursive: true });
-  if (code.type === 'path' && code.layers.length === 0 && !isBuilt) {
+  if (code.type === 'path' && code.layers.length === 0 && !isBuilt && !code.generated) {
     const source = realpathSync(resolve(root, code.path));
     if (!statSync(source).isDirectory()) return source;
     checkWorkspace(source);
@@ -146,6 +146,7 @@ async function stageCode(
   const { excludes, isWanted } = selectionOf(source, recipe?.patterns ?? code.patterns, project);
   const isIgnored = ignoreRules(source, isWanted);
   copyInto(source, target, { excludes: (...entry) => excludes(...entry) || isIgnored(...entry) });
+  for (const [path, text] of Object.entries(code.generated ?? {})) writeGenerated(join(target, path), text);
 }
 
 function checkWorkspace(source: string): void {

@@ -4,12 +4,14 @@ import { join } from 'node:path';
 import { readJson } from '../../protocols/input/text.ts';
 import { CONFIG_FILE } from '../../protocols/schema/function-config.ts';
 import { templateIn } from './output-directory.ts';
+import { refuseConfigurationScript } from './serverless/script.ts';
 
 const MAX_CONFIG_BYTES = 1024 ** 2;
 
 /** Returns the project file for `path`, or null. A directory is a project if its fsched.json has `functions`, or if a
  * tool packaged one into it. */
 export function projectFileOf(path: string): string | null {
+  refuseConfigurationScript(path);
   if (!isDirectory(path)) return /\.(?:ya?ml|template|json)$/i.test(path) ? path : null;
   const file = join(path, CONFIG_FILE);
   return hasFunctions(file) ? file : templateIn(path);

@@ -24,7 +24,7 @@ const DEFAULT_HEADERS = [
 ];
 const DEFAULT_CORS: Cors = { allowOrigins: ['*'], allowHeaders: DEFAULT_HEADERS, allowMethods: ['*'] };
 
-export function readHttpRoute(service: Service, written: Section): Unbound {
+export function readHttpRoute(service: Service, written: Section, definition: Section): Unbound {
   const api = service.provider.get('httpApi');
   const event = longForm(written);
   const path = event.get('path').required();
@@ -34,11 +34,10 @@ export function readHttpRoute(service: Service, written: Section): Unbound {
     api.get('id'),
     api.get('disableDefaultEndpoint'),
   ]);
-  event.reportRest();
   return {
     ...route,
     access,
-    payload: api.get('payload').number() === 1 ? '1.0' : '2.0',
+    payload: definition.get('httpApi').get('payload').or(api.get('payload')).number() === 1 ? '1.0' : '2.0',
     api: { path: api.path, cors: readHttpCors(api.get('cors')) },
   };
 }
@@ -58,16 +57,16 @@ export function readRestRoute(service: Service, written: Section): Unbound[] {
     event.get('authorizer'),
     event.get('private'),
     ...['resourcePolicy', 'restApiId', 'disableDefaultEndpoint'].map((key) => api.get(key)),
+    api.get('endpoint').get('disable'),
     provider.get('resourcePolicy'),
     ...(/^private$/i.test(provider.get('endpointType').settled() ?? '')
       ? [provider.get('endpointType')]
       : []),
   ]);
-  const preflight = readRestCors(event.get('cors'));
-  event.reportRest({ request: 'requests are not validated before they reach the function' });
+  const preflight = readRestCors(event.get('cors'), route.method);
   const shared = {
     path: api.path,
-    stage: service.variables.stage,
+    stage: api.get('stage').settled() ?? service.variables.stage,
     binaryMediaTypes: api.get('binaryMediaTypes').texts(),
   };
   return [{ ...route, access, payload: '1.0', ...defined({ preflight }), api: shared }];
@@ -87,7 +86,7 @@ function longForm(event: Section): Section {
 function accessOf(service: Service, settings: readonly Section[]): Unbound['access'] {
   const isOn = ({ raw, reading }: Section): boolean =>
     raw != null && raw !== false && reading.unasked(() => service.variables.expand(raw)) !== false;
-  const resources = service.resources.get('Resources').entries();
+  const resources = service.resources('Resources');
   const restrictions = [
     ...settings.filter(isOn),
     ...service
@@ -101,9 +100,8 @@ function accessOf(service: Service, settings: readonly Section[]): Unbound['acce
         ? [resource]
         : [],
     ),
-    ...service.resources
-      .get('extensions')
-      .entries()
+    ...service
+      .resources('extensions')
       .flatMap(([id, each]) => (/^(?:ApiGateway|HttpApi)/.test(id) ? [each] : [])),
   ];
   for (const restriction of restrictions) restriction.report(EFFECTS.token);
@@ -116,7 +114,7 @@ export function readHttpCors(section: Section): Cors | undefined {
   return { ...DEFAULT_CORS, ...readCors(section, [...keys, 'allowCredentials', 'maxAge']) };
 }
 
-function readRestCors(section: Section): Cors | undefined {
+function readRestCors(section: Section, method: string): Cors | undefined {
   if (!isMapping(section.value)) return section.flag() ? DEFAULT_CORS : undefined;
   const origin = defined({ allowOrigins: readCorsList(section.get('origin')) });
   const keys = [
@@ -127,5 +125,10 @@ function readRestCors(section: Section): Cors | undefined {
     'allowCredentials',
     'maxAge',
   ] as const;
-  return { ...DEFAULT_CORS, ...origin, ...readCors(section, keys) };
+  const stated = readCors(section, keys);
+  // The framework always allows the route's own method.
+  const methods = stated.allowMethods && [
+    ...new Set([...stated.allowMethods, 'OPTIONS', method === 'ANY' ? '*' : method]),
+  ];
+  return { ...DEFAULT_CORS, ...origin, ...stated, ...defined({ allowMethods: methods }) };
 }

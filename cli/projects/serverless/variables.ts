@@ -1,9 +1,10 @@
 /** The Serverless Framework's `${source:address, fallback}` variables, as version 3 defines them. */
-import { parseEnv } from 'node:util';
 import { parseJson, readText } from '../../../protocols/input/text.ts';
 import { type Data, fieldOf, isList, isScalar, joinText, ProjectError, textOf } from '../document.ts';
 import type { Reading } from '../reading.ts';
 import { parseYaml } from '../yaml.ts';
+import { type Environment, environmentOfVersion3, environmentOfVersion4 } from './dotenv.ts';
+import { versionOf } from './version.ts';
 
 /**
  * Matches the start of a Serverless variable. Text without a source prefix, such as ${AWS::Region} or ${Table},
@@ -16,19 +17,42 @@ export class Variables {
   readonly #document: Data;
   readonly #reading: Reading;
   readonly #files = new Map<string, Data>();
-  #dotenv: Readonly<Record<string, string | undefined>> = {};
+  /** The framework's major version, if the project shows it. The rules of version 3 apply otherwise. */
+  readonly version: 3 | 4 | undefined;
+  readonly usesDotenv: boolean;
+  #environment: Environment;
+  /** `provider.stage`, if it was resolved before the `.env` files were loaded. */
+  readonly #earlyStage: string | undefined;
 
   constructor(document: Data, reading: Reading) {
+    const { inputs } = reading;
     this.#document = document;
     this.#reading = reading;
-    if (fieldOf(document, 'useDotenv') !== true) return;
-    // The stage selects `.env.STAGE`, but may itself be set in `.env`, so read `.env` first.
-    this.#dotenv = this.#readDotenv('.env') ?? {};
-    this.#dotenv = reading.attempt(() => this.#readDotenv(`.env.${this.stage}`)) ?? this.#dotenv;
+    this.#environment = inputs.environment;
+    this.version = versionOf(document, inputs);
+    const useDotenv = this.#at(document, 'useDotenv');
+    this.usesDotenv = Boolean(useDotenv);
+    if (this.version === 4 && useDotenv !== false) {
+      const others = [useDotenv]
+        .flat()
+        .flatMap((path) => (typeof path === 'string' ? reading.settled(path) : []));
+      if (inputs.stage === undefined) this.#earlyStage = this.#setting('provider.stage');
+      this.#environment = environmentOfVersion4(inputs, this.stage, others);
+    } else if (this.usesDotenv) {
+      // The stage selects `.env.STAGE`, but may itself be set in `.env`, so read `.env` first.
+      this.#environment = environmentOfVersion3(inputs, null);
+      this.#environment =
+        reading.attempt(() => environmentOfVersion3(inputs, this.stage)) ?? this.#environment;
+    }
+  }
+
+  /** The environment of the command, with the variables of the `.env` files. */
+  get environment(): Environment {
+    return this.#environment;
   }
 
   get stage(): string {
-    return this.#reading.inputs.stage ?? this.#setting('provider.stage') ?? 'dev';
+    return this.#reading.inputs.stage ?? this.#earlyStage ?? this.#setting('provider.stage') ?? 'dev';
   }
 
   get region(): string {
@@ -77,6 +101,9 @@ export class Variables {
       if (value != null && !(isBlank && alternatives.length === 1)) return value;
       keys.push(key);
     }
+    // The framework fails if the file does not state these two. Their only sensible values are the effective ones.
+    if (keys.includes('self:provider.stage')) return this.stage;
+    if (keys.includes('self:provider.region')) return this.region;
     const [key = ''] = keys;
     const [, missing] = /^file\((.*\.(?:ya?ml|json))\)$/.exec(key) ?? [];
     if (missing !== undefined) throw new ProjectError(`the file ${missing} is missing or empty`);
@@ -88,8 +115,9 @@ export class Variables {
     const [, source, parameter = '', address = ''] = (SOURCE.exec(key) ?? []).map((part) => part?.trim());
     const { inputs } = this.#reading;
     if (source === undefined) throw new ProjectError(`${key} is not a variable source; put text in quotes`);
-    if (source === 'self') return this.#at(this.#document, address) ?? fieldOf(SELF_DEFAULTS, address);
-    if (source === 'env') return fieldOf(inputs.environment, address) ?? fieldOf(this.#dotenv, address);
+    if (key === 'self:provider.stage' && this.#earlyStage !== undefined) return this.#earlyStage;
+    if (source === 'self') return this.#at(this.#document, address);
+    if (source === 'env') return this.#variable(address);
     if (source === 'opt') return fieldOf({ stage: inputs.stage, region: inputs.region }, address);
     if (source === 'param') return this.#parameter(address);
     if (source === 'strToBool') return toBoolean(parameter);
@@ -100,6 +128,19 @@ export class Variables {
     // Only AWS, a plugin or a script knows whether any other variable has a value, so ask the user instead of using
     // the fallback.
     return this.#reading.ask(key, 'known only to AWS, a plugin or a script');
+  }
+
+  #variable(name: string): Data {
+    const { inputs } = this.#reading;
+    const value = fieldOf(this.#environment, name);
+    const mayBeMissed =
+      value === undefined && this.version === undefined && fieldOf(this.#document, 'useDotenv') == null;
+    if (mayBeMissed && Object.hasOwn(environmentOfVersion4(inputs, inputs.stage ?? 'dev', []), name))
+      this.#reading.report(
+        '.env (variables)',
+        'not loaded, as in version 3; set useDotenv, or frameworkVersion to 4',
+      );
+    return value;
   }
 
   /** Asks for a Parameter Store value. Like the framework, it parses a value that is a JSON object. */
@@ -138,11 +179,6 @@ export class Variables {
     return this.#files.get(path);
   }
 
-  #readDotenv(path: string): Record<string, string | undefined> | undefined {
-    const text = this.#readText(path);
-    return text === undefined ? undefined : parseEnv(text);
-  }
-
   #readText(path: string): string | undefined {
     const bytes = this.#reading.inputs.read(path);
     if (bytes === null) return undefined;
@@ -156,8 +192,6 @@ export class Variables {
     throw new ProjectError(`a variable in ${written} is part of a text, but its value is not text`);
   }
 }
-
-const SELF_DEFAULTS = { 'provider.stage': 'dev', 'provider.region': 'us-east-1' };
 
 function toBoolean(text: string): boolean {
   const [, truth, falsehood] = /^["']?(?:(true|1)|(false|0))["']?$/i.exec(text) ?? [];

@@ -1,12 +1,11 @@
 /** Reads and bundles project files in a temporary directory. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { bundleCode, type ProjectFiles } from '../../../cli/projects/bundles.ts';
+import { dirname, join, relative } from 'node:path';
+import { bundleCode } from '../../../cli/projects/bundles.ts';
 import { type LoadOptions, loadProject } from '../../../cli/projects/load.ts';
-import type { Code } from '../../../cli/projects/plan.ts';
 
 export type Files = Readonly<Record<string, string>>;
 
@@ -27,13 +26,15 @@ export const loadService = (directory: string, options: Partial<LoadOptions> = {
     ...options,
   });
 
-/** Returns the sorted paths of the files in the bundle for `code`. */
-export async function filesOf(code: Code, project: ProjectFiles): Promise<string[]> {
-  assert.ok(code.type === 'path');
-  using scratch = directoryWith({});
-  const archive = await bundleCode(code, project, scratch.path);
-  const lines = execFileSync('tar', ['tvzf', archive], { encoding: 'utf8' }).split('\n');
-  return lines.flatMap((line) => /^-.* (\S+)$/.exec(line)?.[1] ?? []).sort();
+/** Returns the texts of an archive's files by their paths. */
+export function contentsOf(archive: string): Files {
+  using directory = directoryWith({});
+  execFileSync('tar', ['xzf', archive, '-C', directory.path]);
+  const entries = readdirSync(directory.path, { recursive: true, withFileTypes: true });
+  const paths = entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name));
+  return Object.fromEntries(
+    paths.map((path) => [relative(directory.path, path), readFileSync(path, 'utf8')]),
+  );
 }
 
 /** Returns the bundled files of the first function of the serverless.yml among `files`. */
@@ -41,6 +42,7 @@ export async function bundledFiles(files: Files): Promise<string[]> {
   using directory = directoryWith(files);
   const project = await loadService(directory.path);
   const [planned] = project.plan?.functions ?? [];
-  assert.ok(planned);
-  return await filesOf(planned.code, project);
+  assert.ok(planned?.code.type === 'path');
+  using scratch = directoryWith({});
+  return Object.keys(contentsOf(await bundleCode(planned.code, project, scratch.path))).sort();
 }

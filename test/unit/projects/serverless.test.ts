@@ -141,7 +141,7 @@ test('a serverless.yml route with any kind of access restriction is never public
 test('plugins, resources, events and keys that fsched does not support are reported', () => {
   const rest =
     'plugins: [serverless-offline, other]\nresources: {Resources: {Queue: {Type: AWS::SQS::Queue}}}';
-  const { findings } = read(serverless(['onError: x', 'events: [s3: bucket]'], ['iam: {}'], rest));
+  const { findings } = read(serverless(['onError: x', 'events: [s3: bucket]'], ['iam: {role: admin}'], rest));
   assert.deepEqual(findings.map(({ path }) => path).sort(), [
     'functions.fn.events[0].s3',
     'functions.fn.onError',

@@ -1,0 +1,105 @@
+/** The code of a function in serverless.yml: its directory or artifact, package patterns and layers. */
+import { posix } from 'node:path';
+import { fieldOf, isList, isMapping } from '../document.ts';
+import { EFFECTS } from '../lambda-parts.ts';
+import { selectedBy, withDirectories } from '../patterns.ts';
+import type { Code, Layer } from '../plan.ts';
+import type { Section } from '../section.ts';
+import { textAt } from './files.ts';
+import { checkGeneratedHandler, type Entry, isBundled } from './plugins.ts';
+import { readPythonModule } from './python.ts';
+import { PACKAGE_FIRST } from './script.ts';
+import { logicalNameOf, type Service } from './service.ts';
+
+/** The framework's default exclusions, apart from those that apply to every bundle. */
+const DEFAULT_EXCLUSIONS = ['.gitignore', 'npm-debug.log', 'yarn-*.log', '.serverless_plugins/**'];
+
+export function readCode(service: Service, definition: Section, entry: Entry): Code {
+  const [shared, own] = [service.root.get('package'), definition.get('package')];
+  const isOwn = own.get('individually').flag() === true;
+  const isIndividual = shared.get('individually').flag() === true || isOwn;
+  const artifact = (isOwn ? own.get('artifact') : own.get('artifact').or(shared.get('artifact'))).settled();
+  const layers = readLayers(
+    service,
+    definition.get('layers').raw ? definition.get('layers') : service.provider.get('layers'),
+  );
+  if (artifact !== undefined) return { type: 'path', path: artifact, layers, patterns: [] };
+  checkGeneratedHandler(service, definition, entry);
+  const { reading } = definition;
+  const bundled = isBundled(service, definition, entry);
+  const layerPaths = service.root
+    .get('layers')
+    .entries()
+    .flatMap(([, layer]) => reading.unasked(() => layer.get('path').settled()) ?? []);
+  // The framework ignores a function's patterns unless it is packaged individually.
+  const patterns = readPatterns(service, isIndividual ? own : undefined, layerPaths, bundled);
+  const source = readPythonModule(service, definition, entry);
+  const dotenv = posix.join(source.path, '.env');
+  if (!bundled && selectedBy(patterns)(dotenv) === undefined && textAt(reading.inputs, dotenv) !== undefined)
+    reading.report(dotenv, 'not packed by default; if the code reads it, add it to package.patterns');
+  return { type: 'path', ...source, layers, patterns };
+}
+
+/**
+ * Returns the patterns in the framework's order. As there, a repeated pattern counts only in its first place.
+ * @param own the `package` of the function or layer, whose patterns follow the service's
+ */
+function readPatterns(
+  service: Service,
+  own: Section | undefined,
+  layerPaths: readonly string[],
+  bundled: boolean,
+): string[] {
+  const shared = service.root.get('package');
+  const written = (section: Section | undefined, isExcluding = false): string[] => {
+    const patterns = (section?.texts() ?? []).map((glob) => (isExcluding ? negated(glob) : glob));
+    const outside = patterns.find((glob) => glob.startsWith('../') && !glob.includes('node_modules'));
+    if (outside !== undefined)
+      section?.refuse(`${outside} is outside the packed directory; ${PACKAGE_FIRST}`);
+    // A bundler follows imports into excluded sources, so only the patterns that add files apply to the sources.
+    const applied = patterns.filter((glob) => !bundled || !glob.startsWith('!'));
+    if (applied.length < patterns.length)
+      section?.report("its exclusions describe a bundler's output; exclude sources with .fschedignore");
+    return applied;
+  };
+  const plugins = service.root.get('plugins');
+  const localPlugins = isMapping(plugins.value) ? (plugins.get('localPath').texts() ?? []) : [];
+  const exclusions = [
+    ...[...DEFAULT_EXCLUSIONS, ...localPlugins].map(negated),
+    ...written(shared.get('exclude'), true),
+    ...layerPaths.map((path) => `!${posix.join(path, '**')}`),
+    ...(service.variables.usesDotenv ? ['!.env*'] : []),
+    ...written(own?.get('exclude'), true),
+  ];
+  const others = [shared, own].flatMap((each) => [
+    ...written(each?.get('include')),
+    ...written(each?.get('patterns')),
+  ]);
+  return [...new Set(exclusions), ...[...new Set(others)].flatMap(withDirectories)];
+}
+
+const negated = (glob: string): string => (glob.startsWith('!') ? glob.slice(1) : `!${glob}`);
+
+/**
+ * Reads a function's layers. A `Ref` to a layer is read as written, because resolving the `Ref` would prompt the user
+ * for the layer's ARN.
+ */
+function readLayers(service: Service, layers: Section): Layer[] {
+  const items = service.variables.expand(layers.raw);
+  const local = service.root.get('layers').entries();
+  return (isList(items) ? items : []).flatMap((item, index) => {
+    const id = fieldOf(item, 'Ref');
+    const [, layer] = local.find(([key]) => `${logicalNameOf(key)}LambdaLayer` === id) ?? [];
+    if (layer === undefined) {
+      // The layer of serverless-python-requirements holds the dependencies, which fsched installs anyway.
+      if (id !== 'PythonRequirementsLambdaLayer')
+        layers.reading.report(`${layers.path}[${index}]`, EFFECTS.layer);
+      return [];
+    }
+    service.generated(String(id), 'layer');
+    const artifact = layer.get('package').get('artifact').settled();
+    if (artifact !== undefined) return [{ path: posix.join(artifact, '.'), origin: layer.path }];
+    const patterns = readPatterns(service, layer.get('package'), [], false);
+    return [{ path: posix.join(layer.get('path').required(), '.'), patterns, origin: layer.path }];
+  });
+}
