@@ -31,13 +31,14 @@ export function parseYaml(
   // Disable the library's check for duplicate keys, because it takes quadratic time.
   const composer = new YAML.Composer({ schema: 'failsafe', uniqueKeys: false });
   const documents = [...composer.compose(tokensOf(source, file, lines))];
-  for (const { errors } of documents) {
-    const [error] = errors;
-    if (!error) continue;
-    const json = file.endsWith('.json') ? parseJson(source) : null;
-    if (json?.ok === false) throw new ProjectError(`${file} ${json.error}`);
-    throw new ProjectError(`${placeOf(error.pos[0])} is not valid YAML: ${error.message}${hintFor(source)}`);
+  const [error] = documents.flatMap(({ errors }) => errors);
+  // YAML would read a comment in JSON as a part of the next key or value.
+  if (file.endsWith('.json') && (error || /\/[/*]/.test(source.replace(/"(?:[^"\\\n]|\\.)*"|#.*/g, '')))) {
+    const json = parseJson(source);
+    if (!json.ok) throw new ProjectError(`${file} ${json.error}`);
   }
+  if (error)
+    throw new ProjectError(`${placeOf(error.pos[0])} is not valid YAML: ${error.message}${hintFor(source)}`);
   const [document, second] = documents.filter(({ contents }) => !isEmpty(contents));
   if (document === undefined) throw new ProjectError(`${file} is empty`);
   if (second !== undefined)

@@ -41,6 +41,20 @@ Resources:
       ${second}
 `;
 
+const plainTemplate = (release: string) => `Resources:
+  Fn:
+    Type: AWS::Lambda::Function
+    Properties:
+      Runtime: python3.13
+      Handler: index.handler
+      Code: {ZipFile: "def handler(event, context): return {'statusCode': 200, 'body': '${release}'}"}
+  Live: {Type: AWS::Lambda::Alias, Properties: {FunctionName: !Ref Fn, FunctionVersion: $LATEST, Name: live}}
+  Url: {Type: AWS::Lambda::Url, Properties: {TargetFunctionArn: !Ref Live, AuthType: NONE}}
+  Open:
+    Type: AWS::Lambda::Permission
+    Properties: {FunctionName: !Ref Live, Principal: "*", Action: lambda:InvokeFunctionUrl}
+`;
+
 test('a SAM project can be deployed, updated and deleted', async (t) => {
   await using cluster = await TestCluster.of(3, ['--function-urls', '127.0.0.1:0', '--allow-network']);
   await cluster.untilVoters(3);
@@ -65,7 +79,10 @@ test('a SAM project can be deployed, updated and deleted', async (t) => {
       return replies.every(({ status }) => status === 200) && replies.map(({ json }) => json);
     });
     const names = schedules.map(({ name }: { name: string }) => name);
-    return [first.version, second.version, aliases[0].version, routes[0].path, ...names];
+    const alias = aliases.find(
+      ({ function_name }: { function_name: string }) => function_name === 'shop-first',
+    );
+    return [first.version, second.version, alias.version, routes[0].path, ...names];
   }
   const release = (first: number, second: number, name: string) => [
     first,
@@ -112,6 +129,20 @@ test('a SAM project can be deployed, updated and deleted', async (t) => {
       functions,
     });
     assert.equal(reply.status, 403);
+  });
+
+  await t.test('the URL of a plain CloudFormation alias follows a rollback', async () => {
+    const deployed = async (release: string) => {
+      user.write({ 'plain/stack.template': plainTemplate(release) });
+      const { functions } = await user.json('deploy', 'plain/stack.template', '--runtime', 'python');
+      return functions[0].function_url;
+    };
+    await deployed('good');
+    const url = await deployed('bad');
+    const answers = async (release: string) => String((await requestUrl(url)).bytes) === release;
+    await eventually('the new release', () => answers('bad'));
+    await user.ok('alias', 'set', 'plain-fn@live', '1');
+    await eventually('the old release', () => answers('good'));
   });
 
   const loading: Socket[] = [];

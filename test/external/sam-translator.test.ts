@@ -1,25 +1,43 @@
 /**
- * Compares fsched's interpretation of a SAM template with the output of AWS's own SAM translator, which is installed
- * from PyPI.
+ * Compares fsched's reading of templates with AWS's own tools from PyPI: the output and the schema of the SAM
+ * translator, and the resource schemas that cfn-lint ships.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdtempDisposableSync } from 'node:fs';
+import { mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { after, test } from 'node:test';
+import fc from 'fast-check';
+import { RESOURCES } from '../../cli/projects/cloudformation/verdicts.ts';
+import { SAM_RESOURCES, SAM_SECTIONS } from '../../cli/projects/sam/verdicts.ts';
+import { verdictIn } from '../../cli/projects/verdicts.ts';
+import { expectedOf, type Json, samTemplates, summaryOf } from '../support/sam-templates.ts';
+import { keysWithoutVerdict } from '../support/schema-verdicts.ts';
 import { planOf } from '../unit/projects/read.ts';
 
-const TRANSLATOR = 'aws-sam-translator==1.115.0';
+const SEED = 20_261;
+const CASES = 600;
 
-/** Runs the translator. It makes no network request, because the template has no policies or applications. */
+/** It makes no network request, because the templates have no policies or applications. Null stands for a refusal. */
 const TRANSLATE = `
-import json, sys
+import boto3, json, sys
+from samtranslator.model.exceptions import InvalidDocumentException
 from samtranslator.parser.parser import Parser
 from samtranslator.translator.translator import Translator
 from samtranslator.yaml_helper import yaml_parse
-template = Translator({}, Parser()).translate(yaml_parse(sys.stdin.read()), {"Stage": "prod"})
-json.dump(template["Resources"], sys.stdout)
+session = boto3.Session()
+def translate(text):
+    try:
+        return Translator({}, Parser(), boto_session=session).translate(yaml_parse(text), {})
+    except InvalidDocumentException:
+        return None
+json.dump([translate(text) for text in json.load(sys.stdin)], sys.stdout)
+`;
+const PRINT_SCHEMA = `
+import json, sys
+from samtranslator.internal.schema_source.schema import SamModel, get_schema
+json.dump(get_schema(SamModel), sys.stdout)
 `;
 const NO_AWS = {
   AWS_DEFAULT_REGION: 'us-east-1',
@@ -32,12 +50,11 @@ const NO_AWS = {
 const TEMPLATE = `
 Transform: AWS::Serverless-2016-10-31
 Parameters:
-  Stage: {Type: String, Default: dev}
+  Stage: {Type: String, Default: prod}
 Globals:
   Function:
     Runtime: python3.13
     Timeout: 7
-    CodeUri: s3://bucket/code.zip
     Environment:
       Variables: &shared {A: global, B: global}
   Api:
@@ -55,6 +72,7 @@ Resources:
     Type: AWS::Serverless::Function
     Properties:
       Handler: first.handler
+      InlineCode: pass
       MemorySize: 256
       Timeout: 9
       AutoPublishAlias: !Ref Stage
@@ -72,6 +90,7 @@ Resources:
     Type: AWS::Serverless::Function
     Properties:
       Handler: second.handler
+      InlineCode: ';'
       Runtime: nodejs22.x
       Environment:
         Variables: {<<: *shared, A: own}
@@ -84,84 +103,71 @@ Resources:
         Running: {Type: Schedule, Properties: {Schedule: rate(2 days), Input: '{"a": 1}'}}
 `;
 
-// biome-ignore lint/suspicious/noExplicitAny: CloudFormation resources have no types here.
-type Json = any;
+const scratch = mkdtempDisposableSync(join(tmpdir(), 'fsched-sam-'));
+after(() => scratch.remove());
+const PIP = ['-m', 'pip', 'install', '--quiet', '--no-compile', '--target', scratch.path];
+execFileSync('python3', [...PIP, 'aws-sam-translator==1.115.0', 'pyyaml'], { stdio: 'pipe' });
+execFileSync('python3', [...PIP, '--no-deps', 'cfn-lint==1.64.0'], { stdio: 'pipe' });
 
-function routesOf({ Type, Properties }: Json): string[] {
-  return Object.entries<Json>(Properties.Body.paths).flatMap(([path, methods]) =>
-    Object.entries<Json>(methods).map(
-      ([method, { security = [], 'x-amazon-apigateway-integration': integration }]) => {
-        const isOpen = security.every((scheme: Json) => 'NONE' in scheme || 'api_key_false' in scheme);
-        const payload = Type === 'AWS::ApiGateway::RestApi' ? '1.0' : integration.payloadFormatVersion;
-        const [, target = ''] = /\$\{(First|Second)/.exec(integration.uri['Fn::Sub']) ?? [];
-        const name = `shop-${target.toLowerCase()}${/Alias/.test(integration.uri['Fn::Sub']) ? '@prod' : ''}`;
-        // The one known difference: the translator keeps a final slash, and fsched's routes have none.
-        return [
-          method.replace(/.*any.*/, 'any').toUpperCase(),
-          path.replace(/(.)\/$/, '$1'),
-          name,
-          payload,
-          isOpen ? 'public' : 'token',
-        ].join(' ');
-      },
-    ),
-  );
+function python(program: string, input: unknown = null): Json {
+  const env = { PATH: process.env.PATH, HOME: scratch.path, PYTHONPATH: scratch.path, ...NO_AWS };
+  const options = {
+    input: JSON.stringify(input),
+    env,
+    encoding: 'utf8',
+    stdio: 'pipe',
+    maxBuffer: 1 << 28,
+  } as const;
+  return JSON.parse(execFileSync('python3', ['-c', program], options));
 }
 
-test('fsched derives the same functions, routes, route access and schedules as the SAM translator', () => {
-  using scratch = mkdtempDisposableSync(join(tmpdir(), 'fsched-sam-'));
-  execFileSync('python3', [
-    '-m',
-    'pip',
-    'install',
-    '--quiet',
-    '--no-compile',
-    '--target',
-    scratch.path,
-    TRANSLATOR,
-  ]);
-  const env = { PATH: process.env.PATH, HOME: scratch.path, PYTHONPATH: scratch.path, ...NO_AWS };
-  const resources = JSON.parse(
-    execFileSync('python3', ['-c', TRANSLATE], { input: TEMPLATE, env, encoding: 'utf8' }),
+test('a template, and the plain CloudFormation that SAM makes of it, give the plan that its resources describe', () => {
+  const random = fc.sample(samTemplates, { seed: SEED, numRuns: CASES });
+  const templates = [TEMPLATE, ...random.map((each) => JSON.stringify(each))];
+  const translated = python(TRANSLATE, templates);
+  assert.ok(
+    translated[0] !== null && translated.filter(Boolean).length > CASES / 4,
+    'most templates are invalid',
   );
-  const ofType = (type: RegExp): Json[] =>
-    Object.values<Json>(resources).filter(({ Type }) => type.test(Type));
-  const plan = planOf(TEMPLATE, { answers: { Stage: 'prod', 'First.CodeUri': '.', 'Second.CodeUri': '.' } });
+  for (const [index, text] of templates.entries()) {
+    if (translated[index] === null) continue;
+    const expected = expectedOf(translated[index]);
+    for (const each of [text, JSON.stringify(translated[index])])
+      try {
+        assert.deepEqual(summaryOf(planOf(each)), expected);
+      } catch (cause) {
+        throw new Error(`case ${index} of seed ${SEED}: ${each}`, { cause });
+      }
+  }
+});
 
-  assert.deepEqual(
-    plan.functions.map(({ config }) => config),
-    [resources.First, resources.Second].map(
-      ({ Properties: { Handler, Runtime, Timeout, MemorySize, Environment } }) => ({
-        handler: Handler,
-        runtime: Runtime,
-        time_limit_seconds: Timeout,
-        ...(MemorySize && { memory_bytes: MemorySize * 2 ** 20 }),
-        environment: Object.fromEntries(
-          Object.entries(Environment.Variables).map(([name, value]) => [name, String(value)]),
-        ),
-      }),
-    ),
-  );
-  assert.deepEqual(
-    plan.http?.routes
-      .map(({ method, path, functionName, payload, access }) =>
-        [method, path, functionName, payload, access].join(' '),
-      )
-      .sort(),
-    ofType(/::(?:RestApi|Api)$/)
-      .flatMap(routesOf)
-      .sort(),
-  );
-  assert.deepEqual(
-    plan.schedules.map(({ cron, paused, event }) => [cron, paused, event]),
-    ofType(/Events::Rule/).map(
-      ({
-        Properties: {
-          ScheduleExpression,
-          State,
-          Targets: [{ Input }],
-        },
-      }) => [ScheduleExpression, State === 'DISABLED', Input && JSON.parse(Input)],
-    ),
-  );
+test("every key in SAM's schema has a verdict", () => {
+  const schema = python(PRINT_SCHEMA);
+  const types = Object.keys(SAM_RESOURCES).filter((type) => type.startsWith('AWS::Serverless::'));
+  const missing = types.flatMap((type) => {
+    const described = Object.values<Json>(schema.definitions ?? schema.$defs).find(({ properties }) =>
+      [properties?.Type?.const, ...(properties?.Type?.enum ?? [])].includes(type),
+    );
+    assert.ok(described, type);
+    return keysWithoutVerdict(described, SAM_RESOURCES[type] as never, schema, type);
+  });
+  assert.deepEqual([...missing, ...keysWithoutVerdict(schema, SAM_SECTIONS)], []);
+});
+
+test("every property in CloudFormation's schemas of the resources that fsched reads has a verdict", () => {
+  const load = (path: string): Json =>
+    JSON.parse(readFileSync(join(scratch.path, 'cfnlint/data/schemas', `${path}.json`), 'utf8'));
+  const files = load('providers/us-east-1');
+  const attributes = load('other/resources/configuration');
+  const missing = Object.entries<Json>(RESOURCES).flatMap(([type, verdict]) => {
+    const schema = load(`resources/${files[type]}`);
+    for (const path of schema.readOnlyProperties ?? [])
+      delete schema.properties[path.replace('/properties/', '')];
+    const beside = Object.keys(attributes.definitions.ResourceConfiguration.properties);
+    return [
+      ...beside.filter((key) => verdictIn(verdict, key) === undefined).map((key) => `${type} ${key}`),
+      ...keysWithoutVerdict(schema, verdict.table.Properties, schema, type),
+    ];
+  });
+  assert.deepEqual(missing, []);
 });

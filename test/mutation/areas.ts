@@ -37,6 +37,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     partly: { sources: ['node/worker/handlers/handler-process.ts'], mentioning: /grace|stop\(/i },
     tests: ['master/functions/sandbox-warnings', 'invoke/graceful-stop', 'isolation/layer-view'],
   },
+  projects: {
+    sources: ['cli/projects/**/*.ts', 'node/master/projects/*.ts'],
+    tests: ['projects/*'],
+  },
   layers: {
     sources: ['node/runtimes/layers.ts', 'node/worker/isolation/opt-view.ts'],
     tests: ['runtimes/layers', 'isolation/opt-view'],

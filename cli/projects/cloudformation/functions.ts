@@ -82,8 +82,8 @@ function readImage(template: Template, id: string, uri: Section) {
     const name = imageFor(properties.get('Runtime'), key);
     return name === undefined ? undefined : imageSettings(uri.with(name), properties.get('Handler'), []);
   }
-  const stated = reading.unasked(() => uri.text());
-  const isUnbuilt = !uri.isSet || stated === '' || template.packaged?.buildsImage(stated ?? '') === true;
+  const stated = reading.unasked(() => uri.text() ?? '');
+  const isUnbuilt = stated === '' || template.packaged?.buildsImage(stated ?? '') === true;
   const name = isUnbuilt ? reading.ask(key, UNBUILT_IMAGE) : reading.given(key);
   return imageSettings(name === undefined ? uri : uri.with(name), options.get('Command'), [
     options.get('EntryPoint'),

@@ -16,7 +16,13 @@ import {
 export const resource = (properties: Table, others: Table = {}): Verdict =>
   keys({
     ...all(TRANSLATED, 'Type Condition'),
-    ...all(NO_EFFECT, 'Description DependsOn DeletionPolicy UpdateReplacePolicy CreationPolicy Metadata'),
+    ...all(
+      NO_EFFECT,
+      'Description DependsOn DeletionPolicy UpdateReplacePolicy CreationPolicy Version Metadata',
+    ),
+    // SAM applies this before the template is read.
+    IgnoreGlobals: NO_EFFECT,
+    Connectors: listed(EFFECTS.role),
     UpdatePolicy: listed(EFFECTS.rollout),
     Properties: keys(properties),
     ...others,

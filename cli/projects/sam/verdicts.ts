@@ -22,10 +22,6 @@ import {
 import { EFFECTS } from '../lambda-parts.ts';
 import { all, keys, listed, NO_EFFECT, type Table, TRANSLATED, types, type Verdict } from '../verdicts.ts';
 
-/** `IgnoreGlobals` is applied before the template is read. */
-const samResource = (properties: Table, others: Table = {}): Verdict =>
-  resource(properties, { IgnoreGlobals: NO_EFFECT, Connectors: listed(EFFECTS.role), ...others });
-
 const event = (properties: Table): Verdict => keys({ Type: TRANSLATED, Properties: keys(properties) });
 
 const S3_LOCATION = keys(all(NO_EFFECT, 'Bucket Key Version StorageMode'));
@@ -84,7 +80,7 @@ const API_KEYS: Table = {
 
 export const SAM_RESOURCES: Table = {
   ...RESOURCES,
-  'AWS::Serverless::Function': samResource(
+  'AWS::Serverless::Function': resource(
     {
       ...FUNCTION_KEYS,
       ...all(TRANSLATED, 'InlineCode ImageUri AutoPublishAlias'),
@@ -104,11 +100,11 @@ export const SAM_RESOURCES: Table = {
     },
     { Metadata: BUILD_METADATA },
   ),
-  'AWS::Serverless::LayerVersion': samResource(
+  'AWS::Serverless::LayerVersion': resource(
     { ...LAYER_KEYS, ContentUri: S3_LOCATION, ...all(NO_EFFECT, 'RetentionPolicy PublishLambdaVersion') },
     { Metadata: BUILD_METADATA },
   ),
-  'AWS::Serverless::Api': samResource({
+  'AWS::Serverless::Api': resource({
     ...REST_API_KEYS,
     ...API_KEYS,
     ...all(TRANSLATED, 'Variables'),
@@ -122,7 +118,7 @@ export const SAM_RESOURCES: Table = {
     CanarySetting: NO_CANARY,
     TracingEnabled: NO_X_RAY,
   }),
-  'AWS::Serverless::HttpApi': samResource({
+  'AWS::Serverless::HttpApi': resource({
     ...API_KEYS,
     StageVariables: TRANSLATED,
     CorsConfiguration: CORS,

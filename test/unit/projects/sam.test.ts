@@ -282,3 +282,23 @@ test('esbuild options are ignored in a template written by sam build, because it
   const { plan, findings } = read(source.replace('Metadata: {', 'Metadata: {SamResourceId: Fn, '));
   assert.deepEqual([plan?.functions[0]?.config.handler, findings], ['app.run', []]);
 });
+
+test('IgnoreGlobals keeps all or some global properties from a resource', () => {
+  const withIgnored = (ignored: string) =>
+    `Globals: {Function: {Timeout: 3, Environment: {Variables: {PASSWORD: a}}}}\n${sam([], `    IgnoreGlobals: ${ignored}`)}`;
+  const settingsOf = (ignored: string) => {
+    const { config } = planOf(withIgnored(ignored)).functions[0] ?? assert.fail();
+    return [config.time_limit_seconds, config.environment];
+  };
+  assert.deepEqual(settingsOf('"*"'), [undefined, {}]);
+  assert.deepEqual(settingsOf('[Environment]'), [3, {}]);
+  assert.deepEqual(settingsOf('[]'), [3, { PASSWORD: 'a' }]);
+  assert.throws(() => settingsOf('[Enviroment]'), refusal(/Fn.IgnoreGlobals: .*Enviroment/));
+  assert.throws(() => settingsOf('Environment'), refusal(/Fn.IgnoreGlobals/));
+});
+
+test("the URL of a function with AutoPublishAlias calls the function's alias", () => {
+  const aliasOf = (...lines: string[]) =>
+    planOf(sam(['FunctionUrlConfig: {AuthType: NONE}', ...lines])).functions[0]?.config.url_alias;
+  assert.deepEqual([aliasOf('AutoPublishAlias: live'), aliasOf()], ['live', undefined]);
+});

@@ -209,3 +209,11 @@ test('a tenant at its limit of route sets or projects cannot add more, but can r
   for (let index = 0; index < MAX_PROJECTS_PER_TENANT; index++) assert.equal(await bare(`p${index}`), 'ok');
   assert.deepEqual([await bare('more'), await bare('p0', '2')], ['CONFLICT', 'ok']);
 });
+
+test('stage variables need feature level 5', async () => {
+  const request = requestOf('1', { http: { routes: [ROUTE], stageVariables: { a: 'b' } } });
+  assert.equal((await setUp(4).service.deploy(request)).ok, false);
+  const { service, stateStore } = setUp(5);
+  assert.equal((await service.deploy(request)).ok, true);
+  assert.deepEqual(stateStore.routeSets.named(OWNER)?.stageVariables, { a: 'b' });
+});

@@ -36,7 +36,7 @@ const utf8 = (text: string): string => Buffer.from(text).toString('latin1');
 async function start(set: Partial<RouteSet>, settings: Task['settings'] = {}) {
   const called: string[] = [];
   const resolve: Invoker['resolve'] = async (name, tenant) =>
-    ['shop', 'deleted'].includes(name)
+    ['shop', 'deleted', 'url@deleted'].includes(name)
       ? fail({ code: 'NOT_FOUND', message: '' })
       : succeed({ ...aTask('t'), name, tenant, settings: { url: 'public', ...settings } });
   const invoke: Invoker['invoke'] = async (task, { event }) => {
@@ -308,4 +308,21 @@ test('a CORS wildcard pattern must match the whole value', () => {
     matchesWildcard(each, 'abc'),
   );
   assert.deepEqual(matches, [true, true, true, true, false, false, false, false]);
+});
+
+test('stage variables reach the events of both payload formats', async () => {
+  const routes = [aRoute('GET /new'), aRoute('GET /old', V1)];
+  for (const stageVariables of [{ table: 'items' }, undefined]) {
+    await using rest = await start({ routes, ...(stageVariables && { stageVariables }) });
+    assert.deepEqual((await rest.ask('GET shop/new')).json().stageVariables, stageVariables);
+    assert.deepEqual((await rest.ask('GET shop/old')).json().stageVariables, stageVariables ?? null);
+  }
+});
+
+test('a URL with url_alias calls that alias, and never the newest version in its place', async () => {
+  await using rest = await start({}, { urlAlias: 'live' });
+  assert.equal((await rest.ask('GET url/')).status, 200);
+  await using without = await start({}, { urlAlias: 'deleted' });
+  assert.equal((await without.ask('GET url/')).status, 502);
+  assert.deepEqual([rest.called, without.called], [['url@live'], []]);
 });

@@ -1,0 +1,108 @@
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { projectFileOf } from '../../../cli/projects/detect.ts';
+import { directoryWith } from '../../builders/directories.ts';
+import { planOf, read } from './read.ts';
+import { lambda, ref, resource, template } from './templates.ts';
+
+const json = JSON.stringify;
+const inS3 = (S3Key: string, rest: object = {}) => lambda({ Code: { S3Bucket: ref('Bucket'), S3Key } }, rest);
+const pathsOf = ({ functions }: ReturnType<typeof planOf>) =>
+  functions.map(({ code }) =>
+    [code.type === 'path' && code.path, ...code.layers.map(({ path }) => path)].join(' '),
+  );
+
+const assembly = (environment: string) => ({
+  file: 'Store.template.json',
+  files: {
+    'cdk.out': '{}',
+    'manifest.json': json({
+      artifacts: {
+        Other: { environment: 'aws://1/us-west-2', properties: { templateFile: 'Other.template.json' } },
+        Store: { environment, properties: { templateFile: 'Store.template.json', stackName: 'store-prod' } },
+        'Store.assets': { type: 'cdk:asset-manifest', properties: { file: 'Store.assets.json' } },
+      },
+    }),
+    'Store.assets.json': json({
+      files: {
+        a: { source: { path: 'asset.a' }, destinations: { here: { objectKey: 'a.zip' } } },
+        b: { source: { path: 'asset.b.zip' }, destinations: { here: { objectKey: 'b.zip' } } },
+      },
+      dockerImages: { c: { destinations: { here: { imageTag: 'c0ffee' } } } },
+    }),
+  },
+});
+
+test('a CDK assembly gives the name, the region and the code of its stack', () => {
+  const text = template({
+    A: lambda({
+      Code: { S3Bucket: { 'Fn::Sub': `cdk-\${AWS::AccountId}` }, S3Key: 'a.zip' },
+      Layers: [ref('L')],
+    }),
+    L: resource('Lambda::LayerVersion', { Content: { S3Key: 'b.zip' } }),
+    B: inS3('unknown.zip', { Metadata: { 'aws:asset:path': 'asset.x' } }),
+  });
+  const plan = planOf(text, assembly('aws://1/eu-west-1'));
+  assert.deepEqual([plan.name, pathsOf(plan)], ['store-prod', ['asset.a asset.b.zip', 'asset.x']]);
+  assert.equal(plan.functions[0]?.config.environment?.AWS_REGION, 'eu-west-1');
+  assert.deepEqual(
+    planOf(text, assembly('aws://unknown-account/unknown-region')).functions[0]?.config.environment,
+    {},
+  );
+});
+
+test('code that is only in S3, and an image that CDK would build, are asked for', () => {
+  const image = (ImageUri: unknown) =>
+    resource('Lambda::Function', { PackageType: 'Image', Code: { ImageUri } });
+  const text = template({
+    A: inS3('elsewhere.zip'),
+    B: image({ 'Fn::Sub': `\${AWS::AccountId}.dkr.ecr.example/assets:c0ffee` }),
+    C: image('a.example/b:1'),
+  });
+  assert.deepEqual(
+    read(text, assembly('aws://1/eu-west-1')).questions.map(({ key }) => key),
+    ['A.Code', 'B.ImageUri'],
+  );
+});
+
+test('the output of serverless package gives the name, the region and the archives of its service', () => {
+  const service = {
+    service: 'store',
+    provider: { stage: 'live', region: 'eu-west-1' },
+    functions: { b: { package: { artifact: 'target/b.jar' } } },
+  };
+  const files = { 'serverless-state.json': json({ service }), 'a.zip': '', '../target/b.jar': '' };
+  const text = template({
+    A: inS3('serverless/store/live/1/a.zip'),
+    B: inS3('serverless/store/live/1/b.jar'),
+  });
+  const plan = planOf(text, { file: 'cloudformation-template-update-stack.json', files });
+  assert.deepEqual([plan.name, pathsOf(plan)], ['store-live', ['a.zip', '../target/b.jar']]);
+  assert.equal(plan.functions[0]?.config.environment?.AWS_REGION, 'eu-west-1');
+});
+
+test('the output directory of either tool stands for its template', (t) => {
+  const stack = {
+    'cdk.out': '{}',
+    'manifest.json': '{}',
+    'A.template.json': '{}',
+    'N.nested.template.json': '{}',
+  };
+  const one = directoryWith(t, stack);
+  assert.equal(projectFileOf(one), join(one, 'A.template.json'));
+  const two = directoryWith(t, { ...stack, 'assembly-Prod/B.template.json': '{}' });
+  assert.throws(() => projectFileOf(two), /several stacks.*A\.template\.json.*B\.template\.json/);
+  assert.throws(
+    () => projectFileOf(directoryWith(t, { 'cdk.out': '{}', 'manifest.json': '{}' })),
+    /no stack/,
+  );
+  assert.equal(
+    projectFileOf(directoryWith(t, { 'manifest.json': '{}', 'cdk.out/A.template.json': '{}' })),
+    null,
+  );
+  const file = 'cloudformation-template-update-stack.json';
+  const packaged = directoryWith(t, { [file]: '{}', 'serverless-state.json': '{}' });
+  assert.equal(projectFileOf(packaged), join(packaged, file));
+  assert.equal(projectFileOf(join(one, 'A.template.json')), join(one, 'A.template.json'));
+});
