@@ -26,12 +26,8 @@ export function parseYaml(
   const text = readText(bytes);
   if (!text.ok) throw new ProjectError(`${file} ${text.error}`);
   const source = text.value.replace(/\r\n?/g, '\n');
-  const lines = new YAML.LineCounter();
-  const placeOf = (offset: number): string => `${file} line ${lines.linePos(offset).line}`;
-  // Disable the library's check for duplicate keys, because it takes quadratic time.
-  const composer = new YAML.Composer({ schema: 'failsafe', uniqueKeys: false });
-  const documents = [...composer.compose(tokensOf(source, file, lines))];
-  const [error] = documents.flatMap(({ errors }) => errors);
+  const first = compose(source, file);
+  const { documents, error, placeOf } = withIndentedFlow(first, file) ?? first;
   // YAML would read a comment in JSON as a part of the next key or value.
   if (file.endsWith('.json') && (error || /\/[/*]/.test(source.replace(/"(?:[^"\\\n]|\\.)*"|#.*/g, '')))) {
     const json = parseJson(source);
@@ -44,6 +40,30 @@ export function parseYaml(
   if (second !== undefined)
     throw new ProjectError(`${placeOf(second.range[0])} starts a second YAML document; keep only one`);
   return new Converter(version, placeOf, onDuplicate).convert(document.contents, 0);
+}
+
+function compose(source: string, file: string) {
+  const lines = new YAML.LineCounter();
+  const placeOf = (offset: number): string => `${file} line ${lines.linePos(offset).line}`;
+  // Disable the library's check for duplicate keys, because it takes quadratic time.
+  const composer = new YAML.Composer({ schema: 'failsafe', uniqueKeys: false });
+  const documents = [...composer.compose(tokensOf(source, file, lines))];
+  return { source, documents, error: documents.flatMap(({ errors }) => errors)[0], placeOf };
+}
+
+/**
+ * The parsers of SAM and the Serverless Framework ignore indentation between brackets, and the library does not. This
+ * indents each line that it objects to, and returns undefined if the result is not valid either.
+ */
+function withIndentedFlow(first: ReturnType<typeof compose>, file: string): typeof first | undefined {
+  let parsed = first;
+  for (let budget = YAML_LIMITS.bytes; parsed.error !== undefined; budget -= parsed.source.length) {
+    const { source, error } = parsed;
+    if (budget <= 0 || error.code !== 'BAD_INDENT' || !error.message.startsWith('Flow')) return undefined;
+    const start = source.lastIndexOf('\n', error.pos[0]) + 1;
+    parsed = compose(source.slice(0, start) + ' '.repeat(2 * YAML_LIMITS.depth) + source.slice(start), file);
+  }
+  return parsed;
 }
 
 /** Returns a hint about common causes of a syntax error that the parser's message does not mention. */

@@ -76,3 +76,10 @@ test('the YAML parser limits file size, nesting depth and alias expansion', () =
   assert.throws(() => parse('#'.repeat(YAML_LIMITS.bytes + 1)), refusal(/larger than 1 MiB/));
   assert.ok(parse('['.repeat(64) + ']'.repeat(64)));
 });
+
+test('lines between brackets may have any indentation, but a missing bracket is still an error', () => {
+  assert.deepEqual(parse('a:\n  b: [\n  x,\ny\n  ]\n  c: [{\n    d: e\n  }]\n  f: g'), {
+    a: { b: ['x', 'y'], c: [{ d: 'e' }], f: 'g' },
+  });
+  assert.throws(() => parse('a:\n  b: [x\n  c: d\n  e: f\n'), refusal(/line 3 is not valid YAML/));
+});
