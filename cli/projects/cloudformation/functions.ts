@@ -108,7 +108,8 @@ function readCode(template: Template, id: string, { archive, inline }: Places, r
     archive.raw == null
       ? '.'
       : (localPath(template, id, archive) ?? archive.reading.ask(key, 'a local path for the code in S3'));
-  return { type: 'path', path, layers, patterns: [] };
+  // A tool has chosen the files of a packaged function, so none of them is a private leftover.
+  return { type: 'path', path, layers, patterns: template.packaged === null ? [] : ['**/.env', '**/.env.*'] };
 }
 
 /** The local path of a function's or a layer's content. It is undefined if the content is only in S3. */

@@ -46,6 +46,7 @@ test('a CDK assembly gives the name, the region and the code of its stack', () =
   const plan = planOf(text, assembly('aws://1/eu-west-1'));
   assert.deepEqual([plan.name, pathsOf(plan)], ['store-prod', ['asset.a asset.b.zip', 'asset.x']]);
   assert.equal(plan.functions[0]?.config.environment?.AWS_REGION, 'eu-west-1');
+  assert.deepEqual(Object(plan.functions[0]?.code).patterns, ['**/.env', '**/.env.*']);
   assert.deepEqual(
     planOf(text, assembly('aws://unknown-account/unknown-region')).functions[0]?.config.environment,
     {},
