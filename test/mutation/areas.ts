@@ -21,6 +21,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: ['node/rest/lambda/**/*.ts'],
     tests: ['rest/{sigv4,lambda*,stream-framing,http-routes}'],
   },
+  bucket: {
+    sources: ['node/lib/semaphore.ts', 'node/store/blobs/bucket.ts'],
+    tests: ['store/{semaphore,s3-*,blob-migration}'],
+  },
   triggers: {
     sources: ['node/master/triggers/**/*.ts'],
     tests: ['master/triggers/*'],

@@ -10,6 +10,7 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import { backOff, withJitter } from '../../lib/back-off.ts';
 import { pause } from '../../lib/pause.ts';
 import type { Clock, Logger, Random } from '../../lib/ports.ts';
+import { Semaphore } from '../../lib/semaphore.ts';
 import type { FetchResult } from './backend.ts';
 import type { BlobStore } from './blob-store.ts';
 import { BucketHealth, describeFailure } from './bucket-health.ts';
@@ -17,6 +18,8 @@ import { type BlobObject, formatName, newestFirst, parseName } from './object-na
 import type { ConnectObjectStore, ObjectStore } from './object-store.ts';
 import type { BucketCounters, BucketOperation } from './statistics.ts';
 
+/** The most blobs that are downloaded at a time. Uploads and health checks never wait for downloads. */
+export const MAX_DOWNLOADS = 32;
 const MARKER = 'fsched-namespace';
 const CHECK_LIMIT_MS = 5000;
 /**
@@ -49,6 +52,7 @@ export class Bucket {
   readonly damaged = new Set<string>();
   readonly #deps: BucketDependencies;
   readonly #name: string;
+  readonly #downloads = new Semaphore(MAX_DOWNLOADS);
   #store: Promise<ObjectStore> | null = null;
   #checking: Promise<void> | null = null;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
@@ -113,9 +117,8 @@ export class Bucket {
     operation: BucketOperation,
     work: (store: ObjectStore) => Promise<T>,
   ): Promise<Outcome<T, string>> {
-    const { clock, counters } = this.#deps;
-    if (this.health.outage !== null && clock.monotonicMs() - this.#checkedAtMs >= RECHECK_MS)
-      await this.check();
+    const { counters } = this.#deps;
+    await this.#recheck();
     try {
       if (this.health.outage) throw new Error(this.health.outage);
       const value = await work(await this.#connect());
@@ -146,6 +149,21 @@ export class Bucket {
 
   /** Downloads a blob into the local store. If every object for the blob is damaged, the blob counts as missing. */
   async fetch(sha256: string): Promise<FetchResult> {
+    await this.#recheck();
+    // Fail before queueing, because the downloads that an outage interrupted may hang for a minute.
+    if (!this.health.outage) return this.#downloads.take(() => this.#fetch(sha256));
+    this.#deps.counters.count('get', 'failed');
+    return 'unavailable';
+  }
+
+  /** Checks a store that is down or was never checked, unless the last check is recent. */
+  async #recheck(): Promise<void> {
+    if (this.health.outage !== null && this.#deps.clock.monotonicMs() - this.#checkedAtMs >= RECHECK_MS)
+      await this.check();
+  }
+
+  /** Lists the blob's objects only when its turn has come, because garbage collection may delete an older copy. */
+  async #fetch(sha256: string): Promise<FetchResult> {
     const listed = await this.list(`${sha256}.`);
     if (!listed.ok) return 'unavailable';
     for (const object of listed.value.sort(newestFirst)) {

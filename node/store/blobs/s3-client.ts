@@ -15,6 +15,7 @@ import {
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
 import pMap from 'p-map';
+import { Semaphore } from '../../lib/semaphore.ts';
 import type { ObjectStore, ObjectStoreAddress, StoredObject, UnfinishedUpload } from './object-store.ts';
 
 /** Larger files are uploaded in parts of this size. */
@@ -28,6 +29,11 @@ const ATTEMPTS = 4;
 const CONNECT_MS = 5000;
 /** A request fails after this long without a byte in either direction. */
 const IDLE_MS = 15_000;
+/**
+ * The SDK counts the wait for a free socket against `CONNECT_MS`, so requests must not queue there. Uploads queue for
+ * a part buffer instead, and downloads in `Bucket`.
+ */
+const AGENT = { maxSockets: Number.POSITIVE_INFINITY };
 
 export async function openS3({ bucket, endpoint, region }: ObjectStoreAddress): Promise<ObjectStore> {
   const create = (inRegion: string | null) =>
@@ -39,7 +45,12 @@ export async function openS3({ bucket, endpoint, region }: ObjectStoreAddress): 
       // Many compatible stores reject the SDK's default checksums. The signature covers the SHA-256 of each body.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
-      requestHandler: { connectionTimeout: CONNECT_MS, socketTimeout: IDLE_MS },
+      requestHandler: {
+        connectionTimeout: CONNECT_MS,
+        socketTimeout: IDLE_MS,
+        httpAgent: AGENT,
+        httpsAgent: AGENT,
+      },
     });
   let client = create(region);
   // The SDK refuses to work without a region, although most compatible stores have none.
@@ -63,8 +74,7 @@ class S3ObjectStore implements ObjectStore {
   readonly #client: S3Client;
   readonly #bucket: string;
   readonly #closed = new AbortController();
-  readonly #waiting: (() => void)[] = [];
-  #freeBuffers = PARTS_IN_MEMORY;
+  readonly #buffers = new Semaphore(PARTS_IN_MEMORY);
 
   constructor(client: S3Client, bucket: string) {
     this.#client = client;
@@ -152,16 +162,12 @@ class S3ObjectStore implements ObjectStore {
   }
 
   /** Reads a part into memory, because the SDK cannot retry a request whose body is a stream. */
-  async #withPart<T>(file: FileHandle, offset: number, length: number, send: (part: Buffer) => Promise<T>) {
-    if (this.#freeBuffers-- <= 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    try {
+  #withPart<T>(file: FileHandle, offset: number, length: number, send: (part: Buffer) => Promise<T>) {
+    return this.#buffers.take(async () => {
       const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, offset);
       if (bytesRead !== length) throw new Error('the local file was truncated');
-      return await send(buffer);
-    } finally {
-      this.#freeBuffers += 1;
-      this.#waiting.shift()?.();
-    }
+      return send(buffer);
+    });
   }
 
   #at(key: string) {
