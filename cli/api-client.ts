@@ -38,6 +38,8 @@ export interface ApiOptions {
   readonly traceparent: string | null;
   /** Setting this callback allows stale reads. It is called once, with the age of the first stale response. */
   readonly onStaleResponse?: (seconds: number) => void;
+  /** Called once for each distinct `Fsched-Warning` header, which names the keys that a node ignored. */
+  readonly onWarning?: (warning: string) => void;
   /** The response timeout. Null means no limit. @default null */
   readonly timeoutMs: number | null;
 }
@@ -109,6 +111,8 @@ export class ApiClient {
   readonly #traceparent: string | null;
   readonly #timeoutMs: number | null;
   readonly #allowsOld: boolean;
+  readonly #onWarning: ApiOptions['onWarning'];
+  readonly #warnings = new Set<string>();
   #onOldAnswer: ((seconds: number) => void) | null;
 
   /** Throws a `CliError` for an invalid URL or CA file. */
@@ -119,6 +123,7 @@ export class ApiClient {
     this.#tenant = options.tenant;
     this.#traceparent = options.traceparent;
     this.#timeoutMs = options.timeoutMs;
+    this.#onWarning = options.onWarning;
     this.#onOldAnswer = options.onStaleResponse ?? null;
     this.#allowsOld = this.#onOldAnswer !== null;
   }
@@ -165,6 +170,7 @@ export class ApiClient {
     for (let waits = 0; ; waits += 1) {
       const response = await this.#send(method, path, requestOptions);
       const status = response.statusCode ?? 0;
+      this.#report(response.headers['fsched-warning']);
       if (
         (status >= 200 && status < 300) ||
         (requestOptions as AnyRequest | undefined)?.accepts?.includes(status)
@@ -177,6 +183,12 @@ export class ApiClient {
       if (waitMs === null) throw failure;
       await delay(waitMs);
     }
+  }
+
+  #report(warning: unknown): void {
+    if (typeof warning !== 'string' || this.#warnings.has(warning)) return;
+    this.#warnings.add(warning);
+    this.#onWarning?.(warning);
   }
 
   #lookAtAge(seconds: number): void {

@@ -71,6 +71,7 @@ export function makeClient(
   const file = flags.apiTokenFile || known?.apiTokenFile || null;
   return new ApiClient({
     ...(onStaleResponse !== null && { onStaleResponse }),
+    onWarning: (warning) => note(`warning: the node ${warning}; it may run an older release`),
     api: known?.api ?? flags.api,
     token: (api) => findToken(api, { file, environment: process.env }),
     caFile: flags.caFile || known?.caFile || null,

@@ -54,7 +54,7 @@ import { triggerRoutes } from './routes/triggers.ts';
 import { webhookRoutes } from './routes/webhooks.ts';
 import { mayServeStale } from './staleness.ts';
 import { checkTenant, tenantAccessOf } from './tenancy.ts';
-import { warnOfUnknownKeys } from './unknown-keys.ts';
+import { addKeyHooks } from './unknown-keys.ts';
 import { exceededLimit, tooLarge } from './upload.ts';
 import { serializerCompiler, validatorCompiler } from './validation.ts';
 import { beginWait } from './wait-limit.ts';
@@ -261,8 +261,8 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
     return (await forwarder.forward(request, reply, payload as IncomingMessage)) ?? payload;
   });
 
+  addKeyHooks(app);
   addAuditHook(app, context);
-  warnOfUnknownKeys(app);
 
   app.addHook('onSend', async (request, reply) => {
     if (context.mustClose(request.raw)) {

@@ -8,7 +8,7 @@ import { advertisedLevel, SUPPORTED_LEVEL } from '../../protocols/schema/feature
 import type { RestBackend } from './backend.ts';
 import { ApiError } from './errors.ts';
 import { CLI_ACCEPT } from './http-headers.ts';
-import type { Described } from './unknown-keys.ts';
+import { type Described, NONE } from './unknown-keys.ts';
 
 /**
  * Matches the error message for a missing route. No release has a separate error code for that case, so later releases
@@ -54,7 +54,7 @@ function lackedRoute(
 function lackedKey({ routeOptions: { schema } }: FastifyRequest, body: string): string | null {
   const [, key = '', part, allowed = ''] = UNKNOWN_KEY.exec(body) ?? [];
   const { properties = {} } = ((part === 'body' ? schema?.body : schema?.querystring) ?? {}) as Described;
-  const isOurs = [key, ...allowed.split(', ').filter(Boolean)].every((each) =>
+  const isOurs = [key, ...allowed.split(', ').filter((each) => each !== '' && each !== NONE)].every((each) =>
     Object.hasOwn(properties, each),
   );
   return isOurs ? `the key "${key}" is not supported` : null;

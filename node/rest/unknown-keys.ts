@@ -2,7 +2,9 @@
  * Detects unknown keys in requests, so that a misspelt key is never ignored silently. Routes that have always accepted
  * unknown keys return a warning. All other routes refuse the request.
  */
-import type { FastifyInstance, FastifyRequest } from 'fastify';
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import { ApiError } from './errors.ts';
+import { toleranceOf } from './tolerant-routes.ts';
 
 export interface Described {
   readonly type?: string;
@@ -12,40 +14,18 @@ export interface Described {
   readonly additionalProperties?: unknown;
 }
 
-/** The routes that accept unknown keys with a warning: all routes of the first release that take a body or a query. */
-const TOLERANT = new Set([
-  'POST /submit',
-  'POST /controller/task/run',
-  'POST /controller/task/benchmark',
-  'POST /controller/task/new',
-  'POST /cluster/worker/add',
-  'POST /predictor/model/select',
-  'POST /predictor/model/train',
-  'DELETE /cluster/workers/:id',
-  'DELETE /runs/:run_id',
-  'GET /cluster',
-  'GET /cluster/worker/list',
-  'GET /cluster/workers',
-  'GET /predictor/explain',
-  'GET /predictor/model',
-  'GET /runs',
-  'GET /runs/:run_id',
-  'GET /runs/:run_id/output',
-  'GET /scheduler/generosity',
-  'GET /tasks',
-  'GET /tasks/:task_id',
-]);
 /** Limits the warnings, so that the `Fsched-Warning` header fits into a proxy's default buffer. */
 const MAX_WARNINGS = 8;
 
-export const toleratesUnknownKeys = (method: string, url: string): boolean =>
-  TOLERANT.has(`${method === 'HEAD' ? 'GET' : method} ${url}`);
+const NO_KEYS: Described = { properties: {} };
+/** Stands for the empty list of allowed keys in an error. */
+export const NONE = 'none';
 
 /**
  * Yields each key of `value` that the schema lacks, quoted and shortened, together with the valid keys of the same
  * object.
  */
-export function* unknownKeys(
+function* unknownKeys(
   schema: Described,
   value: unknown,
 ): Generator<{ key: string; known: readonly string[] }> {
@@ -62,29 +42,53 @@ export function* unknownKeys(
   }
 }
 
-function* warningsOf({ routeOptions: { schema }, query, body }: FastifyRequest): Generator<string> {
-  for (const { key } of unknownKeys(schema?.querystring ?? {}, query))
-    yield `ignored unknown key ${key} in the query`;
-  for (const { key } of unknownKeys(schema?.body ?? {}, body)) yield `ignored unknown key ${key} in the body`;
+/**
+ * Yields a warning for each unknown key that the route accepts.
+ * @throws ApiError for any other unknown key
+ */
+function* checkKeys(request: FastifyRequest, part: 'query' | 'body'): Generator<string> {
+  const { url = '', schema, config } = request.routeOptions;
+  // AWS clients add query keys over time. Lambda's operations check their own bodies.
+  const isLambda = config.signedBody !== undefined;
+  if (request.is404 || (isLambda && part === 'body')) return;
+  const described = part === 'query' ? schema?.querystring : schema?.body;
+  const isNeedlessBody = part === 'body' && described === undefined;
+  for (const { key, known } of unknownKeys(described ?? NO_KEYS, request[part])) {
+    const tolerance = toleranceOf(request.method, url);
+    if (tolerance !== 'everywhere' && tolerance !== part && !isLambda && !isNeedlessBody)
+      throw new ApiError(
+        'BAD_REQUEST',
+        `unknown key ${key} in the ${part}; allowed keys: ${known.join(', ') || NONE}`,
+      );
+    yield `ignored unknown key ${key} in the ${part}`;
+  }
 }
 
-/** Reports ignored keys in the `Fsched-Warning` header, and as `warnings` in a JSON object. */
-export function warnOfUnknownKeys(app: FastifyInstance): void {
+/**
+ * Checks the keys of every request, whether or not its route has a schema. Ignored keys are reported in the
+ * `Fsched-Warning` header and, on the routes of the first release, as `warnings` in a JSON object.
+ */
+export function addKeyHooks(app: FastifyInstance): void {
   const found = new WeakMap<FastifyRequest, readonly string[]>();
-  app.addHook('preHandler', (request, reply, done) => {
-    const isTolerant = toleratesUnknownKeys(request.method, request.routeOptions.url ?? '');
-    const warnings: string[] = [];
-    for (const warning of isTolerant ? warningsOf(request) : []) {
-      if (warnings.push(warning) === MAX_WARNINGS) break;
-    }
-    if (warnings.length > 0) {
-      found.set(request, warnings);
-      reply.header('fsched-warning', warnings.join('; ').replace(/[^ -~]/g, '?'));
-    }
-    done();
-  });
+  const check =
+    (part: 'query' | 'body') => (request: FastifyRequest, reply: FastifyReply, done: () => void) => {
+      const added = checkKeys(request, part).take(MAX_WARNINGS);
+      const warnings = [...(found.get(request) ?? []), ...added].slice(0, MAX_WARNINGS);
+      if (warnings.length > 0) {
+        found.set(request, warnings);
+        // Set the header on the raw response, because routes that stream write their own head.
+        reply.raw.setHeader('fsched-warning', warnings.join('; ').replace(/[^ -~]/g, '?'));
+      }
+      done();
+    };
+  app.addHook('preValidation', check('query'));
+  app.addHook('preHandler', check('body'));
   app.addHook('preSerialization', (request, _reply, payload, done) => {
-    const warnings = found.get(request);
-    done(null, warnings === undefined || Array.isArray(payload) ? payload : { ...Object(payload), warnings });
+    const ignored = found.get(request);
+    if (ignored === undefined || Array.isArray(payload)) return done(null, payload);
+    if (toleranceOf(request.method, request.routeOptions.url ?? '') !== 'everywhere')
+      return done(null, payload);
+    const { warnings = [], ...fields } = Object(payload);
+    done(null, { ...fields, warnings: [...warnings, ...ignored] });
   });
 }

@@ -25,6 +25,9 @@ import { tenantAccessOf } from './tenancy.ts';
 /** The allowance for boundaries, part headers and fields, in addition to the file. */
 const FORM_OVERHEAD_BYTES = 64 * 1024 + MAX_SECRETS_JSON_BYTES;
 
+const FORM_FIELDS =
+  'file name command entry environment secrets settings warm max_running memory_bytes cpus'.split(' ');
+
 const NO_FILE =
   'no file specified: send the task as multipart form data in the field "file", for example curl -F file=@task.py';
 
@@ -58,6 +61,8 @@ export async function receiveUpload(
   try {
     for await (const part of request.parts(busboyOptions(maxUploadBytes))) {
       if (part.type === 'field') {
+        if (!FORM_FIELDS.includes(part.fieldname))
+          onWarning(`ignored unknown key ${JSON.stringify(part.fieldname.slice(0, 64))} in the form`);
         fields.take(part.fieldname, part.value, part.valueTruncated);
         continue;
       }
@@ -241,7 +246,7 @@ function toFormError(error: unknown): unknown {
   if (code === 'FST_PARTS_LIMIT' || code === 'FST_FIELDS_LIMIT') {
     return new ApiError(
       'BAD_REQUEST',
-      'the form has too many fields; the allowed ones are "file", "name", "command", "entry", "environment", "secrets", "settings", "warm", "max_running", "memory_bytes" and "cpus"',
+      `the form has too many fields; the allowed ones are "${FORM_FIELDS.join('", "')}"`,
     );
   }
   // Other busboy errors are syntax errors in the form. The backend's exceptions arrive through `creating`.

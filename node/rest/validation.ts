@@ -8,7 +8,7 @@ import type { TSchema } from 'typebox';
 import { explain, isValid } from '../../protocols/schema/check.ts';
 import { ApiError } from './errors.ts';
 import { stringify } from './raw-json.ts';
-import { type Described, toleratesUnknownKeys, unknownKeys } from './unknown-keys.ts';
+import type { Described } from './unknown-keys.ts';
 
 /** Converts query strings to the numbers and booleans that the schema expects. Other values are left unchanged. */
 function convertQuery(schema: Described, query: unknown): unknown {
@@ -32,8 +32,7 @@ function refuse(schema: TSchema, value: unknown, where: string): ApiError {
   return new ApiError('BAD_REQUEST', explain(schema, value));
 }
 
-export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, httpPart, method, url }) => {
-  const isStrict = httpPart !== 'params' && !toleratesUnknownKeys(method, url);
+export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, httpPart }) => {
   const inQuery = httpPart === 'querystring';
   const where = inQuery ? 'query' : httpPart === 'params' ? 'path' : 'body';
   return (input: unknown) => {
@@ -43,12 +42,7 @@ export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, http
       : httpPart === 'body'
         ? (input ?? {})
         : input;
-    if (!isValid(schema, value)) return { error: refuse(schema, value, where) };
-    const [unknown] = isStrict ? unknownKeys(schema as Described, value) : [];
-    if (unknown === undefined) return { value };
-    const { key, known } = unknown;
-    const message = `unknown key ${key} in the ${where}; allowed keys: ${known.join(', ')}`;
-    return { error: new ApiError('BAD_REQUEST', message) };
+    return isValid(schema, value) ? { value } : { error: refuse(schema, value, where) };
   };
 };
 

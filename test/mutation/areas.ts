@@ -21,6 +21,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: ['node/rest/lambda/**/*.ts'],
     tests: ['rest/{sigv4,lambda*,stream-framing,http-routes}'],
   },
+  requests: {
+    sources: ['node/rest/{unknown-keys,tolerant-routes}.ts'],
+    tests: ['rest/{unknown-keys,submit}'],
+  },
   bucket: {
     sources: ['node/lib/semaphore.ts', 'node/store/blobs/bucket.ts'],
     tests: ['store/{semaphore,s3-*,blob-migration}'],

@@ -26,6 +26,7 @@ import { callerIdentityRoute } from './caller-identity.ts';
 import { LambdaError, STS_PATH } from './errors.ts';
 import { type InvokeRequest, parseInvoke } from './invoke-request.ts';
 import { type InvokeResult, presentResult } from './invoke-result.ts';
+import { queryWith } from './management/operation.ts';
 import { managementRoutes } from './management/routes.ts';
 import { type BodyLimit, EVENT_LIMIT, RawBodies } from './raw-body.ts';
 import { CollectedStream, EventStream } from './response-streams.ts';
@@ -119,7 +120,7 @@ export class LambdaApi {
           signedBody: EVENT_LIMIT,
           isDirect: ({ headers }) => headers['x-amz-invocation-type'] !== 'Event',
         },
-        schema: { hide: true },
+        schema: { hide: true, querystring: queryWith('Qualifier') },
         handler: async ({ params, query, headers }, reply) => {
           const body = await this.#bodies.read(reply);
           const asked = parseInvoke(params.name, query.Qualifier?.toString(), headers, body);
@@ -130,7 +131,7 @@ export class LambdaApi {
         method: 'POST',
         url: INVOKE_WITH_STREAM,
         config: { local: true, scope: 'submit', signedBody: EVENT_LIMIT, isDirect: () => true },
-        schema: { hide: true },
+        schema: { hide: true, querystring: queryWith('Qualifier') },
         handler: async ({ params, query, headers }, reply) => {
           const body = await this.#bodies.read(reply);
           return this.#stream(parseInvoke(params.name, query.Qualifier?.toString(), headers, body), reply);

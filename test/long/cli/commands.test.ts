@@ -200,6 +200,24 @@ describe('other commands', () => {
     assert.deepEqual([ended.exitCode, ended.stderr], [5, 'fsched: too large\n']);
   });
 
+  test("a node's warning about ignored keys is shown once, on standard error", async () => {
+    let requests = 0;
+    const server = createServer((_request, response) => {
+      const isFirst = requests++ === 0;
+      response.writeHead(isFirst ? 429 : 200, {
+        'fsched-warning': 'ignored unknown key "k" in the query',
+        'retry-after': '0',
+      });
+      response.end(JSON.stringify(isFirst ? { message: 'wait', code: 'RATE_LIMITED' } : { tenants: [] }));
+    });
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+    const { port } = server.address() as AddressInfo;
+    const ended = await bundle.run(['tenants', '--json', '--api', `http://127.0.0.1:${port}`]);
+    server.close();
+    assert.deepEqual([ended.exitCode, requests], [0, 2]);
+    assert.match(ended.stderr, /^fsched: warning: .*"k" in the query.*\n$/);
+  });
+
   test('an error message from a node cannot move the cursor', async () => {
     const { stderr } = await fsched(['model'], {
       'GET /predictor/model': [409, { message: 'a\u001b[2Jb', code: 'CONFLICT' }],

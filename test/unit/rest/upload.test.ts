@@ -25,7 +25,6 @@ test('an upload is streamed to the backend, with fields before and after the fil
   form.set('name', 'sorter');
   form.set('file', new Blob([content]), 'quick sort.py');
   form.set('command', 'python3 -u');
-  form.set('comment', 'ignored');
   form.set('entry', 'src/main.py');
   form.set('environment', '{"TZ": "UTC", "A": "ü=\\n"}');
   form.set('warm', '3');

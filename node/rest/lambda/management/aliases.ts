@@ -8,7 +8,7 @@ import { LATEST, notFound } from '../../../master/lambda/lookup.ts';
 import { ApiError } from '../../errors.ts';
 import { RevisionId } from './function-requests.ts';
 import { arnOf, type Call, functionOf, type Operation, parse, resultOf } from './operation.ts';
-import { pageOf } from './pages.ts';
+import { PAGE_KEYS, pageOf } from './pages.ts';
 
 const ALIASES = '/2015-03-31/functions/:name/aliases';
 
@@ -108,7 +108,7 @@ const nameOf = ({ params }: Call): string => params.item ?? '';
 
 export const ALIAS_OPERATIONS: readonly Operation[] = [
   { name: 'CreateAlias', method: 'POST', url: ALIASES, status: 201, run: create },
-  { name: 'ListAliases', method: 'GET', url: ALIASES, run: list },
+  { name: 'ListAliases', method: 'GET', url: ALIASES, query: [...PAGE_KEYS, 'FunctionVersion'], run: list },
   { name: 'GetAlias', method: 'GET', url: `${ALIASES}/:item`, run: get },
   { name: 'UpdateAlias', method: 'PUT', url: `${ALIASES}/:item`, run: update },
   { name: 'DeleteAlias', method: 'DELETE', url: `${ALIASES}/:item`, run: remove },

@@ -27,7 +27,7 @@ import {
   timestampOf,
   unsupported,
 } from './operation.ts';
-import { pageOf } from './pages.ts';
+import { PAGE_KEYS, pageOf } from './pages.ts';
 import { decodeZip } from './request-body.ts';
 import { presentConcurrency, presentTags } from './settings.ts';
 
@@ -203,7 +203,13 @@ async function remove(call: Call): Promise<undefined> {
 
 export const FUNCTION_OPERATIONS: readonly Operation[] = [
   { name: 'CreateFunction', method: 'POST', url: FUNCTIONS, status: 201, takesCode: true, run: create },
-  { name: 'ListFunctions', method: 'GET', url: FUNCTIONS, run: list },
+  {
+    name: 'ListFunctions',
+    method: 'GET',
+    url: FUNCTIONS,
+    query: [...PAGE_KEYS, 'FunctionVersion', 'MasterRegion'],
+    run: list,
+  },
   { name: 'GetFunction', method: 'GET', url: `${FUNCTIONS}/:name`, run: get },
   { name: 'DeleteFunction', method: 'DELETE', url: `${FUNCTIONS}/:name`, run: remove },
   {
@@ -226,5 +232,11 @@ export const FUNCTION_OPERATIONS: readonly Operation[] = [
     run: updateConfiguration,
   },
   { name: 'PublishVersion', method: 'POST', url: `${FUNCTIONS}/:name/versions`, status: 201, run: publish },
-  { name: 'ListVersionsByFunction', method: 'GET', url: `${FUNCTIONS}/:name/versions`, run: listVersions },
+  {
+    name: 'ListVersionsByFunction',
+    method: 'GET',
+    url: `${FUNCTIONS}/:name/versions`,
+    query: PAGE_KEYS,
+    run: listVersions,
+  },
 ];

@@ -1,5 +1,5 @@
 /** The shape of a management operation, and the parsing that all operations share. */
-import type { TObject } from 'typebox';
+import Type, { type TObject } from 'typebox';
 import { explain, isValid } from '../../../../protocols/schema/check.ts';
 import type { Value } from '../../../../protocols/schema/fields.ts';
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
@@ -36,9 +36,15 @@ export interface Operation {
   /** The success status. Default: 200, or 204 if the operation returns no body. */
   readonly status?: 201;
   readonly takesCode?: true;
+  /** The query keys that `run` reads, besides the `Qualifier` of the function in the path. */
+  readonly query?: readonly string[];
   /** @throws ApiError */
   run(call: Call): Promise<object | undefined> | object;
 }
+
+/** The schema of a query whose values are checked where they are read. */
+export const queryWith = (...keys: readonly string[]): TObject =>
+  Type.Object(Object.fromEntries(keys.map((key) => [key, Type.Optional(Type.Unknown())])));
 
 export const malformed = (message: string): LambdaError =>
   new LambdaError('BAD_REQUEST', 'ValidationException', message);

@@ -10,6 +10,8 @@ const PAGE_ITEMS = 50;
 const MAX_ITEMS = 10_000;
 const PREFIX = 'after ';
 
+export const PAGE_KEYS = ['Marker', 'MaxItems'];
+
 export interface Page<T> {
   readonly items: readonly T[];
   readonly NextMarker: string | undefined;

@@ -78,5 +78,5 @@ async function remove(call: Call): Promise<undefined> {
 export const PERMISSION_OPERATIONS: readonly Operation[] = [
   { name: 'AddPermission', method: 'POST', url: POLICY, status: 201, run: add },
   { name: 'GetPolicy', method: 'GET', url: POLICY, run: get },
-  { name: 'RemovePermission', method: 'DELETE', url: `${POLICY}/:item`, run: remove },
+  { name: 'RemovePermission', method: 'DELETE', url: `${POLICY}/:item`, query: ['RevisionId'], run: remove },
 ];

@@ -10,7 +10,7 @@ import { tenantAccessOf } from '../../tenancy.ts';
 import type { BodyLimit, RawBodies } from '../raw-body.ts';
 import { ALIAS_OPERATIONS } from './aliases.ts';
 import { FUNCTION_OPERATIONS } from './functions.ts';
-import type { Call, Operation } from './operation.ts';
+import { type Call, type Operation, queryWith } from './operation.ts';
 import { PERMISSION_OPERATIONS } from './permissions.ts';
 import {
   MAX_CODE_REQUEST_BYTES,
@@ -35,7 +35,7 @@ type Context = RouteContext & { readonly forwarder: Forwarder };
 /** @param app a Fastify scope whose content type parsers do not read the body */
 export function managementRoutes(app: App, context: Context, bodies: RawBodies): void {
   for (const operation of OPERATIONS) {
-    const { method, url, status = 200 } = operation;
+    const { method, url, status = 200, query = [] } = operation;
     const maxBytes = operation.takesCode ? MAX_CODE_REQUEST_BYTES : MAX_JSON_BYTES;
     const signedBody: BodyLimit = { maxBytes, tooLarge: () => requestTooLarge(maxBytes) };
     app.route({
@@ -49,7 +49,10 @@ export function managementRoutes(app: App, context: Context, bodies: RawBodies):
         signedBody,
         ...(method !== 'GET' && { subject: (request: FastifyRequest) => subjectOf(operation, request) }),
       },
-      schema: { hide: true },
+      schema: {
+        hide: true,
+        querystring: queryWith(...query, ...(url.includes(':name') ? ['Qualifier'] : [])),
+      },
       // Forward in `preValidation`, because it runs before the audit hook, which only the master can run.
       preValidation: async (request, reply) => {
         const bytes = await bodies.read(reply, signedBody);

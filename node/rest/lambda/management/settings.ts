@@ -59,7 +59,7 @@ export const SETTING_OPERATIONS: readonly Operation[] = [
     run: (call) => presentConcurrency(latestOf(call)),
   },
   { name: 'TagResource', method: 'POST', url: TAGS, run: tag },
-  { name: 'UntagResource', method: 'DELETE', url: TAGS, run: untag },
+  { name: 'UntagResource', method: 'DELETE', url: TAGS, query: ['tagKeys'], run: untag },
   { name: 'ListTags', method: 'GET', url: TAGS, run: (call) => presentTags(latestOf(call)) },
   // No function has a code signing configuration, but Terraform's provider asks for it on every read.
   {

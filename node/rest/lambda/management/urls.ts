@@ -14,7 +14,7 @@ import {
 } from '../../../master/lambda/resources.ts';
 import { ApiError } from '../../errors.ts';
 import { arnOf, type Call, functionOf, type Operation, parse, resultOf, targetOf } from './operation.ts';
-import { pageOf } from './pages.ts';
+import { PAGE_KEYS, pageOf } from './pages.ts';
 
 const URL = '/2021-10-31/functions/:name/url';
 
@@ -127,5 +127,5 @@ export const URL_OPERATIONS: readonly Operation[] = [
   },
   { name: 'UpdateFunctionUrlConfig', method: 'PUT', url: URL, run: update },
   { name: 'DeleteFunctionUrlConfig', method: 'DELETE', url: URL, run: remove },
-  { name: 'ListFunctionUrlConfigs', method: 'GET', url: `${URL}s`, run: list },
+  { name: 'ListFunctionUrlConfigs', method: 'GET', url: `${URL}s`, query: PAGE_KEYS, run: list },
 ];
