@@ -28,7 +28,7 @@ import {
 import { StoredFile } from './files.ts';
 import { BuiltEnvironment } from './function.ts';
 import { Instance, InstanceFence, LoadReport } from './instance.ts';
-import { LAMBDA_COMMANDS } from './lambda.ts';
+import { IfNewest, LAMBDA_COMMANDS } from './lambda.ts';
 import { Member } from './member.ts';
 import { DroppedModel, NewModel } from './model.ts';
 import { Architectures } from './oci-image.ts';
@@ -109,7 +109,11 @@ export const Command = Type.Union([
    * Creates a task. Like `run-create`, it fails with `STALE` if the secrets are not encrypted with the current cluster
    * key. `replacesStaged` needs the feature `verifiedDeploys`.
    */
-  command('task-create', { task: Task, replacesStaged: Type.Optional(Type.Literal(true)) }),
+  command('task-create', {
+    task: Task,
+    replacesStaged: Type.Optional(Type.Literal(true)),
+    ifNewest: IfNewest,
+  }),
   /**
    * Deletes a task with its profiles and run times. Fails with `IN_USE` while the task has unfinished runs or an
    * alias. Older builds reject this command as malformed, and retain the task until they are upgraded and replay their

@@ -86,12 +86,19 @@ export function urlAccessOf({ url, statements }: LambdaResource): 'public' | 'to
   return statements.some(({ action }) => action === 'lambda:InvokeFunctionUrl') ? 'public' : 'denied';
 }
 
+/**
+ * Makes a command fail with `STALE` unless this is the function's newest version. Null requires that the function does
+ * not exist. Needs the feature `conditionalChanges`.
+ */
+export const IfNewest = Type.Optional(nullable(TaskId));
+
 export const LAMBDA_COMMANDS = [
   /** Fails with `NOT_FOUND` if the version was deleted or superseded. */
   Type.Object({
     type: Type.Literal('task-publish'),
     taskId: TaskId,
     description: Type.Optional(Description),
+    ifNewest: IfNewest,
   }),
   /**
    * Fails with `NOT_FOUND` if the function or alias does not exist. If the resource is an alias, the alias gets the
@@ -101,5 +108,8 @@ export const LAMBDA_COMMANDS = [
     type: Type.Literal('lambda-resource-put'),
     resource: LambdaResource,
     revision: AliasRevision,
+    ifNewest: IfNewest,
+    /** The revision that the alias must have, or the command fails with `STALE`. Needs `conditionalChanges`. */
+    ifRevision: Type.Optional(AliasRevision),
   }),
 ] as const;

@@ -18,7 +18,7 @@ export interface Area {
 
 export const AREAS: Readonly<Record<string, Area>> = {
   sigv4: {
-    sources: ['node/rest/lambda/**/*.ts'],
+    sources: ['node/rest/lambda/**/*.ts', 'node/master/lambda/conditions.ts'],
     tests: ['rest/{sigv4,lambda*,stream-framing,http-routes}'],
   },
   requests: {

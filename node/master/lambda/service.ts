@@ -17,16 +17,8 @@ import {
 import { ownerOfUrl, requireFreeHost } from '../functions/host-names.ts';
 import type { TaskService } from '../functions/task-service.ts';
 import { unavailable } from '../propose.ts';
-import {
-  conflict,
-  type Found,
-  find,
-  findAt,
-  notFound,
-  staleRevision,
-  type Target,
-  versionsOf,
-} from './lookup.ts';
+import { CHANGED, conditions, repeatIfChanged } from './conditions.ts';
+import { type Found, find, findAt, notFound, staleRevision, type Target, versionsOf } from './lookup.ts';
 import type { ResourceChange } from './resources.ts';
 import { VersionWriter, type VersionWriterDependencies } from './version-writer.ts';
 
@@ -87,9 +79,9 @@ export class LambdaService {
 
   configurationOf: VersionWriter['configurationOf'] = (task) => this.#versions.configurationOf(task);
   create: VersionWriter['create'] = (target, change) =>
-    this.#change(target, () => this.#versions.create(target, change));
+    this.#locked(target, () => this.#versions.create(target, change));
   update: VersionWriter['update'] = (target, ...rest) =>
-    this.#change(target, () => this.#versions.update(target, ...rest));
+    this.#locked(target, () => this.#versions.update(target, ...rest));
   publish: VersionWriter['publish'] = (target, wanted) =>
     this.#change(target, () => this.#versions.publish(target, wanted));
 
@@ -110,33 +102,43 @@ export class LambdaService {
   limit(target: Target, maxRunning: number | null): Promise<Answer<void>> {
     return this.#change(target, async () => {
       const found = this.find(target);
-      return found.ok ? this.#deps.tasks.limit(found.value.task.id, maxRunning) : found;
+      if (!found.ok) return found;
+      const limited = await this.#deps.tasks.limit(found.value.task.id, maxRunning);
+      return !limited.ok && limited.error.code === 'NOT_FOUND' ? fail(CHANGED) : limited;
     });
   }
 
+  /** Creates the alias if `change.ifRevision` is null. Otherwise the alias must exist. */
   putAlias(target: Target, name: string, change: AliasChange): Promise<Answer<AliasView>> {
     const { stateStore, aliases } = this.#deps;
     const key = { tenant: target.tenant, functionName: target.name, name };
     return this.#change(target, async () => {
       // Only published versions can be named by number.
       const numbers = [change.version, change.canary?.version].filter((each) => typeof each === 'number');
-      for (const qualifier of [null, ...numbers.map(String)]) {
-        const found = this.find({ ...target, qualifier });
-        if (!found.ok) return found;
-      }
-      const put = await aliases.put(key, change);
-      const isStale =
-        !put.ok &&
-        put.error.code === 'CONFLICT' &&
-        typeof change.ifRevision === 'string' &&
-        change.ifRevision !== stateStore.aliases.get(key)?.revision;
-      return isStale ? fail(staleRevision(`${target.name}:${name}`)) : put;
+      const findMissing = () =>
+        [null, ...numbers.map(String)]
+          .map((qualifier) => this.find({ ...target, qualifier }))
+          .find((found) => !found.ok);
+      const missing = findMissing();
+      if (missing !== undefined) return missing;
+      // The alias service commits the change only if the alias still has this revision, or still does not exist.
+      const ifRevision = change.ifRevision === null ? null : stateStore.aliases.get(key)?.revision;
+      if (ifRevision === undefined) return notFound(`${target.name} has no alias ${name}; create it first`);
+      if (ifRevision !== (change.ifRevision ?? ifRevision))
+        return fail(staleRevision(`${target.name}:${name}`));
+      const put = await aliases.put(key, { ...change, ifRevision });
+      if (put.ok || put.error.code !== 'CONFLICT') return put;
+      const isMoved = ifRevision !== null && ifRevision !== stateStore.aliases.get(key)?.revision;
+      return isMoved || findMissing() ? fail(CHANGED) : put;
     });
   }
 
-  /** As in Lambda, deleting an alias that does not exist succeeds. */
+  /** As in Lambda, deleting an alias that does not exist succeeds, if its function exists. */
   deleteAlias(target: Target, name: string): Promise<Answer<unknown>> {
-    return this.#change(target, () => this.#deleteAlias(target, name));
+    return this.#change(target, async () => {
+      const found = this.find(target);
+      return found.ok ? this.#deleteAlias(target, name) : found;
+    });
   }
 
   changeResource(target: Target, change: ResourceChange, revisionId?: string): Promise<Answer<Found>> {
@@ -147,16 +149,15 @@ export class LambdaService {
       const isTaken = (label: string): boolean => this.#isTaken(label, found.value.resource);
       const resource = change(found.value, { nowMs: clock.nowMs(), isTaken });
       if (!resource.ok) return resource;
+      const { task, alias } = found.value;
       const outcome = await propose({
         type: 'lambda-resource-put',
         resource: resource.value,
         revision: random.id(),
+        ...conditions(stateStore, alias ? { ifRevision: alias.revision } : { ifNewest: task.id }),
       });
       if (!outcome.ok) return unavailable(outcome.error);
-      if (outcome.value.ok) return this.find(target);
-      return outcome.value.code === 'EXISTS'
-        ? conflict(`another URL took the host name of ${target.name}; try again`)
-        : notFound(`${target.name} or its alias was deleted meanwhile`);
+      return outcome.value.ok ? this.find(target) : fail(CHANGED);
     });
   }
 
@@ -173,7 +174,11 @@ export class LambdaService {
     return deleted.ok || deleted.error.code === 'NOT_FOUND' ? succeed(undefined) : deleted;
   }
 
-  async #change<T>({ tenant, name }: Target, work: () => Promise<Answer<T>>): Promise<Answer<T>> {
+  #change<T>(target: Target, step: () => Promise<Answer<T>>): Promise<Answer<T>> {
+    return this.#locked(target, () => repeatIfChanged(step));
+  }
+
+  async #locked<T>({ tenant, name }: Target, work: () => Promise<Answer<T>>): Promise<Answer<T>> {
     const supported = requireFeature('lambdaManagement', this.#deps);
     if (!supported.ok) return supported;
     const key = `${tenant} ${name}`;

@@ -1,13 +1,15 @@
 /** Creates, updates, publishes and deletes versions for Lambda's API. The caller serializes changes to a function. */
 import { isSuperseded, isUnpublished } from '../../../protocols/schema/lambda.ts';
-import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { FileService } from '../files/file-service.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
+import type { DeployRequest } from '../functions/deploy-types.ts';
 import { type Propose, unavailable } from '../propose.ts';
+import { CHANGED, conditions, repeatIfChanged, writeIfNewest } from './conditions.ts';
 import { conflict, type Found, find, findAt, invalid, type Target, type Version } from './lookup.ts';
 import {
   type Configuration,
@@ -78,11 +80,11 @@ export class VersionWriter {
     const { stateStore, files, deploys } = this.#deps;
     const { tenant, name } = target;
     const { configuration, code, publish = false } = change;
-    if (stateStore.taskNamed(name, tenant))
-      return conflict(`the function ${name} already exists; update it instead`);
+    const exists = conflict(`the function ${name} already exists; update it instead`);
+    if (stateStore.taskNamed(name, tenant)) return exists;
     const file = code && (await files.upload(tenant, code));
     if (file?.ok === false) return file;
-    const deployed = await deploys.deploy({
+    const request: DeployRequest = {
       tenant,
       ...(file && { sha256: file.value.sha256, fileName: FILE_NAME }),
       config: { name, ...settingsOf(configuration), ...(!file && { image_mode: 'lambda' }) },
@@ -90,19 +92,34 @@ export class VersionWriter {
       upgrade: false,
       ignoresConfigFile: true,
       amend: (task) => ({ ...task, lambda: lambdaMetadataOf(null, configuration, publish) }),
-    });
-    return deployed.ok ? this.#found(target, publish ? deployed.value.task : null) : deployed;
+    };
+    const deployed = await deploys.deploy(request, undefined, writeIfNewest(target, null, this.#deps));
+    if (deployed.ok) return this.#found(target, publish ? deployed.value.task : null);
+    return deployed.error === CHANGED ? exists : deployed;
   }
 
   async update(target: Target, change: VersionChange, options: UpdateOptions): Promise<Answer<Found>> {
     const found = findAt(this.#deps.stateStore, target, options.revisionId);
     if (!found.ok || options.isDryRun) return found;
+    const file = change.code && (await this.#deps.files.upload(target.tenant, change.code));
+    if (file?.ok === false) return file;
+    return repeatIfChanged(() =>
+      this.#update(target, change, { revisionId: options.revisionId, sha256: file?.value.sha256 }),
+    );
+  }
+
+  /** @param wanted.sha256 the hash of the uploaded code, if the change has code */
+  async #update(
+    target: Target,
+    change: VersionChange,
+    wanted: Pick<Publication, 'revisionId' | 'sha256'>,
+  ): Promise<Answer<Found>> {
+    const found = findAt(this.#deps.stateStore, target, wanted.revisionId);
+    if (!found.ok) return found;
     const { task } = found.value;
     const current = this.configurationOf(task);
     if (!current.ok) return current;
-    const file = change.code ? await this.#deps.files.upload(target.tenant, change.code) : succeed(task);
-    if (!file.ok) return file;
-    const { sha256 } = file.value;
+    const { sha256 = task.sha256 } = wanted;
     // An image is always deployed again, because its tag may have moved.
     if (
       change.configuration.image === undefined &&
@@ -114,7 +131,10 @@ export class VersionWriter {
     return written.ok ? this.#found(target, change.publish ? written.value : null) : written;
   }
 
-  /** Publishes $LATEST as a version. If $LATEST has not changed since it was last published, returns that version. */
+  /**
+   * Publishes $LATEST as a version. If $LATEST has not changed since it was last published, returns that version. Like
+   * `deleteVersion`, it may fail with `CHANGED`.
+   */
   async publish(target: Target, { sha256, description, revisionId }: Publication): Promise<Answer<Found>> {
     const found = findAt(this.#deps.stateStore, target, revisionId);
     if (!found.ok) return found;
@@ -123,8 +143,15 @@ export class VersionWriter {
       return invalid(`CodeSha256 differs from that of ${target.name}'s $LATEST; read the function again`);
     if (isUnpublished(task)) {
       const described = description !== undefined && { description };
-      const outcome = await this.#deps.propose({ type: 'task-publish', taskId: task.id, ...described });
+      const checked = conditions(this.#deps.stateStore, { ifNewest: task.id });
+      const outcome = await this.#deps.propose({
+        type: 'task-publish',
+        taskId: task.id,
+        ...described,
+        ...checked,
+      });
       if (!outcome.ok) return unavailable(outcome.error);
+      if (!outcome.value.ok) return fail(CHANGED);
     }
     return this.#found(target, task);
   }
@@ -169,25 +196,30 @@ export class VersionWriter {
     const hasNewCode = sha256 !== latest.sha256;
     const removed = removalsOf(latest, configuration);
     const { handler, ...others } = settingsOf(configuration);
+    const write = writeIfNewest({ tenant: tenantOf(latest), name: latest.name }, latest.id, this.#deps);
     const deploy = (sought: string | undefined, finish = (task: Task): Task => task) =>
-      this.#deps.deploys.deploy({
-        tenant: tenantOf(latest),
-        name: latest.name,
-        ...(hasNewCode && { code: { sha256, fileName: FILE_NAME } }),
-        changes: {
-          ...others,
-          ...(sought !== undefined && { handler: sought }),
-          environment: removed.environment,
+      this.#deps.deploys.deploy(
+        {
+          tenant: tenantOf(latest),
+          name: latest.name,
+          ...(hasNewCode && { code: { sha256, fileName: FILE_NAME } }),
+          changes: {
+            ...others,
+            ...(sought !== undefined && { handler: sought }),
+            environment: removed.environment,
+          },
+          secrets: secretsOf(configuration),
+          removedSecrets: removed.secrets,
+          mayKeepSecrets: true,
+          // Deployment tools change the configuration before the code, so the handler need not load between the two
+          // changes.
+          verify: hasNewCode || configuration.image !== undefined,
+          force: true,
+          amend: (task) => finish({ ...task, lambda: lambdaMetadataOf(latest, configuration, publish) }),
         },
-        secrets: secretsOf(configuration),
-        removedSecrets: removed.secrets,
-        mayKeepSecrets: true,
-        // Deployment tools change the configuration before the code, so the handler need not load between the two
-        // changes.
-        verify: hasNewCode || configuration.image !== undefined,
-        force: true,
-        amend: (task) => finish({ ...task, lambda: lambdaMetadataOf(latest, configuration, publish) }),
-      });
+        undefined,
+        write,
+      );
     let deployed = await deploy(hasNewCode && hasSourceHandler(latest) ? latest.lambda?.handler : handler);
     // The old code may lack the new handler. As on Lambda, calls then fail until the code is updated.
     if (
@@ -197,7 +229,7 @@ export class VersionWriter {
       withUncheckedHandler(latest, handler)
     ) {
       const unchecked = await deploy(undefined, (task) => withUncheckedHandler(task, handler) ?? task);
-      if (unchecked.ok) deployed = unchecked;
+      if (unchecked.ok || unchecked.error === CHANGED) deployed = unchecked;
     }
     if (!deployed.ok) return deployed;
     await this.#sweep();

@@ -9,21 +9,24 @@ import { keyOfFunction } from '../task-versions.ts';
 import { changed, type Handlers } from './handler.ts';
 
 export const LAMBDA_HANDLERS = {
-  'task-publish': (state, { taskId, description }) => {
+  'task-publish': (state, { taskId, description, ifNewest }) => {
     const task = state.tasks.get(taskId);
     if (task === undefined || isSuperseded(task)) return NOT_FOUND;
+    if (!hasNewest(state, task, ifNewest)) return STALE;
     publish(state, task, description);
     return changed(state, 'tasks');
   },
-  'lambda-resource-put': (state, { resource, revision }) => {
+  'lambda-resource-put': (state, { resource, revision, ifNewest, ifRevision }) => {
     if (!state.versions.supports('lambdaManagement')) return STALE;
     const { tenant, functionName, url } = resource;
     if (!state.tasks.newest(keyOfFunction({ name: functionName, tenant }))) return NOT_FOUND;
+    if (!hasNewest(state, { name: functionName, tenant }, ifNewest)) return STALE;
     const stored = state.lambdaResources.get(resource);
     if (url !== null && (state.lambdaResources.at(tenant, url.label) ?? stored) !== stored) return EXISTS;
     if (resource.alias !== null) {
       const alias = state.aliases.get({ tenant, functionName, name: resource.alias });
       if (alias === undefined) return NOT_FOUND;
+      if (alias.revision !== (ifRevision ?? alias.revision)) return STALE;
       const access = urlAccessOf(resource) ?? 'none';
       const mirror = (url ?? stored.url) && ({ url: access === 'denied' ? 'token' : access } as const);
       state.aliases.put({ ...alias, ...mirror, revision });
@@ -32,6 +35,13 @@ export const LAMBDA_HANDLERS = {
     return changed(state, 'tasks');
   },
 } satisfies Partial<Handlers>;
+
+/** Checks the `ifNewest` condition of a command, if it has one. */
+export const hasNewest = (
+  { tasks }: State,
+  owner: Pick<Task, 'name' | 'tenant'>,
+  id: string | null | undefined,
+): boolean => id === undefined || id === (tasks.versionsOf(owner.name, tenantOf(owner)).at(-1)?.id ?? null);
 
 function publish({ tasks }: State, task: Task, publishedAs?: string): void {
   if (task.lambda?.state !== 'unpublished') return;

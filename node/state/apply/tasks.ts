@@ -9,7 +9,7 @@ import { EXISTS, IN_USE, NOT_FOUND, STALE } from '../results.ts';
 import { keyOfFunction, withEnvironment } from '../task-versions.ts';
 import type { ApplyResult } from '../types.ts';
 import { changed, type Handlers } from './handler.ts';
-import { addVersion, afterTaskDelete } from './lambda.ts';
+import { addVersion, afterTaskDelete, hasNewest } from './lambda.ts';
 
 /**
  * Returns the reason to refuse a task, or null if the task is accepted. A task may replace a staged task with the same
@@ -22,10 +22,11 @@ export function versionRefusal(state: State, task: Task): ApplyResult | null {
 }
 
 export const TASK_HANDLERS = {
-  'task-create': (state, { task, replacesStaged }) => {
+  'task-create': (state, { task, replacesStaged, ifNewest }) => {
     if (state.tasks.get(task.id) && !replacesStaged) return EXISTS;
     const refusal = versionRefusal(state, task);
     if (refusal !== null) return refusal;
+    if (!hasNewest(state, task, ifNewest)) return STALE;
     addVersion(state, task);
     return changed(state, 'tasks');
   },

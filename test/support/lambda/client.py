@@ -1,6 +1,7 @@
 """Makes one boto3 call, or signs one request, per line of JSON on standard input.
 
-The operation is a method of the client, "wait NAME", "paginate NAME" or "sign". {"$zip": {PATH: TEXT}} stands for an archive.
+The operation is a method of the client, "wait NAME", "paginate NAME", "sign", or "model" for the route and errors of
+each operation. {"$zip": {PATH: TEXT}} stands for an archive.
 """
 
 import functools
@@ -48,6 +49,12 @@ def call(endpoint: str, key: list[str], operation: str, arguments: dict[str, Any
         SigV4Auth(Credentials(*key), "lambda", REGION).add_auth(request)
         return dict(request.headers)
     client = client_for("sts" if operation == "get_caller_identity" else "lambda", endpoint, *key, json.dumps(config))
+    if operation == "model":
+        model = client.meta.service_model
+        return {
+            each.name: {**each.http, "errors": {e.name: e.metadata["error"]["httpStatusCode"] for e in each.error_shapes}}
+            for each in map(model.operation_model, model.operation_names)
+        }
     kind, _, name = operation.rpartition(" ")
     try:
         if kind == "wait":

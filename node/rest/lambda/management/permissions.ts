@@ -2,10 +2,16 @@
 import Type from 'typebox';
 import type { Value } from '../../../../protocols/schema/fields.ts';
 import { AuthType, type Statement } from '../../../../protocols/schema/lambda.ts';
-import { type Found, notFound, revisionOf } from '../../../master/lambda/lookup.ts';
+import {
+  type Found,
+  isVersionNumber,
+  notFound,
+  revisionOf,
+  type Target,
+} from '../../../master/lambda/lookup.ts';
 import { addStatement, removeStatement } from '../../../master/lambda/resources.ts';
 import { RevisionId } from './function-requests.ts';
-import { arnOf, type Call, type Operation, parse, resultOf, unsupported } from './operation.ts';
+import { arnOf, type Call, type Operation, parse, resultOf, targetOf, unsupported } from './operation.ts';
 import { urlTargetOf } from './urls.ts';
 
 const POLICY = '/2015-03-31/functions/:name/policy';
@@ -49,9 +55,19 @@ const present = (call: Call, { resource }: Found, { id, action }: Statement): ob
   Condition: CONDITIONS[action],
 });
 
+/** A policy belongs to a function or an alias. A published version never has one. */
+function policyTargetOf(call: Call): Target {
+  const target = targetOf(call);
+  if (!isVersionNumber(target.qualifier ?? '')) return target;
+  return resultOf(notFound(`${target.name}:${target.qualifier} has no policy; versions have none`));
+}
+
 async function add(call: Call): Promise<object> {
   const fields = parse(AddPermission, call.body);
   const statement = toStatement(fields);
+  const target = targetOf(call);
+  // A missing version is reported as such.
+  if (isVersionNumber(target.qualifier ?? '')) resultOf(call.service.find(target));
   const found = resultOf(
     await call.service.changeResource(urlTargetOf(call), addStatement(statement), fields.RevisionId),
   );
@@ -59,7 +75,7 @@ async function add(call: Call): Promise<object> {
 }
 
 function get(call: Call): object {
-  const found = resultOf(call.service.find(urlTargetOf(call)));
+  const found = resultOf(call.service.find(policyTargetOf(call)));
   const Statement = found.resource.statements.map((statement) => present(call, found, statement));
   if (Statement.length === 0) resultOf(notFound(`${found.task.name} has no policy`));
   return {
@@ -71,7 +87,11 @@ function get(call: Call): object {
 async function remove(call: Call): Promise<undefined> {
   const change = removeStatement(call.params.item ?? '');
   resultOf(
-    await call.service.changeResource(urlTargetOf(call), change, call.query.get('RevisionId') ?? undefined),
+    await call.service.changeResource(
+      policyTargetOf(call),
+      change,
+      call.query.get('RevisionId') ?? undefined,
+    ),
   );
 }
 

@@ -22,7 +22,7 @@ import {
 import { SETTING_OPERATIONS } from './settings.ts';
 import { URL_OPERATIONS } from './urls.ts';
 
-const OPERATIONS = [
+export const OPERATIONS = [
   ...FUNCTION_OPERATIONS,
   ...SETTING_OPERATIONS,
   ...ALIAS_OPERATIONS,
