@@ -3,7 +3,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
-import { type FastifyReply, type FastifyRequest, fastify } from 'fastify';
+import { errorCodes, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
 import { jsonMistake, readText } from '../../protocols/input/text.ts';
 import { printable } from '../../protocols/schema/text.ts';
 import type { Logger } from '../lib/ports.ts';
@@ -12,6 +12,7 @@ import { isJson } from '../runtimes/json-syntax.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import { addAuditHook, checkConfig } from './audit.ts';
 import { checkScope, identify, needsToken } from './auth.ts';
+import { isOversized, jsonTooLarge, oversized } from './body-limits.ts';
 import { ApiError, INTERNAL_ERROR, noMaster, notJson, respondAndClose, toApiError } from './errors.ts';
 import type { Forwarder } from './forward.ts';
 import { hasBody, isRead, loggable, NOT_MASTER_HEADER } from './http-headers.ts';
@@ -55,7 +56,6 @@ import { webhookRoutes } from './routes/webhooks.ts';
 import { mayServeStale } from './staleness.ts';
 import { checkTenant, tenantAccessOf } from './tenancy.ts';
 import { addKeyHooks } from './unknown-keys.ts';
-import { exceededLimit, tooLarge } from './upload.ts';
 import { serializerCompiler, validatorCompiler } from './validation.ts';
 import { beginWait } from './wait-limit.ts';
 
@@ -188,8 +188,7 @@ function admission(context: AppContext, lambda: LambdaApi): Admission {
       };
       context.logger.debug(line, 'request');
     });
-    const exceeded = exceededLimit(request.raw, options);
-    if (exceeded !== null) throw tooLarge(exceeded);
+    if (isOversized(request.raw, options)) throw oversized(request, options);
     const { scope = 'read' } = request.routeOptions.config;
     // Health probes skip authentication, which would cost more than the response itself.
     if (scope === 'probe') return;
@@ -281,7 +280,8 @@ function refuse(
   reply: FastifyReply,
   error: unknown,
 ): FastifyReply {
-  const known = toApiError(error);
+  const known =
+    error instanceof errorCodes.FST_ERR_CTP_BODY_TOO_LARGE ? jsonTooLarge(request) : toApiError(error);
   if (known === null)
     context.logger.error(
       {

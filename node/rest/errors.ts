@@ -63,9 +63,6 @@ export function unwrap<T>(answer: Answer<T>): T {
 export const noMaster = (reason: string, retryAfterSeconds = 1): ApiError =>
   failureToError({ code: 'NO_MASTER', message: reason, retryAfterSeconds });
 
-export const JSON_TOO_LARGE =
-  "the JSON body exceeds this node's size limit; split the request, or upload large data with POST /files";
-
 const SEND_JSON = 'send it with "Content-Type: application/json"';
 
 export const notJson = (type: string): ApiError =>
@@ -75,7 +72,6 @@ export const notJson = (type: string): ApiError =>
   );
 
 const fastifyErrors: Readonly<Record<string, readonly [ApiErrorCode, string]>> = {
-  FST_ERR_CTP_BODY_TOO_LARGE: ['TOO_LARGE', JSON_TOO_LARGE],
   FST_ERR_CTP_INVALID_MEDIA_TYPE: [
     'UNSUPPORTED_MEDIA_TYPE',
     `invalid Content-Type header: the body must be JSON, so ${SEND_JSON}`,

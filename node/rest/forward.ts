@@ -9,7 +9,8 @@ import { Readable as ReadableStream } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import type { Authority, RestBackend } from './backend.ts';
-import { ApiError, JSON_TOO_LARGE, noMaster } from './errors.ts';
+import { jsonTooLarge } from './body-limits.ts';
+import { ApiError, noMaster } from './errors.ts';
 import { hasBody, isRead, loggable } from './http-headers.ts';
 import { drainRest } from './linger.ts';
 import type { NextMaster } from './next-master.ts';
@@ -115,7 +116,12 @@ export class Forwarder {
     if (config.repeatable !== true) return { ...base, body: payload, repeatable: false, key: null };
     const given = request.headers['idempotency-key'];
     const key = typeof given === 'string' ? given : this.#deps.random.id();
-    return { ...base, body: await collect(payload, this.#options.maxBodyBytes), repeatable: true, key };
+    return {
+      ...base,
+      body: await collect(request, payload, this.#options.maxBodyBytes),
+      repeatable: true,
+      key,
+    };
   }
 
   /**
@@ -243,7 +249,7 @@ const unreachable = (master: Other): ApiError =>
     `lost the connection to the master (${master.master}) before it responded; try again after the election`,
   );
 
-async function collect(payload: Readable, limit: number): Promise<Buffer> {
+async function collect(request: FastifyRequest, payload: Readable, limit: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let size = 0;
   // Use listeners, because leaving a `for await` loop early would destroy the request and lose the error response.
@@ -253,7 +259,7 @@ async function collect(payload: Readable, limit: number): Promise<Buffer> {
       chunks.push(chunk);
       if (size <= limit) return;
       payload.off('data', onData);
-      reject(new ApiError('TOO_LARGE', JSON_TOO_LARGE));
+      reject(jsonTooLarge(request));
     };
     payload.on('data', onData);
     payload.once('end', resolve);

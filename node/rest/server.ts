@@ -23,6 +23,7 @@ import type { Tracing } from '../tracing/tracing.ts';
 import { type AppContext, answerBrokenRequest, buildApp } from './app.ts';
 import type { AuthDependencies } from './auth.ts';
 import type { RestBackend } from './backend.ts';
+import { isOversized } from './body-limits.ts';
 import { ConnectionShares } from './connection-shares.ts';
 import { Connections } from './connections.ts';
 import { ApiError, respondAndClose } from './errors.ts';
@@ -37,7 +38,6 @@ import { RateLimits } from './rate-limits.ts';
 import type { App } from './routes/context.ts';
 import { certificateWarning, loadTls, TlsError, type TlsFiles, type TlsPair } from './tls.ts';
 import { isWebSocketHandshake, responseToHandshake } from './upgrades.ts';
-import { exceededLimit } from './upload.ts';
 
 export class RestServerError extends Error {
   override readonly name = 'RestServerError';
@@ -351,7 +351,7 @@ class FastifyRestServer implements RestServer {
     server.keepAliveTimeoutBuffer = keepAliveGraceMs;
     // A client that sends `Expect: 100-continue` gets a 413 before it sends an oversized body.
     server.on('checkContinue', (request, response) => {
-      if (exceededLimit(request, this.#options) !== null) this.#refused.add(request);
+      if (isOversized(request, this.#options)) this.#refused.add(request);
       else response.writeContinue();
       serve(request, response);
     });

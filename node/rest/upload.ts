@@ -1,7 +1,6 @@
 /** Streams a task file from a multipart form to the backend, without buffering the whole file. */
 
 import { once } from 'node:events';
-import type { IncomingMessage } from 'node:http';
 import { PassThrough, type Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import type { TSchema } from 'typebox';
@@ -15,34 +14,18 @@ import { hasControlCharacters } from '../../protocols/schema/text.ts';
 import { orNull } from '../lib/or-null.ts';
 import type { UploadFields } from '../master/requests.ts';
 import type { RestBackend } from './backend.ts';
+import { uploadTooLarge } from './body-limits.ts';
 import { ApiError, toApiError, unwrap } from './errors.ts';
-import type { RestOptions } from './options.ts';
 import { needsFields, toNeeds } from './schemas/fields.ts';
 import { MAX_SECRETS_JSON_BYTES, parseSecrets } from './schemas/secrets.ts';
 import { parseVariables } from './schemas/variables.ts';
 import { tenantAccessOf } from './tenancy.ts';
-
-/** The allowance for boundaries, part headers and fields, in addition to the file. */
-const FORM_OVERHEAD_BYTES = 64 * 1024 + MAX_SECRETS_JSON_BYTES;
 
 const FORM_FIELDS =
   'file name command entry environment secrets settings warm max_running memory_bytes cpus'.split(' ');
 
 const NO_FILE =
   'no file specified: send the task as multipart form data in the field "file", for example curl -F file=@task.py';
-
-/** The size limit that the request's Content-Length exceeds; null if it is within its limit. */
-export function exceededLimit({ url = '', headers }: IncomingMessage, options: RestOptions): number | null {
-  const length = Number(headers['content-length'] ?? 0);
-  if (/^\/files\/?(\?|$)/.test(url)) return length > options.maxFileBytes ? options.maxFileBytes : null;
-  return length > options.maxUploadBytes + FORM_OVERHEAD_BYTES ? options.maxUploadBytes : null;
-}
-
-export const tooLarge = (limit: number): ApiError =>
-  new ApiError(
-    'TOO_LARGE',
-    `the file is larger than ${limit} bytes, this node's limit: send a smaller file, or raise --max-upload-bytes (--max-file-bytes for /files)`,
-  );
 
 /** The backend refused the upload before the whole file was read. */
 class Refused extends Error {}
@@ -121,7 +104,7 @@ async function pump(
 ): Promise<void> {
   // This promise reports a failure even while the copy is waiting for the backend to read.
   const broken = new Promise<never>((_, reject) => {
-    file.once('limit', () => reject(tooLarge(limit)));
+    file.once('limit', () => reject(uploadTooLarge('file', limit)));
     file.once('error', reject);
   });
   broken.catch(() => {});
@@ -132,7 +115,7 @@ async function pump(
   };
   await Promise.race([copy(), broken]);
   // A small form is parsed in one step, so `limit` may have been emitted before the listener was added.
-  if (file.truncated) throw tooLarge(limit);
+  if (file.truncated) throw uploadTooLarge('file', limit);
 }
 
 class FormFields {

@@ -22,8 +22,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['rest/{sigv4,lambda*,stream-framing,http-routes}'],
   },
   requests: {
-    sources: ['node/rest/{unknown-keys,tolerant-routes}.ts'],
-    tests: ['rest/{unknown-keys,submit}'],
+    sources: ['node/rest/{unknown-keys,tolerant-routes,body-limits}.ts'],
+    tests: ['rest/{unknown-keys,submit,body-limits,upload}'],
   },
   bucket: {
     sources: ['node/lib/semaphore.ts', 'node/store/blobs/bucket.ts'],

@@ -78,7 +78,10 @@ export class FileService {
     if (!stored.ok) {
       if (stored.error.code !== 'TOO_LARGE') return refuseUpload(stored.error);
       const source = limit < maxFileBytes ? `the storage quota of ${tenant}` : '--max-file-bytes';
-      return fail({ code: 'TOO_LARGE', message: `the file exceeds ${source} (${limit} bytes)` });
+      return fail({
+        code: 'TOO_LARGE',
+        message: `the file exceeds ${source} (${limit} bytes); send a smaller file, or raise that limit`,
+      });
     }
     const { sha256, size } = stored.value;
     const reserved = this.reserve(tenant, [{ sha256, size }]);
@@ -148,5 +151,9 @@ export class FileService {
 
 export function refuseUpload({ code, message }: IngestFailure): Answer<never> {
   if (code === 'DISK') return fail({ code: 'DISK_FULL', message, retryAfterSeconds: 30 });
-  return fail({ code: code === 'TOO_LARGE' ? 'TOO_LARGE' : 'BAD_REQUEST', message });
+  if (code !== 'TOO_LARGE') return fail({ code: 'BAD_REQUEST', message });
+  return fail({
+    code,
+    message: `${message}; send a smaller file, or raise --max-upload-bytes on the master`,
+  });
 }

@@ -30,6 +30,8 @@ declare module 'fastify' {
     readonly waitsFor?: (request: FastifyRequest) => string | null;
     /** Marks a small request that can safely be resent to the next master with its Idempotency-Key. */
     readonly repeatable?: boolean;
+    /** The error for a JSON body above the route's limit, if the usual limit or remedy would mislead. */
+    readonly tooLarge?: (request: FastifyRequest) => ApiError;
     /** The required scope. Every route must declare it; unknown paths require `read`. */
     readonly scope?: RouteScope;
     /** Marks a route that skips authentication, because its response is the same for all callers and host names. */

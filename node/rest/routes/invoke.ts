@@ -1,12 +1,14 @@
 /** Invokes a handler: directly on a resident instance, or as a durable run if the request needs one. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
+import { MAX_PARAMETERS_BYTES } from '../../../protocols/schema/fields.ts';
 import { MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
 import { isTerminal } from '../../../protocols/schema/run.ts';
 import { invokeByName } from '../../invoke/invoke-by-name.ts';
 import { INVOKE_ROUTE, JSON_TYPE, presentCall } from '../call-response.ts';
 import { admitCall, functionSubject } from '../connection-shares.ts';
 import { ApiError, unwrap } from '../errors.ts';
+import { eventTooLarge } from '../lambda/raw-body.ts';
 import { traceOf } from '../request-trace.ts';
 import { Event, InvokeAnswer, InvokeFailure, InvokeParams, InvokeQuery } from '../schemas/deployments.ts';
 import { Accepted } from '../schemas/execution.ts';
@@ -22,6 +24,7 @@ type InvokeRequest = FastifyRequest<{
 }>;
 
 const EMPTY_EVENT = Buffer.from('{}');
+const DURABLE_TOO_LARGE = `the event is larger than the limit of ${MAX_PARAMETERS_BYTES} bytes for a durable call; send less data, or pass it as an input file of a run`;
 
 /** Whether the request needs a durable run. This function is also called before the query is validated. */
 function needsRun(request: FastifyRequest): boolean {
@@ -41,11 +44,13 @@ export function invokeRoutes(app: App, context: RouteContext & { readonly newKey
     const { name } = request.params as Static<typeof InvokeParams>;
     return functionSubject(name.replace(/@[\w-]+$/, ''));
   };
+  const tooLarge = (request: FastifyRequest): ApiError =>
+    isDirect(request) ? eventTooLarge() : new ApiError('TOO_LARGE', DURABLE_TOO_LARGE);
   app.route({
     method: 'POST',
     url: INVOKE_ROUTE,
     bodyLimit: MAX_EVENT_BYTES,
-    config: { repeatable: true, scope: 'submit', isDirect, waitsFor },
+    config: { repeatable: true, scope: 'submit', isDirect, waitsFor, tooLarge },
     schema: {
       operationId: 'invokeFunction',
       tags: ['execution'],
@@ -80,8 +85,7 @@ async function invokeDirectly(
   const { body, bodyText, params, query } = request;
   // The body stays in bytes unless it had to be converted from another encoding.
   const event = Buffer.isBuffer(body) ? body : bodyText === null ? EMPTY_EVENT : Buffer.from(bodyText);
-  if (event.length > MAX_EVENT_BYTES)
-    throw new ApiError('TOO_LARGE', `the event exceeds ${MAX_EVENT_BYTES} bytes as UTF-8`);
+  if (event.length > MAX_EVENT_BYTES) throw eventTooLarge();
   const call = { requestId, event, wantsLogTail: query.logs === true, ...traceOf(request) };
   reply.header('fsched-request-id', requestId);
   const target = qualify(request, params.name);

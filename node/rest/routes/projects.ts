@@ -88,7 +88,16 @@ export function projectRoutes(app: App, context: RouteContext): void {
   app.route({
     method: 'PUT',
     url: '/projects/:name',
-    config: { repeatable: true, scope: 'submit', waitsFor: () => 'POST /functions' },
+    config: {
+      repeatable: true,
+      scope: 'submit',
+      waitsFor: () => 'POST /functions',
+      tooLarge: ({ routeOptions: { bodyLimit } }) =>
+        new ApiError(
+          'TOO_LARGE',
+          `the project's settings, variables and routes are larger than the limit of ${bodyLimit} bytes as JSON; split the project`,
+        ),
+    },
     schema: {
       operationId: 'deployProject',
       tags,

@@ -47,7 +47,10 @@ export function toSecrets(field: Readonly<Record<string, string>> | undefined): 
   const secrets = given.map(([name, text]) => ({ name: checkName(name), value: decode(name, text) }));
   const bytes = secrets.reduce((sum, { value }) => sum + value.length, 0);
   if (bytes > MAX_SECRETS_BYTES) {
-    throw new ApiError('TOO_LARGE', `the secrets total ${bytes} bytes: the limit is ${MAX_SECRETS_BYTES}`);
+    throw new ApiError(
+      'TOO_LARGE',
+      `the secrets total ${bytes} bytes: the limit is ${MAX_SECRETS_BYTES}; send fewer or smaller secrets`,
+    );
   }
   return secrets.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
@@ -75,13 +78,16 @@ function checkName(name: string): string {
 }
 
 function decode(name: string, text: string): Uint8Array {
+  const tooLarge = (): ApiError =>
+    new ApiError(
+      'TOO_LARGE',
+      `the secret ${name} is larger than ${MAX_SECRET_BYTES} bytes; split it into several secrets`,
+    );
   // Check the size before decoding. Base64 uses 4 characters for 3 bytes.
-  if (text.length > Math.ceil(MAX_SECRET_BYTES / 3) * 4)
-    throw new ApiError('TOO_LARGE', `the secret ${name} is larger than ${MAX_SECRET_BYTES} bytes`);
+  if (text.length > Math.ceil(MAX_SECRET_BYTES / 3) * 4) throw tooLarge();
   const value = Buffer.from(text, 'base64');
   if (value.toString('base64') !== text)
     throw new ApiError('BAD_REQUEST', `the secret ${name} must be in base64, with padding`);
-  if (value.length > MAX_SECRET_BYTES)
-    throw new ApiError('TOO_LARGE', `the secret ${name} is larger than ${MAX_SECRET_BYTES} bytes`);
+  if (value.length > MAX_SECRET_BYTES) throw tooLarge();
   return Uint8Array.from(value);
 }
