@@ -45,8 +45,22 @@ export const AREAS: Readonly<Record<string, Area>> = {
     partly: { sources: ['node/worker/handlers/handler-process.ts'], mentioning: /grace|stop\(/i },
     tests: ['master/functions/sandbox-warnings', 'invoke/graceful-stop', 'isolation/layer-view'],
   },
+  templates: {
+    sources: [
+      'cli/projects/{cloudformation,sam}/*.ts',
+      'cli/projects/{intrinsics,references,output-directory}.ts',
+    ],
+    tests: ['projects/{api-gateway,cloudformation,packaged,sam,builds,web-adapter}'],
+  },
+  serverless: {
+    sources: ['cli/projects/serverless/*.ts', 'cli/projects/patterns.ts'],
+    tests: ['projects/serverless*'],
+  },
   projects: {
-    sources: ['cli/projects/**/*.ts', 'node/master/projects/*.ts'],
+    sources: [
+      'cli/projects/!(intrinsics|references|output-directory|patterns).ts',
+      'node/master/projects/*.ts',
+    ],
     tests: ['projects/*'],
   },
   layers: {

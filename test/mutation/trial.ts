@@ -11,6 +11,8 @@ import { NO_NAMESPACE, UNSHARE } from '../support/loopback-only.ts';
 import { ROOT } from './areas.ts';
 import type { Mutant } from './operators.ts';
 
+const SOURCE_DIRECTORIES = ['cli/', 'node/', 'predictor/', 'protocols/'];
+
 /** Baseline runs load the hook too, so that a bug in the hook cannot make mutants look caught. */
 const HOOK = './test/mutation/hook.ts';
 
@@ -79,7 +81,9 @@ export async function measureBaseline(test: string): Promise<Baseline> {
       await readFile(join(directory, report), 'utf8'),
     );
     const files = result
-      .filter(({ url }) => url.startsWith(pathToFileURL(join(ROOT, 'node/')).href))
+      .filter(({ url }) =>
+        SOURCE_DIRECTORIES.some((name) => url.startsWith(pathToFileURL(join(ROOT, name)).href)),
+      )
       .map(({ url, functions }) => [
         relative(ROOT, fileURLToPath(url)),
         functions.flatMap(({ ranges }) => ranges),

@@ -336,3 +336,36 @@ test('a secret is never stored as a stage variable', () => {
   assert.equal(planOf(text, { answers }).http?.stageVariables, undefined);
   assert.deepEqual(listedIn(text, { answers }), ['Api.Variables.a']);
 });
+
+test("SAM's HTTP API has its own CORS and stage, and its definition's integration wins over an event", () => {
+  const paths = {
+    '/a': {
+      get: operation({}, { payloadFormatVersion: '1.0' }),
+      put: operation({ security: [{ key: [] }] }),
+    },
+  };
+  const api = { CorsConfiguration: true, StageVariables: { a: 'b' }, DefinitionBody: { paths } };
+  const text = samApi(api, { A: event({}, 'HttpApi'), B: event({ Method: 'post' }, 'HttpApi') }, 'HttpApi');
+  assert.deepEqual(routesOf(text), [
+    'GET /a shop-fn public 1.0',
+    'POST /a shop-fn public 2.0',
+    'PUT /a shop-fn token 2.0',
+  ]);
+  const { routes: _, ...shared } = planOf(text).http ?? assert.fail();
+  assert.deepEqual(shared, { cors: { allowOrigins: ['*'] }, stageVariables: { a: 'b' } });
+  assert.throws(
+    () => planOf(samApi({}, { A: event() }, 'HttpApi')),
+    refusal(/RestApiId: Api is not an AWS::Serverless::Api/),
+  );
+});
+
+test("an event's Auth is listed only where SAM ignores it", () => {
+  const api = {
+    Auth: { DefaultAuthorizer: 'AWS_IAM' },
+    DefinitionBody: { paths: { '/a': { get: operation() } } },
+  };
+  const guard = 'Api.Auth.DefaultAuthorizer';
+  assert.deepEqual(listedIn(samApi(api, { A: event() })), [guard]);
+  const relaxed = samApi(api, { A: event({ Auth: { Authorizer: 'NONE' } }) });
+  assert.deepEqual(listedIn(relaxed), [guard, 'Fn.Events.A.Properties.Auth.Authorizer']);
+});

@@ -282,3 +282,26 @@ test('a mistake in a JSON file is explained as JSON', () => {
       refusal(/is not valid JSON.*remove the comments/s),
     );
 });
+
+test("an alias of another stack's function is left out, and an ARN matches a name in other capitals only with a URL", () => {
+  const foreign = { Live: alias({ FunctionName: 'other', FunctionVersion: '$LATEST' }) };
+  const text = template({ Fn: lambda({ Environment: { Variables: { A: ref('Live') } } }), ...foreign });
+  assert.deepEqual([read(text).questions.map(({ key }) => key), listedIn(text)], [['Live'], ['Live']]);
+  const Targets = [{ Arn: 'arn:aws:lambda:a:1:function:Orders' }];
+  const Rule = resource('Events::Rule', { ScheduleExpression: 'rate(1 day)', Targets });
+  assert.equal(planOf(template({ Fn: lambda({ FunctionName: 'orders' }), Rule })).schedules.length, 0);
+  assert.equal(
+    planOf(template({ Fn: lambda({ FunctionName: 'Orders' }), Url: url(), Rule })).schedules.length,
+    1,
+  );
+});
+
+test('resources that only serve AWS itself are not listed', () => {
+  const others = {
+    P: permission(),
+    Log: resource('Logs::LogGroup'),
+    M: resource('CDK::Metadata'),
+    T: resource('SNS::Topic'),
+  };
+  assert.deepEqual(listedIn(template({ Fn: lambda(), ...others })), ['T']);
+});

@@ -29,7 +29,7 @@ const assembly = (environment: string) => ({
         a: { source: { path: 'asset.a' }, destinations: { here: { objectKey: 'a.zip' } } },
         b: { source: { path: 'asset.b.zip' }, destinations: { here: { objectKey: 'b.zip' } } },
       },
-      dockerImages: { c: { destinations: { here: { imageTag: 'c0ffee' } } } },
+      dockerImages: { d: {}, c: { destinations: { here: { imageTag: 'c0ffee' } } } },
     }),
   },
 });
@@ -103,7 +103,16 @@ test('the output directory of either tool stands for its template', (t) => {
     null,
   );
   const file = 'cloudformation-template-update-stack.json';
+  assert.equal(projectFileOf(directoryWith(t, { [file]: '{}' })), null);
   const packaged = directoryWith(t, { [file]: '{}', 'serverless-state.json': '{}' });
   assert.equal(projectFileOf(packaged), join(packaged, file));
   assert.equal(projectFileOf(join(one, 'A.template.json')), join(one, 'A.template.json'));
+});
+
+test("a stage's assembly, which is inside cdk.out, is recognized too", () => {
+  const { file, files } = assembly('aws://1/eu-west-1');
+  const { 'cdk.out': marker, ...others } = files;
+  const nameWith = (more: object) =>
+    planOf(template({ A: lambda() }), { file, files: { ...others, ...more } }).name;
+  assert.deepEqual([nameWith({ '../cdk.out': marker }), nameWith({})], ['store-prod', 'shop']);
 });

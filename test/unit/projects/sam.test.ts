@@ -302,3 +302,81 @@ test("the URL of a function with AutoPublishAlias calls the function's alias", (
     planOf(sam(['FunctionUrlConfig: {AuthType: NONE}', ...lines])).functions[0]?.config.url_alias;
   assert.deepEqual([aliasOf('AutoPublishAlias: live'), aliasOf()], ['live', undefined]);
 });
+
+test('pseudo parameters follow the region, and a parameter is checked against its type', () => {
+  const template = samWith(['A: !Ref AWS::Partition', 'B: !Ref AWS::URLSuffix']);
+  for (const [region, A, B] of [
+    ['eu-west-1', 'aws', 'amazonaws.com'],
+    ['us-gov-west-1', 'aws-us-gov', 'amazonaws.com'],
+    ['cn-north-1', 'aws-cn', 'amazonaws.com.cn'],
+  ])
+    assert.deepEqual(variablesOf(template, { region }), {
+      AWS_REGION: region,
+      AWS_DEFAULT_REGION: region,
+      A,
+      B,
+    });
+  const account = samWith(['A: !Ref AWS::AccountId', 'B: !Ref AWS::Region']);
+  assert.deepEqual(
+    read(account).questions.map(({ key }) => key),
+    ['AWS::AccountId', 'AWS::Region'],
+  );
+  const counted = samWith(['A: !Ref Count'], 'Parameters: {Count: {Type: Number}}');
+  assert.equal(read(counted).questions.length, 1);
+  assert.deepEqual(variablesOf(counted, { answers: { Count: '7' } }), { A: '7' });
+  assert.throws(() => planOf(counted, { answers: { Count: 'many' } }), refusal(/must be a number/));
+});
+
+test("a function's alias and version can be referred to only if it publishes them", () => {
+  const own = 'arn:aws:lambda:local:000000000000:function:shop-fn';
+  const template = samWith(['A: !Ref Fn.Alias', 'B: !Ref Fn.Version']);
+  assert.deepEqual(variablesOf(`Globals: {Function: {AutoPublishAlias: live}}\n${template}`), {
+    A: `${own}:live`,
+    B: own,
+  });
+  assert.deepEqual(
+    read(template).questions.map(({ key }) => key),
+    ['Fn.Alias', 'Fn.Version'],
+  );
+});
+
+test('a global list is replaced by an own value that is not a list, and the reverse', () => {
+  const typesOf = (global: string, own: string) =>
+    planOf(
+      sam(
+        ['Events: {E: {Type: Api, Properties: {Path: /, Method: get, RestApiId: Api}}}'],
+        `  Api: {Type: AWS::Serverless::Api, Properties: {BinaryMediaTypes: ${own}}}\nGlobals: {Api: {BinaryMediaTypes: ${global}}}`,
+      ),
+    ).http?.binaryMediaTypes;
+  assert.deepEqual(typesOf('[a/a]', '[b/b]'), ['a/a', 'b/b']);
+  assert.deepEqual(typesOf('[a/a]', '!Split [",", b/b]'), ['b/b']);
+  assert.deepEqual(typesOf('!Split [",", a/a]', '[b/b]'), ['b/b']);
+});
+
+test('a Schedule event has its expression, its input and its state', () => {
+  const event =
+    'Events: {T: {Type: Schedule, Properties: {Schedule: rate(2 days), Enabled: false, Input: "[1]"}}}';
+  assert.deepEqual(planOf(sam([event])).schedules, [
+    {
+      name: 'shop-fn-t',
+      functionName: 'shop-fn',
+      cron: 'rate(2 days)',
+      timezone: 'UTC',
+      event: [1],
+      paused: true,
+    },
+  ]);
+});
+
+test('a malformed samconfig.toml is refused, and --stage selects one of its environments', () => {
+  const withConfig = (toml: string, stage?: string) =>
+    planOf(sam([]), { files: { 'samconfig.toml': toml }, stage });
+  for (const value of ['"A=1 stray"', '7'])
+    assert.throws(
+      () => withConfig(`[default.deploy.parameters]\nparameter_overrides = ${value}`),
+      refusal(/parameter_overrides/),
+    );
+  const toml = '[live.deploy.parameters]\nstack_name = "store"';
+  assert.deepEqual([withConfig(toml, 'live').name, withConfig(toml).name], ['store', 'shop']);
+  assert.throws(() => withConfig(toml, 'test'), refusal(/no environment test/));
+});
