@@ -3,7 +3,8 @@
  *
  * 1. Releases before 0.2.0.
  * 2. Release 0.2.0: handlers get Lambda's import order, logging and marshalling, and tsconfig.json applies.
- * 3. Servers and images get a writable layer, a private port and SIGTERM. Python gets a virtual environment.
+ * 3. Servers and images get a writable layer, a private port and SIGTERM. Python gets a virtual environment. A
+ *    Procfile is read.
  */
 import { supports } from './features.ts';
 import { whole } from './fields.ts';
@@ -26,6 +27,7 @@ const SINCE = {
   privatePort: 3,
   gracefulStop: 3,
   virtualEnvironment: 3,
+  procfile: 3,
 } as const;
 type Behaviour = keyof typeof SINCE;
 

@@ -119,8 +119,13 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/master/functions/{build-products,command-service,deploy-code-build,inspect-source,procfile,release-service,unused-builds}.ts',
       'node/{state/releases,lib/system-platform,bundle/digest,environments/command/toolchains}.ts',
+      'node/runtimes/javascript/web-application.ts',
     ],
-    tests: ['master/functions/{build-command,release}', 'environments/build-command'],
+    tests: [
+      'master/functions/{build-command,release}',
+      'environments/build-command',
+      'runtimes/web-application',
+    ],
   },
   scaling: {
     sources: ['node/worker/functions/{local-scaling,site-scaler,budget}.ts', 'node/master/instances/*.ts'],

@@ -60,13 +60,13 @@ export async function configure(
   files: BundleFiles,
   fileName: string,
   overrides: FunctionConfig,
-  { ignoresConfigFile = false }: InspectOptions,
+  { ignoresConfigFile = false, revision = LATEST_REVISION }: InspectOptions,
 ): Promise<Outcome<Configured, string>> {
   if (files.paths.length === 0)
     return fail(`${fileName} contains no files; check the path and .fschedignore`);
   const read = ignoresConfigFile
     ? succeed({ config: overrides, warnings: [] })
-    : await readConfig(files, overrides);
+    : await readConfig(files, overrides, revision);
   if (!read.ok) return read;
   const { config } = read.value;
   if (config.image !== undefined)

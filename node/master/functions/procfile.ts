@@ -3,12 +3,22 @@ import { isValid } from '../../../protocols/schema/check.ts';
 import { Command, MAX_COMMAND_BYTES } from '../../../protocols/schema/fields.ts';
 import { type FunctionConfig, PROCFILE } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { revisionHas } from '../../../protocols/schema/runtime-revision.ts';
+import { decodeText } from '../../bundle/text.ts';
 
 export interface Configured {
   readonly config: FunctionConfig;
   readonly warnings: readonly string[];
 }
 
+/** The bootstrap or the handler that is detected in the code. */
+export interface OwnStart {
+  readonly handler: string;
+  /** Whether it is a default export that serves HTTP requests, and so only looks like a handler. */
+  readonly isWebApplication: boolean;
+}
+
+export const MAX_PROCFILE_BYTES = 64 * 1024;
 const START_KEYS = ['handler', 'entry', 'command', 'args', 'serve'] as const;
 const PROCESS = /^[ \t]*([\w-]{1,64})[ \t]*:[ \t]*(\S.*)$/;
 const COMMENT_OR_BLANK = /^\s*(?:#|$)/;
@@ -18,17 +28,17 @@ const MAX_NAMED = 5;
 const SERVER_KEYS = ['build', 'port', 'event_path'] as const;
 
 /**
- * Adds the Procfile's commands, unless the settings or the code say what to run.
- * @param detected the handler that is detected in the code
+ * Adds the Procfile's commands, unless the settings or the code say what to run. Runtime revision 2 ignored the file, so
+ * it must neither change nor refuse a bundle that worked there.
  */
 export function withProcfile(
   config: FunctionConfig,
-  text: string,
-  detected: string | null = null,
+  bytes: Uint8Array,
+  { own, revision }: { readonly own: OwnStart | null; readonly revision: number },
 ): Outcome<Configured, string> {
   const processes = new Map<string, string>();
   const ignored: number[] = [];
-  for (const [index, line] of text.split(/\r?\n/).entries()) {
+  for (const [index, line] of decodeText(bytes).split(/\r?\n/).entries()) {
     const [, type, command = ''] = PROCESS.exec(line) ?? [];
     if (type !== undefined) processes.set(type, command.trim().replaceAll('\t', ' '));
     else if (!COMMENT_OR_BLANK.test(line)) ignored.push(index + 1);
@@ -39,10 +49,18 @@ export function withProcfile(
     const warning = `"release" in ${PROCFILE} is not run, because "${given}" replaces that file: add --release`;
     return succeed({ config, warnings: release === undefined ? [] : [warning] });
   }
-  if (detected !== null && SERVER_KEYS.every((key) => config[key] === undefined)) {
-    const warning = `${PROCFILE} is not used, because the code has the handler ${detected}: for a web server, add --serve and any --release`;
-    return succeed({ config, warnings: [warning] });
-  }
+  const unused = (reason: string) =>
+    succeed({
+      config,
+      warnings: [
+        `${PROCFILE} is not used, because ${reason}: for a web server, add --serve and any --release`,
+      ],
+    });
+  if (!revisionHas(revision, 'procfile'))
+    return unused(`this version has runtime revision ${revision}, and that file needs 3`);
+  const rival = SERVER_KEYS.every((key) => config[key] === undefined) ? own : null;
+  if (rival?.isWebApplication === false) return unused(`the code has the handler ${rival.handler}`);
+  if (bytes.length > MAX_PROCFILE_BYTES) return fail(`${PROCFILE} exceeds ${MAX_PROCFILE_BYTES / 1024} KiB`);
   const serve = processes.get('web');
   if ([serve, release].some((command) => command !== undefined && !isValid(Command, command)))
     return fail(`a command in ${PROCFILE} has a control character or more than ${MAX_COMMAND_BYTES} bytes`);
@@ -52,6 +70,11 @@ export function withProcfile(
   return succeed({
     config: { ...config, ...(serve !== undefined && { serve }), ...(release !== undefined && { release }) },
     warnings: [
+      ...(rival === null || serve === undefined
+        ? []
+        : [
+            `${PROCFILE} is used, because the default export is a web application: to call it as a handler instead, add --handler ${rival.handler}`,
+          ]),
       ...ignored
         .slice(0, MAX_NAMED)
         .map((line) => `line ${line} of ${PROCFILE} is ignored: write it as TYPE: COMMAND`),

@@ -17,33 +17,39 @@ import { MAX_VARIABLES_BYTES, VARIABLE_RULE, Variables } from '../../../protocol
 import { decodeText } from '../../bundle/text.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
 import { detectHandler } from '../../runtimes/detect.ts';
+import { exportsWebApplication } from '../../runtimes/javascript/web-application.ts';
 import { detectBootstrap } from '../../runtimes/provided/detect.ts';
-import { type Configured, withProcfile } from './procfile.ts';
+import { type Configured, MAX_PROCFILE_BYTES, type OwnStart, withProcfile } from './procfile.ts';
 
 const MAX_CONFIG_BYTES = 64 * 1024;
+const MAX_SOURCE_BYTES = 512 * 1024;
 /** The settings of each kind of function. The first setting in each list selects the kind. */
 const START_KEYS = [['handler'], ['entry', 'command', 'args'], ['serve', 'port', 'event_path']] as const;
 
+/** @param revision the version's runtime revision, unless the settings select one */
 export async function readConfig(
   files: BundleFiles,
   overrides: FunctionConfig,
+  revision: number,
 ): Promise<Outcome<Configured, string>> {
   const config = await readConfigFile(files, overrides);
   if (!config.ok) return config;
-  const bytes = await files.read(PROCFILE, MAX_CONFIG_BYTES + 1);
+  const bytes = await files.read(PROCFILE, MAX_PROCFILE_BYTES + 1);
   if (bytes === null) return succeed({ config: config.value, warnings: [] });
-  if (bytes.length > MAX_CONFIG_BYTES) return fail(`${PROCFILE} exceeds ${MAX_CONFIG_BYTES / 1024} KiB`);
-  return withProcfile(config.value, decodeText(bytes), await ownStartOf(files));
+  const own = await ownStartOf(files);
+  return withProcfile(config.value, bytes, { own, revision: config.value.runtime_revision ?? revision });
 }
 
-/** Returns the bootstrap or the handler that the code itself names. A default export may as well be a web application. */
-async function ownStartOf(files: BundleFiles): Promise<string | null> {
+async function ownStartOf(files: BundleFiles): Promise<OwnStart | null> {
   const bootstrap = await detectBootstrap(files, null);
-  if (bootstrap.ok && bootstrap.value !== null) return bootstrap.value.handler.file;
+  if (bootstrap.ok && bootstrap.value !== null)
+    return { handler: bootstrap.value.handler.file, isWebApplication: false };
   const handler = await detectHandler(files, null);
-  return handler.ok && handler.value.name !== 'default'
-    ? `${handler.value.file}:${handler.value.name}`
-    : null;
+  if (!handler.ok) return null;
+  const { file, name } = handler.value;
+  const source = name === 'default' ? await files.read(file, MAX_SOURCE_BYTES) : null;
+  const isWebApplication = source !== null && exportsWebApplication(decodeText(source));
+  return { handler: `${file}:${name}`, isWebApplication };
 }
 
 async function readConfigFile(

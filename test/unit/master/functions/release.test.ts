@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nextBatch } from '../../../../node/master/archive/batch.ts';
 import { describeCommand } from '../../../../node/master/functions/command-service.ts';
-import { withProcfile } from '../../../../node/master/functions/procfile.ts';
+import { MAX_PROCFILE_BYTES, withProcfile } from '../../../../node/master/functions/procfile.ts';
+import type { FunctionConfig } from '../../../../protocols/schema/function-config.ts';
 import { secretVariable } from '../../../../protocols/schema/secret.ts';
 import { memberOf } from '../../../builders/entities.ts';
 import { eventually } from '../../../support/eventually.ts';
@@ -148,14 +149,34 @@ test('a Procfile gives the server and the release command, unless the settings s
   assert.match(said(), /not worker$/);
   assert.deepEqual(await deploy({ ...APP, Procfile }, { handler: 'app.handler' }), [2]);
   assert.match(said(), /--release/);
-  assert.deepEqual(withProcfile({ release: 'own' }, 'web: a\nrelease: b'), {
+  const read = (config: FunctionConfig, text: string) =>
+    withProcfile(config, Buffer.from(text), { own: null, revision: 3 });
+  assert.deepEqual(read({ release: 'own' }, 'web: a\nrelease: b'), {
     ok: true,
     value: { config: { serve: 'a', release: 'own' }, warnings: [] },
   });
-  assert.equal(withProcfile({}, `web: ${'x'.repeat(5000)}`).ok, false);
+  assert.equal(read({}, `web: ${'x'.repeat(5000)}`).ok, false);
+  const large = `web: a${'\n'.repeat(MAX_PROCFILE_BYTES)}`;
+  assert.deepEqual([read({}, large).ok, read({ serve: 'b' }, large).ok], [false, true]);
 });
 
-test('a bundle with a handler stays a handler beside a Procfile, and a default export does not count as one', async (t) => {
+test('a Procfile is not used below runtime revision 3', async (t) => {
+  const { deploy, live, said } = setUpStages(t);
+  const files = {
+    'index.mjs': 'export default express();\n',
+    Procfile: 'web: node index.mjs\nrelease: migrate',
+  };
+  assert.deepEqual(await deploy(files, { runtime_revision: 2 }), [1]);
+  assert.deepEqual([live().deployment?.handler?.name, live().settings?.serve], ['default', undefined]);
+  assert.match(said(), /runtime revision 2.*--serve/);
+  // A project's deploy keeps the revision without naming it.
+  await deploy(files, { name: 'f' }, { keepsRevision: true });
+  assert.deepEqual([live().deployment?.revision, live().settings?.serve], [2, undefined]);
+  assert.deepEqual(await deploy(files, {}), [3, 'release']);
+  assert.equal(live().settings?.serve, 'node index.mjs');
+});
+
+test('a bundle with a handler stays a handler beside a Procfile, unless it exports a web application', async (t) => {
   const Procfile = 'web: node index.mjs\nrelease: migrate\n';
   const { deploy, live, said } = setUpStages(t);
   assert.deepEqual(await deploy({ ...APP, Procfile }, {}), [1]);
@@ -163,8 +184,15 @@ test('a bundle with a handler stays a handler beside a Procfile, and a default e
   assert.match(said(), /Procfile is not used, because the code has the handler app.py:handler/);
   await deploy({ bootstrap: '#!/bin/sh\n', Procfile }, {});
   assert.deepEqual([live().deployment?.handler?.runtime, live().settings?.serve], ['provided', undefined]);
-  await deploy({ 'index.mjs': 'export default (request, response) => {};\n', Procfile }, {});
+  assert.deepEqual(await deploy({ 'index.mjs': 'export default (input) => 1;\n', Procfile }, {}), [3]);
+  assert.deepEqual([live().deployment?.handler?.name, live().settings?.serve], ['default', undefined]);
+  assert.match(said(), /handler index.mjs:default.*--serve/);
+  const application = { 'index.mjs': 'const app = express();\nexport default app;\n', Procfile };
+  assert.deepEqual(await deploy(application, {}), [4, 'release']);
   assert.equal(live().settings?.serve, 'node index.mjs');
+  assert.match(said(), /Procfile is used.*--handler index.mjs:default/);
+  await deploy(application, { handler: 'index.mjs:default' });
+  assert.deepEqual([live().deployment?.handler?.name, live().settings?.serve], ['default', undefined]);
   await deploy({ ...APP, Procfile }, { port: 3000 });
   assert.deepEqual([live().settings?.serve, live().settings?.port], ['node index.mjs', 3000]);
 });
