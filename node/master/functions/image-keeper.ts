@@ -21,7 +21,8 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { BundleFailure } from '../../bundle/types.ts';
-import type { Images, Pull } from '../../images/image-store.ts';
+import type { Images } from '../../images/image-store.ts';
+import type { Pull } from '../../images/layer-sources.ts';
 import { OWN_ARCHITECTURE } from '../../images/start.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
