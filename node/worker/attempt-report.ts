@@ -93,7 +93,7 @@ function judge(
     return { state: 'failed', error: describeOutOfMemory(outOfMemoryAtBytes, dispatch) };
   // A program that exited by itself just before the kill keeps its own result.
   if ((killed && signal === 'SIGKILL') || ending.end.terminated === true || isIncomplete) {
-    if (cause === 'timed_out') return { state: 'timed_out', error: describeTimeout(dispatch.timeLimitMs) };
+    if (cause === 'timed_out') return { state: 'timed_out', error: describeTimeout(dispatch) };
     if (overDisk !== null && cause === null) return { state: 'failed', error: overDisk };
     return { state: 'cancelled', error: 'the run was cancelled' };
   }
@@ -101,7 +101,7 @@ function judge(
   if (exitStatus === 0 && problem !== undefined) return { state: 'failed', error: problem };
   if (exitStatus === 0) return { state: 'succeeded', error: null };
   if (isNoExec) return { state: 'failed', error: NO_EXEC };
-  return { state: 'failed', error: describeFailure(exitStatus, signal) };
+  return { state: 'failed', error: describeFailure(ending.end) };
 }
 
 const NO_EXEC =
@@ -110,33 +110,40 @@ const NO_EXEC =
 const describeException = ({ type, message }: HandlerException): string =>
   message === '' ? type : `${type}: ${message}`;
 
-function describeOutOfMemory(limitBytes: number, { memoryBytes }: Dispatch): string {
-  const limit = `${Math.round(limitBytes / 1024 ** 2)} MiB`;
-  if (memoryBytes === limitBytes)
-    return `the program was killed because it used up the ${limit} of memory that the run requested; give it a smaller input, or raise --memory (memory_bytes)`;
-  return `the program was killed because it used up the ${limit} of memory that a run may have on this node; give it a smaller input, or raise --memory-limit`;
+function describeOutOfMemory(limitBytes: number, { memoryBytes, argv, build }: Dispatch): string {
+  const used = `the program was killed because it used up the ${Math.round(limitBytes / 1024 ** 2)} MiB of memory`;
+  // Builds and commands have no input.
+  const raise = (argv ?? build) === undefined ? 'give it a smaller input, or raise' : 'raise';
+  return memoryBytes === limitBytes
+    ? `${used} that the run requested; ${raise} --memory (memory_bytes)`
+    : `${used} that a run may have on this node; ${raise} --memory-limit`;
 }
 
-function describeTimeout(timeLimitMs: number): string {
-  const limit = `${timeLimitMs / 1000} s`;
-  return `the program was stopped at its time limit of ${limit}; allow the run more time, or give it a smaller input`;
+function describeTimeout({ timeLimitMs, argv, build }: Dispatch): string {
+  const stopped = `the program was stopped at its time limit of ${timeLimitMs / 1000} s`;
+  if (build !== undefined) return `${stopped}; raise --build-time-limit-ms`;
+  if (argv !== undefined)
+    return `${stopped}; raise --time-limit, or --build-time-limit-ms for a release command`;
+  return `${stopped}; allow the run more time, or give it a smaller input`;
 }
 
-function describeFailure(exitStatus: number, signal: string | null): string {
+function describeFailure({ exitStatus, signal, stderr }: ProcessEnd): string {
+  const isSilent = stderr.bytes.length === 0 && !stderr.truncated;
+  const details = isSilent ? 'it wrote nothing to standard error' : 'see its standard error';
   if (signal === 'SIGKILL') {
     return 'the program was killed (SIGKILL), but not by this node: the machine may have run out of memory';
   }
   if (signal === 'SIGXFSZ') {
     return "the program wrote a file larger than this node's disk limit per run; write less, or raise --disk-limit";
   }
-  if (signal !== null) return `the program was ended by ${signal}; see its standard error`;
+  if (signal !== null) return `the program was ended by ${signal}; ${details}`;
   if (exitStatus === 126 || exitStatus === NOT_STARTED_STATUS) {
     const usual =
       'which usually means that a program (or the one in its #! line) is missing or not executable';
-    return `the program ended with exit status ${exitStatus}, ${usual}; see its standard error`;
+    return `the program ended with exit status ${exitStatus}, ${usual}; ${details}`;
   }
   const reading = explainStatus(exitStatus);
-  return `the program ended with exit status ${exitStatus}${reading}; see its standard error`;
+  return `the program ended with exit status ${exitStatus}${reading}; ${details}`;
 }
 
 /** A shell exits with 128 + N if signal N killed its child, but a program may also choose that status itself. */
