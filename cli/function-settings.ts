@@ -42,6 +42,17 @@ export function settingsOf(flags: object, entries: Entries = SETTINGS): SettingV
   );
 }
 
+/** Throws a usage error if a flag is empty, as in `--release ''`, and its setting cannot be. */
+export function refuseEmptySettings(flags: object): void {
+  const given = new Map<string, unknown>(Object.entries(flags));
+  for (const [, setting] of SETTINGS) {
+    const texts = given.get(optionOf(setting).attributeName());
+    if (!Array.isArray(texts) || texts.at(-1) !== '' || isValid(setting.schema, '')) continue;
+    const flag = flagNameOf(setting);
+    throw usage(flag, `the value is empty; to remove the setting, use --unset ${flag.slice(2)}`);
+  }
+}
+
 const usage = (flag: string, message: string): CliError => new CliError(EXIT.USAGE, `${flag}: ${message}`);
 
 function readFlag(setting: FunctionSetting, texts: readonly string[]): unknown {

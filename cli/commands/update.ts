@@ -7,7 +7,7 @@ import { type ApiFlags, collect, makeClient, wholeNumber, withApiOptions } from 
 import { awaitDeployment, reportFor, summarize } from '../deploy/await-deployment.ts';
 import { isImageFile } from '../deploy/image.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
-import { settingsOf, withSettingsOptions } from '../function-settings.ts';
+import { refuseEmptySettings, settingsOf, withSettingsOptions } from '../function-settings.ts';
 import { firstTasks } from '../lookup.ts';
 import { show } from '../output.ts';
 import { readFunctionSecrets, type SecretFlags, secretEnvOption, secretOption } from '../secrets.ts';
@@ -88,6 +88,7 @@ function keyOf(written: string): string {
 
 async function update(name: string, flags: UpdateFlags): Promise<void> {
   const client = makeClient(flags);
+  refuseEmptySettings(flags);
   const settings = settingsOf(flags);
   if (settings.image !== undefined && isImageFile(settings.image))
     throw new CliError(
