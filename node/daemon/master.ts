@@ -45,7 +45,8 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
     createBlobService: parts.createBlobService,
     ensureBlob: (sha256: string, size: number) => parts.blobSync.ensure(sha256, size),
     readOutput: (output: Output) => readOutput(output, blobStore, (sha256) => parts.blobSync.ensure(sha256)),
-    eventOf: (run: Run) => presentEvent(run, stateStore.task(run.spec.taskId)?.name ?? null),
+    eventOf: (run: Run) =>
+      presentEvent(run, stateStore.task(run.spec.taskId)?.name ?? run.spec.functionName ?? null),
     ownToken: token === null ? null : { id: tokenId(token), key: joinKey(token) },
     logger: log('master'),
   };

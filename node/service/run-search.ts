@@ -25,7 +25,8 @@ export function textMatcher(search: string, stateStore: StateStore): (run: Run) 
   return ({ spec, assignment, error }) => {
     const node = assignment?.node ?? '';
     const ids = [spec.id.toLowerCase(), node.toLowerCase()];
-    const text = [labels.get(spec.taskId), stateStore.member(node)?.name, error].join(' ').toLowerCase();
+    const label = labels.get(spec.taskId) ?? spec.functionName;
+    const text = [label, stateStore.member(node)?.name, error].join(' ').toLowerCase();
     return words.every((word) => text.includes(word) || ids.some((id) => id.startsWith(word)));
   };
 }

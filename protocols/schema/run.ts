@@ -14,6 +14,7 @@ import {
   CpuModel,
   Cpus,
   DomainId,
+  FunctionName,
   INLINE_OUTPUT_BYTES,
   InputSize,
   listOf,
@@ -373,6 +374,11 @@ export const RunSpec = Type.Object({
    * most once. Needs the feature `oneOffCommands`.
    */
   argv: Type.Optional(ArgumentVector),
+  /**
+   * The function of a build or a command. A failed deployment deletes its task, so the task cannot give the name. Needs
+   * the feature `oneOffCommands`.
+   */
+  functionName: Type.Optional(FunctionName),
   /** The number of runs that may share one handler process and that process's CPUs. Needs the feature `instances`. */
   concurrency: Type.Optional(whole({ minimum: 2 })),
   /** The array item that the run executes. Needs the feature `arrays`. */

@@ -1,17 +1,25 @@
 /** The fields that build steps, release commands and one-off commands have in common as runs. */
+import { supports } from '../../../protocols/schema/features.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import { MAX_PRIORITY } from '../../../protocols/schema/run-options.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 
+interface StageDependencies {
+  readonly stateStore: { readonly featureLevel: number };
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
 export const stageSpec = (
   task: Task,
   purpose: 'build' | 'release' | 'exec',
   timeLimitMs: number,
-  { clock, random }: { readonly clock: Clock; readonly random: Random },
+  { stateStore, clock, random }: StageDependencies,
 ): Omit<RunSpec, 'command'> => ({
   id: random.id(),
   taskId: task.id,
+  ...(supports(stateStore.featureLevel, 'oneOffCommands') && { functionName: task.name }),
   purpose,
   inputSize: 0,
   parameters: null,

@@ -94,7 +94,7 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
   }
 
   function functionOf(run: Run): string | null {
-    return deps.stateStore.task(run.spec.taskId)?.name ?? null;
+    return deps.stateStore.task(run.spec.taskId)?.name ?? run.spec.functionName ?? null;
   }
 
   function read(output: Output): Promise<Uint8Array | null> {
