@@ -2,12 +2,14 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { createServer, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { after, test } from 'node:test';
 import { BUNDLE, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { FunctionUser } from '../support/function-user.ts';
 
-const cluster = await TestCluster.of(3);
+const cluster = await TestCluster.of(3, ['--allow-network']);
 await cluster.untilVoters(3);
 const node = await cluster.follower();
 const user = new FunctionUser(node);
@@ -35,6 +37,14 @@ test('a deploy builds, releases and verifies, and a failed release does not cost
   assert.match(failed, /^building in \/var\/task$/m);
   assert.equal(failed.match(/migrating d/g)?.length, 1);
   assert.equal((await node.get('/functions/app')).status, 404);
+  const { runs } = (await node.get('/runs?search=app')).json;
+  assert.deepEqual(
+    runs.map((run: { purpose: string; function_name: string }) => [run.purpose, run.function_name]),
+    [
+      ['release', 'app'],
+      ['build', 'app'],
+    ],
+  );
   const { stdout, stderr } = await user.run(...DEPLOY, '--release', 'cat out/app.py');
   assert.equal(stdout, 'app@1\n', stderr);
   assert.match(stderr, /^def handler/m);
@@ -67,19 +77,35 @@ test('exec passes on the streams, the exit status and Ctrl-C, and is audited', a
   assert.match(seen.output, /up\ncleaned\n$/);
 });
 
-test('a release command outlives a change of master, and runs once', async () => {
-  const { seen, exit } = start('update', 'app', '--release', 'echo started; sleep 3; echo done');
-  await eventually('the release to start', () => seen.output.includes('started\n'));
+test('a release command outlives a change of master, and runs once', async (t) => {
+  // The command runs until this server responds.
+  const waiting: ServerResponse[] = [];
+  const gate = createServer((_request, response) => waiting.push(response));
+  t.after(() => gate.close().closeAllConnections());
+  await once(gate.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(gate.address() as AddressInfo).port}`;
+  const release = `python3 -c "import urllib.request as r; r.urlopen('${url}')"`;
+  const { child, seen, exit } = start('update', 'app', '--network', '--release', release);
+  await eventually('the release to start', () => waiting.length > 0 || child.exitCode !== null);
+  assert.equal(waiting.length, 1, seen.output);
   const master = await cluster.master();
   // A stopping master would take the command with it, so hand the leadership over instead.
-  const moved = await master.post('/cluster/master/transfer', { to: node.peer });
+  const moved = await master.post('/cluster/master/transfer', { to: (await cluster.follower()).peer });
   assert.ok(moved.status < 300, JSON.stringify(moved.json));
+  await eventually('another master', async () => (await cluster.master()) !== master);
+  const own = async () =>
+    (await node.get('/runs')).json.runs
+      ?.filter((run: { command: string }) => run.command === release)
+      .map((run: { finished_at: string | null; attempts: number }) => [
+        run.finished_at !== null,
+        run.attempts,
+      ]);
+  assert.deepEqual(await eventually('the runs', own), [[false, 1]]);
+  waiting[0]?.end();
   assert.equal(await exit, 0, seen.output);
-  assert.notEqual(await cluster.master(), master);
-  const { runs } = (await node.get('/runs')).json;
-  const own = runs.filter((run: { command: string }) => run.command.includes('sleep 3'));
-  assert.deepEqual(
-    own.map((run: { state: string; attempts: number }) => [run.state, run.attempts]),
-    [['succeeded', 1]],
-  );
+  assert.deepEqual([await own(), waiting.length], [[[true, 1]], 1]);
+});
+
+test('an empty setting is refused with the way to remove it', async () => {
+  assert.match(await user.fails(2, 'update', 'app', '--release', ''), /--unset release/);
 });
