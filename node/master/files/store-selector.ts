@@ -40,6 +40,8 @@ export class StoreSelector {
   #isReviewing = false;
   #isStopped = false;
   #retryAtMs = 0;
+  /** The feature level at the last review. A new cluster raises it at once, which removes the first obstacle. */
+  #level = 0;
 
   constructor(options: BucketOptions, dependencies: StoreSelectorDependencies) {
     this.#options = options;
@@ -50,7 +52,7 @@ export class StoreSelector {
    * Why the cluster cannot migrate to the blob store that all voters are configured with; null if nothing prevents it.
    */
   get obstacle(): string | null {
-    return this.#obstacle;
+    return this.#level === this.#deps.stateStore.featureLevel ? this.#obstacle : null;
   }
 
   stop(): void {
@@ -58,14 +60,16 @@ export class StoreSelector {
   }
 
   async review(): Promise<void> {
-    if (this.#isReviewing || this.#deps.clock.monotonicMs() < this.#retryAtMs) return;
+    if (this.#isReviewing || (this.obstacle !== null && this.#deps.clock.monotonicMs() < this.#retryAtMs))
+      return;
     this.#isReviewing = true;
     try {
       const { stateStore, clock } = this.#deps;
-      const storage = stateStore.blobStorage;
+      const { blobStorage: storage, featureLevel } = stateStore;
       const wanted = this.#wanted(storage);
       const obstacle = await (wanted === null ? this.#maintain(storage) : this.#moveTo(wanted, storage));
       const setting = wanted ?? settingOf(storage.current);
+      this.#level = featureLevel;
       this.#obstacle = obstacle && `the cluster cannot store its files in ${setting}: ${obstacle}`;
       if (obstacle !== null) this.#retryAtMs = clock.monotonicMs() + RETRY_MS;
     } finally {
