@@ -124,6 +124,7 @@ function drawCommand(random: Prng, atMs: number): Command {
   const fence = { runId, term: random.between(1, 4), attempt, atMs };
   const dice = random.next();
   if (atMs > 100 && atMs % 13 === 0) return drawAlias(prng(atMs), atMs);
+  if (atMs > 100 && atMs % 31 === 0) return drawImage(prng(atMs), atMs);
   if (dice < 0.08) {
     return {
       type: 'member-put',
@@ -203,6 +204,31 @@ function drawAlias(random: Prng, atMs: number): Command {
     drawProject(random, atMs),
     drawRoutes(random, task, atMs),
   ]);
+}
+
+/** Draws a command for a version with an image. The layers may be reported for a task that is gone or has no image. */
+function drawImage(random: Prng, atMs: number): Command {
+  const id = `image${random.between(1, 2)}`;
+  const variants = ['amd64', 'arm64'].map((architecture, index) => ({
+    ...{ architecture, entrypoint: [], command: ['run'], environment: [], workingDirectory: '/', ports: [] },
+    layers: [{ diffId: String(index + 2).repeat(64), size: 1 }],
+  }));
+  const image = {
+    source: { registry: 'registry.test', repository: 'app' },
+    sha256: '0'.repeat(64),
+    variants,
+  };
+  const task = { ...drawTask(random, atMs), id, name: 'image', secrets: [] };
+  const dice = random.next();
+  if (dice < 0.4)
+    return {
+      type: 'task-create',
+      task: { ...task, deployment: { handler: null, dependencies: null, image } },
+    };
+  if (dice < 0.5) return { type: 'task-delete', taskId: id, keepsVersions: true, atMs };
+  // No variant has the last architecture, which makes the command's bytes unique.
+  const architectures = [random.pick(['amd64', 'arm64']), `other${atMs}`];
+  return { type: 'task-image-stored', taskId: dice < 0.9 ? id : 'task1', architectures };
 }
 
 /** Draws a route set command. Some names deliberately collide with the project's name and with a configured URL. */
