@@ -41,9 +41,10 @@ export interface ImageOptions {
 export class ImageContent {
   readonly blobs = new Map<string, Buffer>();
 
-  async image(layers: readonly Members[], options: ImageOptions = {}) {
+  /** @param layers the members of each layer, or its tar archive */
+  async image(layers: readonly (Members | Buffer)[], options: ImageOptions = {}) {
     const { architecture = OWN_ARCHITECTURE, config = {}, compress = gzipSync } = options;
-    const tars = await Promise.all(layers.map(tarOf));
+    const tars = await Promise.all(layers.map((layer) => (Buffer.isBuffer(layer) ? layer : tarOf(layer))));
     const platform = { os: 'linux', architecture };
     const configuration = { ...platform, config, rootfs: { type: 'layers', diff_ids: tars.map(digestOf) } };
     const manifest = {
