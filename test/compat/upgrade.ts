@@ -18,6 +18,7 @@ const tests = [
   'test/compat/guarantee-upgrade.test.ts',
   'test/compat/rolling-upgrade.test.ts',
   'test/compat/revision-upgrade.test.ts',
+  'test/compat/image-upgrade.test.ts',
   'test/cluster/update.test.ts',
   'test/compat/full-stop-upgrade.test.ts',
   'test/compat/clients-upgrade.test.ts',
