@@ -20,9 +20,10 @@ metadata or package.json. A Procfile gives the default --serve and --release.
 If the build or the release fails, or the handler does not load, the previous
 version stays live.
 
-PATH may also be a project: a SAM template, a serverless.yml, or an fsched.json
-with "functions". All of its functions, routes and schedules are deployed, or
-none. Options then apply to every function, and --name names the project.
+PATH may also be a project: a SAM or CloudFormation template, a serverless.yml,
+cdk.out, .serverless, or an fsched.json with "functions". All of its functions,
+routes and schedules are deployed, or none. Options then apply to every
+function, and --name names the project.
 
 Examples:
   fsched deploy ./thumbnail --size-from width

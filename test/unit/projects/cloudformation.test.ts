@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { PlannedFunction } from '../../../cli/projects/plan.ts';
 import { planOf, read, refusal } from './read.ts';
 import { arn, lambda, listedIn, NEVER, ref, resource, samFunction, template } from './templates.ts';
 
@@ -263,7 +264,10 @@ test('an image that has to be built, or a runtime that fsched lacks, needs the n
     );
   }
   const ruby = template({ Fn: samFunction({ Runtime: 'ruby3.4' }) });
-  const amend = (planned) => ({ ...planned, config: { ...planned.config, runtime: 'provided.al2023' } });
+  const amend = (planned: PlannedFunction) => ({
+    ...planned,
+    config: { ...planned.config, runtime: 'provided.al2023' },
+  });
   assert.equal(planOf(ruby, { runtime: 'provided.al2023', amend }).functions[0]?.code.type, 'path');
 });
 
