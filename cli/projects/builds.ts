@@ -4,6 +4,7 @@ import { type BuildRequest, defined, type PlannedFunction, type Recipe } from '.
 import type { ProjectTree } from './project-tree.ts';
 import type { Reading } from './reading.ts';
 import {
+  bootstrapRecipe,
   cargoRecipe,
   goRecipe,
   gradleRecipe,
@@ -63,10 +64,13 @@ export function withRecipe(
   const { code, config } = planned;
   if (code.type !== 'path' || config.build !== undefined) return planned;
   const path = join(code.path, '.');
-  const recipe =
+  const built =
     request === undefined || /\.(?:zip|jar)$/i.test(path)
       ? artifactRecipe(path, tree)
       : sourceRecipe(planned, path, request, tree, reading);
+  const program =
+    config.runtime === GO && tree.has(join(path, config.handler ?? '')) ? config.handler : undefined;
+  const recipe = built ?? (program === undefined ? null : bootstrapRecipe(path, program, code.patterns));
   if (recipe === null) return planned;
   // A Go program for go1.x also serves the Runtime API.
   const runtime = config.runtime === GO ? { runtime: 'provided.al2023' } : {};

@@ -31,8 +31,7 @@ export interface Recipe {
 export interface Layer {
   /** A directory or an archive. */
   readonly path: string;
-  /** True if the layer holds sources that `sam build` would arrange. False if it is already laid out like /opt. */
-  readonly isSource?: boolean;
+  /** Absent if the layer is already laid out like /opt. */
   readonly build?: BuildRequest | undefined;
   /** Globs that include files of the directory, or exclude them with a leading `!`. */
   readonly patterns?: readonly string[];

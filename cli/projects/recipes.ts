@@ -85,6 +85,19 @@ export function goRecipe(
   });
 }
 
+/** Makes a program that was compiled for go1.x, which starts the handler's file, the bootstrap of its code. */
+export const bootstrapRecipe = (path: string, program: string, patterns: readonly string[]): Recipe => ({
+  ...recipeIn(path, [], {
+    title: `${program} as bootstrap`,
+    tools: [],
+    lines: [
+      'cp -Rp . "$ARTIFACTS_DIR"',
+      ...(program === 'bootstrap' ? [] : [`ln -sf ./${quoted(program)} "$ARTIFACTS_DIR/bootstrap"`]),
+    ],
+  }),
+  patterns,
+});
+
 export function cargoRecipe(path: string, { binary }: BuildRequest, tree: ProjectTree): Recipe {
   const workspace =
     ancestorsOf(path).find((each) => /^\s*\[workspace\b/m.test(tree.text(join(each, 'Cargo.toml')) ?? '')) ??

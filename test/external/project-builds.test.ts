@@ -1,6 +1,7 @@
 /** Projects whose functions and layers the cluster builds. This installs packages from the machine's registries. */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { TestCluster } from '../support/daemon-process.ts';
 import { FunctionUser } from '../support/function-user.ts';
@@ -91,19 +92,28 @@ test(
   },
 );
 
-test('a function for go1.x is built from the package that its handler names', needs('go'), async () => {
-  const result = await called('go', {
-    'template.yaml': fn('CodeUri: src, Handler: hello, Runtime: go1.x'),
-    'src/go.mod': 'module app\ngo 1.19\nrequire github.com/aws/aws-lambda-go v1.36.1\n',
-    'src/go.sum': `github.com/aws/aws-lambda-go v1.36.1 h1:CJxGkL9uKszIASRDxzcOcLX6juzTLoTKtCIgUGcTjTU=
+test(
+  'a function for go1.x is built from the package that its handler names, or runs as compiled',
+  needs('go'),
+  async () => {
+    const result = await called('go', {
+      'template.yaml': fn('CodeUri: src, Handler: hello, Runtime: go1.x'),
+      'src/go.mod': 'module app\ngo 1.19\nrequire github.com/aws/aws-lambda-go v1.36.1\n',
+      'src/go.sum': `github.com/aws/aws-lambda-go v1.36.1 h1:CJxGkL9uKszIASRDxzcOcLX6juzTLoTKtCIgUGcTjTU=
 github.com/aws/aws-lambda-go v1.36.1/go.mod h1:jwFe2KmMsHmffA1X2R09hH6lFzJQxzI8qK17ewzbQMM=
 `,
-    'src/hello/main.go': `package main
+      'src/hello/main.go': `package main
 import "github.com/aws/aws-lambda-go/lambda"
 func main() { lambda.Start(func() (string, error) { return "go", nil }) }`,
-  });
-  assert.equal(result, 'go');
-});
+    });
+    assert.equal(result, 'go');
+    const env = { ...process.env, CGO_ENABLED: '0' };
+    execFileSync('go', ['build', '-o', 'bin/hello', './hello'], { cwd: join(user.directory, 'go/src'), env });
+    const compiled =
+      'service: go\nprovider: {name: aws, runtime: go1.x}\nfunctions: {fn: {handler: bin/hello}}';
+    assert.equal(await called('go/src', { 'serverless.yml': compiled }), 'go');
+  },
+);
 
 test('a Rust server behind the Web Adapter is built, once its binary is named', needs('cargo'), async () => {
   const properties = `CodeUri: app, Handler: bootstrap, Runtime: provided.al2023, Layers: [${ADAPTER}],

@@ -1,10 +1,11 @@
 /** The code of a function in serverless.yml: its directory or artifact, package patterns and layers. */
 import { posix } from 'node:path';
-import { fieldOf, isList, isMapping } from '../document.ts';
+import { type Data, fieldOf, isList, isMapping } from '../document.ts';
 import { EFFECTS } from '../lambda-parts.ts';
 import { selectedBy, withDirectories } from '../patterns.ts';
 import type { Code, Layer } from '../plan.ts';
 import type { Section } from '../section.ts';
+import { isAdapterLayer } from '../web-adapter.ts';
 import { textAt } from './files.ts';
 import { checkGeneratedHandler, type Entry, isBundled } from './plugins.ts';
 import { readPythonModule } from './python.ts';
@@ -19,10 +20,7 @@ export function readCode(service: Service, definition: Section, entry: Entry): C
   const isOwn = own.get('individually').flag() === true;
   const isIndividual = shared.get('individually').flag() === true || isOwn;
   const artifact = (isOwn ? own.get('artifact') : own.get('artifact').or(shared.get('artifact'))).settled();
-  const layers = readLayers(
-    service,
-    definition.get('layers').raw ? definition.get('layers') : service.provider.get('layers'),
-  );
+  const layers = readLayers(service, layersOf(service, definition));
   if (artifact !== undefined) return { type: 'path', path: artifact, layers, patterns: [] };
   checkGeneratedHandler(service, definition, entry);
   const { reading } = definition;
@@ -80,6 +78,20 @@ function readPatterns(
 
 const negated = (glob: string): string => (glob.startsWith('!') ? glob.slice(1) : `!${glob}`);
 
+const layersOf = (service: Service, definition: Section): Section =>
+  definition.get('layers').raw ? definition.get('layers') : service.provider.get('layers');
+
+/** Whether an item names the Lambda Web Adapter. The ARN of any other layer is not asked for. */
+const isAdapter = (layers: Section, item: Data): boolean =>
+  isAdapterLayer(item) ||
+  (typeof item === 'string' && isAdapterLayer(layers.reading.unasked(() => layers.with(item).value)));
+
+export function hasAdapterLayer(service: Service, definition: Section): boolean {
+  const layers = layersOf(service, definition);
+  const items = service.variables.expand(layers.raw);
+  return isList(items) && items.some((item) => isAdapter(layers, item));
+}
+
 /**
  * Reads a function's layers. A `Ref` to a layer is read as written, because resolving the `Ref` would prompt the user
  * for the layer's ARN.
@@ -92,7 +104,7 @@ function readLayers(service: Service, layers: Section): Layer[] {
     const [, layer] = local.find(([key]) => `${logicalNameOf(key)}LambdaLayer` === id) ?? [];
     if (layer === undefined) {
       // The layer of serverless-python-requirements holds the dependencies, which fsched installs anyway.
-      if (id !== 'PythonRequirementsLambdaLayer')
+      if (id !== 'PythonRequirementsLambdaLayer' && !isAdapter(layers, item))
         layers.reading.report(`${layers.path}[${index}]`, EFFECTS.layer);
       return [];
     }

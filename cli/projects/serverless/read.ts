@@ -7,7 +7,7 @@ import { defined, IN_REGISTRY, type Plan, type Unit } from '../plan.ts';
 import type { Reading } from '../reading.ts';
 import type { Section } from '../section.ts';
 import { judge } from '../verdicts.ts';
-import { readCode } from './code.ts';
+import { hasAdapterLayer, readCode } from './code.ts';
 import { readDotenvPlugin } from './dotenv.ts';
 import { readEvents } from './events.ts';
 import { PLUGIN, webpackVerdict } from './plugin-verdicts.ts';
@@ -84,6 +84,7 @@ function readFunction(
     planned: {
       name,
       code,
+      hasWebAdapter: code.type !== 'registry' && hasAdapterLayer(service, definition),
       config: { ...entry, ...settings },
       secretEnvironment: variables.secretEnvironment,
     },

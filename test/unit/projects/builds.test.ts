@@ -76,6 +76,16 @@ test('a Go build gets its module and what that replaces, and go1.x becomes a cus
   assert.match(recipeIn(plan)?.script ?? '', /^cd \.\/cmd\/web\n.* -trimpath /);
 });
 
+test('a program that is compiled for go1.x becomes the bootstrap', () => {
+  const built = template('go1.x', 'SamResourceId: Fn');
+  const plan = planOf(built, { files: { 'src/hello': '', 'go.mod': '' } });
+  assert.deepEqual(
+    [recipeIn(plan)?.title, plan.functions[0]?.config.runtime],
+    ['hello as bootstrap', 'provided.al2023'],
+  );
+  assert.throws(() => planOf(built), refusal(/"runtime" must be/));
+});
+
 test('a Cargo build gets its workspace and local packages, without the local target directory', () => {
   const text = template(
     'provided',

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { planOf, read, refusal } from './read.ts';
+import { planOf, read, refusal, serverless } from './read.ts';
 
 const LAYER = `Layers: [!Sub "arn:aws:lambda:\${AWS::Region}:753240598075:layer:LambdaAdapterLayerArm64:26"]`;
 const WRAPPER = 'AWS_LAMBDA_EXEC_WRAPPER: /opt/bootstrap';
@@ -104,6 +104,23 @@ test("each of the adapter's variables is without effect, listed or refused", () 
     'AWS_LWA_LAMBDA_RUNTIME_API_PROXY: x',
   ])
     assert.throws(() => verdictOf(variable), refusal(new RegExp(`^shop-fn: ${variable.split(':')[0]}:`)));
+});
+
+test('serverless.yml names the adapter in an ARN with variables, or in a variable', () => {
+  const arn = `"arn:aws:lambda:\${aws:region}:753240598075:layer:LambdaAdapterLayerX86:26"`;
+  for (const layer of [arn, `"\${self:custom.adapter}"`]) {
+    const text = serverless(
+      [`layers: [${layer}]`],
+      ['runtime: provided.al2023'],
+      `custom: {adapter: ${arn}}`,
+    );
+    const { plan, findings } = read(text);
+    assert.equal(plan?.functions[0]?.config.port, 8080);
+    assert.deepEqual(
+      findings.map(({ path }) => path),
+      ['shop-dev-fn (Lambda Web Adapter)'],
+    );
+  }
 });
 
 test('settings from the command line win over those of the adapter', () => {
