@@ -6,6 +6,7 @@ import { RouteSet, routeSetProblem } from '../../protocols/schema/route-set.ts';
 import { DEFAULT_TENANT } from '../../protocols/schema/tenant.ts';
 import { withRecipe } from './builds.ts';
 import { fieldOf, ProjectError } from './document.ts';
+import { withLayerHandler } from './layer-handler.ts';
 import { readNative } from './native.ts';
 import { type Plan, type PlannedFunction, referenceTo } from './plan.ts';
 import { treeOf } from './project-tree.ts';
@@ -49,7 +50,7 @@ function complete(planned: PlannedFunction, { http }: Plan, reading: Reading): P
   const routes = http?.routes.filter(({ functionName }) => functionName === referenceTo(planned)) ?? [];
   const built = withRecipe(detectWebAdapter(amended, tree, reading), tree, reading);
   return asServer(
-    built,
+    withLayerHandler(built, tree),
     routes.map(({ path }) => path),
     reading,
   );

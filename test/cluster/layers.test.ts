@@ -12,6 +12,7 @@ Resources:
   First: {Type: AWS::Serverless::LayerVersion, Properties: {ContentUri: first}}
   Second: {Type: AWS::Serverless::LayerVersion, Properties: {ContentUri: second.tar}}
   Py: {Type: AWS::Serverless::Function, Properties: {CodeUri: py.tar, Handler: app.handler, Runtime: python3}}
+  Wrapped: {Type: AWS::Serverless::Function, Properties: {CodeUri: py, Handler: wrapper.wrap, Runtime: python3}}
   Js: {Type: AWS::Serverless::Function, Properties: {CodeUri: js, Handler: app.handler, Runtime: nodejs}}
 `;
 
@@ -19,6 +20,7 @@ const FILES = {
   'app/template.yaml': TEMPLATE,
   'app/first/python/own.py': 'FROM = "layer"',
   'app/first/python/shared.py': 'FROM = "first"',
+  'app/first/python/wrapper.py': 'import own\ndef wrap(event, context): return own.FROM',
   'app/first/bin/greet': '#!/bin/sh\necho hello',
   'app/first/data.txt': 'data',
   'app/first/nodejs/node_modules/dependency/index.js': 'module.exports = "layer"',
@@ -44,6 +46,7 @@ async function deploy(user: FunctionUser): Promise<string> {
   const { exitCode, stderr } = await user.run('deploy', 'app/template.yaml');
   assert.equal(exitCode, 0, stderr);
   assert.equal(await user.ok('invoke', 'app-js'), '["installed","common","modern"]');
+  assert.equal(await user.ok('invoke', 'app-wrapped'), '"function"');
   return stderr;
 }
 

@@ -13,6 +13,7 @@ import type { Layer } from '../../../cli/projects/plan.ts';
 import { unpack } from '../../../cli/projects/staging.ts';
 import { openBundleFiles } from '../../../node/bundle/files.ts';
 import { directoryWith } from '../../builders/directories.ts';
+import { planOf, sam } from './read.ts';
 
 const layer = (path: string, method?: string): Layer => ({
   ...{ path, origin: 'L' },
@@ -140,6 +141,22 @@ test('below feature level 5, packages are copied into the code and requirements 
     'requirements.txt': 'own\n-r .layer-1.txt',
     '.layer-1.txt': 'two',
   });
+});
+
+test('a Python handler that only a layer has is imported by a generated module', () => {
+  const text = sam(
+    ['CodeUri: src', 'Layers: [!Ref L]'],
+    '  L: {Type: AWS::Serverless::LayerVersion, Properties: {ContentUri: one}}',
+  );
+  const handlerWith = (...paths: string[]) =>
+    planOf(text, { files: Object.fromEntries(paths.map((path) => [path, ''])) }).functions[0]?.config.handler;
+  assert.equal(handlerWith('one/python/app.py'), 'layer_handler.handler');
+  assert.equal(
+    handlerWith('one/python/lib/python3.13/site-packages/app/__init__.py'),
+    'layer_handler.handler',
+  );
+  assert.equal(handlerWith('one/python/app.py', 'src/app.py'), 'app.handler');
+  assert.equal(handlerWith('one/python/other.py'), 'app.handler');
 });
 
 test('extensions are listed, and a layer that is missing, damaged or cannot be built is refused', async (t) => {
