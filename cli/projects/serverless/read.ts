@@ -1,7 +1,7 @@
 /** Turns a serverless.yml into a plan. */
 import { toCorsFields } from '../../../protocols/schema/cors.ts';
 import { type Data, isMapping } from '../document.ts';
-import { imageSettings } from '../image-settings.ts';
+import { imageFor, imageSettings, UNBUILT_IMAGE } from '../image-settings.ts';
 import { assemble, labelOf, readLimits, readVariables } from '../lambda-parts.ts';
 import { defined, IN_REGISTRY, type Plan, type Unit } from '../plan.ts';
 import type { Reading } from '../reading.ts';
@@ -68,17 +68,16 @@ function readFunction(
     }),
     ...readUrl(service, key, definition.get('url')),
   };
-  const readPackage = () => {
-    if (definition.get('image').raw !== undefined)
-      return { code: IN_REGISTRY, entry: readImage(definition.get('image')) };
-    const handler = setting('Handler', definition.get('handler')).required().replace(/^\.\//, '');
-    const runtime = setting('Runtime', inherited('runtime')).settled();
-    return {
-      code: readCode(service, definition, { handler, runtime }),
-      entry: { handler, ...defined({ runtime }) },
-    };
+  const [handler, runtime] = [
+    setting('Handler', definition.get('handler')),
+    setting('Runtime', inherited('runtime')),
+  ];
+  const image = readImage(`${key}.image`, definition.get('image'), handler, runtime);
+  const readSource = () => {
+    const entry = { handler: handler.required().replace(/^\.\//, ''), runtime: runtime.settled() };
+    return { code: readCode(service, definition, entry), entry: defined(entry) };
   };
-  const { code, entry } = readPackage();
+  const { code, entry } = image === undefined ? readSource() : { code: IN_REGISTRY, entry: image };
   const name = service.functionName(key, definition);
   return {
     planned: {
@@ -92,14 +91,24 @@ function readFunction(
   };
 }
 
-/** Reads a function's image. A name without a registry refers to `provider.ecr.images`, which Serverless builds. */
-function readImage(image: Section) {
-  const hasOptions = isMapping(image.value);
-  const uri = hasOptions ? image.get('uri') : image;
-  if (!uri.isSet || !uri.required().includes('/'))
-    image.refuse('fsched builds no container images; push this one to a registry, and give its URI');
-  if (!hasOptions) return imageSettings(uri, null, []);
-  return imageSettings(uri, image.get('command'), [image.get('entryPoint'), image.get('workingDirectory')]);
+/**
+ * Returns undefined for a function that runs from its code. The parameter `key` replaces any function's code or image,
+ * and is asked for if the image is one of `provider.ecr.images`, which the framework builds.
+ */
+function readImage(key: string, image: Section, handler: Section, runtime: Section) {
+  const { reading } = image;
+  if (image.raw === undefined) {
+    const name = imageFor(runtime, key);
+    return name === undefined ? undefined : imageSettings(image.with(name), handler, []);
+  }
+  const options = isMapping(image.value) ? image : image.with({ uri: image.raw });
+  const uri = options.get('uri');
+  const name =
+    reading.given(key) ?? (uri.settled()?.includes('/') ? uri.required() : reading.ask(key, UNBUILT_IMAGE));
+  return imageSettings(image.with(name), options.get('command'), [
+    options.get('entryPoint'),
+    options.get('workingDirectory'),
+  ]);
 }
 
 function readUrl(service: Service, key: string, url: Section) {

@@ -108,7 +108,7 @@ const FUNCTION: Table = {
   ...SHARED,
   ...all(TRANSLATED, 'name handler condition reservedConcurrency'),
   provisionedConcurrency: keys({ executions: TRANSLATED, alias: NOT_CREATED }),
-  image: keys(all(TRANSLATED, 'name uri command entryPoint workingDirectory')),
+  image: keys({ ...all(TRANSLATED, 'uri command entryPoint workingDirectory'), name: REFERENCED }),
   package: keys(PATTERNS),
   // A function URL streams the response whenever the function does, whatever the `invokeMode`.
   url: keys({ authorizer: TRANSLATED, cors: CORS, invokeMode: NO_EFFECT }),

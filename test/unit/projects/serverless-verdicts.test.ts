@@ -191,3 +191,23 @@ test('a configuration script is refused, and a handler with the same file name i
   ])
     assert.equal(detect('serverless.js', text), null, text);
 });
+
+test('an image is asked for if the framework would build it, or if fsched lacks the runtime', () => {
+  const configOf = (text: string, answers = {}) => {
+    const { image, handler } = planOf(text, { answers }).functions[0]?.config ?? {};
+    return [image, handler];
+  };
+  const withImage = (image: string) => serverless([]).replace('handler: app.handler', `image: ${image}`);
+  assert.deepEqual(configOf(withImage('host.example/a')), ['host.example/a', undefined]);
+  for (const [text, handler] of [
+    [withImage('local'), undefined],
+    [withImage('{name: local, command: [b.main]}'), 'b.main'],
+    [serverless(['runtime: ruby3.3']), 'app.handler'],
+  ] as const) {
+    assert.deepEqual(
+      read(text).questions.map(({ key }) => key),
+      ['fn.image'],
+    );
+    assert.deepEqual(configOf(text, { 'fn.image': 'host.example/b' }), ['host.example/b', handler]);
+  }
+});
