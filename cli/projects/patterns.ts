@@ -30,8 +30,23 @@ export function selectedBy(patterns: readonly string[]) {
     rules.findLast(({ matches, decides }) => (isDirectory ? decides(path) : matches(path)))?.includes;
 }
 
-/** The framework does not enter a directory that an excluding pattern names without a wildcard in its last part. */
-export function withDirectories(pattern: string): string[] {
-  const isLiteral = pattern.startsWith('!') && !picomatch.scan(posix.basename(pattern.slice(1))).isGlob;
-  return isLiteral ? [pattern, `${pattern.replace(/\/$/, '')}/**`] : [pattern];
+/**
+ * The framework also searches for files with these patterns. Returns patterns that include the effects of that search:
+ * it starts with `**`, and does not enter a directory that an exclusion names without a wildcard, unless an earlier
+ * pattern starts inside it.
+ */
+export function withSearchEffects(patterns: readonly string[]): string[] {
+  const result = patterns.includes('**') ? ['**'] : [];
+  for (const pattern of patterns.filter((each) => each !== '**')) {
+    result.push(pattern);
+    const name = posix.basename(pattern.slice(1)).replace(/[{}]/g, '');
+    if (!/^!.*[^/]$/.test(pattern) || picomatch.scan(name).isGlob) continue;
+    const selects = selectedBy([`${pattern}/**`]);
+    const inside = result.findIndex((each) => {
+      const { base, isGlob, negated } = picomatch.scan(each);
+      return !negated && selects(isGlob ? base : posix.dirname(base), true) === false;
+    });
+    result.splice(inside < 0 ? result.length : inside, 0, `${pattern}/**`);
+  }
+  return result;
 }

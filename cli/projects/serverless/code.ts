@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { type Data, fieldOf, isList, isMapping } from '../document.ts';
 import { EFFECTS } from '../lambda-parts.ts';
-import { selectedBy, withDirectories } from '../patterns.ts';
+import { selectedBy, withSearchEffects } from '../patterns.ts';
 import type { Code, Layer } from '../plan.ts';
 import type { Section } from '../section.ts';
 import { isAdapterLayer } from '../web-adapter.ts';
@@ -73,7 +73,7 @@ function readPatterns(
     ...written(each?.get('include')),
     ...written(each?.get('patterns')),
   ]);
-  return [...new Set(exclusions), ...[...new Set(others)].flatMap(withDirectories)];
+  return [...new Set(exclusions), ...withSearchEffects([...new Set(others)])];
 }
 
 const negated = (glob: string): string => (glob.startsWith('!') ? glob.slice(1) : `!${glob}`);

@@ -112,3 +112,12 @@ test('the bundle declares the packages that serverless-python-requirements would
     'requirements.txt',
   ]);
 });
+
+test('a pattern excludes a directory by its name only where the framework does', async () => {
+  const inSource = async (settings: object) =>
+    (await packed(settings)).filter((path) => /^src.*py$/.test(path));
+  const both = ['src/a.py', 'src/test/b.py'];
+  assert.deepEqual(await inSource({ patterns: ['src/**', '!**/{test,spec}', '**'] }), ['src/a.py']);
+  assert.deepEqual(await inSource({ patterns: ['src/test/*', '!src/test'] }), both);
+  assert.deepEqual(await inSource({ exclude: ['src'], patterns: ['!src/', '!s*'] }), both);
+});
