@@ -9,6 +9,7 @@ import { settingsOf, withSettingsOptions } from '../function-settings.ts';
 import { note, show } from '../output.ts';
 import type { ProjectFlags } from '../projects/deploy-project.ts';
 import { projectFileOf } from '../projects/detect.ts';
+import { refuseServiceDirectory } from '../projects/serverless/script.ts';
 import { readFunctionSecrets, type SecretFlags, secretEnvOption, secretOption } from '../secrets.ts';
 import { onInterrupt } from '../signals.ts';
 
@@ -76,6 +77,8 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
   if (image !== undefined && flags.watch)
     throw new CliError(EXIT.USAGE, '--watch needs a PATH, not an image');
   const project = image === undefined ? projectFileOf(path) : null;
+  const { handler, entry, command, serve } = settings;
+  if ((project ?? image ?? handler ?? entry ?? command ?? serve) === undefined) refuseServiceDirectory(path);
   if (project === null && (flags.param ?? flags.secretParam ?? flags.stage ?? flags.region) !== undefined)
     throw new CliError(
       EXIT.USAGE,

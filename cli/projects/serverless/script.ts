@@ -1,6 +1,7 @@
 /** Recognizes `serverless.ts` and its kin, which only the framework can run. Every deploy imports this file. */
-import { readFileSync } from 'node:fs';
-import { basename } from 'node:path';
+import { existsSync, readFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { CONFIG_FILE } from '../../../protocols/schema/function-config.ts';
 import { CliError, EXIT } from '../../exit-codes.ts';
 
 export const PACKAGE_FIRST = 'run "serverless package", then "fsched deploy .serverless"';
@@ -28,6 +29,22 @@ export function refuseConfigurationScript(path: string): void {
     throw new CliError(
       EXIT.USAGE,
       `${path} configures the Serverless Framework, and only that can run it; ${PACKAGE_FIRST}`,
+    );
+}
+
+/**
+ * Throws `CliError` if a directory has a configuration script and nothing says what to run. Detection would otherwise
+ * take a part of the configuration, which has a `handler` key, for the function.
+ */
+export function refuseServiceDirectory(path: string): void {
+  if ([CONFIG_FILE, 'Procfile'].some((name) => existsSync(join(path, name)))) return;
+  const script = ['ts', 'js', 'mjs', 'cjs', 'mts', 'cts']
+    .map((extension) => join(path, `serverless.${extension}`))
+    .find((file) => describesService(textOf(file)));
+  if (script !== undefined)
+    throw new CliError(
+      EXIT.USAGE,
+      `${script} configures the Serverless Framework; ${PACKAGE_FIRST}, or deploy one function with --handler`,
     );
 }
 

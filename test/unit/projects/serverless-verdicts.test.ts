@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { projectFileOf } from '../../../cli/projects/detect.ts';
+import { refuseServiceDirectory } from '../../../cli/projects/serverless/script.ts';
 import { directoryWith } from './on-disk.ts';
 import { planOf, read, refusal, serverless, variablesOf } from './read.ts';
 
@@ -210,4 +211,15 @@ test('an image is asked for if the framework would build it, or if fsched lacks 
     );
     assert.deepEqual(configOf(text, { 'fn.image': 'host.example/b' }), ['host.example/b', handler]);
   }
+});
+
+test('a directory with a configuration script is refused, unless a file says what to run', () => {
+  const check = (files: Record<string, string>) => {
+    using directory = directoryWith(files);
+    refuseServiceDirectory(directory.path);
+  };
+  const script = { 'serverless.ts': "export default { service: 'a', functions };" };
+  assert.throws(() => check(script), { message: new RegExp(`${PACKAGE_FIRST}.*--handler`) });
+  assert.doesNotThrow(() => check({ ...script, 'fsched.json': '{}' }));
+  assert.doesNotThrow(() => check({ 'serverless.js': 'exports.handler = () => 1;' }));
 });
