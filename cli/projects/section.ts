@@ -128,22 +128,8 @@ export class Section {
     });
   }
 
-  /**
-   * Marks keys as read without using them. This is for keys with no effect in fsched or on AWS, such as descriptions.
-   */
-  skip(...keys: readonly string[]): void {
-    for (const key of keys) this.get(key);
-  }
-
   report(effect: string): void {
     this.reading.report(this.path, effect);
-  }
-
-  /** Reports the keys that were not read. `effects` describes, for each key, the consequence of ignoring it. */
-  reportRest(effects: Readonly<Record<string, string>> = {}): void {
-    for (const [key, raw] of Object.entries(this.#mapping() ?? {}))
-      if (raw != null && !this.#children.has(key))
-        this.get(key).report((fieldOf(effects, key) as string | undefined) ?? 'not applied');
   }
 
   refuse(problem: string): never {

@@ -14,7 +14,7 @@ export interface ResourcesOptions {
    * True if the file's functions are defined by SAM or the Serverless Framework. A plain resource that cannot be
    * translated is then listed instead of refused, because those functions deploy without it.
    */
-  readonly isSupplement: () => boolean;
+  readonly isSupplement: boolean;
 }
 
 export class Resources {
@@ -30,7 +30,7 @@ export class Resources {
   }
 
   get isSupplement(): boolean {
-    return this.#options.isSupplement();
+    return this.#options.isSupplement;
   }
 
   get(id: string): Section {

@@ -59,7 +59,7 @@ export class Template {
     this.resources = new Resources(section, {
       holds: (condition) => intrinsics.holds(condition),
       verdicts: options.verdicts,
-      isSupplement: () => isSupplement,
+      isSupplement,
     });
   }
 

@@ -11,6 +11,7 @@ import { hasAdapterLayer, readCode } from './code.ts';
 import { readDotenvPlugin } from './dotenv.ts';
 import { readEvents } from './events.ts';
 import { PLUGIN, webpackVerdict } from './plugin-verdicts.ts';
+import { readResources } from './resources.ts';
 import { readHttpCors } from './routes.ts';
 import { logicalNameOf, Service } from './service.ts';
 import { serviceVerdicts } from './verdicts.ts';
@@ -30,8 +31,9 @@ export function readServerless(document: Data, reading: Reading): Plan {
     .flatMap(([key, each]) => reading.attempt(() => readFunction(service, key, each, shared)) ?? []);
   for (const plugin of service.plugins())
     judge(plugin, plugin.required() === 'serverless-webpack' ? webpackVerdict(custom('webpack')) : PLUGIN);
-  judge(root, serviceVerdicts(service));
-  return assemble(name, units, reading);
+  const called = readResources(service, name, units);
+  judge(root, serviceVerdicts(service, called.judged));
+  return assemble(name, called.units, reading);
 }
 
 /**

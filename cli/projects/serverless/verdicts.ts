@@ -212,13 +212,13 @@ const OVERRIDES: Readonly<Record<GeneratedKind, Verdict>> = {
   layer: override({ Content: OVERRIDDEN }, NO_EFFECT),
 };
 
-function resourceVerdicts(generated: Service['generatedIds']): Verdict {
+function resourceVerdicts(generated: Service['generatedIds'], judged: readonly string[]): Verdict {
   const overrides = Object.fromEntries([...generated].map(([id, kind]) => [id, OVERRIDES[kind]]));
   const resource = byValue((each) =>
     listed(`${each.get('Type').text() ?? 'the resource'} is ${EFFECTS.resource}`),
   );
   return keys({
-    Resources: keys(overrides, resource),
+    Resources: keys({ ...overrides, ...Object.fromEntries(judged.map((id) => [id, NO_EFFECT])) }, resource),
     extensions: keys(overrides, resource),
     ...all(REFERENCED, 'Parameters Conditions Mappings'),
     ...all(NO_EFFECT, 'AWSTemplateFormatVersion Description Metadata Rules'),
@@ -226,9 +226,13 @@ function resourceVerdicts(generated: Service['generatedIds']): Verdict {
   });
 }
 
-/** Returns the table for a service. A plugin's settings count only if the service uses that plugin. */
+/**
+ * Returns the table for a service. A plugin's settings count only if the service uses that plugin.
+ * @param judged the ids of the resources that have had the verdicts of plain CloudFormation
+ */
 export function serviceVerdicts(
   service: Pick<Service, 'uses' | 'installsRequirements' | 'generatedIds'>,
+  judged: readonly string[] = [],
 ): Verdict {
   const when = (isUsed: boolean, table: Table): Table => (isUsed ? table : {});
   const esbuild = service.uses('serverless-esbuild');
@@ -245,7 +249,7 @@ export function serviceVerdicts(
     ),
     package: keys({ ...PATTERNS, ...all(NO_EFFECT, 'excludeDevDependencies path') }),
     layers: keys({}, LAYER),
-    resources: resourceVerdicts(service.generatedIds),
+    resources: resourceVerdicts(service.generatedIds, judged),
     plugins: keys(all(TRANSLATED, 'modules localPath')),
     build: keys({ esbuild: ESBUILD }),
     custom: keys(

@@ -1,0 +1,38 @@
+/** The plain CloudFormation under `resources`, which can add routes, URLs and schedules to the service's functions. */
+import { Draft } from '../cloudformation/draft.ts';
+import { readCallers } from '../cloudformation/read.ts';
+import { Resources } from '../cloudformation/resources.ts';
+import { RESOURCES } from '../cloudformation/verdicts.ts';
+import { fieldOf } from '../document.ts';
+import type { Unit } from '../plan.ts';
+import type { Service } from './service.ts';
+
+/** The framework generates resources with these ids, and the provider's settings may restrict access to them. */
+const GENERATED_API =
+  /^(?:ApiGateway(?:RestApi$|Resource|Method|Deployment)|HttpApi(?:$|Route|Integration|Stage$))/;
+
+/** Returns the units with what calls them, and the ids of the resources that have been judged. */
+export function readResources(
+  service: Service,
+  name: string,
+  units: readonly Unit[],
+): { readonly units: readonly Unit[]; readonly judged: readonly string[] } {
+  const written = service.resources('Resources');
+  const changed = [...written, ...service.resources('extensions')].map(([id]) => id);
+  // A resource that is merged from several places is only listed, because any of them could restrict it.
+  const isWhole = (id: string): boolean =>
+    changed.indexOf(id) === changed.lastIndexOf(id) &&
+    !service.generatedIds.has(id) &&
+    !GENERATED_API.test(id);
+  const plain = written.filter(([id, { value }]) => isWhole(id) && fieldOf(value, 'Type') !== undefined);
+  const section = service.template.get('Resources');
+  const resources = new Resources(section.with(Object.fromEntries(plain.map(([id, { raw }]) => [id, raw]))), {
+    holds: (condition) => service.holds(section.with(condition)),
+    verdicts: RESOURCES,
+    isSupplement: true,
+  });
+  const draft = new Draft(name, units);
+  readCallers(resources, draft);
+  resources.finish();
+  return { units: draft.units, judged: plain.map(([id]) => id) };
+}
