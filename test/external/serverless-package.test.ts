@@ -107,11 +107,16 @@ async function compare({ service, files, flags = {}, environment = {}, fails }: 
   const packaging = framework.package(directory.path, flags, environment);
   if (fails !== undefined) return await assert.rejects(packaging, { stdout: fails });
   await packaging;
-  assert.deepEqual(
-    planned,
-    await packagedView(directory.path),
-    `${JSON.stringify({ flags, environment })}\n${text}`,
-  );
+  const expected = await packagedView(directory.path);
+  const context = `${JSON.stringify({ flags, environment })}\n${text}`;
+  assert.deepEqual(planned, expected, context);
+
+  // The packaged output deploys too. Its archives hold the installed packages instead of their requirements.
+  const output = join(directory.path, '.serverless');
+  const repacked = await plannedView(output, {}, {}, 'cloudformation-template-update-stack.json');
+  for (const { functions } of [repacked, expected])
+    for (const each of Object.values<Json>(functions)) each.requirements = undefined;
+  assert.deepEqual(repacked, expected, `.serverless of ${context}`);
 }
 
 describe('the plan and the bundles equal the output of "serverless package"', { concurrency: 2 }, () => {

@@ -21,8 +21,9 @@ export async function plannedView(
   directory: string,
   flags: Flags,
   environment: Readonly<Record<string, string>>,
+  file = 'serverless.yml',
 ) {
-  const project = { root: realpathSync(directory), file: 'serverless.yml' };
+  const project = { root: realpathSync(directory), file };
   const read = (path: string) =>
     existsSync(join(directory, path)) ? readFileSync(join(directory, path)) : null;
   const given = {
@@ -44,7 +45,8 @@ export async function plannedView(
   for (const { name, config, code } of plan.functions) {
     assert.ok(code.type === 'path');
     using scratch = directoryWith({});
-    const files = { ...contentsOf(await bundleCode(code, project, scratch.path)) };
+    const bundle = await bundleCode(code, project, scratch.path);
+    const files = { ...(bundle.endsWith('.zip') ? await unzipped(bundle) : contentsOf(bundle)) };
     // Unless a pattern includes it, fsched lists the .env file that the framework would pack.
     if (findings.some(({ path }) => path === '.env')) files['.env'] = String(read('.env'));
     const { AWS_REGION: _, AWS_DEFAULT_REGION: __, ...variables } = config.environment ?? {};
