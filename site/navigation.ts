@@ -50,6 +50,8 @@ export const NAVIGATION: readonly Group[] = [
     Deploying: 'docs/deploying.md',
     'Build, release and exec': 'docs/stages.md',
     Projects: 'docs/projects.md',
+    'SAM, CloudFormation and CDK': 'docs/cloudformation.md',
+    'Serverless Framework': 'docs/serverless.md',
     'Versions and aliases': 'docs/versions.md',
     Handlers: 'docs/handlers.md',
     Runtimes: 'docs/runtimes.md',
