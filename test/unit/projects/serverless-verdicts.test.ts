@@ -223,3 +223,22 @@ test('a directory with a configuration script is refused, unless a file says wha
   assert.doesNotThrow(() => check({ ...script, 'fsched.json': '{}' }));
   assert.doesNotThrow(() => check({ 'serverless.js': 'exports.handler = () => 1;' }));
 });
+
+test('short forms are expanded, and malformed ones are refused', () => {
+  const plan = planOf(
+    serverless(['name: Mixed', 'url: {cors: true}', 'events: [http: {method: get, path: a, cors: true}]']),
+  );
+  assert.equal(plan.functions[0]?.name, 'mixed');
+  assert.deepEqual(plan.functions[0]?.config.url_cors?.allow_origins, ['*']);
+  assert.deepEqual(plan.http?.routes[0]?.preflight?.allowOrigins, ['*']);
+  assert.throws(() => planOf(serverless(['events: [http: GET /a b]'])), refusal(/a method and a path/));
+  assert.throws(() => planOf(serverless(['events: [schedule: {enabled: true}]'])), refusal(/schedule\.rate/));
+  const builtIn = 'frameworkVersion: 4\ncustom: {pythonRequirements: true}';
+  assert.deepEqual(listedIn(serverless(['runtime: python3.13'], [], builtIn)), []);
+});
+
+test("a layer given by ARN is listed, but the Python plugin's layer is not", () => {
+  const layers =
+    'layers: [Ref: PythonRequirementsLambdaLayer, "arn:aws:lambda:us-east-1:111122223333:layer:a:1"]';
+  assert.deepEqual(listedIn(serverless([layers])), ['functions.fn.layers[1]']);
+});
