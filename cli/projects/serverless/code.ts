@@ -24,6 +24,8 @@ export function readCode(service: Service, definition: Section, entry: Entry): C
   if (artifact !== undefined) return { type: 'path', path: artifact, layers, patterns: [] };
   checkGeneratedHandler(service, definition, entry);
   const { reading } = definition;
+  if ((reading.inputs.runtime ?? entry.runtime) === 'go1.x' && !reading.inputs.has(entry.handler))
+    definition.get('handler').refuse(`there is no program ${entry.handler}; compile it for Linux first`);
   const bundled = isBundled(service, definition, entry);
   const layerPaths = service.root
     .get('layers')

@@ -242,3 +242,7 @@ test("a layer given by ARN is listed, but the Python plugin's layer is not", () 
     'layers: [Ref: PythonRequirementsLambdaLayer, "arn:aws:lambda:us-east-1:111122223333:layer:a:1"]';
   assert.deepEqual(listedIn(serverless([layers])), ['functions.fn.layers[1]']);
 });
+
+test('a Go program that has not been compiled is named', () => {
+  assert.throws(() => planOf(serverless(['runtime: go1.x'])), refusal(/no program app\.handler; compile/));
+});
