@@ -64,8 +64,12 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['projects/*'],
   },
   layers: {
-    sources: ['node/runtimes/layers.ts', 'node/worker/isolation/opt-view.ts'],
-    tests: ['runtimes/layers', 'isolation/opt-view'],
+    sources: [
+      'node/runtimes/layers.ts',
+      'node/worker/isolation/opt-view.ts',
+      'node/environments/in-layers.ts',
+    ],
+    tests: ['runtimes/layers', 'isolation/opt-view', 'environments/in-layers'],
   },
   tenancy: {
     sources: ['node/rest/tenancy.ts', 'node/master/access/tenant-service.ts', 'node/state/tenants.ts'],

@@ -1,6 +1,7 @@
 /** Determines the packages to install for a Node function, and the package.json files to give the package manager. */
 import { join } from 'node:path';
 import { findNodeSdk, sdkNotice } from '../aws-sdk.ts';
+import { nodeLayers } from '../in-layers.ts';
 import { type BuildInputs, DependencyError, pick, type Table, tableAt } from '../inputs.ts';
 import { between } from '../members.ts';
 import { addDependency, promote, requireBase } from './additions.ts';
@@ -134,7 +135,7 @@ function isOwnSource({ packages, root, directory }: NodeProject, path: string): 
   );
 }
 
-/** True if no dependencies are declared, or all of them are in the bundle's node_modules. */
+/** True if no dependencies are declared, or all of them are in the bundle's node_modules or its layers. */
 async function hasEverything(inputs: BuildInputs, project: NodeProject, entry: string): Promise<boolean> {
   const { packages, directory, root, members, pnpm } = project;
   const namesIn = (path: string): string[] => {
@@ -146,7 +147,14 @@ async function hasEverything(inputs: BuildInputs, project: NodeProject, entry: s
   // npm makes every workspace member importable without a declared dependency.
   const implied = pnpm === null && packages.size > 1 ? [...members.keys()] : [];
   const names = [namesIn(directory), namesIn(root), implied].find((list) => list.length > 0) ?? [];
-  for (const name of names) if (!(await isVendored(inputs, entry, name))) return false;
+  const isInLayers = await nodeLayers(inputs.files, root);
+  const owner = namesIn(directory).length > 0 ? directory : root;
+  const specs = new Map(dependenciesOf(packages.get(owner) ?? {}).reverse());
+  for (const name of names) {
+    if (await isVendored(inputs, entry, name)) continue;
+    const spec = specs.get(name);
+    if (spec === undefined || members.has(name) || !(await isInLayers(name, spec, owner))) return false;
+  }
   return true;
 }
 

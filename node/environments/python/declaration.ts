@@ -1,7 +1,9 @@
 /** Chooses the file that declares the dependencies of a Python function. */
 import { basename, dirname, join } from 'node:path';
+import type { BundleFiles } from '../../bundle/types.ts';
 import { excludesVersion } from '../../lib/version-range.ts';
 import { findPythonSdk, layerPackages, sdkNotice } from '../aws-sdk.ts';
+import { pythonLayers } from '../in-layers.ts';
 import { ancestorsOf, type BuildInputs, DependencyError, type Table, tableAt } from '../inputs.ts';
 import { applySettings } from './configuration.ts';
 import { type PythonProject, readInlineMetadata, readOtherFormats, readPyproject } from './project.ts';
@@ -33,7 +35,8 @@ export async function readPythonDeclaration(
 ): Promise<PythonDeclaration | null> {
   const project = (await readInlineMetadata(inputs, entry)) ?? (await findProject(inputs, entry));
   const packages = project === null ? [] : packagesOf(project);
-  const isNeeded = project !== null && packages.length > 0 && !isVendored(project, inputs.files.paths, entry);
+  const isNeeded =
+    project !== null && packages.length > 0 && !(await isVendored(project, inputs.files, entry));
   if (project === null) await refuseUnsupported(inputs, entry);
   const sdk = await findUndeclaredSdk(inputs, entry, packages, project?.source ?? 'requirements.txt');
   if (!isNeeded)
@@ -133,32 +136,32 @@ async function readRequirementsFiles(inputs: BuildInputs, directory: string): Pr
 }
 
 /**
- * Whether the bundle already contains the project's requirements, as installed by `pip install --target`. A
+ * Whether the code or its layers already contain the project's requirements, as installed by `pip install --target`. A
  * requirement that has an environment marker need not be present.
  */
-function isVendored(project: PythonProject, paths: readonly string[], entry: string): boolean {
+async function isVendored(project: PythonProject, files: BundleFiles, entry: string): Promise<boolean> {
+  const isInLayers = await pythonLayers(files, project.lockFile);
   const vendored = new Map<string, string>();
-  for (const path of paths.filter((path) => path.endsWith('.dist-info/METADATA'))) {
+  for (const path of files.paths.filter((path) => path.endsWith('.dist-info/METADATA'))) {
     const [name = '', version = ''] = basename(dirname(path), '.dist-info').split('-');
     if ([...VENDOR_DIRECTORIES, dirname(entry)].includes(dirname(dirname(path))))
       vendored.set(normalizeName(name), version);
   }
   const variants = Object.values(project.variants);
-  return (
-    vendored.size > 0 &&
-    variants.some(({ packages }) => {
-      const found = packages.concat(project.uv?.dependencies ?? []).map((line) => {
-        const { name = '', specifier = '', marker = '' } = parseRequirement(line) ?? {};
-        const version = vendored.get(name);
-        if (version !== undefined && !excludesVersion(specifier, version)) return 'present';
-        if (marker !== '') return 'conditional';
-        if (version === undefined || variants.length > 1) return 'missing';
-        // A vendored copy of a package would shadow the installed copy.
-        throw new DependencyError(
-          `${project.source} requires ${name}${specifier}, but the bundle contains ${name} ${version}: update or remove the vendored copy`,
-        );
-      });
-      return found.includes('present') && !found.includes('missing');
-    })
-  );
+  return variants.some(({ packages }) => {
+    const found = packages.concat(project.uv?.dependencies ?? []).map((line) => {
+      const { name = '', specifier = '', marker = '' } = parseRequirement(line) ?? {};
+      const version = vendored.get(name);
+      if (version !== undefined && !excludesVersion(specifier, version)) return 'present';
+      if (version === undefined && isInLayers(name, specifier)) return 'present';
+      // The marker may hold, and then a layer's other version must not be imported.
+      if (marker !== '') return version === undefined && isInLayers(name, null) ? 'missing' : 'conditional';
+      if (version === undefined || variants.length > 1) return 'missing';
+      // A vendored copy of a package would shadow the installed copy.
+      throw new DependencyError(
+        `${project.source} requires ${name}${specifier}, but the bundle contains ${name} ${version}: update or remove the vendored copy`,
+      );
+    });
+    return found.includes('present') && !found.includes('missing');
+  });
 }
