@@ -68,6 +68,14 @@ export function withRecipe(
     request === undefined || /\.(?:zip|jar)$/i.test(path)
       ? artifactRecipe(path, tree)
       : sourceRecipe(planned, path, request, tree, reading);
+  const bootstrap = join(path, 'bootstrap');
+  if (built !== null && config.runtime?.startsWith('provided') && tree.isElf(bootstrap)) {
+    reading.report(
+      `${planned.name} (${built.title})`,
+      `not run, because ${bootstrap} is compiled already and runs as it is; delete it to have the cluster build it`,
+    );
+    return planned;
+  }
   const program =
     config.runtime === GO && tree.has(join(path, config.handler ?? '')) ? config.handler : undefined;
   const recipe = built ?? (program === undefined ? null : bootstrapRecipe(path, program, code.patterns));

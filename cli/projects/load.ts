@@ -1,9 +1,10 @@
 /** Reads a project from the disk, and asks for the values that it lacks. */
-import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { messageOf } from '../exit-codes.ts';
 import type { ProjectFiles } from './bundles.ts';
 import { ProjectError } from './document.ts';
+import { projectTree } from './project-tree.ts';
 import { prompt } from './questions.ts';
 import { type ProjectReading, readProject } from './read-project.ts';
 import type { Inputs } from './reading.ts';
@@ -28,13 +29,14 @@ export async function loadProject(
   const home = root.replace(/\/\.aws-sam\/build$/, '');
   const read = (name: string, maxBytes?: number) =>
     readFile(resolve(name.startsWith('samconfig.') ? home : root, name), maxBytes);
-  const has = (name: string): boolean => existsSync(resolve(root, name));
+  const { has, isElf } = projectTree(root);
   const inputs = {
     ...given,
     file,
     directoryName: basename(home),
     read,
     has,
+    isElf,
     environment: process.env,
     answers,
   };

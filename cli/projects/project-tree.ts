@@ -1,5 +1,5 @@
 /** Read access to the files around a project file, by paths relative to its directory. */
-import { readFileSync, statSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, readSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { decodeText } from '../../node/bundle/text.ts';
 import { orNull } from '../../node/lib/or-null.ts';
@@ -8,12 +8,15 @@ import type { Inputs } from './reading.ts';
 export interface ProjectTree {
   /** Whether there is a file or a directory at `path`. */
   has(path: string): boolean;
+  /** Whether there is a Linux executable at `path`. */
+  isElf(path: string): boolean;
   /** The content of a file, or null if there is none. */
   text(path: string): string | null;
 }
 
-export const treeOf = ({ has, read }: Pick<Inputs, 'has' | 'read'>): ProjectTree => ({
+export const treeOf = ({ has, isElf, read }: Pick<Inputs, 'has' | 'isElf' | 'read'>): ProjectTree => ({
   has,
+  isElf,
   text(path) {
     const bytes = read(path);
     return bytes && decodeText(bytes);
@@ -22,8 +25,20 @@ export const treeOf = ({ has, read }: Pick<Inputs, 'has' | 'read'>): ProjectTree
 
 export const projectTree = (root: string): ProjectTree => ({
   has: (path) => orNull(() => statSync(resolve(root, path))) !== null,
+  isElf: (path) => orNull(() => magicOf(resolve(root, path))) === '\x7fELF',
   text(path) {
     const file = resolve(root, path);
     return orNull(() => (statSync(file).isFile() ? decodeText(readFileSync(file)) : null));
   },
 });
+
+function magicOf(file: string): string | null {
+  if (!statSync(file).isFile()) return null;
+  const [descriptor, magic] = [openSync(file, 'r'), Buffer.alloc(4)];
+  try {
+    readSync(descriptor, magic);
+    return magic.toString('latin1');
+  } finally {
+    closeSync(descriptor);
+  }
+}

@@ -30,6 +30,8 @@ export interface Inputs {
   readonly read: (path: string, maxBytes?: number) => Uint8Array | null;
   /** Whether there is a file or a directory at a path relative to the project file's directory. */
   readonly has: (path: string) => boolean;
+  /** Whether there is a Linux executable at such a path. */
+  readonly isElf: (path: string) => boolean;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly answers: ReadonlyMap<string, Answer>;
   /** Variables that the command line sets for every function. Their values in the file are not needed. */

@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import yauzl from 'yauzl';
 import { bundleCode } from '../../../cli/projects/bundles.ts';
 import { MANIFEST } from '../../../cli/projects/patterns.ts';
+import { projectTree } from '../../../cli/projects/project-tree.ts';
 import { readProject } from '../../../cli/projects/read-project.ts';
 import { LAYERS_DIRECTORY } from '../../../protocols/schema/function.ts';
 import { contentsOf, directoryWith, type Files } from '../../unit/projects/on-disk.ts';
@@ -37,6 +38,7 @@ export async function plannedView(
     ...flags,
     read,
     has: (path) => read(path) !== null,
+    isElf: projectTree(directory).isElf,
     environment,
   });
   assert.deepEqual(questions, []);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { buildSettingOf, bundleCode } from '../../../cli/projects/bundles.ts';
 import type { Plan } from '../../../cli/projects/plan.ts';
+import { projectTree } from '../../../cli/projects/project-tree.ts';
 import { unpack } from '../../../cli/projects/staging.ts';
 import { directoryWith } from '../../builders/directories.ts';
 import { planOf, read, refusal, serverless } from './read.ts';
@@ -54,6 +55,28 @@ test('code that is built already, or that the command line builds, has no recipe
     amend: (each) => ({ ...each, config: { ...each.config, build: 'make' } }),
   });
   assert.equal(recipeIn(plan), undefined);
+});
+
+test('a compiled bootstrap runs as it is, and its build is listed', () => {
+  const sources = { ...MAKEFILE, 'src/go.mod': '', 'src/Cargo.toml': '' };
+  const compiled = { ...sources, 'src/bootstrap': '\x7fELF' };
+  for (const metadata of [
+    '',
+    'BuildMethod: makefile',
+    'BuildMethod: go1.x',
+    'BuildMethod: rust-cargolambda',
+  ]) {
+    const text = template('provided.al2', metadata);
+    assert.equal(built(text, compiled), undefined);
+    assert.match(read(text, { files: compiled }).findings[0]?.effect ?? '', /src\/bootstrap .*; delete it/);
+    assert.ok(built(text, { ...sources, 'src/bootstrap': '#!/bin/sh' }));
+  }
+  assert.ok(built(template('python3.13', 'BuildMethod: makefile'), compiled));
+});
+
+test('a program is recognized by its first bytes', (t) => {
+  const tree = projectTree(directoryWith(t, { 'a/program': '\x7fELF\x02', script: '#!/bin/sh', empty: '' }));
+  assert.deepEqual(['a/program', 'a', 'script', 'empty', 'none'].filter(tree.isElf), ['a/program']);
 });
 
 test('a BuildMethod that cannot run is listed, and each of the BuildProperties has a verdict', () => {

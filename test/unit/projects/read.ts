@@ -23,6 +23,7 @@ export function read(
       return content === undefined ? null : Buffer.from(content);
     },
     has: (path) => [...all.keys()].some((each) => `${each}/`.startsWith(`${path}/`)),
+    isElf: (path) => files[path]?.startsWith('\x7fELF') ?? false,
     environment: {},
     answers: new Map(Object.entries(answers).map(([key, value]) => [key, { value, secret: false }])),
     overridden: new Set(),
