@@ -20,14 +20,17 @@ const recipesOf = ({ layers, recipe }: Steps): Recipe[] => [...layers, recipe].f
 
 export const needsScript = (steps: Steps): boolean => recipesOf(steps).length > 0;
 
+/** Without the last option, a file would be written through an earlier layer's link of the same name. */
+const MERGE = 'cp -Rpf --remove-destination';
+
 /** Builds `sources`, and merges the result into `target`. */
 function step(sources: string, recipe: Recipe | undefined, target: string): string[] {
-  if (recipe === undefined) return [`cp -Rpf ${sources}/. ${target}`];
+  if (recipe === undefined) return [`${MERGE} ${sources}/. ${target}`];
   return [
     `export ARTIFACTS_DIR="$PWD/${sources}.out"`,
     'mkdir "$ARTIFACTS_DIR"',
     ...['(', `cd ${sources}`, recipe.script, ')'],
-    `cp -Rpf "$ARTIFACTS_DIR/." ${target}`,
+    `${MERGE} "$ARTIFACTS_DIR/." ${target}`,
   ];
 }
 

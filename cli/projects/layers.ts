@@ -61,6 +61,7 @@ export async function stageLayer(
   const [source, kept] = [resolve(root, directory), selectedBy(recipe?.patterns ?? [])];
   if (statSync(source).isDirectory())
     return copyInto(source, join(target, subdirectory), {
+      mountedAt: join('/opt', subdirectory),
       excludes: exclusionsOf(
         source,
         layer.patterns ?? [],

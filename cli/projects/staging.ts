@@ -5,15 +5,17 @@ import {
   mkdirSync,
   readdirSync,
   readlinkSync,
+  realpathSync,
   rmSync,
   statSync,
   symlinkSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { basename, dirname, isAbsolute, join, relative } from 'node:path';
+import { basename, dirname, isAbsolute, join, normalize, relative } from 'node:path';
 import { extract } from '../../node/bundle/extract.ts';
 import { archiveFaultOf } from '../../node/bundle/member.ts';
+import { orNull } from '../../node/lib/or-null.ts';
 import { ProjectError } from './document.ts';
 
 export type Excludes = (path: string, isDirectory: boolean) => boolean;
@@ -33,31 +35,52 @@ interface CopyOptions {
   readonly excludes?: Excludes;
   /** Whether an entry that the target already has stays. By default it is replaced. */
   readonly keepsExisting?: boolean;
+  /** The absolute path at which the function sees `source`. A link to a path below it may lead to nothing here. */
+  readonly mountedAt?: string;
 }
+
+/** The source and the linked directories that are being copied, innermost last, each with the path of its copy. */
+type Copies = readonly (readonly [real: string, path: string])[];
 
 /**
  * Merges the directory `source` into `target`. A link that leaves `source` becomes a copy of what it leads to, as when
  * SAM or the Serverless Framework pack it.
  */
-export function copyInto(source: string, target: string, options: CopyOptions = {}, parent = ''): void {
-  mkdirSync(join(target, parent), { recursive: true });
-  for (const entry of readdirSync(join(source, parent), { withFileTypes: true })) {
-    const path = join(parent, entry.name);
-    const [from, to] = [join(source, path), join(target, path)];
-    const link = entry.isSymbolicLink() ? readlinkSync(from) : null;
-    const staysLink = link !== null && !isAbsolute(link) && !/^\.\.(?:\/|$)/.test(join(parent, link));
-    const stats = staysLink ? lstatSync(from) : statSync(from, { throwIfNoEntry: false });
-    if (options.excludes?.(path, stats?.isDirectory() ?? false)) continue;
-    if (stats === undefined) throw new ProjectError(`the link ${from} leads to nothing; remove it`);
-    const existing = lstatSync(to, { throwIfNoEntry: false });
-    if (existing !== undefined && !(existing.isDirectory() && stats.isDirectory())) {
-      if (options.keepsExisting) continue;
-      rmSync(to, { recursive: true });
+export function copyInto(source: string, target: string, options: CopyOptions = {}): void {
+  const visit = (parent: string, copies: Copies): void => {
+    mkdirSync(join(target, parent), { recursive: true });
+    for (const entry of readdirSync(join(source, parent), { withFileTypes: true })) {
+      const path = join(parent, entry.name);
+      const [from, to] = [join(source, path), join(target, path)];
+      const link = entry.isSymbolicLink() ? linkFor(from, parent, copies, options.mountedAt) : null;
+      const stats = link === null ? orNull(() => statSync(from)) : lstatSync(from);
+      if (options.excludes?.(path, stats?.isDirectory() ?? false)) continue;
+      if (stats === null) throw new ProjectError(`the link ${from} leads to nothing; remove it`);
+      const existing = lstatSync(to, { throwIfNoEntry: false });
+      if (existing !== undefined && !(existing.isDirectory() && stats.isDirectory())) {
+        if (options.keepsExisting) continue;
+        rmSync(to, { recursive: true });
+      }
+      if (link !== null) symlinkSync(link, to);
+      else if (!stats.isDirectory()) copyFile(from, to);
+      else visit(path, entry.isSymbolicLink() ? [...copies, [realpathSync(from), path]] : copies);
     }
-    if (staysLink) symlinkSync(link, to);
-    else if (stats.isDirectory()) copyInto(source, target, options, path);
-    else copyFile(from, to);
-  }
+  };
+  visit('.', [[realpathSync(source), '.']]);
+}
+
+/** Returns the target for the copy of a link in the directory `parent`, or null if the link must be followed. */
+function linkFor(from: string, parent: string, copies: Copies, mountedAt: string | undefined): string | null {
+  const link = readlinkSync(from);
+  const linkTo = (path: string): string => relative(join('/', parent), join('/', path)) || '.';
+  const inCopy = relative(copies.at(-1)?.[1] ?? '.', parent);
+  if (!isAbsolute(link) && !/^\.\.(?:\/|$)/.test(join(inCopy, link))) return link;
+  const real = orNull(() => realpathSync(from));
+  if (real === null && mountedAt !== undefined && normalize(link).startsWith(`${mountedAt}/`))
+    return linkTo(relative(mountedAt, link));
+  // Following a link to a directory that is being copied would never end.
+  const copy = copies.find(([each]) => each === real);
+  return copy === undefined ? null : linkTo(copy[1]);
 }
 
 export function copyFile(from: string, to: string): void {

@@ -74,6 +74,45 @@ test('layers are merged apart from the code, and a later one replaces files and 
   );
 });
 
+test('a link gives the same content as in the sources, also in a linked directory, a cycle or /opt', async (t) => {
+  const root = directoryWith(t, {
+    ...{ 'src/app.py': 'own', 'one/lib/conf': 'wrong', 'one/lib/a.so.1': 'library' },
+    ...{ 'shared/conf': 'right', 'shared/a/file': 'a', 'shared/b/file': 'b' },
+  });
+  const links = {
+    'one/lib/a': '../../shared/a',
+    'one/lib/a.so': '/opt/lib/a.so.1',
+    'shared/a/conf': '../conf',
+    'shared/a/b': '../b',
+    'shared/b/a': '../a',
+  };
+  for (const [path, target] of Object.entries(links)) symlinkSync(target, join(root, path));
+  assert.deepEqual(await bundled(t, root, 'src', [layer('one')]), {
+    ...{
+      'app.py': 'own',
+      '/opt/lib/conf': 'wrong',
+      '/opt/lib/a.so': 'library',
+      '/opt/lib/a.so.1': 'library',
+    },
+    ...{ '/opt/lib/a/conf': 'right', '/opt/lib/a/file': 'a', '/opt/lib/a/b/file': 'b' },
+  });
+  symlinkSync('../../none', join(root, 'one/lib/broken'));
+  await assert.rejects(bundled(t, root, 'src', [layer('one')]), /broken leads to nothing/);
+});
+
+test("a built layer replaces an earlier layer's link, and leaves the link's target alone", async (t) => {
+  const root = directoryWith(t, {
+    ...{ 'src/app.py': 'own', 'one/a.1': 'one' },
+    'two/Makefile': 'build-L:\n\techo two > $(ARTIFACTS_DIR)/a',
+  });
+  symlinkSync('a.1', join(root, 'one/a'));
+  assert.deepEqual(await bundled(t, root, 'src', [layer('one'), layer('two', 'makefile')]), {
+    'app.py': 'own',
+    '/opt/a': 'two',
+    '/opt/a.1': 'one',
+  });
+});
+
 test('code and layers may be archives, which lose no file, and the code may be a jar', async (t) => {
   const root = directoryWith(t, { 'src/.env': 'own', 'one/bin/.env': 'one', 'app.jar': 'jar' });
   for (const name of ['src', 'one']) pack(root, name);
