@@ -3,6 +3,7 @@ import { readJson } from '../../protocols/input/text.ts';
 import { explain, isValid } from '../../protocols/schema/check.ts';
 import { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { RouteSet, routeSetProblem } from '../../protocols/schema/route-set.ts';
+import { RuntimeName } from '../../protocols/schema/runtime-version.ts';
 import { DEFAULT_TENANT } from '../../protocols/schema/tenant.ts';
 import { withRecipe } from './builds.ts';
 import { fieldOf, ProjectError } from './document.ts';
@@ -89,9 +90,14 @@ function checkPlan({ name, functions, schedules, http }: Plan, file: string): vo
     const twice = names.find((each, index) => names.indexOf(each) < index);
     if (twice !== undefined) throw new ProjectError(`two ${kind} would be named ${twice}; rename one`);
   }
-  for (const { name, config } of functions)
+  for (const { name, config } of functions) {
+    if (config.runtime !== undefined && !isValid(RuntimeName, config.runtime))
+      throw new ProjectError(
+        `${name}: fsched has no runtime ${config.runtime}; correct it, or replace it with --runtime, such as python3.13, nodejs22.x, java21 or provided.al2023`,
+      );
     if (!isValid(FunctionConfig, config))
       throw new ProjectError(`${name}: ${explain(FunctionConfig, config)}`);
+  }
   if (http === null) return;
   const routeSet: unknown = { ...http, name, tenant: DEFAULT_TENANT, updatedAtMs: 0 };
   const problem = isValid(RouteSet, routeSet) ? routeSetProblem(http) : explain(RouteSet, routeSet);

@@ -221,6 +221,7 @@ test("a SAM template is refused if ignoring an unsupported feature would change 
   for (const [template, message] of [
     [sam(['ImageUri: a.example/b', 'ImageConfig: {EntryPoint: [x]}']), /EntryPoint/],
     [sam(['ReservedConcurrentExecutions: 0']), /0 disables/],
+    [sam([]).replace('python3.13', 'JAVA_VERSION'), /no runtime JAVA_VERSION.*--runtime/],
     [sam([], 'Transform: [AWS::Serverless-2016-10-31, MyMacro]'), /MyMacro/],
     [sam(['Fn::Transform: {Name: AWS::Include}']), /Fn::Transform/],
     [sam([`Events: {A: ${route}, B: ${route}}`]), /match the same requests/],
