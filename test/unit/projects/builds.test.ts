@@ -106,7 +106,7 @@ test('a program that is compiled for go1.x becomes the bootstrap', () => {
     [recipeIn(plan)?.title, plan.functions[0]?.config.runtime],
     ['hello as bootstrap', 'provided.al2023'],
   );
-  assert.throws(() => planOf(built), refusal(/"runtime" must be/));
+  assert.throws(() => planOf(built), refusal(/no runtime go1.x/));
 });
 
 test('a Cargo build gets its workspace and local packages, without the local target directory', () => {
