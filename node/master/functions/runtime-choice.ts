@@ -9,7 +9,7 @@ import {
 } from '../../../protocols/schema/runtime-version.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
 import { platformOn } from '../../lib/interpreter-choice.ts';
-import { isSpecifier } from '../../lib/version-range.ts';
+import { excludesVersion, isSpecifier } from '../../lib/version-range.ts';
 import { LANGUAGES } from '../../runtimes/registry.ts';
 import type { VersionRule } from '../../runtimes/types.ts';
 
@@ -81,9 +81,19 @@ export function checkOffered(
   const offered = nodes
     .flatMap((node) => node.interpreters ?? [])
     .flatMap(({ runtime, version }) => (runtime === requirement.runtime ? [version] : []));
-  const lowest = /(?:==|>=|~=)(\d+(?:\.\d+)?)/.exec(requirement.versions)?.[1] ?? 'VERSION';
+  const bounds = [...requirement.versions.matchAll(/(?:==|>=?|~=)(\d+(?:\.\d+)?)/g)].map(
+    ([, bound = '']) => bound,
+  );
+  const fits = (bound: string): boolean =>
+    [`${bound}.0`, `${bound}.999`].some((version) => !excludesVersion(requirement.versions, version));
+  const lowest = bounds.find(fits) ?? 'VERSION';
   const has =
     offered.length === 0 ? `no node has ${title}` : `the nodes have ${[...new Set(offered)].join(', ')}`;
+  if (rules.length > 1 && bounds.length > 1 && !bounds.some(fits))
+    return fail({
+      code: 'UNPROCESSABLE',
+      message: `${subject}, and no version meets them all; ${has}, so change one of them, for example with --runtime`,
+    });
   const other = offered.length === 0 ? '' : ', or ask for a version that they have';
   return fail({
     code: 'UNPROCESSABLE',

@@ -117,6 +117,18 @@ describe('the versions that a function accepts', () => {
     for (const value of ['pyproject.toml', '3.11.2', 'uv python install 3.13'])
       assert.ok(refused.error.message.includes(value));
   });
+
+  test('the version to install meets every rule, and none is named if the rules contradict each other', () => {
+    const messageFor = (...ranges: string[]) => {
+      const rules = ranges.map((versions) => ({ versions, source: 'a file' }));
+      const requirement = { runtime: 'python', versions: ranges.join(',') } as const;
+      const refused = checkOffered({ requirement, rules }, [nodeWith('3.11.2')]);
+      return refused.ok ? '' : refused.error.message;
+    };
+    assert.match(messageFor('>=3.9', '==3.13.*'), /uv python install 3\.13/);
+    assert.match(messageFor('==3.13.*', '>=3.13.2'), /uv python install 3\.13/);
+    assert.match(messageFor('==3.12.*', '>=3.13'), /no version meets them all.*--runtime$/);
+  });
 });
 
 test('a Java handler is found in a jar, a zip or a Maven project', async () => {
