@@ -48,14 +48,21 @@ function readAssembly(inputs: Inputs): Packaged | null {
 
 function readService(inputs: Inputs): Packaged | null {
   if (!inputs.file.startsWith('cloudformation-template-')) return null;
-  const service = fieldOf(load(inputs, 'serverless-state.json'), 'service');
+  const state = load(inputs, 'serverless-state.json');
+  const service = fieldOf(state, 'service');
   if (service === undefined) return null;
-  const owners = [
-    service,
-    ...['functions', 'layers'].flatMap((key) => Object.values(mappingAt(service, key))),
-  ];
+  // The framework writes an object once, and then its path, such as {"$ref": "$[\"service\"][\"layers\"]"}.
+  const child = (parent: Data, key: string): Data => {
+    const value = fieldOf(parent, key);
+    const path = textAt(value, '$ref')?.slice(3, -2).split('"]["');
+    return path === undefined ? value : path.reduce(fieldOf, state);
+  };
+  const owners = ['functions', 'layers'].flatMap((key) => {
+    const all = child(service, key);
+    return Object.keys(isMapping(all) ? all : {}).map((name) => child(all, name));
+  });
   // An artifact that the service built itself stays where it is, relative to the service's directory.
-  const prebuilt = owners.flatMap((each) => textAt(each, 'package.artifact') ?? []);
+  const prebuilt = [service, ...owners].flatMap((each) => textAt(child(each, 'package'), 'artifact') ?? []);
   return {
     stackName: `${textAt(service, 'service')}-${textAt(service, 'provider.stage')}`,
     region: textAt(service, 'provider.region'),

@@ -71,7 +71,8 @@ test('the output of serverless package gives the name, the region and the archiv
   const service = {
     service: 'store',
     provider: { stage: 'live', region: 'eu-west-1' },
-    functions: { b: { package: { artifact: 'target/b.jar' } } },
+    initialServerlessConfig: { functions: { b: { package: { artifact: 'target/b.jar' } } } },
+    functions: { $ref: '$["service"]["initialServerlessConfig"]["functions"]' },
   };
   const files = { 'serverless-state.json': json({ service }), 'a.zip': '', '../target/b.jar': '' };
   const text = template({
