@@ -83,30 +83,35 @@ const negated = (glob: string): string => (glob.startsWith('!') ? glob.slice(1) 
 const layersOf = (service: Service, definition: Section): Section =>
   definition.get('layers').raw ? definition.get('layers') : service.provider.get('layers');
 
-/** Whether an item names the Lambda Web Adapter. The ARN of any other layer is not asked for. */
-const isAdapter = (layers: Section, item: Data): boolean =>
-  isAdapterLayer(item) ||
-  (typeof item === 'string' && isAdapterLayer(layers.reading.unasked(() => layers.with(item).value)));
-
-export function hasAdapterLayer(service: Service, definition: Section): boolean {
-  const layers = layersOf(service, definition);
-  const items = service.variables.expand(layers.raw);
-  return isList(items) && items.some((item) => isAdapter(layers, item));
+/** Returns the items of `layers`, after variables and `Fn::If`. The ARN of a layer is not asked for. */
+function itemsOf(service: Service, layers: Section): Data[] {
+  const { reading } = layers;
+  const chosen = (written: Data): Data => {
+    const data = reading.unasked(() => service.variables.expand(written)) ?? written;
+    const branches = fieldOf(data, 'Fn::If');
+    if (!isList(branches)) return data;
+    return reading.step(() => chosen(branches[service.holds(layers.with(branches[0])) ? 1 : 2]));
+  };
+  const items = chosen(service.variables.expand(layers.raw));
+  return (isList(items) ? items : [items]).map(chosen);
 }
+
+export const hasAdapterLayer = (service: Service, definition: Section): boolean =>
+  itemsOf(service, layersOf(service, definition)).some(isAdapterLayer);
 
 /**
  * Reads a function's layers. A `Ref` to a layer is read as written, because resolving the `Ref` would prompt the user
  * for the layer's ARN.
  */
 function readLayers(service: Service, layers: Section): Layer[] {
-  const items = service.variables.expand(layers.raw);
   const local = service.root.get('layers').entries();
-  return (isList(items) ? items : []).flatMap((item, index) => {
-    const id = fieldOf(item, 'Ref');
+  return itemsOf(service, layers).flatMap((item, index) => {
+    const id = service.variables.expand(fieldOf(item, 'Ref'));
+    if (item == null || id === 'AWS::NoValue') return [];
     const [, layer] = local.find(([key]) => `${logicalNameOf(key)}LambdaLayer` === id) ?? [];
     if (layer === undefined) {
       // The layer of serverless-python-requirements holds the dependencies, which fsched installs anyway.
-      if (id !== 'PythonRequirementsLambdaLayer' && !isAdapter(layers, item))
+      if (id !== 'PythonRequirementsLambdaLayer' && !isAdapterLayer(item))
         layers.reading.report(`${layers.path}[${index}]`, EFFECTS.layer);
       return [];
     }

@@ -243,6 +243,27 @@ test("a layer given by ARN is listed, but the Python plugin's layer is not", () 
   assert.deepEqual(listedIn(serverless([layers])), ['functions.fn.layers[1]']);
 });
 
+test('a local layer is found through variables and Fn::If', () => {
+  const rest = `layers: {a: {path: a}, b: {path: b}}
+custom: {layer: {Ref: ALambdaLayer}, id: BLambdaLayer}
+resources: {Conditions: {Never: !Equals [a, b]}}`;
+  const cases = {
+    '["${self:custom.layer}", Ref: "${self:custom.id}"]': ['a', 'b'],
+    '[!If [Never, !Ref ALambdaLayer, !Ref BLambdaLayer]]': ['b'],
+    '[!If [Never, !Ref ALambdaLayer, !Ref "AWS::NoValue"]]': [],
+    '!If [Never, [], [!Ref ALambdaLayer]]': ['a'],
+  };
+  for (const [layers, expected] of Object.entries(cases)) {
+    const text = serverless([`layers: ${layers}`], [], rest);
+    assert.deepEqual(
+      planOf(text).functions[0]?.code.layers.map(({ path }) => path),
+      expected,
+    );
+    assert.deepEqual(listedIn(text), []);
+  }
+  assert.deepEqual(listedIn(serverless(['layers: ["${ssm:/arn}"]'])), ['functions.fn.layers[0]']);
+});
+
 test('a Go program that has not been compiled is named', () => {
   assert.throws(() => planOf(serverless(['runtime: go1.x'])), refusal(/no program app\.handler; compile/));
 });
