@@ -34,6 +34,8 @@ test("a Makefile is run for its BuildMethod, or for a custom runtime if it has t
   const other = { 'src/Makefile': 'all:' };
   assert.equal(built(template('python3.13', 'BuildMethod: makefile'), other), 'make build-Fn in src');
   assert.equal(built(template('python3.13'), MAKEFILE), undefined);
+  const above = template('python3.13', 'BuildMethod: makefile, ProjectRootDirectory: all');
+  assert.equal(built(above, { 'all/Makefile': '' }), 'make build-Fn in all');
   for (const text of ['build-Fn:', 'build-%:', 'include rules.mk'])
     assert.equal(built(template('provided.al2'), { 'src/Makefile': text }), 'make build-Fn in src');
   for (const text of ['all:', 'include rules.mk'])

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { readFileSync, symlinkSync } from 'node:fs';
+import { readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import {
@@ -9,6 +9,7 @@ import {
   bundleCode,
   inspectCode,
 } from '../../../cli/projects/bundles.ts';
+import { buildOf, stageLayer } from '../../../cli/projects/layers.ts';
 import type { Layer } from '../../../cli/projects/plan.ts';
 import { unpack } from '../../../cli/projects/staging.ts';
 import { openBundleFiles } from '../../../node/bundle/files.ts';
@@ -40,7 +41,7 @@ async function bundled(
   const tree = join(scratch, 'tree');
   await unpack(archive, tree);
   const build = buildSettingOf(code, project, options);
-  if (build !== undefined) execFileSync('sh', ['-c', build], { cwd: tree });
+  if (build !== undefined) execFileSync('sh', ['-c', build], { cwd: tree, stdio: 'pipe' });
   const { paths } = await openBundleFiles(tree);
   return Object.fromEntries(
     paths.map((each) => [
@@ -148,7 +149,25 @@ test("a layer's Makefile is run in its turn, and before the function's own build
     x: 'flag',
   });
   const withSettings = directoryWith(t, { ...files, 'src/fsched.json': '{"build": "echo file > x"}' });
-  assert.equal((await bundled(t, withSettings, 'src', layers)).x, 'file');
+  const { x, 'app.py': code } = await bundled(t, withSettings, 'src', layers);
+  assert.deepEqual([x, code], ['file', 'own']);
+});
+
+test("a layer's failed build fails the command, also if the function has its own", async (t) => {
+  const root = directoryWith(t, { 'src/app.py': '', 'one/Makefile': 'build-L:\n\t@exit 1' });
+  for (const options of [{}, { build: 'true' }])
+    await assert.rejects(bundled(t, root, 'src', [layer('one', 'makefile')], options), /Command failed/);
+});
+
+test("a Node layer's sources go to nodejs, and its build gets no local node_modules", async (t) => {
+  const root = directoryWith(t, {
+    ...{ 'src/app.js': 'own', 'plain/a.js': 'a' },
+    ...{ 'built/nodejs/package.json': '{}', 'built/nodejs/node_modules/stale/index.js': '' },
+  });
+  assert.equal((await bundled(t, root, 'src', [layer('plain', 'nodejs22.x')]))['/opt/nodejs/a.js'], 'a');
+  const [built, target] = [layer('built', 'nodejs22.x'), directoryWith(t)];
+  await stageLayer(built, buildOf(built, root), { root, target, scratch: join(target, 'scratch') });
+  assert.deepEqual(readdirSync(target), ['package.json']);
 });
 
 test('below feature level 5, packages are copied into the code and requirements are merged', async (t) => {

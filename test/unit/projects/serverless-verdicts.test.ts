@@ -264,6 +264,26 @@ resources: {Conditions: {Never: !Equals [a, b]}}`;
   assert.deepEqual(listedIn(serverless(['layers: ["${ssm:/arn}"]'])), ['functions.fn.layers[0]']);
 });
 
+test("a function has the provider's layers unless it lists its own", () => {
+  const layersWith = (...lines: string[]) =>
+    planOf(serverless(lines, ['layers: [Ref: ALambdaLayer]'], 'layers: {a: {path: a}}')).functions[0]?.code
+      .layers;
+  assert.deepEqual([layersWith()?.length, layersWith('layers: []')?.length], [1, 0]);
+});
+
+test('an extension takes precedence over an entry of Resources', () => {
+  const url = (type: string) => `{FnLambdaFunctionUrl: {Properties: {AuthType: ${type}}}}`;
+  const rest = `resources: {Resources: ${url('NONE')}, extensions: ${url('AWS_IAM')}}`;
+  assert.equal(planOf(serverless(['url: true'], [], rest)).functions[0]?.config.url, 'token');
+});
+
+test('a REST API whose default endpoint is disabled is not public', () => {
+  for (const api of ['{endpoint: {disable: true}}', '{disableDefaultEndpoint: true}']) {
+    const plan = planOf(serverless(['events: [http: GET /a]'], [`apiGateway: ${api}`]));
+    assert.equal(plan.http?.routes[0]?.access, 'token');
+  }
+});
+
 test('a Go program that has not been compiled is named', () => {
   assert.throws(() => planOf(serverless(['runtime: go1.x'])), refusal(/no program app\.handler; compile/));
 });

@@ -36,6 +36,13 @@ test("the adapter's handler becomes the command of a server, with the adapter's 
   assert.match(both.serve ?? '', / PORT=3000;/);
 });
 
+test("the adapter's variables count also if they are secret", () => {
+  const plan = planOf(template(SCRIPT, WRAPPER), {
+    amend: (each) => ({ ...each, secretEnvironment: { PORT: '3000' } }),
+  });
+  assert.equal(plan.functions[0]?.config.port, 3000);
+});
+
 test('a custom runtime starts its bootstrap, and otherwise its handler', () => {
   const custom = (handler: string) => `Runtime: provided.al2023, Handler: ${handler}, ${LAYER}`;
   assert.equal(configOf(custom('bootstrap')).runtime, undefined);

@@ -1,8 +1,13 @@
 import assert from 'node:assert/strict';
+import { symlinkSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { layerPackages } from '../../../node/environments/aws-sdk.ts';
 import { packageDirectories, withLayerPaths } from '../../../node/runtimes/layers.ts';
 import { detectBootstrap } from '../../../node/runtimes/provided/detect.ts';
+import { lambdaLayersStep } from '../../../node/worker/workspace/lambda-layers.ts';
+import type { Plan } from '../../../node/worker/workspace/step.ts';
+import { directoryWith } from '../../builders/directories.ts';
 import { bundleOf, detect } from '../environments/detection.ts';
 
 test("a layer's packages for the interpreter's version come first, and those for other versions last", () => {
@@ -33,6 +38,20 @@ test("a layer's programs and libraries come after the function's", () => {
     PATH: '/opt/bin',
     TZ: ':UTC',
   });
+});
+
+test('only a real directory is mounted, because the mount of a link would follow it on the node', async (t) => {
+  async function mountsOf(code: string) {
+    const request = { order: { deployment: { handler: null } } };
+    const services = { isolator: { nodePaths: () => [] } };
+    const plan = { access: { bundles: { code } } } as Plan;
+    await lambdaLayersStep(request as never, services as never)?.prepare(plan);
+    return plan.access.opt?.map(({ path }) => path);
+  }
+  assert.deepEqual(await mountsOf(directoryWith(t, { '.fsched-layers/a': '' })), ['/opt']);
+  const linked = directoryWith(t, { 'other/a': '' });
+  symlinkSync('other', join(linked, '.fsched-layers'));
+  assert.equal(await mountsOf(linked), undefined);
 });
 
 test("a layer's bootstrap starts only if the code has none", async () => {
