@@ -21,6 +21,8 @@ export interface Scope {
   readonly section: (name: string) => Data;
   /** Resolves the file format's own variables, before any intrinsic function is evaluated. */
   readonly expand?: (data: Data) => Data;
+  /** The local path of the object that a tool would upload to S3 under this key. */
+  readonly artifact?: ((key: string) => string | undefined) | undefined;
 }
 
 const DYNAMIC_REFERENCE = /\{\{resolve:((ssm|ssm-secure|secretsmanager):[^{}]+)\}\}/g;
@@ -125,8 +127,10 @@ export class Intrinsics {
   #include(transform: Data): Data {
     const name = this.#settled(fieldOf(transform, 'Name'));
     if (name !== 'AWS::Include') throw new ProjectError(`the macro ${name} runs only in CloudFormation`);
-    const location = this.#evaluate(fieldOf(fieldOf(transform, 'Parameters'), 'Location'));
-    if (typeof location !== 'string' || location.startsWith('s3://'))
+    const written = fieldOf(fieldOf(transform, 'Parameters'), 'Location');
+    const key = this.#reading.unasked(() => this.#objectKey(this.#evaluate(written)));
+    const location = key === undefined ? this.#evaluate(written) : this.#scope.artifact?.(key);
+    if (typeof location !== 'string')
       throw new ProjectError('the included file is in S3; download it, and give its path');
     if (!this.#included.has(location)) {
       const bytes = this.#reading.inputs.read(this.#reading.settled(location));
@@ -134,6 +138,12 @@ export class Intrinsics {
       this.#included.set(location, parseYaml(bytes, location, '1.1'));
     }
     return this.#included.get(location);
+  }
+
+  /** The key in an s3:// URL or in a mapping of `Bucket` and `Key`. Undefined for a local path. */
+  #objectKey(location: Data): string | undefined {
+    if (typeof location === 'string') return /^s3:\/\/[^/]*\/?(.*)/s.exec(location)?.[1];
+    return this.#text(fieldOf(location, 'Key') ?? '');
   }
 
   #truth(written: Data): boolean {

@@ -20,7 +20,9 @@ const MAX_BYTES = 64 * 1024 ** 2;
 export const readPackaged = (inputs: Inputs): Packaged | null => readAssembly(inputs) ?? readService(inputs);
 
 function readAssembly(inputs: Inputs): Packaged | null {
-  if (!inputs.has('cdk.out') && !inputs.has('../cdk.out')) return null;
+  // A handwritten template may lie beside an application's cdk.out directory.
+  const isSynthesized = inputs.file.endsWith('.template.json') && inputs.has('manifest.json');
+  if (!isSynthesized || !(inputs.has('cdk.out') || inputs.has('../cdk.out'))) return null;
   const artifacts = Object.entries(mappingAt(load(inputs, 'manifest.json'), 'artifacts'));
   const [id, stack] =
     artifacts.find(([, each]) => textAt(each, 'properties.templateFile') === inputs.file) ?? [];
@@ -61,10 +63,13 @@ function readService(inputs: Inputs): Packaged | null {
     const all = child(service, key);
     return Object.keys(isMapping(all) ? all : {}).map((name) => child(all, name));
   });
+  // `provider.stage` ignores --stage. The directory in the bucket, PREFIX/SERVICE/STAGE/TIME, has the packaged stage.
+  const stage =
+    textAt(state, 'package.artifactDirectoryName')?.split('/').at(-2) ?? textAt(service, 'provider.stage');
   // An artifact that the service built itself stays where it is, relative to the service's directory.
   const prebuilt = [service, ...owners].flatMap((each) => textAt(child(each, 'package'), 'artifact') ?? []);
   return {
-    stackName: `${textAt(service, 'service')}-${textAt(service, 'provider.stage')}`,
+    stackName: `${textAt(service, 'service')}-${stage}`,
     region: textAt(service, 'provider.region'),
     artifact: (key) => {
       const name = posix.basename(key);

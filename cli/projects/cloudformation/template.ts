@@ -1,5 +1,5 @@
 /** A CloudFormation template with its references resolved on demand. */
-import { type Data, fieldOf } from '../document.ts';
+import { type Data, fieldOf, ProjectError } from '../document.ts';
 import { Intrinsics } from '../intrinsics.ts';
 import { labelOf } from '../lambda-parts.ts';
 import type { Reading } from '../reading.ts';
@@ -47,6 +47,7 @@ export class Template {
     const intrinsics = new Intrinsics(reading, {
       reference: (name) => resolveReference(name, stack, reading),
       section: (name) => fieldOf(document, name),
+      artifact: options.packaged?.artifact,
     });
     this.root = new Section(document, '', reading, intrinsics.resolve);
     const section = this.root.get('Resources');
@@ -87,6 +88,8 @@ export class Template {
 
   /** A version stands for the version that is being deployed, which is also the function's newest. */
   #ownReference(id: string, attribute: string | undefined): string | undefined {
+    // The constructor gets here if a reference stands in the place of a resource.
+    if (this.resources === undefined) throw new ProjectError('expected a mapping of keys to values');
     const type = this.resources.typeOf(id);
     const properties = this.resources.properties(id);
     if (type === ALIAS || type === VERSION) {

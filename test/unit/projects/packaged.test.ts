@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { projectFileOf } from '../../../cli/projects/detect.ts';
 import { directoryWith } from '../../builders/directories.ts';
 import { planOf, read } from './read.ts';
-import { lambda, ref, resource, template } from './templates.ts';
+import { lambda, ref, resource, routesOf, template, uri } from './templates.ts';
 
 const json = JSON.stringify;
 const inS3 = (S3Key: string, rest: object = {}) => lambda({ Code: { S3Bucket: ref('Bucket'), S3Key } }, rest);
@@ -82,6 +82,48 @@ test('the output of serverless package gives the name, the region and the archiv
   const plan = planOf(text, { file: 'cloudformation-template-update-stack.json', files });
   assert.deepEqual([plan.name, pathsOf(plan)], ['store-live', ['a.zip', '../target/b.jar']]);
   assert.equal(plan.functions[0]?.config.environment?.AWS_REGION, 'eu-west-1');
+});
+
+test('the project has the stage that serverless package was given, not the one in the file', () => {
+  const state = {
+    service: { service: 'store', provider: { stage: 'dev' } },
+    package: { artifactDirectoryName: 'team/sls/store/live/1798315012724-2026-12-26T19:56:52.724Z' },
+  };
+  const options = {
+    file: 'cloudformation-template-update-stack.json',
+    files: { 'serverless-state.json': json(state) },
+  };
+  assert.equal(planOf(template({ A: lambda() }), options).name, 'store-live');
+});
+
+test('a handwritten template beside a CDK application keeps its name, and its .env stays private', () => {
+  const text = template({ A: lambda({ Code: 'src' }) });
+  for (const file of ['template.yaml', 'own.template.json'])
+    for (const marker of ['cdk.out/manifest.json', '../cdk.out/manifest.json']) {
+      const { name, functions } = planOf(text, { file, files: { [marker]: '{}' } });
+      assert.deepEqual([name, Object(functions[0]?.code).patterns], ['shop', []]);
+    }
+});
+
+test('an OpenAPI definition that is an asset of the assembly is read from there', () => {
+  const { file, files } = assembly('aws://unknown-account/unknown-region');
+  const integration = { type: 'aws_proxy', uri: uri('Fn.Arn') };
+  const definition = json({ paths: { '/a': { get: { 'x-amazon-apigateway-integration': integration } } } });
+  const options = { file, files: { ...files, 'asset.a': definition } };
+  const bucket = `cdk-\${AWS::AccountId}`;
+  const included = (key: string) => ({
+    Body: {
+      'Fn::Transform': {
+        Name: 'AWS::Include',
+        Parameters: { Location: { 'Fn::Sub': `s3://${bucket}/${key}` } },
+      },
+    },
+  });
+  const routesWith = (api: object) =>
+    routesOf(template({ Fn: lambda(), Api: resource('ApiGateway::RestApi', api) }), options);
+  for (const api of [included('a.zip'), { BodyS3Location: { Bucket: { 'Fn::Sub': bucket }, Key: 'a.zip' } }])
+    assert.deepEqual(routesWith(api), ['GET /a store-prod-fn public 1.0']);
+  assert.deepEqual(routesWith(included('elsewhere.yaml')), []);
 });
 
 test('the output directory of either tool stands for its template', (t) => {
