@@ -162,9 +162,13 @@ export function assemble(name: string, units: readonly Unit[], reading: Reading)
     ...(!isShared && defined({ preflight: api.cors })),
   }));
   const types = [...new Set(apis.flatMap((api) => api.binaryMediaTypes ?? []))];
+  const stage = apis.find((api) => api.stage)?.stage;
+  for (const { api, payload } of planned)
+    if (payload === '1.0' && (api.stage ?? stage) !== stage)
+      reading.report(`${api.path} (stage)`, `a project has one stage, so requestContext.stage is ${stage}`);
   const shared = defined({
     cors: isShared ? cors : undefined,
-    stage: apis.find((api) => api.stage)?.stage,
+    stage,
     stageVariables: mergeStageVariables(apis, reading),
     binaryMediaTypes: types.length === 0 ? undefined : types,
   });

@@ -5,6 +5,7 @@ import { isHostLabel } from '../../../protocols/schema/function-url.ts';
 import { EFFECTS, readCors } from '../lambda-parts.ts';
 import { defined, type PlannedFunction } from '../plan.ts';
 import type { Section } from '../section.ts';
+import { hasValue } from '../verdicts.ts';
 import type { Draft } from './draft.ts';
 import type { Resources } from './resources.ts';
 import { ALIAS, URL_CONFIG, VERSION } from './template.ts';
@@ -86,6 +87,8 @@ const allowsAnyone = (resources: Resources, draft: Draft, { name }: PlannedFunct
     const permission = resources.properties(id);
     return (
       permission.get('Principal').raw === '*' &&
+      permission.get('FunctionUrlAuthType').raw !== 'AWS_IAM' &&
+      !['PrincipalOrgID', 'SourceAccount', 'SourceArn'].some((key) => hasValue(permission.get(key))) &&
       /^lambda:(?:InvokeFunctionUrl|Invoke\*|\*)$/.test(permission.get('Action').required()) &&
       draft.target(permission.get('FunctionName'))?.planned.name === name &&
       resources.use(id) !== undefined

@@ -3,13 +3,14 @@
  * it: every authorizer, key, policy or firewall that fsched cannot enforce makes it require a token instead.
  */
 import type { Cors } from '../../../protocols/schema/cors.ts';
-import type { Route } from '../../../protocols/schema/route-set.ts';
+import { type Route, routeKeyOf } from '../../../protocols/schema/route-set.ts';
 import { isMapping } from '../document.ts';
 import { EFFECTS, readCorsList } from '../lambda-parts.ts';
 import { type Api, defined } from '../plan.ts';
 import type { Section } from '../section.ts';
 import { hasValue } from '../verdicts.ts';
 import type { Draft } from './draft.ts';
+import { fallbackOf } from './fallback.ts';
 import type { Resources } from './resources.ts';
 
 export type Integration =
@@ -43,12 +44,24 @@ export const NOT_SERVED = {
 
 export function addRoutes(resources: Resources, draft: Draft, gateway: Gateway): void {
   const { api, operations } = gateway;
-  for (const { method, path, place, integration, restrictions, isEssential } of operations) {
-    if (integration.type === 'foreign' || integration.type === 'other')
-      place.report(NOT_SERVED[integration.type]);
+  const open = operations.filter(
+    (each) =>
+      each.integration.type === 'function' && gateway.restrictions.length + each.restrictions.length === 0,
+  );
+  for (const operation of operations) {
+    const { method, path, place, restrictions, isEssential } = operation;
+    const { type } = operation.integration;
+    const isLeftOut = type === 'foreign' || type === 'other';
+    if (isLeftOut) place.report(NOT_SERVED[type]);
+    // Leaving a restricted route out must not hand its requests to a public one.
+    const fallback = isLeftOut && restrictions.length > 0 ? fallbackOf(operation, open) : undefined;
+    const { integration } = fallback ?? operation;
     if (integration.type !== 'function') continue;
     const guards = [...gateway.restrictions, ...restrictions];
-    for (const guard of guards) guard.report(EFFECTS.token);
+    const effect = fallback
+      ? `${routeKeyOf(operation)} goes to the function of ${routeKeyOf(fallback)} instead, and needs an fsched token`
+      : EFFECTS.token;
+    for (const guard of guards) guard.report(effect);
     const [preflight = gateway.preflight] = operations.flatMap((other) =>
       other.path === path && other.integration.type === 'preflight' ? [other.integration.cors] : [],
     );

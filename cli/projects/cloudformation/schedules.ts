@@ -9,10 +9,14 @@ type Timing = Omit<PlannedSchedule, 'name' | 'functionName'>;
 
 /** Reads a schedule's time and state from `properties`, and its event from `target`. */
 export function readTiming(properties: Section, expression: Section, target: Section): Timing {
+  const input = target.get('Input');
+  const event = readInput(input);
+  if (JSON.stringify(event ?? null).includes('<aws.scheduler.'))
+    input.report('attributes such as <aws.scheduler.scheduled-time> are sent as written, not replaced');
   return {
     cron: readCron(expression),
     timezone: properties.get('ScheduleExpressionTimezone').settled() ?? 'UTC',
-    event: readInput(target.get('Input')),
+    event,
     paused: properties.get('Enabled').flag() === false || properties.get('State').settled() === 'DISABLED',
   };
 }

@@ -37,6 +37,13 @@ export function readTemplate(document: Data, reading: Reading): Plan {
     functions.flatMap((each) => each.apiEvents),
   );
   readCallers(resources, draft);
+  const [nested] = resources.ofType(/^AWS::(?:CloudFormation::Stack|Serverless::Application)$/);
+  if (nested !== undefined && draft.units.length === 0 && reading.questions.size === 0)
+    resources
+      .get(nested)
+      .refuse(
+        'a nested stack is not deployed, and this template has no functions; deploy the template of the nested stack',
+      );
   resources.finish();
   judge(root, SAM_SECTIONS);
   return assemble(template.name, draft.units, reading);

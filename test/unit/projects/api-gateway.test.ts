@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { fallbackOf } from '../../../cli/projects/cloudformation/fallback.ts';
+import type { Route } from '../../../protocols/schema/route-set.ts';
 import { planOf, refusal } from './read.ts';
 import {
   arn,
@@ -213,6 +215,10 @@ test("an OpenAPI definition's operations become routes, with the definition's se
     'GET /a shop-fn token 2.0',
     'PUT /a shop-fn public 1.0',
     'GET /b shop-fn token 2.0',
+    // These three are left out, and must not fall through to the public default route.
+    'PUT /b shop-fn token 2.0',
+    'GET /c shop-fn token 2.0',
+    'PUT /c shop-fn token 2.0',
     'ANY $default shop-fn public 2.0',
   ];
   const withApi = (api: object) => template({ Fn: lambda(), Api: resource('ApiGatewayV2::Api', api) });
@@ -368,4 +374,63 @@ test("an event's Auth is listed only where SAM ignores it", () => {
   assert.deepEqual(listedIn(samApi(api, { A: event() })), [guard]);
   const relaxed = samApi(api, { A: event({ Auth: { Authorizer: 'NONE' } }) });
   assert.deepEqual(listedIn(relaxed), [guard, 'Fn.Events.A.Properties.Auth.Authorizer']);
+});
+
+test('a restricted route that is left out does not fall through to a public one', () => {
+  const mapped = { Integration: { Type: 'AWS', Uri: uri('Fn.Arn') } };
+  const textWith = (item: object, wide: object = {}) =>
+    rest({
+      Proxy: part(ROOT, '{proxy+}'),
+      Wide: method({ ResourceId: ref('Proxy'), HttpMethod: 'ANY', ...wide }),
+      Get: method({ ...mapped, ...item }),
+    });
+  const iam = { AuthorizationType: 'AWS_IAM' };
+  assert.deepEqual(routesOf(textWith(iam)), [
+    'ANY /{proxy+} shop-fn public 1.0',
+    'GET /items/{id} shop-fn token 1.0',
+  ]);
+  assert.deepEqual(listedIn(textWith(iam)), ['Get', 'Get.AuthorizationType']);
+  assert.deepEqual(routesOf(textWith({})), ['ANY /{proxy+} shop-fn public 1.0']);
+  assert.deepEqual(routesOf(textWith(iam, iam)), ['ANY /{proxy+} shop-fn token 1.0']);
+});
+
+test('the fallback of a route shares requests with it, and is wider', () => {
+  const keyOf = (text: string) => {
+    const [method, path] = text.split(' ');
+    return { method: method as Route['method'], path: path ?? '' };
+  };
+  const cases = [
+    ['GET /a', 'ANY $default', true],
+    ['GET /a', 'ANY /a', true],
+    ['GET /a', 'GET /{id}', true],
+    ['ANY /a/b', 'POST /{proxy+}', true],
+    ['GET /a/{id}', 'GET /a/{proxy+}', true],
+    ['GET /a/{proxy+}', 'GET /{x}/b/c', true],
+    ['ANY $default', 'ANY /{proxy+}', false],
+    ['ANY /a', 'GET /a', false],
+    ['GET /a', 'POST /{id}', false],
+    ['GET /', 'ANY /{proxy+}', false],
+    ['GET /a/b', 'ANY /{id}', false],
+    ['GET /a/b', 'ANY /c/{proxy+}', false],
+    ['GET /a/{proxy+}', 'GET /a/b', false],
+  ] as const;
+  for (const [missing, other, expected] of cases)
+    assert.equal(fallbackOf(keyOf(missing), [keyOf(other)]) !== undefined, expected, `${missing}, ${other}`);
+  const routes = ['ANY $default', 'ANY /{proxy+}', 'ANY /a/{proxy+}'].map(keyOf);
+  assert.equal(fallbackOf(keyOf('GET /a/b'), routes), routes[2]);
+});
+
+test("a second API's stage name is listed, because events have the first one's", () => {
+  const api = (StageName: string) => resource('Serverless::Api', { StageName });
+  const event = (id: string) => ({
+    Type: 'Api',
+    Properties: { Path: `/${id}`, Method: 'get', RestApiId: ref(id) },
+  });
+  const textWith = (second: string) =>
+    template({
+      A: api('one'),
+      B: api(second),
+      Fn: samFunction({ Events: { A: event('A'), B: event('B') } }),
+    });
+  assert.deepEqual([listedIn(textWith('one')), listedIn(textWith('two'))], [[], ['B (stage)']]);
 });

@@ -309,3 +309,49 @@ test('resources that only serve AWS itself are not listed', () => {
   };
   assert.deepEqual(listedIn(template({ Fn: lambda(), ...others })), ['T']);
 });
+
+test('a permission for everyone that has a condition does not make a URL public', () => {
+  const accessWith = (condition: object) =>
+    planOf(
+      template({
+        Fn: lambda(),
+        Url: resource('Lambda::Url', { TargetFunctionArn: ref('Fn'), AuthType: 'NONE' }),
+        Allow: resource('Lambda::Permission', {
+          FunctionName: ref('Fn'),
+          Action: 'lambda:InvokeFunctionUrl',
+          Principal: '*',
+          ...condition,
+        }),
+      }),
+    ).functions[0]?.config.url;
+  assert.equal(accessWith({ FunctionUrlAuthType: 'NONE' }), 'public');
+  for (const condition of [
+    { FunctionUrlAuthType: 'AWS_IAM' },
+    { PrincipalOrgID: 'o-1' },
+    { SourceAccount: ref('AWS::AccountId') },
+    { SourceArn: 'arn:aws:s3:::a' },
+  ])
+    assert.equal(accessWith(condition), 'token', JSON.stringify(condition));
+});
+
+test("Scheduler's context attributes in an event are listed", () => {
+  const Target = { Arn: arn('Fn'), Input: '{"at": "<aws.scheduler.scheduled-time>"}' };
+  const Hourly = resource('Scheduler::Schedule', { ScheduleExpression: 'rate(1 hour)', Target });
+  assert.deepEqual(listedIn(template({ Fn: lambda(), Hourly })), ['Hourly.Target.Input']);
+});
+
+test('a template whose functions are all in nested stacks says so', () => {
+  const Inner = resource('CloudFormation::Stack', { TemplateURL: 'inner.yaml' });
+  assert.throws(
+    () => planOf(template({ Inner })),
+    refusal(/^Inner: .*deploy the template of the nested stack/),
+  );
+  assert.deepEqual(listedIn(template({ Inner, Fn: lambda() })), ['Inner']);
+});
+
+test('a resource that is only a reference is refused', () => {
+  assert.throws(
+    () => planOf(template({ Odd: ref('Fn'), Fn: lambda() })),
+    refusal(/^Odd: expected a mapping/),
+  );
+});
