@@ -434,3 +434,22 @@ test("a second API's stage name is listed, because events have the first one's",
     });
   assert.deepEqual([listedIn(textWith('one')), listedIn(textWith('two'))], [[], ['B (stage)']]);
 });
+
+test("a route has its own API's restrictions, and not those of another API", () => {
+  const route = (id: string) =>
+    resource('ApiGatewayV2::Route', { ApiId: ref(id), RouteKey: `GET /${id}`, Target: ref('Proxy') });
+  const text = template({
+    Fn: lambda(),
+    Open: resource('ApiGatewayV2::Api'),
+    Closed: resource('ApiGatewayV2::Api', { DisableExecuteApiEndpoint: true }),
+    Proxy: resource('ApiGatewayV2::Integration', { IntegrationType: 'AWS_PROXY', IntegrationUri: arn('Fn') }),
+    A: route('Open'),
+    B: route('Closed'),
+  });
+  assert.deepEqual(routesOf(text), ['GET /Open shop-fn public 2.0', 'GET /Closed shop-fn token 2.0']);
+});
+
+test('IAM authorization at the top of a definition protects every operation', () => {
+  const Body = { 'x-amazon-apigateway-auth': { type: 'AWS_IAM' }, paths: { '/a': { get: operation() } } };
+  assert.deepEqual(routesOf(rest({}, { Body })), ['GET /a shop-fn token 1.0']);
+});

@@ -315,13 +315,8 @@ test('a permission for everyone that has a condition does not make a URL public'
     planOf(
       template({
         Fn: lambda(),
-        Url: resource('Lambda::Url', { TargetFunctionArn: ref('Fn'), AuthType: 'NONE' }),
-        Allow: resource('Lambda::Permission', {
-          FunctionName: ref('Fn'),
-          Action: 'lambda:InvokeFunctionUrl',
-          Principal: '*',
-          ...condition,
-        }),
+        Url: url(),
+        Allow: permission(condition),
       }),
     ).functions[0]?.config.url;
   assert.equal(accessWith({ FunctionUrlAuthType: 'NONE' }), 'public');
@@ -354,4 +349,13 @@ test('a resource that is only a reference is refused', () => {
     () => planOf(template({ Odd: ref('Fn'), Fn: lambda() })),
     refusal(/^Odd: expected a mapping/),
   );
+});
+
+test('a target with another alias or a version number is listed, and never gets the alias of the project', () => {
+  for (const qualifier of ['beta', '7']) {
+    const Targets = [{ Arn: { 'Fn::Sub': `\${Fn.Arn}:${qualifier}` } }];
+    const Rule = resource('Events::Rule', { ScheduleExpression: 'rate(1 hour)', Targets });
+    const text = template({ Fn: lambda(), V: VERSION, Live: alias(), Rule });
+    assert.deepEqual([planOf(text).schedules, listedIn(text)], [[], ['Rule']]);
+  }
 });

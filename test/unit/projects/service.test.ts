@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Prepared } from '../../../node/master/functions/deploy-types.ts';
+import { RouteService } from '../../../node/master/functions/route-service.ts';
 import { ProjectService } from '../../../node/master/projects/project-service.ts';
 import type { ProjectRequest } from '../../../node/master/projects/types.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
@@ -216,4 +217,19 @@ test('stage variables need feature level 5', async () => {
   const { service, stateStore } = setUp(5);
   assert.equal((await service.deploy(request)).ok, true);
   assert.deepEqual(stateStore.routeSets.named(OWNER)?.stageVariables, { a: 'b' });
+});
+
+test('a route set of its own also needs feature level 5 for stage variables', async () => {
+  const putAt = async (level: number) => {
+    const { service, stateStore, apply } = setUp(level);
+    await service.deploy(requestOf('1'));
+    const routes = new RouteService({
+      stateStore,
+      clock: new FakeClock(),
+      statusCache: { get: () => undefined },
+      propose: async (command) => succeed(apply(command)),
+    });
+    return (await routes.put({ ...OWNER, routes: [ROUTE], stageVariables: { a: 'b' } })).ok;
+  };
+  assert.deepEqual([await putAt(4), await putAt(5)], [false, true]);
 });

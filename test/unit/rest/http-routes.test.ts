@@ -50,7 +50,7 @@ async function start(set: Partial<RouteSet>, settings: Task['settings'] = {}) {
   backend.routeSet = ({ name, tenant }) => (name === 'shop' ? aRouteSet({ ...set, tenant }) : undefined);
   const rest = await startRest({ functionUrls: { host: '127.0.0.1', port: 0, domain: 'fn.test' } }, backend);
   const ask = (line: string, headers = {}, body?: Uint8Array | string) => {
-    const [, method, name = '', path] = /^(\w+) ([\w.]+)(.*)$/.exec(line) ?? [];
+    const [, method, name = '', path] = /^(\w+) ([\w.-]+)(.*)$/.exec(line) ?? [];
     return requestUrl(`${rest.server.functionUrls?.replace('*', name)}${path}`, headers, body, method);
   };
   const returning = (line: string, value: unknown, headers = {}) =>
@@ -325,4 +325,21 @@ test('a URL with url_alias calls that alias, and never the newest version in its
   await using without = await start({}, { urlAlias: 'deleted' });
   assert.equal((await without.ask('GET url/')).status, 502);
   assert.deepEqual([rest.called, without.called], [['url@live'], []]);
+});
+
+test("with url_alias, the newest version decides who may call, and an alias's own URL keeps its alias", async () => {
+  await using rest = await start({});
+  const resolve: Invoker['resolve'] = async (name) => {
+    const [, qualifier] = name.split('@');
+    if (name !== 'url' && qualifier === undefined) return fail({ code: 'NOT_FOUND', message: '' });
+    const url = qualifier === undefined ? 'token' : 'public';
+    const task: Task = { ...aTask('t'), name, settings: { url, urlAlias: 'live' } };
+    return succeed({ ...task, ...(qualifier && { selection: { qualifier, versions: [task], url } }) });
+  };
+  Object.assign(rest.backend.invoker, { resolve });
+  assert.deepEqual(
+    [(await rest.ask('GET url/')).status, (await rest.ask('GET url--beta/')).status],
+    [401, 200],
+  );
+  assert.deepEqual(rest.called, ['url@beta']);
 });

@@ -114,3 +114,11 @@ test("Lambda's operations warn of the query keys that they do not read", async (
     );
   }
 });
+
+test('probes and scrapers, which often add a query, are never refused for it', async () => {
+  await using rest = await startRest();
+  for (const path of ['/', '/healthz', '/livez', '/readyz', '/metrics', '/openapi.json']) {
+    const [plain, extended] = [await rest.call('GET', path), await rest.call('GET', `${path}?typo=1`)];
+    assert.deepEqual([extended.status, warningOf(extended)], [plain.status, WARNING], path);
+  }
+});

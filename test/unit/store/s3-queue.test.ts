@@ -1,16 +1,20 @@
 /** The real AWS SDK against a store on loopback that holds back its responses. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { createServer } from 'node:http';
+import { readFileSync } from 'node:fs';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
+import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { systemRandom } from '../../../node/os/adapters.ts';
 import { Bucket, MAX_DOWNLOADS } from '../../../node/store/blobs/bucket.ts';
 import { formatName } from '../../../node/store/blobs/object-names.ts';
 import { connectS3 } from '../../../node/store/blobs/object-store.ts';
 import { BucketCounters } from '../../../node/store/blobs/statistics.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
+import { Authority, noCertificates } from '../../support/certificates.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
@@ -29,12 +33,23 @@ function useDummyKeys(t: TestContext): void {
   });
 }
 
+/** Returns a server's key and certificate, which this process trusts until the test ends. */
+function trustedKeys(t: TestContext) {
+  using authority = new Authority();
+  const { keyFile, certFile } = authority.issue();
+  const before = getCACertificates();
+  setDefaultCACertificates([authority.ca]);
+  t.after(() => setDefaultCACertificates(before));
+  return { key: readFileSync(keyFile), cert: readFileSync(certFile) };
+}
+
 /** Every blob exists and has two bytes. A download or deletion stays unfinished until `release` is called. */
-async function slowStore(t: TestContext) {
+async function slowStore(t: TestContext, scheme: 'http' | 'https' = 'http') {
   useDummyKeys(t);
   const released = Promise.withResolvers<void>();
   const store = { held: 0, hasMarker: true, release: released.resolve };
-  const server = createServer(async (request, response) => {
+  const server = scheme === 'https' ? createTlsServer(trustedKeys(t)) : createServer();
+  server.on('request', async (request: IncomingMessage, response: ServerResponse) => {
     const { pathname, searchParams } = new URL(request.url ?? '', 'http://store');
     await buffer(request);
     const [, sha256] = /^own\/(\w+)\.$/.exec(searchParams.get('prefix') ?? '') ?? [];
@@ -51,7 +66,7 @@ async function slowStore(t: TestContext) {
     response.end(request.method === 'GET' ? 'b' : '');
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const endpoint = `${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const bucket = new Bucket(
     { url: 's3://bucket', namespace: 'own', endpoint, region: 'us-east-1' },
     {
@@ -85,14 +100,17 @@ test('slow downloads queue, while uploads and the health check go on', async (t)
   assert.deepEqual([store.held, bucket.health.warning], [HASHES.length, null]);
 });
 
-test("no request waits for one of the SDK's sockets, where waiting would count as a timeout", async (t) => {
-  const { store, bucket, assertUsable } = await slowStore(t);
-  const deletions = HASHES.map((key) => bucket.use('delete', (s3) => s3.delete(key)));
-  await eventually('all requests', () => store.held === HASHES.length);
-  await assertUsable();
-  store.release();
-  assert.ok((await Promise.all(deletions)).every(({ ok }) => ok));
-});
+for (const scheme of ['http', 'https'] as const)
+  test(`no ${scheme} request waits for one of the SDK's sockets, where waiting would count as a timeout`, {
+    skip: scheme === 'https' && noCertificates,
+  }, async (t) => {
+    const { store, bucket, assertUsable } = await slowStore(t, scheme);
+    const deletions = HASHES.map((key) => bucket.use('delete', (s3) => s3.delete(key)));
+    await eventually('all requests', () => store.held === HASHES.length);
+    await assertUsable();
+    store.release();
+    assert.ok((await Promise.all(deletions)).every(({ ok }) => ok));
+  });
 
 test('during a known outage, a download fails without waiting for its turn', async (t) => {
   const { store, bucket } = await slowStore(t);

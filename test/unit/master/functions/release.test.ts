@@ -3,11 +3,13 @@ import { test } from 'node:test';
 import { nextBatch } from '../../../../node/master/archive/batch.ts';
 import { describeCommand } from '../../../../node/master/functions/command-service.ts';
 import { MAX_PROCFILE_BYTES, withProcfile } from '../../../../node/master/functions/procfile.ts';
+import { stageSpec } from '../../../../node/master/functions/stage-spec.ts';
+import { systemRandom } from '../../../../node/os/adapters.ts';
 import type { FunctionConfig } from '../../../../protocols/schema/function-config.ts';
 import { secretVariable } from '../../../../protocols/schema/secret.ts';
 import { memberOf } from '../../../builders/entities.ts';
 import { eventually } from '../../../support/eventually.ts';
-import { settled } from '../../../support/fake-clock.ts';
+import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { TASK } from '../../state/fixtures.ts';
 import { WORKER } from './deploy-fixture.ts';
 import { setUpStages } from './stages-fixture.ts';
@@ -224,4 +226,14 @@ test("functions of the same name in two tenants share no release command and no 
     const run = await functions.exec({ task, argv: ['ls'], idempotencyKey: 'same', timeLimitMs: null });
     assert.equal(run.ok && run.value.spec.taskId, task.id);
   }
+});
+
+test('the run of a stage names its function only when every member keeps that field', () => {
+  const nameAt = (featureLevel: number) =>
+    stageSpec(TASK, 'build', 1000, {
+      stateStore: { featureLevel },
+      clock: new FakeClock(),
+      random: systemRandom,
+    }).functionName;
+  assert.deepEqual([nameAt(4), nameAt(5)], [undefined, TASK.name]);
 });
