@@ -17,6 +17,9 @@ const NODE_MANIFEST = /^nodejs\/(?:node\d+\/)?node_modules\/((?:@[^/]+\/)?[^/]+)
 /** An entry of uv.lock, poetry.lock, pdm.lock or pylock.toml. */
 const PYTHON_PIN = /^name = "([^"\n]+)"\r?\nversion = "([^"\n]+)"/gm;
 
+/** Any other entry is a start script. It may run a package's programs, and only installed ones are on PATH. */
+const isModule = (entry: string): boolean => /\.(?:py|[cm]?[jt]sx?)$/.test(entry);
+
 const inLayers = ({ paths }: BundleFiles): string[] =>
   paths.flatMap((path) =>
     path.startsWith(`${LAYERS_DIRECTORY}/`) ? path.slice(LAYERS_DIRECTORY.length + 1) : [],
@@ -36,6 +39,7 @@ async function jsonAt(files: BundleFiles, path: string): Promise<Table> {
  */
 export async function pythonLayers(
   files: BundleFiles,
+  entry: string,
   lockFile: string | undefined,
 ): Promise<(name: string, specifier: string | null) => boolean> {
   const paths = new Set(inLayers(files));
@@ -44,14 +48,16 @@ export async function pythonLayers(
     .map((path) => {
       const [name = '', version = ''] = basename(dirname(path), '.dist-info').split('-');
       const isFromUrl = paths.has(join(dirname(path), 'direct_url.json'));
-      return { name: normalizeName(name), version, isFromUrl };
+      const hasPrograms = paths.has(join(dirname(path), 'entry_points.txt'));
+      return { name: normalizeName(name), version, isFromUrl, hasPrograms };
     });
   const byName = Map.groupBy(copies, ({ name }) => name);
   const lock = lockFile === undefined || copies.length === 0 ? '' : await textAt(files, lockFile);
   const pins = Map.groupBy(lock.matchAll(PYTHON_PIN), ([, name = '']) => normalizeName(name));
   return (name, specifier) =>
-    byName.get(name)?.every(({ version, isFromUrl }) => {
+    byName.get(name)?.every(({ version, isFromUrl, hasPrograms }) => {
       if (specifier === null) return true;
+      if (hasPrograms && !isModule(entry)) return false;
       if (specifier.startsWith('@')) return isFromUrl;
       const isLocked = pins.get(name)?.some(([, , pinned]) => pinned === version) ?? true;
       // A pre-release is compared by its release, and an exact requirement by its text.
@@ -69,6 +75,7 @@ export async function pythonLayers(
  */
 export async function nodeLayers(
   files: BundleFiles,
+  entry: string,
   root: string,
 ): Promise<(name: string, spec: string, directory: string) => Promise<boolean>> {
   const manifests = inLayers(files).filter((path) => NODE_MANIFEST.test(path));
@@ -84,7 +91,8 @@ export async function nodeLayers(
     if (local !== undefined) return join(directory, local).startsWith('../');
     const locked = tableAt(lock, 'packages', `node_modules/${name}`).version;
     for (const path of copies) {
-      const { version } = await jsonAt(files, join(LAYERS_DIRECTORY, path));
+      const { version, bin } = await jsonAt(files, join(LAYERS_DIRECTORY, path));
+      if (bin !== undefined && !isModule(entry)) return false;
       // A URL or a tag has no version to compare, but the layer may have been installed from the same one.
       const isSame = /^[a-z]/i.test(spec) && declared[name] === spec;
       const matches = isSame || ['', '*'].includes(spec) || satisfies(String(version), spec);

@@ -147,7 +147,7 @@ async function hasEverything(inputs: BuildInputs, project: NodeProject, entry: s
   // npm makes every workspace member importable without a declared dependency.
   const implied = pnpm === null && packages.size > 1 ? [...members.keys()] : [];
   const names = [namesIn(directory), namesIn(root), implied].find((list) => list.length > 0) ?? [];
-  const isInLayers = await nodeLayers(inputs.files, root);
+  const isInLayers = await nodeLayers(inputs.files, entry, root);
   const owner = namesIn(directory).length > 0 ? directory : root;
   const specs = new Map(dependenciesOf(packages.get(owner) ?? {}).reverse());
   for (const name of names) {

@@ -140,7 +140,7 @@ async function readRequirementsFiles(inputs: BuildInputs, directory: string): Pr
  * requirement that has an environment marker need not be present.
  */
 async function isVendored(project: PythonProject, files: BundleFiles, entry: string): Promise<boolean> {
-  const isInLayers = await pythonLayers(files, project.lockFile);
+  const isInLayers = await pythonLayers(files, entry, project.lockFile);
   const vendored = new Map<string, string>();
   for (const path of files.paths.filter((path) => path.endsWith('.dist-info/METADATA'))) {
     const [name = '', version = ''] = basename(dirname(path), '.dist-info').split('-');

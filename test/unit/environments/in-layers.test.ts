@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { detect } from './detection.ts';
+import { detectDependencies } from '../../../node/environments/detect.ts';
+import { bundleOf, detect } from './detection.ts';
 
 type Files = Record<string, string>;
 
@@ -73,4 +74,20 @@ test("a layer's package must have the locked version", async () => {
   };
   assert.equal(await needsBuild({ ...node, ...module('a', '1.1.0') }), false);
   assert.equal(await needsBuild({ ...node, ...module('a', '1.0.0') }), true);
+});
+
+test('a package with programs is installed for a start script, which may run them', async () => {
+  const files = bundleOf({
+    ...{ 'requirements.txt': 'a', ...wheel('a-1'), ...wheel('a-1', 'python', 'entry_points.txt') },
+    'package.json': '{"dependencies": {"a": "1"}}',
+    '.fsched-layers/nodejs/node_modules/a/package.json': '{"version": "1.0.0", "bin": "a.js"}',
+  });
+  for (const [runtime, source] of [
+    ['python', 'app.py'],
+    ['node', 'app.mjs'],
+  ] as const)
+    for (const entry of [source, 'run.sh']) {
+      const found = await detectDependencies(files, { runtime, entry });
+      assert.equal(found.ok && found.value !== null, entry === 'run.sh', entry);
+    }
 });
