@@ -30,11 +30,16 @@ export function readApis(resources: Resources, draft: Draft): void {
     resources.each(type, (id, properties) => new ApiReader(resources, draft, id, properties).read());
 }
 
+/** Returns the plain methods or routes that are added to one of SAM's APIs. */
+export const attachedTo = (resources: Resources, draft: Draft, id: string): Operation[] =>
+  new ApiReader(resources, draft, id, resources.properties(id)).attached();
+
 class ApiReader {
   readonly #resources: Resources;
   readonly #draft: Draft;
   readonly #id: string;
   readonly #properties: Section;
+  readonly #type: string;
   readonly #isRest: boolean;
 
   constructor(resources: Resources, draft: Draft, id: string, properties: Section) {
@@ -42,7 +47,8 @@ class ApiReader {
     this.#draft = draft;
     this.#id = id;
     this.#properties = properties;
-    this.#isRest = resources.typeOf(id) === REST_API;
+    this.#type = resources.typeOf(id) ?? '';
+    this.#isRest = this.#type === REST_API || this.#type === 'AWS::Serverless::Api';
   }
 
   read(): string | null {
@@ -59,12 +65,7 @@ class ApiReader {
     const operations = [
       ...(definition?.operations ?? []).map((each) => ({ ...each, integration: each.integration ?? OTHER })),
       ...this.#quickCreate(),
-      ...this.#parts(isRest ? 'AWS::ApiGateway::Method' : 'AWS::ApiGatewayV2::Route').flatMap((part) => {
-        const operation = isRest ? this.#method(part.properties) : this.#route(part.properties);
-        const { type } = operation.integration;
-        if (type === 'foreign' || type === 'other') resources.leaveOut(part.id, NOT_SERVED[type]);
-        return operation;
-      }),
+      ...this.attached(),
     ];
     const cors = properties.get('CorsConfiguration');
     const api = {
@@ -82,12 +83,30 @@ class ApiReader {
     return null;
   }
 
+  /** The operations that are resources of their own. */
+  attached(): Operation[] {
+    const resources = this.#resources;
+    const operations: Operation[] = [];
+    for (const id of this.#owned(this.#isRest ? 'AWS::ApiGateway::Method' : 'AWS::ApiGatewayV2::Route'))
+      resources.read(id, (properties) => {
+        const operation = this.#isRest ? this.#method(properties) : this.#route(properties);
+        const { type } = operation.integration;
+        operations.push(operation);
+        return type === 'foreign' || type === 'other' ? NOT_SERVED[type] : null;
+      });
+    return operations;
+  }
+
+  #owned(type: string): string[] {
+    const resources = this.#resources;
+    const ownerOf = (id: string) => resources.properties(id).get(this.#isRest ? 'RestApiId' : 'ApiId').raw;
+    return resources.ofType(type).filter((id) => resources.idIn(ownerOf(id), this.#type) === this.#id);
+  }
+
   /** The resources of a type that belong to this API, and whose conditions hold. */
   #parts(type: string): { readonly id: string; readonly properties: Section }[] {
-    const resources = this.#resources;
-    return resources.ofType(type).flatMap((id) => {
-      const owner = resources.properties(id).get(this.#isRest ? 'RestApiId' : 'ApiId');
-      const properties = resources.idIn(owner.raw, REST_API, HTTP_API) === this.#id && resources.use(id);
+    return this.#owned(type).flatMap((id) => {
+      const properties = this.#resources.use(id);
       return properties ? [{ id, properties }] : [];
     });
   }
@@ -134,7 +153,7 @@ class ApiReader {
 
   #pathOf(reference: Section): string {
     const resources = this.#resources;
-    const id = resources.idIn(reference.raw, RESOURCE, REST_API);
+    const id = resources.idIn(reference.raw, RESOURCE, this.#type);
     if (id === this.#id) return '';
     const resource = (id && resources.use(id)) || reference.refuse('expected a resource of this template');
     return reference.reading.step(

@@ -31,9 +31,13 @@ export function readPlainFunctions(template: Template): Unit[] {
   return units;
 }
 
-/** Adds aliases, URLs, routes and schedules to the functions of `draft`, whichever format defined these. */
-export function readCallers(resources: Resources, draft: Draft): void {
+/**
+ * Adds aliases, URLs, routes and schedules to the functions of `draft`, whichever format defined these.
+ * @param readOwnRoutes adds the format's own routes, which may call an alias, and take precedence over plain ones
+ */
+export function readCallers(resources: Resources, draft: Draft, readOwnRoutes?: () => void): void {
   readAliases(resources, draft);
+  readOwnRoutes?.();
   readUrls(resources, draft);
   readApis(resources, draft);
   readSchedules(resources, draft);

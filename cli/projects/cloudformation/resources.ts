@@ -67,19 +67,22 @@ export class Resources {
   }
 
   /**
-   * Calls `read` for each plain resource of a type whose condition holds. `read` returns the effect of leaving the
-   * resource out, or null if it is deployed.
+   * Calls `read` for a plain resource, if its condition holds. `read` returns the effect of leaving the resource out, or
+   * null if it is deployed.
    */
+  read(id: string, read: (properties: Section) => string | null): void {
+    this.tolerate(
+      () => {
+        const properties = this.use(id);
+        const effect = properties && read(properties);
+        if (effect) this.leaveOut(id, effect);
+      },
+      (effect) => this.leaveOut(id, effect),
+    );
+  }
+
   each(type: string, read: (id: string, properties: Section) => string | null): void {
-    for (const id of this.ofType(type))
-      this.tolerate(
-        () => {
-          const properties = this.use(id);
-          const effect = properties && read(id, properties);
-          if (effect) this.leaveOut(id, effect);
-        },
-        (effect) => this.leaveOut(id, effect),
-      );
+    for (const id of this.ofType(type)) this.read(id, (properties) => read(id, properties));
   }
 
   /** Calls `read`. In a supplement, a refusal or a missing value goes to `list` instead of stopping the deploy. */

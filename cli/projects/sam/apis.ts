@@ -2,7 +2,7 @@
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { DEFAULT_ROUTE } from '../../../protocols/schema/route-set.ts';
 import { CORS_KEYS } from '../cloudformation/aliases.ts';
-import { HTTP_API, REST_API } from '../cloudformation/apis.ts';
+import { attachedTo, HTTP_API, REST_API } from '../cloudformation/apis.ts';
 import type { Draft } from '../cloudformation/draft.ts';
 import {
   addRoutes,
@@ -119,7 +119,12 @@ function readApi(resources: Resources, draft: Draft, id: string, events: readonl
   };
   const preflight = isRest ? readRestCors(properties.get('Cors')) : undefined;
   if (events.length === 0) resources.requireAnswers(api);
-  addRoutes(resources, draft, { api, restrictions, preflight, operations });
+  addRoutes(resources, draft, {
+    api,
+    restrictions,
+    preflight,
+    operations: [...operations, ...attachedTo(resources, draft, id)],
+  });
 }
 
 interface Combined {

@@ -31,12 +31,8 @@ export function readTemplate(document: Data, reading: Reading): Plan {
     .ofType(SAM_FUNCTION)
     .flatMap((id) => reading.attempt(() => resources.use(id) && readSamFunction(template, id)) ?? []);
   const draft = new Draft(template.name, [...functions, ...readPlainFunctions(template)]);
-  readSamApis(
-    resources,
-    draft,
-    functions.flatMap((each) => each.apiEvents),
-  );
-  readCallers(resources, draft);
+  const events = functions.flatMap((each) => each.apiEvents);
+  readCallers(resources, draft, () => readSamApis(resources, draft, events));
   const [nested] = resources.ofType(/^AWS::(?:CloudFormation::Stack|Serverless::Application)$/);
   if (nested !== undefined && draft.units.length === 0 && reading.questions.size === 0)
     resources

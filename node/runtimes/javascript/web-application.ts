@@ -7,8 +7,8 @@ import { outlineNode } from './outline.ts';
 
 const EXPORTED = /\b(?:module\.exports ?=|exports\.default ?=|export default|export =) ?(?=(.{1,255}))/g;
 const NAME = /^([\w$]{1,64})(?![\w$]| ?[(.]| ?=>)/;
-/** Matches a call of Express, also as TypeScript compiles it, or an instance of a class, which cannot be called. */
-const APPLICATION = /^(?:express\(|\(0, ?express_\d\.default\)\(|new )/;
+/** Matches a call of Express, also as TypeScript compiles it, or a new application of another framework. */
+const APPLICATION = /^(?:express\(|\(0, ?express_\d\.default\)\(|new (?:Koa|Hono)\b)/;
 /** Matches the start of a request listener or of a Fastify plugin. A handler's second parameter is its context. */
 const LISTENER =
   /^(?:async ?)?(?:function ?[\w$]{0,64} ?)?\( ?(?:fastify\b|_?req(?:uest)?\b[^,()]{0,64}, ?(?:res|response|reply)\b)/;

@@ -453,3 +453,26 @@ test('IAM authorization at the top of a definition protects every operation', ()
   const Body = { 'x-amazon-apigateway-auth': { type: 'AWS_IAM' }, paths: { '/a': { get: operation() } } };
   assert.deepEqual(routesOf(rest({}, { Body })), ['GET /a shop-fn token 1.0']);
 });
+
+test("a plain route on one of SAM's APIs is served with its own access, also beside a public catch-all", () => {
+  const http = template({
+    Fn: samFunction({ Events: { All: { Type: 'HttpApi', Properties: { ApiId: ref('Api') } } } }),
+    Api: resource('Serverless::HttpApi'),
+    Live: resource('Lambda::Alias', { FunctionName: ref('Fn'), FunctionVersion: '$LATEST', Name: 'live' }),
+    Call: integration({ IntegrationUri: ref('Live') }),
+    Proxy: integration({ IntegrationType: 'HTTP_PROXY' }),
+    A: route('GET /a', 'Call', { AuthorizationType: 'JWT' }),
+    B: route('GET /b', 'Proxy', { AuthorizationType: 'JWT' }),
+  });
+  assert.deepEqual(routesOf(http), [
+    'ANY $default shop-fn public 2.0',
+    'GET /a shop-fn@live token 2.0',
+    'GET /b shop-fn token 2.0',
+  ]);
+  const text = rest({
+    Fn: samFunction({ Events: { All: event({ Path: '/{proxy+}' }) } }),
+    Api: resource('Serverless::Api'),
+    Get: method({ AuthorizationType: 'AWS_IAM' }),
+  });
+  assert.deepEqual(routesOf(text), ['GET /{proxy+} shop-fn public 1.0', 'GET /items/{id} shop-fn token 1.0']);
+});

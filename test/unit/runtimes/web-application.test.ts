@@ -31,6 +31,7 @@ const HANDLERS = [
   'const main = middy(work);\nmain.use(parser());\nexport default main;',
   'const app = async (input) => other.app.listen(input);\nexport default app;',
   "// const app = express();\nconst app = () => 'app.listen(1)';\nexport default app;",
+  'module.exports = new ApolloServer({ typeDefs }).createHandler();',
   'const worker = new Worker();\nexport default worker.run;',
   "module.exports = require('./main');",
   '',
