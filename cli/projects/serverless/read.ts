@@ -31,6 +31,8 @@ export function readServerless(document: Data, reading: Reading): Plan {
     .flatMap(([key, each]) => reading.attempt(() => readFunction(service, key, each, shared)) ?? []);
   for (const plugin of service.plugins())
     judge(plugin, plugin.required() === 'serverless-webpack' ? webpackVerdict(custom('webpack')) : PLUGIN);
+  // `isBundled` reads this switch, but only for some functions.
+  if (isMapping(root.get('build').value)) root.get('build').get('esbuild');
   const called = readResources(service, name, units);
   judge(root, serviceVerdicts(service, called.judged));
   return assemble(name, called.units, reading);

@@ -48,3 +48,7 @@ test('a plain route is served, unless the framework or another part of the file 
     assert.ok(listedIn(withResources(resources)).some((path) => path.endsWith('Resources.Get')));
   }
 });
+
+test('turning the built-in esbuild off is not listed', () => {
+  assert.deepEqual(listedIn(serverless([], [], 'build: {esbuild: false}')), []);
+});
