@@ -39,8 +39,7 @@ export function readEvents(service: Service, key: string, definition: Section): 
     const [type, event] = first;
     item.reading.attempt(() => {
       if (type === 'httpApi') routes.push({ ...readHttpRoute(service, event, definition), functionName });
-      else if (type === 'http')
-        routes.push(...readRestRoute(service, event).map((route) => ({ ...route, functionName })));
+      else if (type === 'http') routes.push(...readRestRoute(service, event, functionName));
       else if (type === 'schedule') readSchedules(event);
       else if (type === 'eventBridge') timings.push(...readEventBridge(service, event));
     });

@@ -12,7 +12,7 @@ import { readDotenvPlugin } from './dotenv.ts';
 import { readEvents } from './events.ts';
 import { PLUGIN, webpackVerdict } from './plugin-verdicts.ts';
 import { readResources } from './resources.ts';
-import { readHttpCors } from './routes.ts';
+import { readHttpCors, withFallbacks } from './routes.ts';
 import { logicalNameOf, Service } from './service.ts';
 import { serviceVerdicts } from './verdicts.ts';
 
@@ -33,7 +33,7 @@ export function readServerless(document: Data, reading: Reading): Plan {
     judge(plugin, plugin.required() === 'serverless-webpack' ? webpackVerdict(custom('webpack')) : PLUGIN);
   // `isBundled` reads this switch, but only for some functions.
   if (isMapping(root.get('build').value)) root.get('build').get('esbuild');
-  const called = readResources(service, name, units);
+  const called = readResources(service, name, withFallbacks(units));
   judge(root, serviceVerdicts(service, called.judged));
   return assemble(name, called.units, reading);
 }

@@ -4,9 +4,10 @@
  */
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { DEFAULT_ROUTE } from '../../../protocols/schema/route-set.ts';
+import { fallbackOf } from '../cloudformation/fallback.ts';
 import { isMapping } from '../document.ts';
 import { EFFECTS, readCors, readCorsList, routeOf } from '../lambda-parts.ts';
-import { defined, type PlannedRoute } from '../plan.ts';
+import { defined, type PlannedRoute, type Unit } from '../plan.ts';
 import type { Section } from '../section.ts';
 import type { Service } from './service.ts';
 
@@ -42,15 +43,19 @@ export function readHttpRoute(service: Service, written: Section, definition: Se
   };
 }
 
-/** Reads an `http` event. Returns no routes if the event depends on API Gateway's mapping templates. */
-export function readRestRoute(service: Service, written: Section): Unbound[] {
+/** Stands for the function of a restricted route that cannot be served, until `withFallbacks` has seen all routes. */
+const NO_FUNCTION = '';
+
+/** Reads an `http` event. One that depends on API Gateway's mapping templates is not served. */
+export function readRestRoute(service: Service, written: Section, functionName: string): PlannedRoute[] {
   const { provider } = service;
   const api = provider.get('apiGateway');
   const event = longForm(written);
   const integration = event.get('integration').settled() ?? 'lambda-proxy';
-  if (!/^(?:lambda|aws)[-_]proxy$/i.test(integration) || event.get('async').flag()) {
+  const isServed = /^(?:lambda|aws)[-_]proxy$/i.test(integration) && !event.get('async').flag();
+  if (!isServed) {
     event.report('only synchronous proxy integrations are supported, so the route is not served');
-    return [];
+    if (!event.get('authorizer').raw && !event.get('private').raw) return [];
   }
   const route = routeOf(event, event.get('method').required(), event.get('path').settled() ?? '/');
   const access = accessOf(service, [
@@ -69,7 +74,23 @@ export function readRestRoute(service: Service, written: Section): Unbound[] {
     stage: api.get('stage').settled() ?? service.variables.stage,
     binaryMediaTypes: api.get('binaryMediaTypes').texts(),
   };
-  return [{ ...route, access, payload: '1.0', ...defined({ preflight }), api: shared }];
+  const target = { functionName: isServed ? functionName : NO_FUNCTION, payload: '1.0' } as const;
+  return isServed || access === 'token'
+    ? [{ ...route, ...target, access, ...defined({ preflight }), api: shared }]
+    : [];
+}
+
+/** Keeps a public route from getting the requests of a restricted one that is not served, unless they have a token. */
+export function withFallbacks(units: readonly Unit[]): Unit[] {
+  const open = units.flatMap(({ routes }) => routes.filter(({ access }) => access === 'public'));
+  const resolved = (route: PlannedRoute): PlannedRoute[] => {
+    if (route.functionName !== NO_FUNCTION) return [route];
+    const fallback = fallbackOf(route, open);
+    return fallback === undefined
+      ? []
+      : [{ ...route, functionName: fallback.functionName, payload: fallback.payload }];
+  };
+  return units.map((unit) => ({ ...unit, routes: unit.routes.flatMap(resolved) }));
 }
 
 /** Expands "GET /path" and "*". */

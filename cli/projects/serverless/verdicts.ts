@@ -83,11 +83,11 @@ const EVENT = keys({
     pattern: listed(EFFECTS.event),
     ...all(listed('a failed run is not retried'), 'retryPolicy deadLetterQueueArn'),
   }),
-  ...all(listed(EFFECTS.queue), 'sqs rabbitmq kafka msk'),
+  rabbitmq: listed(EFFECTS.queue),
   ...all(
     listed(EFFECTS.event),
-    `s3 sns stream websocket activemq alb alexaSkill alexaSmartHome iot iotFleetProvisioning cloudwatchEvent
-      cloudwatchLog cognitoUserPool cloudFront`,
+    `sqs kafka msk s3 sns stream websocket activemq alb alexaSkill alexaSmartHome iot iotFleetProvisioning
+      cloudwatchEvent cloudwatchLog cognitoUserPool cloudFront`,
   ),
 });
 

@@ -52,3 +52,16 @@ test('a plain route is served, unless the framework or another part of the file 
 test('turning the built-in esbuild off is not listed', () => {
   assert.deepEqual(listedIn(serverless([], [], 'build: {esbuild: false}')), []);
 });
+
+test('a public route never gets the requests of a restricted route that is not served', () => {
+  const events = (...items: string[]) =>
+    serverless(['events:', ...items.map((item) => `  - http: {${item}}`)]);
+  const mapped = (settings: string) => `method: get, path: admin, integration: lambda, ${settings}`;
+  const open = 'method: any, path: "{proxy+}"';
+  const wide = 'ANY /{proxy+} shop-dev-fn public 1.0';
+  for (const guard of ['authorizer: aws_iam', 'private: true']) {
+    assert.deepEqual(routesOf(events(mapped(guard), open)), ['GET /admin shop-dev-fn token 1.0', wide]);
+    assert.deepEqual(routesOf(events(mapped(guard))), []);
+  }
+  assert.deepEqual(routesOf(events(mapped('private: false'), open)), [wide]);
+});
