@@ -50,7 +50,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'cli/projects/{cloudformation,sam}/*.ts',
       'cli/projects/{intrinsics,references,output-directory}.ts',
     ],
-    tests: ['projects/{api-gateway,cloudformation,packaged,sam,builds,web-adapter}'],
+    tests: ['projects/{api-gateway,sam-apis,cloudformation,packaged,sam,builds,web-adapter}'],
   },
   serverless: {
     sources: ['cli/projects/serverless/*.ts', 'cli/projects/patterns.ts'],

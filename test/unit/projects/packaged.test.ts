@@ -159,3 +159,13 @@ test("a stage's assembly, which is inside cdk.out, is recognized too", () => {
     planOf(template({ A: lambda() }), { file, files: { ...others, ...more } }).name;
   assert.deepEqual([nameWith({ '../cdk.out': marker }), nameWith({})], ['store-prod', 'shop']);
 });
+
+test('a layer that is only in S3 is listed, until --param gives its local path', () => {
+  const L = resource('Lambda::LayerVersion', { Content: { S3Bucket: 'a', S3Key: 'b.zip' } });
+  const text = template({ A: lambda({ Code: 'src', Layers: [ref('L')] }), L });
+  assert.deepEqual(
+    read(text).findings.map(({ path }) => path),
+    ['A.Layers[0]'],
+  );
+  assert.deepEqual(pathsOf(planOf(text, { answers: { 'L.Content': 'layer' } })), ['src layer']);
+});
