@@ -273,6 +273,8 @@ function validate(task: Task, secrets: readonly Secret[], deps: DraftDependencie
     return badRequest(
       `the build secret ${unknown} is no secret of ${name}: give it with --secret or --secret-env`,
     );
+  if (settings?.urlAlias !== undefined && settings.url === undefined)
+    return badRequest(`${name} has url_alias but no URL; add --url, or remove url_alias`);
   if (settings?.url !== undefined && !isHostLabel(name))
     return badRequest(
       `${name} cannot be part of a URL's host name; choose a --name of at most 63 lower-case letters, digits, "-" and "_"`,

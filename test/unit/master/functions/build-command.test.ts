@@ -138,6 +138,7 @@ test('contradictory settings are refused before the build', async (t) => {
     { ...SERVER, build_secrets: ['MISSING'] },
     { ...SERVER, handler: 'a.b' },
     { ...SERVER, name: 'Not_A_Host!', url: 'public' as const },
+    { ...SERVER, url_alias: 'live' },
     { serve: './server', build_secrets: [] },
   ])
     assert.deepEqual(await deploy(GO, config), ['BAD_REQUEST']);
