@@ -2,7 +2,8 @@
 import type { Socket } from 'node:net';
 import type { Clock, Logger } from '../lib/ports.ts';
 import type { HandedConnection } from '../rest/handoff.ts';
-import type { GatewayService, OpenLoan } from './gateway-service.ts';
+import type { GatewayService } from './gateway-service.ts';
+import type { Lender } from './loans/lender.ts';
 import { MessageBatch } from './message-batch.ts';
 import type { FromGateway, GatewaySettings, Notice, Query, ToGateway } from './messages.ts';
 
@@ -27,7 +28,7 @@ export type SpawnGateway = (onMessage: (message: FromGateway) => void) => Gatewa
 
 interface LinkDependencies {
   readonly spawn: SpawnGateway;
-  readonly service: Pick<GatewayService, 'authorize' | 'resolve' | 'forward' | 'lend'>;
+  readonly service: Pick<GatewayService, 'authorize' | 'resolve' | 'forward' | 'lender'>;
   readonly clock: Pick<Clock, 'soon'>;
   readonly logger: Logger;
 }
@@ -39,23 +40,21 @@ export class GatewayLink {
   readonly #process: GatewayProcess;
   readonly #batch: MessageBatch<ToGateway>;
   readonly #connections = new Map<string, HandedConnection>();
-  readonly #loans = new Map<number, OpenLoan>();
+  readonly #lender: Lender;
   #state: 'starting' | 'open' | 'draining' | 'ended' = 'starting';
   #silentChecks = 0;
   #invalidations = 0;
-  #hasWarned = false;
 
   constructor(dependencies: LinkDependencies) {
     this.#deps = dependencies;
     this.#process = dependencies.spawn((message) => this.#receive(message));
     this.#batch = new MessageBatch((messages) => this.#process.send(messages), dependencies.clock);
+    this.#lender = dependencies.service.lender((message) => this.#batch.add({ type: 'loan', message }));
     this.exited = this.#process.exited.then((cause) => {
       const isExpected = this.#state === 'ended';
       this.#state = 'ended';
       for (const { raw } of this.#connections.values()) raw.destroy();
-      // The borrowed processes cannot be reused, because the state of their pipes is unknown.
-      for (const loan of this.#loans.values()) loan.close('unusable');
-      this.#loans.clear();
+      this.#lender.close();
       if (isExpected) return null;
       return this.#silentChecks > MAX_SILENT_CHECKS ? 'it stopped responding' : cause;
     });
@@ -123,7 +122,7 @@ export class GatewayLink {
   }
 
   #endIfDrained(): void {
-    if (this.#state === 'draining' && this.#connections.size + this.#loans.size === 0) this.kill();
+    if (this.#state === 'draining' && this.#connections.size + this.#lender.count === 0) this.kill();
   }
 
   #receive(message: FromGateway): void {
@@ -146,26 +145,12 @@ export class GatewayLink {
       const connection = this.#connections.get(query.connection);
       return connection === undefined ? null : service.forward(query, connection.raw);
     }
-    if (query.type === 'borrow') return this.#lend(query.loan, query.taskId);
     // Repeat the query if an invalidation was sent meanwhile, so that the reply never contains stale state.
     for (;;) {
       const before = this.#invalidations;
       const value = query.type === 'resolve' ? service.resolve(query) : await service.authorize(query);
       if (before === this.#invalidations) return value;
     }
-  }
-
-  async #lend(loan: number, taskId: string): Promise<unknown> {
-    const open = await this.#deps.service.lend(taskId, {
-      onRecall: () => this.#batch.add({ type: 'loan-recalled', loan }),
-      onEnd: (end) => this.#batch.add({ type: 'loan-ended', loan, end }),
-    });
-    if (open === null || this.#state === 'ended') {
-      open?.close('usable');
-      return null;
-    }
-    this.#loans.set(loan, open);
-    return open.terms;
   }
 
   #note(notice: Notice): void {
@@ -182,16 +167,8 @@ export class GatewayLink {
       case 'returned':
         this.#remove(notice.connection)?.resume(notice.bytes);
         break;
-      case 'loan-report':
-        this.#loans.get(notice.loan)?.report(notice.report);
-        break;
-      case 'loan-fault':
-        this.#loans.get(notice.loan)?.kill(notice.fault);
-        break;
-      case 'loan-returned':
-        if (notice.state === 'unopened') this.#warnOnce();
-        this.#loans.get(notice.loan)?.close(notice.state === 'unusable' ? 'unusable' : 'usable');
-        this.#loans.delete(notice.loan);
+      case 'loan':
+        this.#lender.receive(notice.message);
         break;
     }
     this.#endIfDrained();
@@ -201,14 +178,5 @@ export class GatewayLink {
     const connection = this.#connections.get(id);
     this.#connections.delete(id);
     return connection;
-  }
-
-  #warnOnce(): void {
-    if (!this.#hasWarned)
-      this.#deps.logger.warn(
-        {},
-        "a gateway could not open a handler's pipes, so the daemon relays its calls",
-      );
-    this.#hasWarned = true;
   }
 }

@@ -4,9 +4,6 @@
  * call.
  */
 import type { Socket } from 'node:net';
-import type { ExecutedCall } from '../../protocols/schema/invocation.ts';
-import { succeed } from '../../protocols/schema/outcome.ts';
-import type { Task } from '../../protocols/schema/task.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
 import type { Invocations } from '../invoke/invocations.ts';
 import { invokeByName } from '../invoke/invoke-by-name.ts';
@@ -20,9 +17,8 @@ import { ApiError, failureToError, INTERNAL_ERROR } from '../rest/errors.ts';
 import type { CallListener } from '../rest/handoff.ts';
 import { includes } from '../rest/principal.ts';
 import { TENANT_HEADER, tenantAccessOf } from '../rest/tenancy.ts';
-import type { Borrower, LoanTerms } from '../worker/functions/types.ts';
-import type { Fault } from '../worker/handlers/faults.ts';
-import type { CallGroup, Grant, LoanReport, Queries, Target, Version, Versions } from './messages.ts';
+import { Lender, type LenderDependencies } from './loans/lender.ts';
+import type { Grant, Queries, Target, Version, Versions } from './messages.ts';
 
 /**
  * How long a grant (a gateway's permission to serve a caller) is valid. State changes are pushed to gateways, so this
@@ -42,13 +38,6 @@ export interface ServiceDependencies {
   readonly onCalls: (calls: number) => void;
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
   readonly logger: Logger;
-}
-
-export interface OpenLoan {
-  readonly terms: LoanTerms;
-  report(report: LoanReport): void;
-  kill(fault: Fault): void;
-  close(state: 'usable' | 'unusable'): void;
 }
 
 /**
@@ -119,29 +108,17 @@ export class GatewayService {
     return response;
   }
 
-  /**
-   * Lends a handler process to a gateway. Returns null if no process can be lent. Each call slot of the process counts
-   * against the function's share of the node's connections, because a call may occupy the slot for a long time.
-   */
-  async lend(taskId: string, borrower: Borrower): Promise<OpenLoan | null> {
-    const { invocations, listener } = this.#deps;
-    const lent = await invocations.lend(taskId, borrower);
-    if (lent === null) return null;
-    const { task, loan } = lent;
-    const shares = Array.from({ length: loan.terms.slots }, () => listener.shares.take(holderOf(task), null));
-    const close = (state: 'usable' | 'unusable'): void => {
-      for (const release of shares) release?.();
-      loan.close(state);
-    };
-    if (shares.includes(null)) {
-      close('usable');
-      return null;
-    }
-    const report = ({ groups, use }: LoanReport): void => {
-      loan.report(use);
-      this.#record(task, loan.terms, groups, use.callMs);
-    };
-    return { terms: loan.terms, report, kill: (fault) => loan.kill(fault), close };
+  /** Creates the lender of one gateway. */
+  lender(send: LenderDependencies['send']): Lender {
+    const { invocations, listener, onCalls, logger } = this.#deps;
+    return new Lender({
+      ...{ send, invocations, shares: listener.shares, logger },
+      onCalls: (count, { isError, latencyMs }) => {
+        this.calls.borrowed += count;
+        onCalls(count);
+        listener.metrics.observeRequest('POST', INVOKE_ROUTE, isError ? 422 : 200, latencyMs / 1000, count);
+      },
+    });
   }
 
   async #execute(query: Queries['forward']['query'], socket: Socket): Promise<CallResponse | null> {
@@ -167,18 +144,6 @@ export class GatewayService {
     } finally {
       release();
     }
-  }
-
-  #record(task: Task, { cache }: LoanTerms, groups: readonly CallGroup[], callMs: number): void {
-    const { invocations, listener, onCalls } = this.#deps;
-    const calls = groups.map(({ isError, count, latencyMs, durationMs }) => {
-      this.calls.borrowed += count;
-      onCalls(count);
-      listener.metrics.observeRequest('POST', INVOKE_ROUTE, isError ? 422 : 200, latencyMs / 1000, count);
-      const type: ExecutedCall['type'] = isError ? 'error' : 'value';
-      return { task, answer: succeed({ type, durationMs, cache }), latencyMs, count };
-    });
-    invocations.recordLent(task, calls, callMs);
   }
 }
 

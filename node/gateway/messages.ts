@@ -3,8 +3,7 @@ import type { Call } from '../../protocols/schema/invocation.ts';
 import type { CallResponse } from '../rest/call-response.ts';
 import type { RestOptions } from '../rest/options.ts';
 import type { TlsPair } from '../rest/tls.ts';
-import type { LoanEnd, LoanTerms, LoanUse } from '../worker/functions/types.ts';
-import type { Fault } from '../worker/handlers/faults.ts';
+import type { ToBorrower, ToLender } from './loans/messages.ts';
 
 export interface GatewaySettings
   extends Pick<
@@ -54,20 +53,6 @@ export interface Target {
   readonly tenant: string;
 }
 
-/** Calls with the same outcome and nearly the same latency. The times are averages over the group. */
-export interface CallGroup {
-  readonly isError: boolean;
-  readonly count: number;
-  readonly latencyMs: number;
-  readonly durationMs: number;
-}
-
-/** What a borrowed process has done since its last report. */
-export interface LoanReport {
-  readonly groups: readonly CallGroup[];
-  readonly use: LoanUse;
-}
-
 /** The queries that a gateway sends to the daemon, each with its reply. A null reply means that the daemon refuses. */
 export interface Queries {
   authorize: { query: Credentials & { readonly credits: number }; reply: Grant };
@@ -77,7 +62,6 @@ export interface Queries {
     query: Target & { readonly connection: string; readonly taskId: string | undefined; readonly call: Call };
     reply: CallResponse;
   };
-  borrow: { query: { readonly loan: number; readonly taskId: string }; reply: LoanTerms };
 }
 
 export type Query = {
@@ -96,17 +80,7 @@ export type Notice =
   | { readonly type: 'closed'; readonly connection: string }
   /** The daemon serves the connection from now on, starting with these bytes. */
   | { readonly type: 'returned'; readonly connection: string; readonly bytes: Uint8Array }
-  | { readonly type: 'loan-report'; readonly loan: number; readonly report: LoanReport }
-  | { readonly type: 'loan-fault'; readonly loan: number; readonly fault: Fault }
-  /**
-   * Gives a borrowed process back. The state `unusable` means that the process must get no further call, and
-   * `unopened` means that the gateway could not open the pipes of the process.
-   */
-  | {
-      readonly type: 'loan-returned';
-      readonly loan: number;
-      readonly state: 'usable' | 'unusable' | 'unopened';
-    };
+  | { readonly type: 'loan'; readonly message: ToLender };
 
 export type FromGateway = Query | Notice;
 
@@ -120,8 +94,7 @@ export type ToGateway =
   | { readonly type: 'reply'; readonly id: number; readonly value: unknown }
   /** Tokens, members or functions have changed. */
   | { readonly type: 'invalidate' }
-  | { readonly type: 'loan-recalled'; readonly loan: number }
-  | { readonly type: 'loan-ended'; readonly loan: number; readonly end: LoanEnd }
+  | { readonly type: 'loan'; readonly message: ToBorrower }
   /**
    * Tells the gateway to close each connection after its next response. With `isStopping`, idle connections close at
    * once.

@@ -1,22 +1,14 @@
-/**
- * A gateway's copy of the routing state. The copy holds only the functions that are called so often that the gateway
- * borrows a handler process for them.
- */
+/** A gateway's copy of the routing state, for the functions that it was recently asked to call. */
 import { LRUCache } from 'lru-cache';
 import { selectsCanary } from '../../../protocols/schema/alias.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import type { Ask, Target, Version, Versions } from '../messages.ts';
 
-/** A function name is busy once it gets this many calls in one period, and stays busy through the next period. */
-export const BUSY = { calls: 20, periodMs: 100 };
 /** A cached result of name resolution is refreshed this long before it expires, so that no call has to wait. */
 const REFRESH_MS = 250;
 const MAX_NAMES = 1024;
 
 interface Entry {
-  calls: number;
-  periodEndsAtMs: number;
-  busyUntilMs: number;
   versions: Versions | null;
   validUntilMs: number;
   isFetching: boolean;
@@ -37,14 +29,10 @@ export class Directory {
     this.#deps = dependencies;
   }
 
-  /** Counts a call, and picks its version at random by weight. Returns null if the daemon must resolve the name. */
+  /** Picks the version of a call at random by weight. Returns null if the daemon must resolve the name. */
   draw(target: Target): Version | null {
     const nowMs = this.#deps.clock.monotonicMs();
     const entry = this.#entryOf(target);
-    if (nowMs >= entry.periodEndsAtMs)
-      Object.assign(entry, { calls: 0, periodEndsAtMs: nowMs + BUSY.periodMs });
-    if (++entry.calls >= BUSY.calls) entry.busyUntilMs = entry.periodEndsAtMs + BUSY.periodMs;
-    if (nowMs >= entry.busyUntilMs) return null;
     if (nowMs >= entry.validUntilMs - REFRESH_MS && !entry.isFetching) void this.#fetch(entry, target, nowMs);
     if (entry.versions === null || nowMs >= entry.validUntilMs) return null;
     const { main, canary } = entry.versions;
@@ -60,14 +48,7 @@ export class Directory {
     const key = `${tenant} ${name}`;
     let entry = this.#entries.get(key);
     if (entry === undefined) {
-      entry = {
-        calls: 0,
-        periodEndsAtMs: 0,
-        busyUntilMs: 0,
-        versions: null,
-        validUntilMs: 0,
-        isFetching: false,
-      };
+      entry = { versions: null, validUntilMs: Number.NEGATIVE_INFINITY, isFetching: false };
       this.#entries.set(key, entry);
     }
     return entry;

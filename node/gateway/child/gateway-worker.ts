@@ -2,11 +2,10 @@
 import type { Socket } from 'node:net';
 import { VERSION } from '../../lib/version.ts';
 import { systemClock, systemRandom } from '../../os/adapters.ts';
-import { openLentPipes } from '../../worker/exec/resident/pipes.ts';
+import { systemLoanPorts } from '../loans/ports.ts';
 import { MessageBatch } from '../message-batch.ts';
 import type { FromGateway, ToGateway } from '../messages.ts';
 import { Gateway } from './gateway.ts';
-import { orderPipes } from './ordered-pipes.ts';
 
 // An upgrade replaces this file while the old daemon still runs, and the messages may differ between versions.
 if (process.argv[2] !== VERSION) {
@@ -16,7 +15,6 @@ if (process.argv[2] !== VERSION) {
   process.exit(1);
 }
 
-const daemonPid = process.ppid;
 let unsentBatches = 0;
 const batch = new MessageBatch<FromGateway>((messages) => {
   unsentBatches += 1;
@@ -26,8 +24,7 @@ const batch = new MessageBatch<FromGateway>((messages) => {
 const gateway = new Gateway({
   send: (message) => batch.add(message),
   unsentBatches: () => unsentBatches,
-  openPipes: (pipes, listener) =>
-    orderPipes((own) => openLentPipes(daemonPid, pipes, own, systemClock), listener, systemClock),
+  ports: systemLoanPorts(process.ppid, systemClock),
   clock: systemClock,
   random: systemRandom,
 });

@@ -5,14 +5,14 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Clock, Random } from '../../lib/ports.ts';
+import { Borrower, type BorrowerDependencies } from '../loans/borrower.ts';
 import type { Ask, FromGateway, GatewaySettings, ToGateway } from '../messages.ts';
-import type { BorrowedDependencies } from './borrowed-process.ts';
 import { CallServer } from './call-server.ts';
 import { ClientConnection } from './client-connection.ts';
 
 const SWEEP_MS = 500;
 
-interface GatewayDependencies extends Pick<BorrowedDependencies, 'openPipes' | 'unsentBatches'> {
+interface GatewayDependencies extends Pick<BorrowerDependencies, 'ports' | 'unsentBatches'> {
   readonly send: (message: FromGateway) => void;
   readonly clock: Clock;
   readonly random: Random;
@@ -24,6 +24,7 @@ const addressesOf = ({ remoteAddress, remotePort, localAddress }: Socket): strin
 
 export class Gateway {
   readonly #deps: GatewayDependencies;
+  readonly #borrower: Borrower;
   readonly #calls: CallServer;
   readonly #connections = new Map<string, ClientConnection>();
   /** Connection ids by their addresses, during the TLS handshake. */
@@ -43,7 +44,8 @@ export class Gateway {
         this.#replies.set(id, resolve);
         send({ type, id, ...query } as FromGateway);
       });
-    this.#calls = new CallServer({ ...dependencies, ask });
+    this.#borrower = new Borrower({ ...dependencies, send: (message) => send({ type: 'loan', message }) });
+    this.#calls = new CallServer({ ...dependencies, ask, borrower: this.#borrower });
     clock.every(SWEEP_MS, () => {
       for (const connection of this.#connections.values()) connection.checkTimeouts();
     });
@@ -70,11 +72,8 @@ export class Gateway {
       case 'invalidate':
         this.#calls.invalidate();
         break;
-      case 'loan-recalled':
-        this.#calls.recall(message.loan, null);
-        break;
-      case 'loan-ended':
-        this.#calls.recall(message.loan, message.end);
+      case 'loan':
+        this.#borrower.receive(message.message);
         break;
       case 'drain':
         this.#drain = message.isStopping ? 'stopping' : 'draining';

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BorrowedProcess, MAX_LOG_CHARS, REPORT_MS } from '../../../node/gateway/child/borrowed-process.ts';
-import { BORROW_BACKOFF_MS, LocalRoute, WAIT_MS } from '../../../node/gateway/child/local-route.ts';
-import { orderPipes } from '../../../node/gateway/child/ordered-pipes.ts';
-import type { Notice } from '../../../node/gateway/messages.ts';
+import { BorrowedProcess, MAX_LOG_CHARS, REPORT_MS } from '../../../node/gateway/loans/borrowed-process.ts';
+import { Borrower, BUSY } from '../../../node/gateway/loans/borrower.ts';
+import { BORROW_BACKOFF_MS, LocalRoute, WAIT_MS } from '../../../node/gateway/loans/local-route.ts';
+import type { ToLender } from '../../../node/gateway/loans/messages.ts';
+import { orderPipes } from '../../../node/gateway/loans/ordered-pipes.ts';
 import type { ProcessEnd } from '../../../node/worker/exec/executor.ts';
 import type { ProcessListener } from '../../../node/worker/handlers/process-port.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
@@ -13,7 +14,7 @@ const EXITED = { exitStatus: 3, signal: null, outOfMemoryAtBytes: null, overDisk
 const callOf = (requestId: string) => ({ requestId, event: Buffer.from('1') });
 
 function borrow({ clock = new FakeClock(), slots = 1, onChange = () => {} } = {}) {
-  const notices: Notice[] = [];
+  const notices: ToLender[] = [];
   const pipes = { listener: null as ProcessListener | null, sent: [] as string[], unread: 0, backlog: 0 };
   const process = BorrowedProcess.open(
     7,
@@ -21,20 +22,22 @@ function borrow({ clock = new FakeClock(), slots = 1, onChange = () => {} } = {}
     {
       ...{ clock, onChange, onReturned() {}, unsentBatches: () => pipes.backlog },
       send: (notice) => notices.push(notice),
-      openPipes(_references, listener) {
-        pipes.listener = listener;
-        const send = (frame: Buffer) => void pipes.sent.push(frame.toString().split(' ')[0] ?? '');
-        return { send, drainOutput() {}, close: () => pipes.unread };
+      ports: {
+        openPipes(_references, listener) {
+          pipes.listener = listener;
+          const send = (frame: Buffer) => void pipes.sent.push(frame.toString().split(' ')[0] ?? '');
+          return { send, drainOutput() {}, close: () => pipes.unread };
+        },
       },
     },
   ) as BorrowedProcess;
   const write = (text: string) => pipes.listener?.onResponse(Buffer.from(text));
-  const reports = () => notices.flatMap((notice) => (notice.type === 'loan-report' ? notice.report : []));
+  const reports = () => notices.flatMap((notice) => (notice.type === 'report' ? notice.report : []));
   return {
     ...{ clock, process, pipes, notices, write, reports },
     call: (id: string) => process.execute(callOf(id), clock.monotonicMs()),
     respond: (id: string) => write(`${id} value 1\n2`),
-    returned: () => notices.flatMap((notice) => (notice.type === 'loan-returned' ? notice.state : [])),
+    returned: () => notices.flatMap((notice) => (notice.type === 'returned' ? notice.state : [])),
     logs: () => reports().flatMap(({ use }) => use.logs.map(({ requestId, stream }) => [requestId, stream])),
   };
 }
@@ -98,7 +101,7 @@ test("a gateway reports a handler's protocol error to the daemon, which kills th
   const pending = call('a');
   write('garbage\n');
   const [notice] = notices;
-  assert.ok(notice?.type === 'loan-fault');
+  assert.ok(notice?.type === 'fault');
   process.recall({ fault: notice.fault, end: EXITED });
   const result = await pending;
   assert.equal(result?.type === 'error' && result.failure, 'protocol');
@@ -151,6 +154,27 @@ test("a gateway delays a response until the handler's log output is read or its 
   assert.deepEqual(events, ['log', 'one']);
   pipes.close();
   assert.deepEqual(events, ['log', 'one', 'two']);
+});
+
+test('a gateway borrows only for a version that is called often', async () => {
+  const [clock, asked] = [new FakeClock(), [] as string[]];
+  const borrower: Borrower = new Borrower({
+    ...{ clock, ports: {} as never, unsentBatches: () => 0 },
+    send(message) {
+      if (message.type === 'borrow') asked.push(message.taskId);
+      borrower.receive({ type: 'lent', loan: message.loan, terms: null });
+    },
+  });
+  const call = async (id: string, count: number) => {
+    for (let each = 0; each < count; each++) assert.equal(await borrower.invoke({ id }, callOf('r')), null);
+  };
+  await call('a', BUSY.calls - 1);
+  await call('b', 1);
+  assert.deepEqual(asked, []);
+  await call('a', 1);
+  clock.advance(BORROW_BACKOFF_MS + 2 * BUSY.periodMs);
+  await call('a', 1);
+  assert.deepEqual(asked, ['a']);
 });
 
 function route() {

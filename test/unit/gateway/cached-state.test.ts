@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BUSY, Directory } from '../../../node/gateway/child/directory.ts';
+import { Directory } from '../../../node/gateway/child/directory.ts';
 import { Grants } from '../../../node/gateway/child/grants.ts';
 import type { Ask } from '../../../node/gateway/messages.ts';
 import { RateLimits } from '../../../node/rest/rate-limits.ts';
@@ -82,21 +82,18 @@ function directory() {
       : { main: { taskId: daemon.taskId }, canary: { taskId: 'canary', weight: 0.1 }, validMs: 1000 }) as Ask;
   const names = new Directory({ ask, clock, random: { next: () => daemon.draw } });
   const draw = (tenant = 'a') => names.draw({ name: 'f', tenant })?.taskId;
-  const burst = async (calls = BUSY.calls) => {
-    for (let call = 0; call < calls; call++) draw();
+  const burst = async () => {
+    draw();
     await settled();
     return draw();
   };
   return { clock, daemon, names, draw, burst };
 }
 
-test('a gateway resolves only frequently called names, and separately for each tenant', async () => {
-  const { clock, draw, burst } = directory();
-  assert.equal(await burst(BUSY.calls - 2), undefined);
+test('a gateway resolves a name separately for each tenant', async () => {
+  const { draw, burst } = directory();
   assert.equal(await burst(), 'v1');
   assert.equal(draw('b'), undefined);
-  clock.advance(2 * BUSY.periodMs);
-  assert.equal(draw(), undefined);
 });
 
 test('a gateway chooses between the main and canary versions of an alias for each call', async () => {

@@ -75,6 +75,12 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1) {
     await settled();
     return processes[0]?.inbox.findLast((message) => message.type === 'reply')?.value;
   };
+  const borrow = async () => {
+    processes[0]?.say({ type: 'loan', message: { type: 'borrow', loan: 1, taskId: 'main' } });
+    await settled();
+    await settled();
+    return processes[0]?.inbox.findLast((message) => message.type === 'loan')?.message;
+  };
   const seconds = async (count: number, isResponding = true) => {
     for (let second = 0; second < count; second++) {
       clock.advance(1000);
@@ -82,7 +88,7 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1) {
       if (isResponding) processes.at(-1)?.say({ type: 'alive' });
     }
   };
-  return { pool, processes, closedLoans, invoked, shares, connect, ask, seconds };
+  return { pool, processes, closedLoans, invoked, shares, connect, ask, borrow, seconds };
 }
 
 test('the number of gateways depends on the CPU count under load, and is zero on a quiet node', () => {
@@ -126,9 +132,9 @@ test('a connection goes to the gateway with the fewest connections', async () =>
 });
 
 test('a crashed gateway loses its connections and borrowed processes, and is replaced with backoff', async () => {
-  const { pool, processes, closedLoans, connect, ask, seconds } = await setUp();
+  const { pool, processes, closedLoans, connect, borrow, seconds } = await setUp();
   const raw = connect();
-  await ask({ type: 'borrow', loan: 1, taskId: 'main' });
+  await borrow();
   processes[0]?.exit();
   await settled();
   assert.deepEqual([raw?.destroyed, closedLoans, connect()], [true, ['unusable'], null]);
@@ -151,14 +157,14 @@ test('a gateway that stops responding is killed', async () => {
 });
 
 test('a gateway pool stops without a failure once all connections and borrowed processes are done', async () => {
-  const { pool, processes, connect, ask } = await setUp();
+  const { pool, processes, connect, borrow } = await setUp();
   const [gateway = assert.fail()] = processes;
   connect();
-  await ask({ type: 'borrow', loan: 1, taskId: 'main' });
+  await borrow();
   const stopped = pool.stop();
   gateway.say({ type: 'closed', connection: 'c1' });
   assert.deepEqual([gateway.isKilled, connect()], [false, null]);
-  gateway.say({ type: 'loan-returned', loan: 1, state: 'usable' });
+  gateway.say({ type: 'loan', message: { type: 'returned', loan: 1, state: 'usable' } });
   await stopped;
   assert.deepEqual([gateway.isKilled, pool.status.failures], [true, 0]);
 });
@@ -190,7 +196,7 @@ test('a forwarded call uses the version that the gateway picked, and obeys the c
 });
 
 test("the daemon lends no process that takes more calls than the function's share of connections", async () => {
-  const { ask, closedLoans, shares } = await setUp(1, 12);
-  assert.deepEqual([await ask({ type: 'borrow', loan: 1, taskId: 'main' }), closedLoans], [null, ['usable']]);
+  const { borrow, closedLoans, shares } = await setUp(1, 12);
+  assert.deepEqual([await borrow(), closedLoans], [{ type: 'lent', loan: 1, terms: null }, ['usable']]);
   assert.notEqual(shares.take({ tenant: 'default', subject: 'function main' }, null), null);
 });

@@ -8,11 +8,11 @@ import { CallLog, errorChunk } from '../../worker/functions/call-log.ts';
 import { type CallProcess, DirectCall } from '../../worker/functions/direct-call.ts';
 import type { LoanEnd, LoanTerms, LogChunk } from '../../worker/functions/types.ts';
 import { explainAbort, type Fault } from '../../worker/handlers/faults.ts';
-import type { ProcessListener } from '../../worker/handlers/process-port.ts';
 import { Session } from '../../worker/handlers/session.ts';
-import type { Notice } from '../messages.ts';
 import { LoanTally } from './loan-tally.ts';
+import type { ToLender } from './messages.ts';
 import type { LentPipes } from './ordered-pipes.ts';
+import type { LoanPorts } from './ports.ts';
 
 export const REPORT_MS = 50;
 /** A borrowed process is returned to the daemon after this long without a call. */
@@ -26,9 +26,8 @@ const MAX_UNSENT_BATCHES = 16;
 const NO_OUTPUT = new Uint8Array();
 
 export interface BorrowedDependencies {
-  /** @throws if the pipes are gone, or are not the expected ones */
-  readonly openPipes: (pipes: LoanTerms['pipes'], listener: ProcessListener) => LentPipes;
-  readonly send: (notice: Notice) => void;
+  readonly ports: LoanPorts;
+  readonly send: (message: ToLender) => void;
   /** Returns the number of message batches that the daemon has not read yet. */
   readonly unsentBatches: () => number;
   readonly clock: Clock;
@@ -68,13 +67,13 @@ export class BorrowedProcess implements CallProcess {
     try {
       return new BorrowedProcess(loan, terms, dependencies);
     } catch {
-      dependencies.send({ type: 'loan-returned', loan, state: 'unopened' });
+      dependencies.send({ type: 'returned', loan, state: 'unopened' });
       return null;
     }
   }
 
   private constructor(loan: number, terms: LoanTerms, dependencies: Dependencies) {
-    const { clock, send, openPipes } = dependencies;
+    const { clock, send, ports } = dependencies;
     this.#loan = loan;
     this.#terms = terms;
     this.#deps = dependencies;
@@ -85,7 +84,7 @@ export class BorrowedProcess implements CallProcess {
         onReady: () => undefined,
         onRetire: () => this.retire(),
         onFault: (fault) => {
-          send({ type: 'loan-fault', loan, fault });
+          send({ type: 'fault', loan, fault });
           this.retire();
         },
         onOutput: (stream, bytes) => {
@@ -95,7 +94,7 @@ export class BorrowedProcess implements CallProcess {
       },
       'ready',
     );
-    this.#pipes = openPipes(terms.pipes, this.session);
+    this.#pipes = ports.openPipes(terms.pipes, this.session);
     this.#cancelReports = clock.every(REPORT_MS, () => this.#review());
     this.session.connect({ ...this.#pipes, unreadBytes: () => this.#unreadBytes });
   }
@@ -183,7 +182,7 @@ export class BorrowedProcess implements CallProcess {
 
   #report(): void {
     this.#tally.account(this.uses.call, this.#deps.clock.monotonicMs());
-    this.#deps.send({ type: 'loan-report', loan: this.#loan, report: this.#tally.take() });
+    this.#deps.send({ type: 'report', loan: this.#loan, report: this.#tally.take() });
   }
 
   #returnIfDone(): void {
@@ -194,7 +193,7 @@ export class BorrowedProcess implements CallProcess {
     const isClean = this.#ended === null && this.#pipes.close() === 0 && !this.session.isInsideFrame;
     this.#report();
     const state = isClean && this.#isUsable ? 'usable' : 'unusable';
-    this.#deps.send({ type: 'loan-returned', loan: this.#loan, state });
+    this.#deps.send({ type: 'returned', loan: this.#loan, state });
     this.#deps.onReturned();
   }
 }

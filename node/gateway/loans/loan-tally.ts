@@ -4,7 +4,7 @@
  */
 import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { LogChunk } from '../../worker/functions/types.ts';
-import type { LoanReport } from '../messages.ts';
+import type { LoanReport } from './messages.ts';
 
 /** Calls whose latencies differ by less than about 4 % form one group. */
 const STEPS_PER_DOUBLING = 16;
