@@ -52,7 +52,8 @@ def single() -> str:
 def benchmarked_in(tenant: str) -> None:
     """Deploys a function with a curve. The curve is noise here, but with such a high limit a call needs one way."""
     request(f"/tenants/{tenant}", {}, method="PUT")
-    task = deploy_held("benchmarked", tenant=tenant, max_slowdown=100)
+    # A second process, which a slow call may cause, would rightly share the tenant's group.
+    task = deploy_held("benchmarked", tenant=tenant, max_slowdown=100, max_instances=1)
     benchmark = {"task_id": task["task_id"], "command": "python3", "parameters": {"input_size": 1}}
     request("/controller/task/benchmark", {**benchmark, "profiler": "resctrl", "executions": 2}, tenant)
 
@@ -227,7 +228,7 @@ class Resctrl(unittest.TestCase):
             masks = {call: self.exclusive_mask(call) for call in calls}
             for call in calls:
                 members = {Path(f"/proc/{tid}/cgroup").read_text() for tid in tasks_of(group_of(call.pid))}
-                self.assertEqual(len(members), 1, "the group has no other program's threads")
+                self.assertEqual(len(members), 1, f"the group has threads of other programs: {members}")
         for call, mask in masks.items():
             self.assertEqual(mask.bit_count(), 2, "the need and one spare way")
             self.assert_reports(call, mask, "guaranteed", "enforced")
