@@ -87,7 +87,7 @@ export function createApi(
     {
       ...{ ...ports, ...traces, backend, logger: log('rest') },
       localUser: (socket) => callers.trusted(socket),
-      createGateways: gatewayFactory(context, parts, backend),
+      createGateways: gatewayFactory(context, parts),
     },
   );
   health.add(() => rest.certificateWarning());

@@ -2,32 +2,35 @@
 import { availableParallelism } from 'node:os';
 import { GatewayPool } from '../gateway/gateway-pool.ts';
 import { spawnGateway } from '../gateway/spawn-gateway.ts';
-import type { RestBackend } from '../rest/backend.ts';
 import type { RestDependencies } from '../rest/server.ts';
-import { changesFunctions } from '../state/references.ts';
-import type { ClusterParts } from './cluster.ts';
+import { type ClusterParts, otlpResource } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { InvocationParts } from './invocations.ts';
 
 /**
- * Returns a factory for the gateways, or undefined if the daemon serves all calls itself. Tracing disables gateways,
- * because they record no spans.
+ * Frequent commands that change nothing that gateways cache. Every other command invalidates their caches, so that a
+ * new kind of state cannot go stale there.
  */
+const UNRELATED = /^(runs?|array|instance|call|files?|schedule|webhook|model|profile)-|^audit$/;
+
+/** Returns a factory for the gateways, or undefined if the daemon serves all calls itself. */
 export function gatewayFactory(
   { config, ports, log }: Context,
-  { stateStore, invocations }: ClusterParts & InvocationParts,
-  backend: RestBackend,
+  { stateStore, mesh, invocations }: ClusterParts & InvocationParts,
 ): RestDependencies['createGateways'] {
-  if (config.gateways === 0 || config.otlpEndpoint !== null) return undefined;
-  const options = { gateways: config.gateways, cpus: availableParallelism(), directory: config.dataDir };
-  return (listener) =>
-    new GatewayPool(options, listener, {
-      ...{ ...ports, backend, invocations, spawn: spawnGateway, logger: log('gateway') },
+  const { gateways, otlpEndpoint: endpoint } = config;
+  if (gateways === 0) return undefined;
+  const tracing = endpoint === null ? null : { endpoint, resource: otlpResource(config.name, mesh.id) };
+  const options = { gateways, tracing, cpus: availableParallelism(), directory: config.dataDir };
+  return (listeners) =>
+    new GatewayPool(options, listeners, {
+      ...{ ...ports, invocations, spawn: spawnGateway, logger: log('gateway') },
+      featureLevel: () => stateStore.featureLevel,
       expiryOf: (id) => stateStore.tokens.api(id)?.expiresAtMs ?? null,
       onChange(notify) {
         const stops = [
           stateStore.onApplied(({ type }) => {
-            if (changesFunctions(type) || /^(api-token|token|member|tenant)-/.test(type)) notify();
+            if (!UNRELATED.test(type)) notify();
           }),
           stateStore.onReplaced(notify),
         ];

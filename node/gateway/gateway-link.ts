@@ -1,11 +1,10 @@
-/** The daemon's link to one gateway process. Tracks the gateway's connections, queries and borrowed processes. */
+/** The daemon's link to one gateway process. Tracks the gateway's health and its connections. */
 import type { Socket } from 'node:net';
-import type { Clock, Logger } from '../lib/ports.ts';
-import type { HandedConnection } from '../rest/handoff.ts';
-import type { GatewayService } from './gateway-service.ts';
-import type { Lender } from './loans/lender.ts';
+import type { Clock } from '../lib/ports.ts';
+import type { CallListeners, HandedConnection, ListenerName } from '../rest/handoff.ts';
+import { GatewayService, type NodeDependencies, type ServiceDependencies } from './gateway-service.ts';
 import { MessageBatch } from './message-batch.ts';
-import type { FromGateway, GatewaySettings, Notice, Query, ToGateway } from './messages.ts';
+import type { FromGateway, GatewaySettings, RequestGroup, ToGateway } from './messages.ts';
 
 /**
  * A gateway that sends nothing for this many health checks is killed. If the daemon itself stalls, the whole stall
@@ -26,11 +25,13 @@ export interface GatewayProcess {
 
 export type SpawnGateway = (onMessage: (message: FromGateway) => void) => GatewayProcess;
 
-interface LinkDependencies {
+interface LinkDependencies
+  extends NodeDependencies,
+    Pick<CallListeners, 'controls'>,
+    Pick<ServiceDependencies, 'onCalls'> {
   readonly spawn: SpawnGateway;
-  readonly service: Pick<GatewayService, 'authorize' | 'resolve' | 'forward' | 'lender'>;
-  readonly clock: Pick<Clock, 'soon'>;
-  readonly logger: Logger;
+  readonly onServed: (group: RequestGroup) => void;
+  readonly clock: Clock;
 }
 
 export class GatewayLink {
@@ -40,21 +41,20 @@ export class GatewayLink {
   readonly #process: GatewayProcess;
   readonly #batch: MessageBatch<ToGateway>;
   readonly #connections = new Map<string, HandedConnection>();
-  readonly #lender: Lender;
+  readonly #services: Readonly<Record<ListenerName, GatewayService>>;
   #state: 'starting' | 'open' | 'draining' | 'ended' = 'starting';
   #silentChecks = 0;
-  #invalidations = 0;
 
   constructor(dependencies: LinkDependencies) {
     this.#deps = dependencies;
     this.#process = dependencies.spawn((message) => this.#receive(message));
     this.#batch = new MessageBatch((messages) => this.#process.send(messages), dependencies.clock);
-    this.#lender = dependencies.service.lender((message) => this.#batch.add({ type: 'loan', message }));
+    this.#services = { api: this.#openService('api'), urls: this.#openService('urls') };
     this.exited = this.#process.exited.then((cause) => {
       const isExpected = this.#state === 'ended';
       this.#state = 'ended';
       for (const { raw } of this.#connections.values()) raw.destroy();
-      this.#lender.close();
+      for (const service of Object.values(this.#services)) service.close();
       if (isExpected) return null;
       return this.#silentChecks > MAX_SILENT_CHECKS ? 'it stopped responding' : cause;
     });
@@ -76,14 +76,14 @@ export class GatewayLink {
     this.#batch.add({ type: 'settings', settings });
   }
 
-  take(id: string, connection: HandedConnection): void {
+  take(id: string, listener: ListenerName, connection: HandedConnection): void {
     this.#connections.set(id, connection);
     connection.raw.once('close', () => {
       if (this.#connections.delete(id)) this.#batch.add({ type: 'close', connection: id });
       this.#endIfDrained();
     });
     this.#batch.flush();
-    this.#process.send([{ type: 'connection', connection: id }], connection.raw);
+    this.#process.send([{ type: 'connection', connection: id, listener }], connection.raw);
   }
 
   acceptTunnel(id: string, tunnel: Socket): boolean {
@@ -96,7 +96,6 @@ export class GatewayLink {
    * the response to the request that changed the state.
    */
   invalidate(): void {
-    this.#invalidations += 1;
     this.#batch.add({ type: 'invalidate' });
     this.#batch.flush();
   }
@@ -121,55 +120,45 @@ export class GatewayLink {
     else this.#batch.add({ type: 'ping' });
   }
 
+  #openService(listener: ListenerName): GatewayService {
+    return new GatewayService({
+      ...this.#deps,
+      control: this.#deps.controls[listener],
+      send: (message) => this.#batch.add({ type: 'listener', listener, message }),
+      socketOf: (id) => this.#connections.get(id)?.raw,
+    });
+  }
+
   #endIfDrained(): void {
-    if (this.#state === 'draining' && this.#connections.size + this.#lender.count === 0) this.kill();
+    const { api, urls } = this.#services;
+    if (this.#state !== 'draining' || this.#connections.size + api.loans + urls.loans > 0) return;
+    this.#state = 'ended';
+    this.#batch.add({ type: 'exit' });
   }
 
   #receive(message: FromGateway): void {
     this.#silentChecks = 0;
-    if ('id' in message) void this.#reply(message);
-    else this.#note(message);
-  }
-
-  async #reply(query: Query): Promise<void> {
-    const value = await this.#answer(query).catch((error: unknown) => {
-      this.#deps.logger.error({ err: error, query: query.type }, "a gateway's query failed");
-      return null;
-    });
-    this.#batch.add({ type: 'reply', id: query.id, value });
-  }
-
-  async #answer(query: Query): Promise<unknown> {
-    const { service } = this.#deps;
-    if (query.type === 'forward') {
-      const connection = this.#connections.get(query.connection);
-      return connection === undefined ? null : service.forward(query, connection.raw);
-    }
-    // Repeat the query if an invalidation was sent meanwhile, so that the reply never contains stale state.
-    for (;;) {
-      const before = this.#invalidations;
-      const value = query.type === 'resolve' ? service.resolve(query) : await service.authorize(query);
-      if (before === this.#invalidations) return value;
-    }
-  }
-
-  #note(notice: Notice): void {
-    switch (notice.type) {
+    switch (message.type) {
+      case 'listener':
+        this.#services[message.listener].receive(message.message);
+        break;
       case 'alive':
         if (this.#state === 'starting') this.#state = 'open';
         break;
       case 'idle':
-        this.#connections.get(notice.connection)?.setIdle(notice.isIdle);
+        this.#connections.get(message.connection)?.setIdle(message.isIdle);
         break;
       case 'closed':
-        this.#remove(notice.connection)?.raw.destroy();
+        this.#remove(message.connection)?.raw.destroy();
         break;
       case 'returned':
-        this.#remove(notice.connection)?.resume(notice.bytes);
+        this.#remove(message.connection)?.resume(message.bytes);
         break;
-      case 'loan':
-        this.#lender.receive(notice.message);
+      case 'served':
+        message.groups.forEach(this.#deps.onServed);
         break;
+      case 'log':
+        this.#deps.logger[message.level](message.fields, message.text);
     }
     this.#endIfDrained();
   }

@@ -1,13 +1,14 @@
 /** Manages a node's gateway processes: starts them under load, assigns connections, and replaces failed gateways. */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
-import type { CallGateways, CallListener, HandedConnection } from '../rest/handoff.ts';
-import { readCallHead } from './call-head.ts';
+import { supports } from '../../protocols/schema/features.ts';
+import type { Cancel, Clock, Random } from '../lib/ports.ts';
+import type { CallGateways, CallListeners, HandedConnection, ListenerName } from '../rest/handoff.ts';
 import { GatewayDemand } from './demand.ts';
 import { GatewayLink, type SpawnGateway } from './gateway-link.ts';
-import { GatewayService, type ServiceDependencies } from './gateway-service.ts';
+import type { NodeDependencies } from './gateway-service.ts';
 import type { GatewaySettings } from './messages.ts';
+import { readHead } from './simple-request.ts';
 import { openTunnels, type Tunnels } from './tunnels.ts';
 
 const TICK_MS = 1000;
@@ -20,52 +21,50 @@ const MAX_RESTART_TICKS = 32;
 /** After this many ticks without a gateway failure, the restart delay is reset. */
 const STABLE_TICKS = 60;
 
-export interface GatewayPoolOptions {
+export interface GatewayPoolOptions extends Pick<GatewaySettings, 'tracing'> {
   readonly gateways: number | 'auto';
   readonly cpus: number;
   /** A directory that only the daemon can read. */
   readonly directory: string;
 }
 
-export interface GatewayPoolDependencies extends Omit<ServiceDependencies, 'listener' | 'onCalls'> {
+export interface GatewayPoolDependencies extends NodeDependencies {
   readonly spawn: SpawnGateway;
-  /** Calls the listener when tokens, members or functions have changed. */
+  /** Calls the listener when the cluster state has changed in a way that may affect calls. */
   readonly onChange: (listener: () => void) => Cancel;
   readonly clock: Clock;
   readonly random: Pick<Random, 'id'>;
-  readonly logger: Logger;
 }
 
 export class GatewayPool implements CallGateways {
   readonly #options: GatewayPoolOptions;
   readonly #deps: GatewayPoolDependencies;
-  readonly #listener: CallListener;
-  readonly #service: GatewayService;
+  readonly #listeners: CallListeners;
+  readonly #calls = { borrowed: 0, forwarded: 0 };
   readonly #demand: GatewayDemand;
   readonly #links = new Set<GatewayLink>();
-  /** For each connection that the daemon serves, the number of consecutive calls that a gateway could have served. */
+  /** For each connection that the daemon serves, the number of its calls. */
   readonly #streaks = new WeakMap<Socket, number>();
+  #directCalls = 0;
   #tunnels: Tunnels | null = null;
   #stops: readonly Cancel[] = [];
   #failures = { total: 0, delayTicks: 0, ticksAgo: STABLE_TICKS };
 
-  constructor(options: GatewayPoolOptions, listener: CallListener, dependencies: GatewayPoolDependencies) {
+  constructor(options: GatewayPoolOptions, listeners: CallListeners, dependencies: GatewayPoolDependencies) {
     this.#options = options;
     this.#deps = dependencies;
-    this.#listener = listener;
+    this.#listeners = listeners;
     this.#demand = new GatewayDemand(options.gateways, options.cpus);
-    const onCalls = (calls: number): void => this.#demand.count(calls);
-    this.#service = new GatewayService({ ...dependencies, listener, onCalls });
   }
 
   get status(): CallGateways['status'] {
-    return { running: this.#links.size, failures: this.#failures.total, calls: this.#service.calls };
+    return { running: this.#links.size, failures: this.#failures.total, calls: this.#calls };
   }
 
   async start(): Promise<void> {
     const onTunnel = (id: string, tunnel: Socket): boolean =>
       this.#links.values().some((link) => link.acceptTunnel(id, tunnel));
-    if (this.#listener.tls() !== null) this.#tunnels = await openTunnels(this.#options.directory, onTunnel);
+    if (this.#listeners.tls() !== null) this.#tunnels = await openTunnels(this.#options.directory, onTunnel);
     this.#stops = [
       this.#deps.clock.every(TICK_MS, () => this.#tick()),
       this.#deps.onChange(() => {
@@ -80,7 +79,7 @@ export class GatewayPool implements CallGateways {
     for (const stop of this.#stops) stop();
     const links = [...this.#links];
     for (const link of links) link.drain(true);
-    const cancel = this.#deps.clock.after(this.#listener.options.stopTimeoutMs, () => {
+    const cancel = this.#deps.clock.after(this.#listeners.options.stopTimeoutMs, () => {
       for (const link of links) link.kill();
     });
     await Promise.all(links.map(({ exited }) => exited));
@@ -88,22 +87,26 @@ export class GatewayPool implements CallGateways {
     this.#tunnels?.close();
   }
 
-  take(connection: HandedConnection): boolean {
+  take(listener: ListenerName, connection: HandedConnection): boolean {
+    // Until all members support instances, the daemon executes every call as a durable run.
+    if (!supports(this.#deps.featureLevel(), 'instances')) return false;
     let best: GatewayLink | undefined;
     for (const link of this.#links)
       if (link.isOpen && (best === undefined || link.connections < best.connections)) best = link;
-    best?.take(this.#deps.random.id(), connection);
+    best?.take(this.#deps.random.id(), listener, connection);
     return best !== undefined;
   }
 
-  shouldMove(request: IncomingMessage): boolean {
+  /** Calls are usually alike, so only one in every CALLS_BEFORE_MOVING is checked: of the node, and of a connection. */
+  shouldMove(listener: ListenerName, request: IncomingMessage): boolean {
+    const isServable = (): boolean => readHead(headOf(request), listener) !== null;
+    if (++this.#directCalls % CALLS_BEFORE_MOVING === 0 && isServable())
+      this.#demand.count(CALLS_BEFORE_MOVING);
     const streak = (this.#streaks.get(request.socket) ?? 0) + 1;
-    // A client's calls are usually alike, so only one in every CALLS_BEFORE_MOVING calls of a connection is checked.
-    const isSampled = streak % CALLS_BEFORE_MOVING === 0;
-    const isServable = isSampled && readCallHead(headOf(request)) !== null;
-    this.#streaks.set(request.socket, isSampled ? 0 : streak);
-    if (isServable) this.#demand.count(CALLS_BEFORE_MOVING);
-    return isServable && this.#links.values().some(({ isOpen }) => isOpen);
+    this.#streaks.set(request.socket, streak);
+    return (
+      streak % CALLS_BEFORE_MOVING === 0 && this.#links.values().some(({ isOpen }) => isOpen) && isServable()
+    );
   }
 
   reloadTls(): void {
@@ -111,10 +114,9 @@ export class GatewayPool implements CallGateways {
   }
 
   #settings(): GatewaySettings {
-    const { headersTimeoutMs, responseRateWindowMs, keepAliveMs, keepAliveGraceMs } = this.#listener.options;
-    const [pair, tunnels] = [this.#listener.tls(), this.#tunnels];
+    const [pair, tunnels] = [this.#listeners.tls(), this.#tunnels];
     const tls = pair && tunnels && { secureContext: pair.secureContext, tunnelPath: tunnels.path };
-    return { headersTimeoutMs, responseRateWindowMs, keepAliveMs, keepAliveGraceMs, tls };
+    return { options: this.#listeners.options, tls, tracing: this.#options.tracing };
   }
 
   #tick(): void {
@@ -133,8 +135,19 @@ export class GatewayPool implements CallGateways {
   }
 
   #startOne(): void {
-    const { spawn, clock, logger } = this.#deps;
-    const link = new GatewayLink({ spawn, clock, logger, service: this.#service });
+    const { logger } = this.#deps;
+    const { controls, metrics } = this.#listeners;
+    const link = new GatewayLink({
+      ...this.#deps,
+      controls,
+      onCalls: (path, count) => {
+        this.#calls[path] += count;
+      },
+      onServed: ({ method, route, status, seconds, count }) => {
+        this.#demand.count(count);
+        metrics.observeRequest(method, route, status, seconds, count);
+      },
+    });
     link.configure(this.#settings());
     this.#links.add(link);
     void link.exited.then((failure) => {

@@ -1,154 +1,172 @@
 /**
- * Makes the daemon's decisions for its gateway processes. This service uses the same tokens, rate limits, connection
- * shares and routes as the REST server. Every limit therefore counts each call once, whichever process serves the
- * call.
+ * Answers one gateway for one listener, from the same `Control` that the daemon's own calls use. Every limit therefore
+ * counts each call once, whichever process serves the call.
  */
 import type { Socket } from 'node:net';
+import type { ExecutedCall } from '../../protocols/schema/invocation.ts';
+import { type Answer, fail } from '../../protocols/schema/outcome.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
+import { RemoteClient } from '../../protocols/stream/handler.ts';
+import type { LocalControl } from '../calls/local-control.ts';
 import type { Invocations } from '../invoke/invocations.ts';
-import { invokeByName } from '../invoke/invoke-by-name.ts';
-import type { ResolvedTask } from '../invoke/types.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
-import { authenticateBearer } from '../rest/auth.ts';
-import type { RestBackend } from '../rest/backend.ts';
-import { type CallResponse, INVOKE_ROUTE, presentCall, presentRefusal } from '../rest/call-response.ts';
-import { holderOf, overShare } from '../rest/connection-shares.ts';
-import { ApiError, failureToError, INTERNAL_ERROR } from '../rest/errors.ts';
-import type { CallListener } from '../rest/handoff.ts';
-import { includes } from '../rest/principal.ts';
-import { TENANT_HEADER, tenantAccessOf } from '../rest/tenancy.ts';
+import { ApiError, INTERNAL_ERROR } from '../rest/errors.ts';
 import { Lender, type LenderDependencies } from './loans/lender.ts';
-import type { Grant, Queries, Target, Version, Versions } from './messages.ts';
+import type { Forward, ListenerMessage, ListenerReply, Queries, Query } from './messages.ts';
 
 /**
- * How long a grant (a gateway's permission to serve a caller) is valid. State changes are pushed to gateways, so this
- * time matters only for a gateway that does not read its messages and therefore has stale state.
+ * How long a gateway may use its cached answers without hearing from the daemon. State changes are pushed to gateways,
+ * so this time matters only for a gateway that does not read its messages.
  */
-export const GRANT_MS = 1000;
+export const LEASE_MS = 1000;
 
-export interface ServiceDependencies {
-  readonly listener: Pick<CallListener, 'rates' | 'shares' | 'metrics'>;
-  readonly backend: Pick<RestBackend, 'bearer'>;
+export interface NodeDependencies {
+  readonly invocations: Pick<Invocations, 'resolveId' | 'invoke' | 'leaseMs'> &
+    LenderDependencies['invocations'];
+  readonly featureLevel: () => number;
   /** Returns the wall-clock time at which a token expires, or null if it never expires. */
   readonly expiryOf: (token: TokenId) => number | null;
-  readonly invocations: Pick<
-    Invocations,
-    'resolution' | 'resolve' | 'invoke' | 'recordRejection' | 'lend' | 'recordLent'
-  >;
-  readonly onCalls: (calls: number) => void;
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
   readonly logger: Logger;
 }
 
-/**
- * Rejects an unknown token without waiting. The gateway then returns the connection, and the REST server waits for the
- * token and counts the authentication attempt.
- */
-const neverWait = (): Promise<void> => Promise.reject(new ApiError('UNAUTHORIZED', 'unknown token'));
-
-export class GatewayService {
-  /**
-   * Counts of the calls that gateways executed on a borrowed process, and of the calls that they forwarded to the
-   * daemon.
-   */
-  readonly calls = { borrowed: 0, forwarded: 0 };
-  readonly #deps: ServiceDependencies;
-
-  constructor(dependencies: ServiceDependencies) {
-    this.#deps = dependencies;
-  }
-
-  /**
-   * Returns a grant (permission to serve calls) for the credentials, or null if they are refused for any reason. After
-   * a refusal the gateway hands the connection back to the daemon, and the REST server tells the client the reason.
-   */
-  async authorize(query: Queries['authorize']['query']): Promise<Grant | null> {
-    const { backend, listener, expiryOf, clock } = this.#deps;
-    try {
-      const principal = await authenticateBearer(query.authorization, backend, neverWait);
-      const { own } = tenantAccessOf({ headers: { [TENANT_HEADER]: query.tenantHeader }, principal });
-      if (!includes(principal.scope, 'submit') || principal.tokenId === null) return null;
-      const { count, leftMs } = listener.rates.reserveCalls(principal.tokenId, query.credits);
-      if (count === 0 && query.credits > 0) return null;
-      const validMs = Math.min(GRANT_MS, (expiryOf(principal.tokenId) ?? Infinity) - clock.nowMs());
-      return { tenant: own, validMs, credits: count, creditMs: leftMs };
-    } catch (error) {
-      if (error instanceof ApiError) return null;
-      throw error;
-    }
-  }
-
-  resolve({ name, tenant }: Target): Versions | null {
-    const found = this.#deps.invocations.resolution(name, tenant);
-    if (found === null) return null;
-    const { main, canary, validMs } = found;
-    return {
-      main: versionOf(main),
-      canary: canary ? { ...versionOf(canary.task), weight: canary.weight } : null,
-      validMs: Math.min(GRANT_MS, validMs),
-    };
-  }
-
-  /**
-   * Executes a call that a gateway has forwarded, and never rejects. Resolves with null if the function name does not
-   * resolve, in which case the REST server sends the error.
-   */
-  async forward(query: Queries['forward']['query'], socket: Socket): Promise<CallResponse | null> {
-    const { listener, onCalls, clock, logger } = this.#deps;
-    const startedAtMs = clock.monotonicMs();
-    const response = await this.#execute(query, socket).catch((error: unknown) => {
-      logger.error({ err: error, requestId: query.call.requestId }, 'request failed');
-      return presentRefusal(INTERNAL_ERROR, query.call.requestId);
-    });
-    if (response === null) return null;
-    this.calls.forwarded += 1;
-    onCalls(1);
-    const seconds = (clock.monotonicMs() - startedAtMs) / 1000;
-    listener.metrics.observeRequest('POST', INVOKE_ROUTE, socket.destroyed ? 499 : response.status, seconds);
-    return response;
-  }
-
-  /** Creates the lender of one gateway. */
-  lender(send: LenderDependencies['send']): Lender {
-    const { invocations, listener, onCalls, logger } = this.#deps;
-    return new Lender({
-      ...{ send, invocations, shares: listener.shares, logger },
-      onCalls: (count, { isError, latencyMs }) => {
-        this.calls.borrowed += count;
-        onCalls(count);
-        listener.metrics.observeRequest('POST', INVOKE_ROUTE, isError ? 422 : 200, latencyMs / 1000, count);
-      },
-    });
-  }
-
-  async #execute(query: Queries['forward']['query'], socket: Socket): Promise<CallResponse | null> {
-    const { invocations, listener } = this.#deps;
-    const { name, tenant, taskId, call } = query;
-    const found = invocations.resolution(name, tenant);
-    if (found === null) return null;
-    const holder = holderOf(found.main);
-    const release = listener.shares.take(holder, listener.shares.networkOf(socket));
-    if (release === null) {
-      const refusal = overShare(holder, true);
-      invocations.recordRejection(found.main, { code: 'QUEUE_FULL', message: refusal.message });
-      return presentRefusal(refusal, call.requestId);
-    }
-    // Use the version that the gateway picked. A second random pick would skew the traffic split towards the version
-    // for which the gateway has no borrowed process.
-    const drawn = [found.main, found.canary?.task].find((task) => task !== undefined && task.id === taskId);
-    try {
-      const answer = await invokeByName(invocations, query, call, () => socket.destroyed, drawn);
-      return answer.ok
-        ? presentCall(answer.value.result, call.requestId, answer.value.task.version ?? 1)
-        : presentRefusal(failureToError(answer.error), call.requestId);
-    } finally {
-      release();
-    }
-  }
+export interface ServiceDependencies extends NodeDependencies {
+  readonly control: Pick<
+    LocalControl,
+    'authenticator' | 'lookUp' | 'retries' | 'rates' | 'shares' | 'takeShare'
+  >;
+  readonly send: (message: ListenerReply) => void;
+  /** Returns the daemon's socket of a connection, or undefined once the connection has closed. */
+  readonly socketOf: (connection: string) => Socket | undefined;
+  readonly onCalls: (path: 'borrowed' | 'forwarded', count: number) => void;
 }
 
-const versionOf = ({ id, version = 1, selection }: ResolvedTask): Version => ({
-  taskId: id,
-  version,
-  qualifier: selection?.qualifier,
-});
+const WOULD_WAIT = new Error('the credential has not replicated yet');
+
+export class GatewayService {
+  readonly #deps: ServiceDependencies;
+  readonly #lender: Lender;
+  readonly #streams = new Map<number, RemoteClient>();
+  /** The keys that the gateway has claimed from the retry guard. */
+  readonly #claims = new Set<string>();
+  #isClosed = false;
+
+  constructor(dependencies: ServiceDependencies) {
+    const { send, control, onCalls } = dependencies;
+    this.#deps = dependencies;
+    this.#lender = new Lender({
+      ...dependencies,
+      shares: control.shares,
+      send: (message) => send({ type: 'loan', message }),
+      onCalls: (count) => onCalls('borrowed', count),
+    });
+  }
+
+  get loans(): number {
+    return this.#lender.count;
+  }
+
+  receive(message: ListenerMessage): void {
+    if (message.type === 'loan') this.#lender.receive(message.message);
+    else if (message.type === 'stream') this.#streams.get(message.part.id)?.receive(message.part);
+    else if (message.type !== 'settle') void this.#reply(message);
+    else if (this.#claims.delete(message.key)) this.#deps.control.retries.settle(message.key, message.end);
+  }
+
+  /** Call this once the gateway's process has ended. Its calls in progress may have started. */
+  close(): void {
+    this.#isClosed = true;
+    this.#lender.close();
+    for (const [id, stream] of this.#streams) stream.receive({ id, type: 'cancel' });
+    for (const key of this.#claims)
+      this.#deps.control.retries.settle(key, { type: 'abandoned', response: null });
+    this.#claims.clear();
+  }
+
+  async #reply(asked: Query): Promise<void> {
+    const { send, logger } = this.#deps;
+    try {
+      send({ type: 'reply', id: asked.id, value: await this.#answer(asked) });
+    } catch (error) {
+      if (!(error instanceof ApiError))
+        logger.error({ err: error, query: asked.type }, "a gateway's query failed");
+      const { code, message, headers } = error instanceof ApiError ? error : INTERNAL_ERROR;
+      send({ type: 'refusal', id: asked.id, error: { code, message, headers } });
+    }
+  }
+
+  #answer({ type, query }: Query): unknown {
+    const { control, invocations, featureLevel, socketOf } = this.#deps;
+    switch (type) {
+      case 'lease':
+        return { validMs: Math.min(LEASE_MS, invocations.leaseMs), featureLevel: featureLevel() };
+      case 'credential':
+        return this.#authenticate(query);
+      case 'localUser': {
+        const socket = socketOf(query.connection);
+        return socket === undefined ? null : control.authenticator.vouchFor({ member: null, socket });
+      }
+      case 'lookUp':
+        return Reflect.apply(control.lookUp, undefined, [query.name, ...query.words]);
+      case 'credits':
+        return control.rates.reserve(query.counter, query.wanted);
+      case 'claim':
+        return this.#claim(query);
+      case 'forward':
+        return this.#forward(query);
+    }
+  }
+
+  async #authenticate(query: Queries['credential']['query']): Promise<Queries['credential']['reply']> {
+    const { control, expiryOf, clock } = this.#deps;
+    const mayWait = (): Promise<void> => (query.mayWait ? Promise.resolve() : Promise.reject(WOULD_WAIT));
+    const known = await control.authenticator[query.kind](query.credential, mayWait).catch(
+      (error: unknown) => {
+        if (error === WOULD_WAIT) return fail('UNDECIDED' as const);
+        throw error;
+      },
+    );
+    if (!known.ok) return { known, validMs: 0 };
+    const { tokenId } = 'principal' in known.value ? known.value.principal : known.value;
+    return { known, validMs: ((tokenId && expiryOf(tokenId)) || Number.POSITIVE_INFINITY) - clock.nowMs() };
+  }
+
+  async #claim(attempt: Queries['claim']['query']): Promise<Queries['claim']['reply']> {
+    const { retries } = this.#deps.control;
+    const earlier = await retries.claim(attempt);
+    if (earlier === null && this.#isClosed) retries.settle(attempt.key, { type: 'not-started' });
+    else if (earlier === null) this.#claims.add(attempt.key);
+    return earlier;
+  }
+
+  /** Uses the version that the gateway drew. A second draw would favour the version that has no borrowed process. */
+  async #forward(forward: Forward): Promise<Answer<ExecutedCall>> {
+    const { control, invocations, socketOf, onCalls } = this.#deps;
+    const { connection, taskId, tenant, call } = forward;
+    const task = invocations.resolveId(taskId, tenant);
+    if (!task.ok) return task;
+    onCalls('forwarded', 1);
+    const release = control.takeShare(task.value, forward, true);
+    const stream = forward.stream === null ? undefined : this.#openStream(forward.stream);
+    try {
+      return await invocations.invoke(
+        task.value,
+        { ...call, stream },
+        () => socketOf(connection)?.destroyed !== false,
+      );
+    } finally {
+      release();
+      if (forward.stream !== null) this.#streams.delete(forward.stream.id);
+    }
+  }
+
+  #openStream({ id, request }: NonNullable<Forward['stream']>): RemoteClient {
+    const { send, clock } = this.#deps;
+    const stream = new RemoteClient(id, request, (part) => {
+      if (part.type === 'head') stream.beganAtMs = clock.monotonicMs();
+      send({ type: 'stream', part });
+    });
+    this.#streams.set(id, stream);
+    return stream;
+  }
+}

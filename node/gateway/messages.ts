@@ -1,102 +1,145 @@
 /** The messages between the daemon and one gateway process. Design decision 14 explains the division of work. */
-import type { Call } from '../../protocols/schema/invocation.ts';
-import type { CallResponse } from '../rest/call-response.ts';
+import type { RequestHead } from '../../protocols/schema/call-stream.ts';
+import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
+import type { Answer } from '../../protocols/schema/outcome.ts';
+import type { CallerPart, HostPart } from '../../protocols/stream/index.ts';
+import type { Lookups } from '../calls/control.ts';
+import type { InvokeResult } from '../calls/lambda/invoke-result.ts';
+import type { Attempt, AttemptEnd } from '../calls/lambda/retry-guard.ts';
+import type { Authenticator } from '../rest/auth.ts';
+import type { ApiError } from '../rest/errors.ts';
+import type { ListenerName } from '../rest/handoff.ts';
 import type { RestOptions } from '../rest/options.ts';
+import type { Principal } from '../rest/principal.ts';
+import type { Credits, RateCounter } from '../rest/rate-limits.ts';
 import type { TlsPair } from '../rest/tls.ts';
+import type { OtlpOptions } from '../tracing/otlp-tracing.ts';
 import type { ToBorrower, ToLender } from './loans/messages.ts';
 
-export interface GatewaySettings
-  extends Pick<
-    RestOptions,
-    'headersTimeoutMs' | 'responseRateWindowMs' | 'keepAliveMs' | 'keepAliveGraceMs'
-  > {
+export interface GatewaySettings {
+  readonly options: RestOptions;
   /** The TLS settings, or null for plain HTTP. */
   readonly tls: {
     readonly secureContext: TlsPair['secureContext'];
     /** The Unix socket on which the daemon takes decrypted connections. */
     readonly tunnelPath: string;
   } | null;
+  /** Where the gateway exports its spans, or null without tracing. */
+  readonly tracing: OtlpOptions | null;
 }
 
-/** The headers that identify the caller and the tenant. */
-export interface Credentials {
-  readonly authorization: string;
-  readonly tenantHeader: string | undefined;
-}
-
-/** The daemon's permission for a gateway to serve calls that carry particular credentials. */
-export interface Grant {
-  readonly tenant: string;
+/** Confirms that the gateway has received every invalidation up to the moment when it asked. */
+export interface Lease {
+  /** For how long after that moment the gateway may use its cached answers. 0 if the node is cut off. */
   readonly validMs: number;
-  /**
-   * The number of calls already counted against the rate limit. The gateway may spend these credits for `creditMs`.
-   */
-  readonly credits: number;
-  readonly creditMs: number;
+  readonly featureLevel: number;
 }
 
-export interface Version {
+export type CredentialKind = 'bearer' | 'accessKey';
+
+/** A call that the daemon routes, because the gateway has no process for it. */
+export interface Forward {
+  readonly connection: string;
+  readonly address: string;
   readonly taskId: string;
-  readonly version: number;
-  readonly qualifier: string | undefined;
-}
-
-/** The versions that a function name or an alias resolves to. */
-export interface Versions {
-  readonly main: Version;
-  readonly canary: (Version & { readonly weight: number }) | null;
-  readonly validMs: number;
-}
-
-export interface Target {
-  readonly name: string;
   readonly tenant: string;
+  readonly call: Omit<Call, 'stream'>;
+  /** Identifies the call's `stream` messages. Null for a call without a stream. */
+  readonly stream: { readonly id: number; readonly request: RequestHead | null } | null;
 }
 
-/** The queries that a gateway sends to the daemon, each with its reply. A null reply means that the daemon refuses. */
+/** The queries that a gateway sends to the daemon, each with its reply. */
 export interface Queries {
-  authorize: { query: Credentials & { readonly credits: number }; reply: Grant };
-  resolve: { query: Target; reply: Versions };
-  /** Executes a call. `taskId` is the version that the gateway has already picked, if any. */
-  forward: {
-    query: Target & { readonly connection: string; readonly taskId: string | undefined; readonly call: Call };
-    reply: CallResponse;
+  lease: { query: null; reply: Lease };
+  /** Without `mayWait`, a credential that may not have replicated yet is `UNDECIDED`. */
+  credential: {
+    query: { readonly kind: CredentialKind; readonly credential: string; readonly mayWait: boolean };
+    reply: { readonly known: Awaited<ReturnType<Authenticator[CredentialKind]>>; readonly validMs: number };
   };
+  localUser: { query: { readonly connection: string }; reply: Principal | null };
+  lookUp: {
+    query: { readonly name: keyof Lookups; readonly words: readonly unknown[] };
+    reply: Answer<unknown>;
+  };
+  credits: { query: { readonly counter: RateCounter; readonly wanted: number }; reply: Credits };
+  claim: { query: Attempt; reply: InvokeResult | null };
+  forward: { query: Forward; reply: Answer<ExecutedCall> };
 }
 
-export type Query = {
-  [Type in keyof Queries]: { readonly type: Type; readonly id: number } & Queries[Type]['query'];
-}[keyof Queries];
-
+/** @throws ApiError if the daemon refuses or fails */
 export type Ask = <Type extends keyof Queries>(
   type: Type,
   query: Queries[Type]['query'],
-) => Promise<Queries[Type]['reply'] | null>;
+) => Promise<Queries[Type]['reply']>;
+
+export type Query = {
+  [Type in keyof Queries]: {
+    readonly type: Type;
+    readonly id: number;
+    readonly query: Queries[Type]['query'];
+  };
+}[keyof Queries];
+
+/** A message that concerns one listener's limits, calls or loans. */
+export type ListenerMessage =
+  | Query
+  | { readonly type: 'settle'; readonly key: string; readonly end: AttemptEnd }
+  | { readonly type: 'stream'; readonly part: CallerPart }
+  | { readonly type: 'loan'; readonly message: ToLender };
+
+export type ListenerReply =
+  | { readonly type: 'reply'; readonly id: number; readonly value: unknown }
+  | {
+      readonly type: 'refusal';
+      readonly id: number;
+      readonly error: Pick<ApiError, 'code' | 'message' | 'headers'>;
+    }
+  | { readonly type: 'stream'; readonly part: HostPart }
+  | { readonly type: 'loan'; readonly message: ToBorrower };
+
+/** Requests with the same labels and nearly the same duration. `seconds` is their mean. */
+export interface RequestGroup {
+  readonly method: string;
+  readonly route: string;
+  readonly status: number;
+  readonly seconds: number;
+  readonly count: number;
+}
 
 export type Notice =
-  /** This message is sent once when the gateway starts, and in response to each `ping`. */
+  /** This message is sent once the gateway is ready, and in response to each `ping`. */
   | { readonly type: 'alive' }
   | { readonly type: 'idle'; readonly connection: string; readonly isIdle: boolean }
   | { readonly type: 'closed'; readonly connection: string }
   /** The daemon serves the connection from now on, starting with these bytes. */
   | { readonly type: 'returned'; readonly connection: string; readonly bytes: Uint8Array }
-  | { readonly type: 'loan'; readonly message: ToLender };
+  | { readonly type: 'served'; readonly groups: readonly RequestGroup[] }
+  | {
+      readonly type: 'log';
+      readonly level: 'error' | 'warn' | 'info';
+      readonly fields: object;
+      readonly text: string;
+    };
 
-export type FromGateway = Query | Notice;
+export type FromGateway =
+  | Notice
+  | { readonly type: 'listener'; readonly listener: ListenerName; readonly message: ListenerMessage };
 
 export type ToGateway =
+  /** The first message. It is sent again when the certificate changes. */
   | { readonly type: 'settings'; readonly settings: GatewaySettings }
   | { readonly type: 'ping' }
   /** Hands a connection to the gateway. The socket is attached to the message. */
-  | { readonly type: 'connection'; readonly connection: string }
+  | { readonly type: 'connection'; readonly connection: string; readonly listener: ListenerName }
   /** The daemon has evicted the connection, or the connection has ended on the daemon's side. */
   | { readonly type: 'close'; readonly connection: string }
-  | { readonly type: 'reply'; readonly id: number; readonly value: unknown }
-  /** Tokens, members or functions have changed. */
+  | { readonly type: 'listener'; readonly listener: ListenerName; readonly message: ListenerReply }
+  /** The cluster state has changed, so all cached answers are stale. */
   | { readonly type: 'invalidate' }
-  | { readonly type: 'loan'; readonly message: ToBorrower }
   /**
    * Tells the gateway to close each connection after its next response. With `isStopping`, idle connections close at
    * once.
    */
-  | { readonly type: 'drain'; readonly isStopping: boolean };
+  | { readonly type: 'drain'; readonly isStopping: boolean }
+  /** Tells a drained gateway to send its last metrics and spans, and to exit. */
+  | { readonly type: 'exit' };

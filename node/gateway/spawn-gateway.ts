@@ -6,13 +6,18 @@ import type { SpawnGateway } from './gateway-link.ts';
 import type { FromGateway } from './messages.ts';
 
 const PROGRAM = import.meta.url.endsWith('.ts') ? './child/gateway-worker.ts' : './gateway-worker.js';
+/** The variables that configure the export of spans. */
+const INHERITED = /^(OTEL_.*|NODE_EXTRA_CA_CERTS|SSL_CERT_(FILE|DIR))$/;
 const STDERR_CHARS = 2000;
 
 export const spawnGateway: SpawnGateway = (onMessage) => {
   const child = fork(fileURLToPath(new URL(PROGRAM, import.meta.url)), [VERSION], {
     serialization: 'advanced',
     execArgv: [],
-    env: { MALLOC_ARENA_MAX: '2' },
+    env: {
+      ...Object.fromEntries(Object.entries(process.env).filter(([name]) => INHERITED.test(name))),
+      MALLOC_ARENA_MAX: '2',
+    },
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
   });
   let stderr = '';

@@ -15,7 +15,7 @@ import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { changesFunctions } from '../state/references.ts';
 import type { StateStore } from '../state/state-store.ts';
-import { type Tracing, traced } from '../tracing/tracing.ts';
+import { type Tracing, tracedCall } from '../tracing/tracing.ts';
 import { FunctionHost } from '../worker/functions/host.ts';
 import type { CallMaster } from '../worker/functions/placed-site.ts';
 import type { Borrower, HostedProcesses, Loan, Sites } from '../worker/functions/types.ts';
@@ -24,8 +24,8 @@ import { ClusterActivity } from './activity.ts';
 import { CallStats } from './call-stats.ts';
 import { HostedWork } from './hosted-work.ts';
 import { type ActivityRequest, answerWithHistory, type LogRequest } from './node-activity.ts';
-import { mayStream, policyOf, TICK_MS } from './policy.ts';
-import { type Resolution, Resolver } from './resolver.ts';
+import { callFor, policyOf, TICK_MS } from './policy.ts';
+import { Resolver } from './resolver.ts';
 import { Router, type RouterDependencies } from './router.ts';
 import type { CallHistory, DirectInvocations, DroppedLogs, FinishedCall, ResolvedTask } from './types.ts';
 
@@ -184,15 +184,14 @@ export class Invocations implements DirectInvocations {
     return this.#resolver.resolve(reference, tenant);
   }
 
-  /**
-   * Resolves a function reference for a gateway. Returns all versions that the reference can select, and how long the
-   * result is valid. Returns null if `resolve` would fail or wait.
-   */
-  resolution(reference: string, tenant: string): (Resolution & { readonly validMs: number }) | null {
-    const found = this.#hasLease() ? this.#resolver.find(reference, tenant) : null;
-    return found?.ok
-      ? { ...found.value, validMs: this.#leaseEndsAtMs - this.#deps.clock.monotonicMs() }
-      : null;
+  /** Finds the version that a gateway has drawn. */
+  resolveId(taskId: string, tenant: string): Answer<ResolvedTask> {
+    return this.#hasLease() ? this.#resolver.resolveId(taskId, tenant) : fail(CUT_OFF);
+  }
+
+  /** For how long this node may still serve calls if it hears from no master. */
+  get leaseMs(): number {
+    return this.#hasLease() ? this.#leaseEndsAtMs - this.#deps.clock.monotonicMs() : 0;
   }
 
   /**
@@ -235,10 +234,7 @@ export class Invocations implements DirectInvocations {
   async invoke(task: ResolvedTask, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
     const { stateStore, clock } = this.#deps;
     const startedMs = clock.monotonicMs();
-    const qualified = task.selection ? { ...call, qualifier: task.selection.qualifier } : call;
-    const sent =
-      call.stream && !mayStream(stateStore, task) ? { ...qualified, stream: undefined } : qualified;
-    const answer = await this.#router.invoke(task, sent, isAbandoned);
+    const answer = await this.#router.invoke(task, callFor(task, call, stateStore), isAbandoned);
     if (!answer.ok && answer.error.code === 'NOT_FOUND') return answer;
     this.#record({ task, answer, latencyMs: (call.stream?.beganAtMs ?? clock.monotonicMs()) - startedMs });
     return answer;
@@ -263,17 +259,8 @@ export class Invocations implements DirectInvocations {
 
   #execute(taskId: string, call: Call): Promise<CallResult> {
     if (call.traceparent === undefined) return this.#host.call(taskId, call);
-    const attributes = {
-      'faas.name': this.#deps.stateStore.task(taskId)?.name ?? taskId,
-      'faas.invocation_id': call.requestId,
-    };
-    return traced(
-      this.#deps,
-      { cause: call.traceparent, name: 'invoke', side: 'server', attributes },
-      (at) => this.#host.call(taskId, at === null ? call : { ...call, traceparent: at }),
-      (result) =>
-        result.type === 'value' ? null : result.type === 'error' ? result.error.type : result.message,
-    );
+    const name = this.#deps.stateStore.task(taskId)?.name ?? taskId;
+    return tracedCall(this.#deps, name, call, (child) => this.#host.call(taskId, child));
   }
 
   /** Loads a version that the cluster state assigns to this node or is about to assign. */

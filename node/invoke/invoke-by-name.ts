@@ -1,25 +1,27 @@
 import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
 import { type Answer, succeed } from '../../protocols/schema/outcome.ts';
 import type { Task } from '../../protocols/schema/task.ts';
-import type { Invoker, ResolvedTask } from './types.ts';
+import type { Random } from '../lib/ports.ts';
+import { drawVersion } from './resolver.ts';
+import type { Invoker } from './types.ts';
 
 /**
- * Resolves a function name and invokes the function. If the version is deleted while the call is queued, the name is
- * resolved again, so that a rollback fails no call.
- * @param drawn the version for the first try, if the caller has already resolved the name
+ * Invokes a function for a caller inside the node, which needs no authorization. If the version is deleted while the
+ * call is queued, the name is resolved again, so that a rollback fails no call.
  */
 export async function invokeByName(
   invoker: Invoker,
   { name, tenant }: { readonly name: string; readonly tenant: string },
   call: Call,
+  random: Pick<Random, 'next'>,
   isAbandoned?: () => boolean,
-  drawn?: ResolvedTask,
 ): Promise<Answer<{ readonly task: Task; readonly result: ExecutedCall }>> {
-  for (let known = drawn; ; known = undefined) {
-    const task = known ? succeed(known) : await invoker.resolve(name, tenant);
-    if (!task.ok) return task;
-    const answer = await invoker.invoke(task.value, call, isAbandoned);
-    if (answer.ok) return succeed({ task: task.value, result: answer.value });
+  for (;;) {
+    const found = await invoker.resolve(name, tenant);
+    if (!found.ok) return found;
+    const task = drawVersion(found.value, random);
+    const answer = await invoker.invoke(task, call, isAbandoned);
+    if (answer.ok) return succeed({ task, result: answer.value });
     if (answer.error.code !== 'NOT_FOUND') return answer;
   }
 }

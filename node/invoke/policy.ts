@@ -4,12 +4,14 @@
  */
 import { supports } from '../../protocols/schema/features.ts';
 import { DEFAULT_SCALING, type Scaling } from '../../protocols/schema/function.ts';
+import type { Call } from '../../protocols/schema/invocation.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
 import { MAX_QUEUED_CALLS } from '../lib/call-queue.ts';
 import type { StateStore } from '../state/state-store.ts';
 import { keyOfFunction } from '../state/task-versions.ts';
 import type { BudgetRules } from '../worker/functions/budget.ts';
+import type { ResolvedTask } from './types.ts';
 
 /** The period of load reports and of retries. */
 export const TICK_MS = 500;
@@ -47,3 +49,9 @@ export function policyOf(
 /** Whether a call may stream its response. Older nodes do not support streaming, and neither do Python handlers. */
 export const mayStream = (stateStore: Pick<StateStore, 'featureLevel'>, { deployment }: Task): boolean =>
   supports(stateStore.featureLevel, 'streaming') && deployment?.handler?.runtime !== 'python';
+
+/** Returns the call as the version's process gets it: with the qualifier that the caller named, and a usable stream. */
+export function callFor(task: ResolvedTask, call: Call, cluster: Pick<StateStore, 'featureLevel'>): Call {
+  const qualified = task.selection ? { ...call, qualifier: task.selection.qualifier } : call;
+  return call.stream && !mayStream(cluster, task) ? { ...qualified, stream: undefined } : qualified;
+}

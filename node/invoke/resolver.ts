@@ -10,39 +10,34 @@ import type { Random } from '../lib/ports.ts';
 import type { StateStore } from '../state/state-store.ts';
 import type { ResolvedTask } from './types.ts';
 
-export interface Resolution {
-  readonly main: ResolvedTask;
-  readonly canary?: { readonly task: ResolvedTask; readonly weight: number };
+/** Picks the version for one call: an alias's canary by its weight, and otherwise the resolved version itself. */
+export function drawVersion(task: ResolvedTask, random: Pick<Random, 'next'>): ResolvedTask {
+  const { selection } = task;
+  if (selection?.canary === undefined || !selectsCanary(selection.canary, random.next())) return task;
+  return { ...(selection.versions[1] as Task), selection };
 }
 
 export interface ResolverDependencies {
   readonly stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'aliasNamed' | 'versionsOf' | 'featureLevel'>;
-  readonly random: Pick<Random, 'next'>;
 }
 
 export class Resolver {
   readonly #deps: ResolverDependencies;
-  readonly #cache = new Map<string, Resolution>();
+  readonly #cache = new Map<string, ResolvedTask>();
 
   constructor(dependencies: ResolverDependencies) {
     this.#deps = dependencies;
   }
 
   resolve(reference: string, tenant: string): Answer<ResolvedTask> {
-    const found = this.find(reference, tenant);
-    if (!found.ok) return found;
-    const { main, canary } = found.value;
-    return succeed(canary && selectsCanary(canary, this.#deps.random.next()) ? canary.task : main);
+    return this.#cached(`${tenant} ${reference}`, () =>
+      this.#lookUp(reference, tenant, this.#deps.stateStore.taskNamed(reference, tenant)),
+    );
   }
 
-  /** Like `resolve`, but does not pick between the main and canary versions. */
-  find(reference: string, tenant: string): Answer<Resolution> {
-    const key = `${tenant} ${reference}`;
-    const cached = this.#cache.get(key);
-    if (cached !== undefined) return succeed(cached);
-    const found = this.#lookUp(reference, tenant);
-    if (found.ok) this.#cache.set(key, found.value);
-    return found;
+  /** Like `resolve`, but a function that is named like the id does not hide the version. */
+  resolveId(taskId: string, tenant: string): Answer<ResolvedTask> {
+    return this.#cached(`${tenant}/${taskId}`, () => this.#lookUp(taskId, tenant, undefined));
   }
 
   /** Call this whenever a task or an alias changes. */
@@ -50,9 +45,16 @@ export class Resolver {
     this.#cache.clear();
   }
 
-  #lookUp(reference: string, tenant: string): Answer<Resolution> {
+  #cached(key: string, lookUp: () => Answer<ResolvedTask>): Answer<ResolvedTask> {
+    const cached = this.#cache.get(key);
+    if (cached !== undefined) return succeed(cached);
+    const found = lookUp();
+    if (found.ok) this.#cache.set(key, found.value);
+    return found;
+  }
+
+  #lookUp(reference: string, tenant: string, named: Task | undefined): Answer<ResolvedTask> {
     const { stateStore } = this.#deps;
-    const named = stateStore.taskNamed(reference, tenant);
     const task = named ?? stateStore.task(reference);
     if (task === undefined || task.staged || tenantOf(task) !== tenant)
       return fail({ code: 'NOT_FOUND', message: this.#whyMissing(reference, tenant) });
@@ -70,20 +72,17 @@ export class Resolver {
     const numbered = (wanted: string | undefined): Task | undefined =>
       versions.find(({ id }) => id === wanted);
     const main = numbered(task.id) ?? task;
-    if (named === undefined || reference === task.name) return succeed({ main });
+    if (named === undefined || reference === task.name) return succeed(main);
     const alias = stateStore.aliasNamed(reference, tenant);
     const other = numbered(alias?.canary?.taskId);
     const url = alias && urlAccessOf(alias, main);
     const selection = {
       qualifier: reference.slice(task.name.length + 1),
       versions: other ? [main, other] : [main],
+      ...(other && alias?.canary && { canary: { weight: alias.canary.weight } }),
       ...(url && { url }),
     };
-    return succeed({
-      main: { ...main, selection },
-      ...(other &&
-        alias?.canary && { canary: { task: { ...other, selection }, weight: alias.canary.weight } }),
-    });
+    return succeed({ ...main, selection });
   }
 
   #whyMissing(reference: string, tenant: string): string {

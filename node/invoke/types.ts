@@ -1,4 +1,4 @@
-/** What the HTTP front ends use to invoke a function. Every method works from this node's own copy of the state. */
+/** The interfaces for invoking functions directly, and for querying their logs and statistics. */
 import type { CallOverview, InstanceList, ListedInstance } from '../../protocols/schema/call-overview.ts';
 import type {
   FunctionLog,
@@ -20,6 +20,8 @@ export interface Selection {
   readonly qualifier: string;
   /** The main version, then the canary. */
   readonly versions: readonly Task[];
+  /** The share of the calls that go to the second version. */
+  readonly canary?: { readonly weight: number };
   /** Who may use the alias's function URL, regardless of the version picked. Absent if the alias has no URL. */
   readonly url?: 'token' | 'public';
 }
@@ -29,9 +31,9 @@ export type ResolvedTask = Task & { readonly selection?: Selection };
 
 export interface Invoker {
   /**
-   * Finds a deployed handler by `NAME`, `NAME@VERSION`, `NAME@ALIAS` or task id in one tenant. For an alias, a version
-   * is picked by weight each time. Fails with NOT_FOUND if nothing matches, with CONFLICT if the task has no handler,
-   * and with UNAVAILABLE once this node has been cut off from the cluster for too long.
+   * Finds a deployed handler by `NAME`, `NAME@VERSION`, `NAME@ALIAS` or task id in one tenant. An alias gives its main
+   * version; `drawVersion` picks the one for a call. Fails with NOT_FOUND if nothing matches, with CONFLICT if the task
+   * has no handler, and with UNAVAILABLE once this node has been cut off from the cluster for too long.
    */
   resolve(reference: string, tenant: string): Promise<Answer<ResolvedTask>>;
   /**

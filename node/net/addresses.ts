@@ -41,7 +41,9 @@ loopback.addAddress('::1', 'ipv6');
 export function isLoopback(host: string): boolean {
   const bare = unbracket(host).toLowerCase();
   const version = isIP(bare);
-  return version === 0 ? bare === 'localhost' : loopback.check(bare, version === 4 ? 'ipv4' : 'ipv6');
+  // A `BlockList` is slow, and this runs for every call.
+  if (version === 4) return bare.startsWith('127.');
+  return version === 0 ? bare === 'localhost' : loopback.check(bare, 'ipv6');
 }
 
 /** An IPv6 host often controls a whole /64, which is the first four of the eight groups. */

@@ -1,5 +1,5 @@
 /** Which headers of a message are meant for one connection only (RFC 9110, section 7.6.1). */
-import type { IncomingMessage } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 
 const HOP_BY_HOP: ReadonlySet<string> = new Set([
   'connection',
@@ -13,13 +13,19 @@ const HOP_BY_HOP: ReadonlySet<string> = new Set([
   'upgrade',
 ]);
 
+/** Returns a test of whether a message's header, given by its lower-case name, is meant for the final recipient. */
+export function isEndToEnd({ connection }: IncomingHttpHeaders): (name: string) => boolean {
+  const named = connection?.split(',').map((name) => name.trim().toLowerCase()) ?? [];
+  return (name) => !HOP_BY_HOP.has(name) && !named.includes(name);
+}
+
 /** Returns the end-to-end headers in their original order, with lower-case names. */
 export function endToEndPairs({ headers, rawHeaders }: IncomingMessage): [name: string, value: string][] {
-  const named = (headers.connection ?? '').split(',').map((name) => name.trim().toLowerCase());
+  const isPassed = isEndToEnd(headers);
   const pairs: [string, string][] = [];
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
     const name = (rawHeaders[at] as string).toLowerCase();
-    if (!HOP_BY_HOP.has(name) && !named.includes(name)) pairs.push([name, rawHeaders[at + 1] as string]);
+    if (isPassed(name)) pairs.push([name, rawHeaders[at + 1] as string]);
   }
   return pairs;
 }

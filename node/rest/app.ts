@@ -4,24 +4,26 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import { errorCodes, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
-import { jsonMistake, readText } from '../../protocols/input/text.ts';
-import { printable } from '../../protocols/schema/text.ts';
+import { apiEntry } from '../calls/api-entries.ts';
+import { INVOKE_ROUTE, type Query } from '../calls/invoke/entry.ts';
+import type { OpenEntry } from '../calls/serve.ts';
 import type { Logger } from '../lib/ports.ts';
 import { VERSION } from '../lib/version.ts';
-import { isJson } from '../runtimes/json-syntax.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import { addAuditHook, checkConfig } from './audit.ts';
 import { checkScope, identify, needsToken } from './auth.ts';
 import { isOversized, jsonTooLarge, oversized } from './body-limits.ts';
-import { ApiError, INTERNAL_ERROR, noMaster, notJson, respondAndClose, toApiError } from './errors.ts';
+import { ApiError, INTERNAL_ERROR, noMaster, respondAndClose, toApiError } from './errors.ts';
 import type { Forwarder } from './forward.ts';
-import { hasBody, isRead, loggable, NOT_MASTER_HEADER } from './http-headers.ts';
+import { isRead, loggable, NOT_MASTER_HEADER } from './http-headers.ts';
+import { checkEncoding, checkJsonType, parseJsonBody } from './json-body.ts';
 import { isLambdaRequest, LambdaApi } from './lambda/api.ts';
 import { routeSts } from './lambda/caller-identity.ts';
-import { sendLambdaError } from './lambda/errors.ts';
+import { lambdaErrorOf, STS_PATH } from './lambda/errors.ts';
+import type { RawBodies } from './lambda/raw-body.ts';
 import { drainRest } from './linger.ts';
 import { registerOpenApi } from './openapi.ts';
-import type { RateLimits } from './rate-limits.ts';
+import { anonymousCounter, callerCounter, type RateCounter, type RateLimits } from './rate-limits.ts';
 import { traceIdOfRequest, traceRequest } from './request-trace.ts';
 import { aliasRoutes } from './routes/aliases.ts';
 import { arrayReadRoutes } from './routes/array-reads.ts';
@@ -67,6 +69,9 @@ export interface AppContext extends RouteContext {
   /** Absent if tracing is disabled. */
   readonly tracing?: Tracing | undefined;
   readonly newKey: () => string;
+  readonly bodies: RawBodies;
+  /** Serves a direct call on the call path. */
+  readonly serveCall: (entry: OpenEntry, response: ServerResponse) => void;
   /** Creates the public HTTP server. */
   readonly serverFactory: (handler: (request: IncomingMessage, response: ServerResponse) => void) => Server;
   /** Whether the connection must be closed after the response. */
@@ -163,9 +168,11 @@ const unused = (): never => {
 };
 
 /** Keeps fastify from loading Ajv and fast-json-stringify, which it would never use. */
-export const NO_SCHEMAS = { compilersFactory: { buildValidator: unused, buildSerializer: unused } };
+const NO_SCHEMAS = { compilersFactory: { buildValidator: unused, buildSerializer: unused } };
 
 const path = (request: FastifyRequest): string => request.url.split('?', 1)[0] as string;
+
+const MONITORING_ROUTES: ReadonlySet<string> = new Set(['/healthz', '/metrics']);
 
 type Admission = (request: FastifyRequest, reply: FastifyReply) => Promise<void>;
 
@@ -192,18 +199,26 @@ function admission(context: AppContext, lambda: LambdaApi): Admission {
     const { scope = 'read' } = request.routeOptions.config;
     // Health probes skip authentication, which would cost more than the response itself.
     if (scope === 'probe') return;
-    if (request.routeOptions.config.isPublic) return rates.countUnauthenticated(request);
+    const client = context.clientOf(request);
+    // Monitoring has separate counters, so that it still works for a caller that is over its limit.
+    const isMonitoring = MONITORING_ROUTES.has(request.routeOptions.url ?? '');
+    const count = async (counter: RateCounter | null): Promise<void> => {
+      if (counter !== null) rates.count(isMonitoring ? { ...counter, key: `${counter.key} watch` } : counter);
+    };
     let counted: Promise<void> | null = null;
-    const countUnauthenticated = () => (counted ??= rates.countUnauthenticated(request));
+    const countUnauthenticated = () => (counted ??= count(anonymousCounter(client)));
+    if (request.routeOptions.config.isPublic) return countUnauthenticated();
     const identified = isLambdaRequest(request)
       ? lambda.identify(reply, countUnauthenticated)
-      : identify(request, options, context, countUnauthenticated);
+      : identify(request.headers, client, context, countUnauthenticated);
     request.principal = await identified.catch(async (error: unknown) => {
       await countUnauthenticated();
       throw error;
     });
-    if (request.principal === null) await rates.countTokenless(request);
-    else await rates.countAuthenticated(request);
+    if (request.principal !== null) await count(callerCounter(client, request.principal, 'other'));
+    // An anonymous health check is not counted. Its response is cheaper than a refusal. Also, all clients behind a
+    // proxy share one address, so an anonymous flood would make the proxy's health checks fail.
+    else if (request.routeOptions.url !== '/healthz') await countUnauthenticated();
     if (scope === 'anyone') return;
     if (request.principal === null) throw needsToken();
     checkScope(request.principal, scope);
@@ -221,26 +236,44 @@ function admission(context: AppContext, lambda: LambdaApi): Admission {
 function holdConnection(
   request: FastifyRequest,
   reply: FastifyReply,
-  { shares, senderOf }: AppContext,
+  { shares, senderOf, clientOf }: AppContext,
 ): void {
   const subject = request.routeOptions.config.waitsFor?.(request) ?? null;
   if (subject === null || senderOf(request) !== null) return;
-  const refusal = shares.hold(reply, { tenant: tenantAccessOf(request).own, subject });
+  const refusal = shares.hold(
+    reply,
+    { tenant: tenantAccessOf(request).own, subject },
+    clientOf(request).address,
+  );
   if (refusal !== null) throw refusal;
+}
+
+function directCallOf(request: FastifyRequest, { backend, options }: AppContext): OpenEntry | null {
+  if (request.method !== 'POST' || isOversized(request.raw, options)) return null;
+  const { url = '' } = request.routeOptions;
+  // Until all members support instances, the route executes every call as a durable run.
+  if (url === INVOKE_ROUTE && !backend.invoker.isSupported) return null;
+  const { name = '' } = request.params as { readonly name?: string };
+  return apiEntry(url, name, request.query as Query, request.headers);
 }
 
 function addHooks(app: App, context: AppContext, admit: Admission): void {
   const { backend, forwarder, nextMaster, options } = context;
   app.decorateRequest('principal', null);
   app.decorateRequest('bodyText', null);
+  app.addHook('onRequest', (request, reply, done) => {
+    const entry = directCallOf(request, context);
+    if (entry === null) return done();
+    reply.hijack();
+    context.serveCall(entry, reply.raw);
+  });
   app.addHook('onRequest', admit);
 
   // Forward before the body is parsed, so that it can be streamed. A returned stream replaces the body.
   app.addHook('preParsing', async (request, reply, payload) => {
     beginWait(request, options.proxyTimeout, context.senderOf(request) !== null, context.clock);
     if (!request.is404) checkEncoding(request.raw);
-    const { local, isDirect } = request.routeOptions.config;
-    if (request.is404 || local === true || isDirect?.(request)) return payload;
+    if (request.is404 || request.routeOptions.config.local === true) return payload;
     if (mayServeStale(request, reply, backend)) return payload;
     let authority = await nextMaster.known(reply);
     // Before a read, confirm that this node is still the master. A write needs no such check, because committing it to
@@ -294,7 +327,10 @@ function refuse(
     );
   const shown = known ?? INTERNAL_ERROR;
   if (shown.code === 'NO_MASTER' && context.senderOf(request) !== null) reply.header(NOT_MASTER_HEADER, '1');
-  if (isLambdaRequest(request)) return sendLambdaError(reply, shown);
+  if (isLambdaRequest(request)) {
+    const { status, headers, body } = lambdaErrorOf(shown, request.url === STS_PATH);
+    return reply.code(status).headers(headers).send(body);
+  }
   return reply
     .code(shown.statusCode)
     .headers(shown.headers)
@@ -302,55 +338,15 @@ function refuse(
     .send(shown.toJSON());
 }
 
-/**
- * Adds the JSON body parsers. Form-encoded and untyped bodies are also parsed as JSON, because `curl -d` labels its
- * body as form-encoded and some clients send no content type.
- */
 function addJsonParsers(app: App): void {
-  const parse = (
-    request: FastifyRequest,
-    body: string | Buffer,
-    done: (error: Error | null, body?: unknown) => void,
-  ) => {
-    if (request.routeOptions.config.isDirect?.(request) && isJson(body as Buffer)) return done(null, body);
-    const decoded = readText(body as Buffer);
-    if (!decoded.ok) return done(new ApiError('BAD_REQUEST', `the body ${decoded.error}`));
-    const text = decoded.value;
-    if (text.trim() === '') return done(null, undefined);
-    let value: unknown;
-    try {
-      value = JSON.parse(text);
-    } catch {
-      // The parser's own message quotes the body, which may contain secrets.
-      const hint = jsonMistake(text);
-      return done(
-        new ApiError('BAD_REQUEST', `the body is not valid JSON${hint === null ? '' : `: ${hint}`}`),
-      );
-    }
-    if (request.routeOptions.config.repeatable) request.bodyText = text;
-    done(null, value);
+  const parse = async (request: FastifyRequest, body: string | Buffer): Promise<unknown> => {
+    if (request.is404) return undefined;
+    checkJsonType(request.headers);
+    const parsed = parseJsonBody(body as Buffer);
+    if (request.routeOptions.config.repeatable) request.bodyText = parsed?.text ?? null;
+    return parsed?.value;
   };
-  app.addContentTypeParser(
-    ['application/json', 'application/x-www-form-urlencoded'],
-    { parseAs: 'buffer' },
-    parse,
-  );
-  app.addContentTypeParser('*', { parseAs: 'buffer' }, (request, body, done) => {
-    if (request.is404) return done(null, undefined);
-    if (request.headers['content-type'] === undefined) return parse(request, body, done);
-    done(notJson(request.headers['content-type']));
-  });
-}
-
-/** Rejects a compressed body, which would otherwise fail with a misleading parse error. @throws ApiError */
-function checkEncoding(message: IncomingMessage): void {
-  const encoding = message.headers['content-encoding'] ?? 'identity';
-  if (encoding.toLowerCase() === 'identity' || !hasBody(message)) return;
-  throw new ApiError(
-    'UNSUPPORTED_MEDIA_TYPE',
-    `unsupported Content-Encoding: ${printable(encoding).slice(0, 100)}; send the body uncompressed`,
-    { 'accept-encoding': 'identity' },
-  );
+  app.addContentTypeParser('*', { parseAs: 'buffer' }, parse);
 }
 
 function collectMethods(app: App): Map<string, Set<string>> {

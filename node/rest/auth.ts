@@ -4,22 +4,43 @@
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP, type Socket } from 'node:net';
-import type { FastifyRequest } from 'fastify';
-import type { NodeId } from '../../protocols/schema/fields.ts';
 import type { Scope } from '../../protocols/schema/token.ts';
 import { unbracket } from '../net/addresses.ts';
 import type { RestBackend } from './backend.ts';
+import type { Client } from './client.ts';
 import { ApiError } from './errors.ts';
 import type { RestOptions } from './options.ts';
 import { includes, type Principal, type TokenRejection } from './principal.ts';
 
-export interface AuthDependencies {
-  readonly backend: Pick<RestBackend, 'bearer' | 'nodePrincipal'>;
-  /** The member that forwarded the request over the mesh, or null if it arrived at this node's own listener. */
-  readonly senderOf: (request: FastifyRequest) => NodeId | null;
-  /** Returns the name of the trusted local user who owns the client's socket, or null (see `LocalCallers`). */
-  readonly localUser: (socket: Socket) => Promise<string | null>;
+/** Returns the name of the trusted local user who owns the client's socket, or null (see `LocalCallers`). */
+export type LocalUser = (socket: Socket) => Promise<string | null>;
+
+export interface Authenticator extends Pick<RestBackend, 'bearer' | 'accessKey'> {
+  /** Returns the principal of a member or a trusted local user, who need no token. Null for anyone else. */
+  vouchFor(client: Pick<Client, 'member' | 'socket'>): Promise<Principal | null>;
 }
+
+export type TrustOptions = Pick<RestOptions, 'allowedHosts'>;
+
+interface AuthDependencies {
+  readonly authenticator: Authenticator;
+  readonly options: TrustOptions;
+}
+
+export const createAuthenticator = (
+  backend: Pick<RestBackend, 'bearer' | 'accessKey' | 'nodePrincipal'>,
+  localUser: LocalUser,
+): Authenticator => ({
+  bearer: (token, mayWait) => backend.bearer(token, mayWait),
+  accessKey: (id, mayWait) => backend.accessKey(id, mayWait),
+  async vouchFor({ member, socket }) {
+    // The mesh has authenticated the member, which vouches for the requests that it forwards without a token.
+    if (member !== null) return backend.nodePrincipal(member);
+    const user = await localUser(socket);
+    const node = user === null ? null : backend.nodePrincipal(null);
+    return user === null || node === null ? null : { ...node, who: user };
+  },
+});
 
 const TRY =
   'send "Authorization: Bearer TOKEN" with a token from "fsched token create" or DATA-DIR/api-token';
@@ -35,45 +56,45 @@ const FAULTS: Readonly<Record<Exclude<TokenRejection, 'UNDECIDED'>, string>> = {
  * @throws ApiError for an invalid token or a request from a foreign web page
  */
 export async function identify(
-  request: FastifyRequest,
-  options: Pick<RestOptions, 'allowedHosts' | 'tls'>,
-  { backend, senderOf, localUser }: AuthDependencies,
+  headers: IncomingHttpHeaders,
+  client: Client,
+  { authenticator, options }: AuthDependencies,
   mayWait: () => Promise<void>,
 ): Promise<Principal | null> {
-  const { headers, raw } = request;
-  if (headers.authorization !== undefined) return authenticateBearer(headers.authorization, backend, mayWait);
-  const sender = senderOf(request);
-  // The mesh has authenticated the member, which vouches for the requests that it forwards without a token.
-  if (sender !== null) return backend.nodePrincipal(sender);
-  checkNotBrowserAttack(headers, options);
-  if (cameThroughProxy(headers, options)) return null;
-  const user = await localUser(raw.socket);
-  const node = user === null ? null : backend.nodePrincipal(null);
-  return user === null || node === null ? null : { ...node, who: user };
+  if (headers.authorization !== undefined)
+    return authenticateBearer(headers.authorization, authenticator, mayWait);
+  if (client.member === null) {
+    checkNotBrowserAttack(headers, client, options);
+    if (cameThroughProxy(headers, options)) return null;
+  }
+  return authenticator.vouchFor(client);
 }
 
 /** Whether the caller is still authenticated. A token may be revoked or a member removed during a long response. */
 export async function isStillAuthenticated(
-  request: FastifyRequest,
-  options: Pick<RestOptions, 'allowedHosts' | 'tls'>,
+  headers: IncomingHttpHeaders,
+  client: Client,
   dependencies: AuthDependencies,
 ): Promise<boolean> {
   try {
-    return (await identify(request, options, dependencies, async () => {})) !== null;
+    return (await identify(headers, client, dependencies, async () => {})) !== null;
   } catch (error) {
     if (error instanceof ApiError) return false;
     throw error;
   }
 }
 
+export const bearerTokenOf = (authorization: string): string | undefined =>
+  /^Bearer +(\S+) *$/i.exec(authorization)?.[1];
+
 export async function authenticateBearer(
   authorization: string,
-  backend: Pick<RestBackend, 'bearer'>,
+  authenticator: Pick<Authenticator, 'bearer'>,
   mayWait: () => Promise<void>,
 ): Promise<Principal> {
-  const token = /^Bearer +(\S+) *$/i.exec(authorization)?.[1];
+  const token = bearerTokenOf(authorization);
   if (token === undefined) throw unauthorized(`unsupported or malformed Authorization header: ${TRY}`);
-  const known = await backend.bearer(token, mayWait);
+  const known = await authenticator.bearer(token, mayWait);
   if (known.ok) return known.value;
   if (known.error === 'UNDECIDED') {
     const message = 'this node cannot verify the token yet: try again in a second';
@@ -111,10 +132,7 @@ export function checkScope({ scope, who, tokenId }: Principal, needed: Scope): v
  * Whether the request came through a reverse proxy: it has a proxy header or uses one of the allowed host names. A
  * local proxy acts for remote clients, so the user that runs the proxy must not be trusted.
  */
-function cameThroughProxy(
-  headers: IncomingHttpHeaders,
-  { allowedHosts }: Pick<RestOptions, 'allowedHosts'>,
-): boolean {
+function cameThroughProxy(headers: IncomingHttpHeaders, { allowedHosts }: TrustOptions): boolean {
   const { host = '', origin = '' } = headers;
   const names = [nameIn(host), URL.canParse(origin) ? new URL(origin).hostname : ''];
   const proxyHeaders = ['forwarded', 'via', 'x-real-ip'];
@@ -130,7 +148,8 @@ function cameThroughProxy(
  */
 function checkNotBrowserAttack(
   headers: IncomingHttpHeaders,
-  { allowedHosts, tls }: Pick<RestOptions, 'allowedHosts' | 'tls'>,
+  { isTls }: Client,
+  { allowedHosts }: TrustOptions,
 ): void {
   const { host, origin } = headers;
   if (host !== undefined && !isTrustedHost(host, allowedHosts)) {
@@ -139,7 +158,7 @@ function checkNotBrowserAttack(
       'the Host header names a host that this node does not know (DNS rebinding?): use its IP address or localhost, send a token, or start the node with --allowed-host NAME',
     );
   }
-  if (origin !== undefined && !isSameOrigin(origin, host, allowedHosts, tls === null ? 'http:' : 'https:')) {
+  if (origin !== undefined && !isSameOrigin(origin, host, allowedHosts, isTls ? 'https:' : 'http:')) {
     throw new ApiError('FORBIDDEN', 'cross-origin requests need an API token');
   }
 }

@@ -7,13 +7,11 @@
  * number that its tenant and its function already hold (dynamic thresholds: Choudhury and Hahne, 1998). One function
  * alone can take two thirds of the pool, and competing functions converge on equal shares as their requests end.
  */
-import type { Socket } from 'node:net';
 import type { FastifyReply } from 'fastify';
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { Cancel } from '../lib/ports.ts';
 import { isLoopback, networkOf } from '../net/addresses.ts';
-import type { RestBackend } from './backend.ts';
 import type { ConnectionLimits } from './connections.ts';
 import { ApiError } from './errors.ts';
 
@@ -35,21 +33,6 @@ export const holderOf = (task: Task): Holder => ({
   tenant: tenantOf(task),
   subject: functionSubject(task.name),
 });
-
-/**
- * Counts a direct call against its function's share of the connections. If the share is used up, records the call as
- * rejected. @throws ApiError QUEUE_FULL
- */
-export function admitCall(
-  reply: FastifyReply,
-  task: Task,
-  { shares, backend }: { readonly shares: ConnectionShares; readonly backend: Pick<RestBackend, 'invoker'> },
-): void {
-  const refusal = shares.hold(reply, holderOf(task));
-  if (refusal === null) return;
-  backend.invoker.recordRejection(task, { code: 'QUEUE_FULL', message: refusal.message });
-  throw refusal;
-}
 
 export const overShare = ({ subject }: Holder, closesConnection: boolean): ApiError =>
   new ApiError(
@@ -105,8 +88,6 @@ export class ConnectionShares {
    * balancer sends the requests of all tenants and its own probes from one address.
    */
   readonly #networks = new Map<string, Pool>();
-  readonly #socketNetworks = new WeakMap<Socket, string | null>();
-  readonly #holding = new WeakSet<FastifyReply>();
 
   constructor(limits: ConnectionLimits) {
     this.#limits = limits;
@@ -116,9 +97,10 @@ export class ConnectionShares {
   /**
    * Takes a connection slot, and returns a function that must be called once to release it. Returns null if the holder
    * has used up its share.
-   * @param network the client's network, or null for loopback
+   * @param address the client's address, or empty if the connection is charged to no client
    */
-  take(holder: Holder, network: string | null): Cancel | null {
+  take(holder: Holder, address: string): Cancel | null {
+    const network = address === '' || isLoopback(address) ? null : networkOf(address);
     const accounts = accountsOf(holder);
     const remote =
       network === null
@@ -138,29 +120,16 @@ export class ConnectionShares {
 
   /**
    * Counts the request against the holder's share of the connections until its response ends. Returns a 429 error if
-   * the holder's share is used up. Idempotent.
+   * the holder's share is used up.
    */
-  hold(reply: FastifyReply, holder: Holder): ApiError | null {
-    if (reply.raw.destroyed || this.#holding.has(reply)) return null;
-    const { socket, complete } = reply.request.raw;
-    const release = this.take(holder, this.networkOf(socket));
+  hold(reply: FastifyReply, holder: Holder, address: string): ApiError | null {
+    if (reply.raw.destroyed) return null;
+    const release = this.take(holder, address);
     // Closing before the body is read could reset the connection and lose the response.
-    if (release === null) return overShare(holder, complete);
-    this.#holding.add(reply);
+    if (release === null) return overShare(holder, reply.request.raw.complete);
     // Raise the listener limit, because a streamed response already has as many listeners as Node allows without a
     // warning.
     reply.raw.setMaxListeners(reply.raw.getMaxListeners() + 1).once('close', release);
     return null;
-  }
-
-  /** Returns the client's network, or null for a loopback client. */
-  networkOf(socket: Socket): string | null {
-    let network = this.#socketNetworks.get(socket);
-    if (network === undefined) {
-      const address = socket.remoteAddress;
-      network = address === undefined || isLoopback(address) ? null : networkOf(address);
-      this.#socketNetworks.set(socket, network);
-    }
-    return network;
   }
 }

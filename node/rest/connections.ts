@@ -8,7 +8,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Cancel, Clock } from '../lib/ports.ts';
 import { isLoopback, networkOf } from '../net/addresses.ts';
-import type { AuthDependencies } from './auth.ts';
+import type { LocalUser } from './auth.ts';
 import { ApiError, rawResponseOf } from './errors.ts';
 
 export interface ConnectionLimits {
@@ -44,7 +44,7 @@ interface Caller {
 
 export class Connections {
   readonly #limits: ConnectionLimits;
-  readonly #deps: { readonly clock: Clock } & Pick<AuthDependencies, 'localUser'>;
+  readonly #deps: { readonly clock: Clock; readonly localUser: LocalUser };
   readonly #callers = new WeakMap<Duplex, Caller>();
   /**
    * Connections with an unfinished TLS handshake, keyed by their addresses and ports, because Node does not link a TLS
@@ -60,7 +60,7 @@ export class Connections {
 
   constructor(
     limits: ConnectionLimits,
-    dependencies: { readonly clock: Clock } & Pick<AuthDependencies, 'localUser'>,
+    dependencies: { readonly clock: Clock; readonly localUser: LocalUser },
   ) {
     this.#limits = limits;
     this.#deps = dependencies;

@@ -1,16 +1,15 @@
 /**
- * Lets gateway processes (node/gateway/) serve the connections of the REST listener. The daemon still accepts every
+ * Lets gateway processes (node/gateway/) serve the connections of both listeners. The daemon still accepts every
  * connection and retains its descriptor, so connection limits hold for the node, and a gateway can hand a connection
  * back to the daemon.
  */
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
+import type { LocalControl } from '../calls/local-control.ts';
 import type { Cancel } from '../lib/ports.ts';
-import type { ConnectionShares } from './connection-shares.ts';
 import type { Connections } from './connections.ts';
 import type { RestMetrics } from './metrics.ts';
 import type { RestOptions } from './options.ts';
-import type { RateLimits } from './rate-limits.ts';
 import type { TlsPair } from './tls.ts';
 
 export interface HandedConnection {
@@ -29,11 +28,13 @@ export interface HandedConnection {
   resumeThrough(tunnel: Socket): void;
 }
 
-/** The state of the REST listener that the gateway processes share. */
-export interface CallListener {
+/** The REST listener, or the listener for function URLs. */
+export type ListenerName = 'api' | 'urls';
+
+/** The state of the listeners that the gateway processes share. */
+export interface CallListeners {
   readonly options: RestOptions;
-  readonly rates: Pick<RateLimits, 'reserveCalls'>;
-  readonly shares: Pick<ConnectionShares, 'take' | 'networkOf'>;
+  readonly controls: Readonly<Record<ListenerName, LocalControl>>;
   readonly metrics: Pick<RestMetrics, 'observeRequest'>;
   readonly tls: () => TlsPair | null;
 }
@@ -47,12 +48,12 @@ export interface CallGateways {
   start(): Promise<void>;
   stop(): Promise<void>;
   /** Hands a connection to a gateway process. Returns false if no gateway is running. */
-  take(connection: HandedConnection): boolean;
+  take(listener: ListenerName, connection: HandedConnection): boolean;
   /**
    * Counts a direct call that the daemon serves. Returns true if the client should reconnect so that a gateway process
    * can serve its calls.
    */
-  shouldMove(request: IncomingMessage): boolean;
+  shouldMove(listener: ListenerName, request: IncomingMessage): boolean;
   reloadTls(): void;
 }
 
@@ -60,7 +61,7 @@ export interface CallGateways {
 export function handOff(
   server: Server,
   connections: Connections,
-  gateways: Pick<CallGateways, 'take'>,
+  gateways: { take(connection: HandedConnection): boolean },
 ): void {
   const usesTls = 'setSecureContext' in server;
   const ownListeners = server.listeners('connection') as ((socket: Socket) => void)[];

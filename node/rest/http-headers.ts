@@ -24,7 +24,7 @@ export function endToEndHeaders(message: IncomingMessage, drop: readonly string[
   );
 }
 
-export const hasBody = (message: IncomingMessage): boolean =>
+export const hasBody = (message: Pick<IncomingMessage, 'headers'>): boolean =>
   message.headers['transfer-encoding'] !== undefined || Number(message.headers['content-length'] ?? 0) > 0;
 
 export const isRead = (method: string): boolean => method === 'GET' || method === 'HEAD';

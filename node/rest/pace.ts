@@ -20,9 +20,12 @@ interface Mark {
   readonly atMs: number;
 }
 
-interface Exchange {
-  readonly request: IncomingMessage;
-  readonly response: ServerResponse;
+export interface Transfer {
+  readonly request: Pick<IncomingMessage, 'socket' | 'complete' | 'readableLength'>;
+  readonly response: Pick<ServerResponse, 'headersSent'>;
+}
+
+interface Exchange extends Transfer {
   read: Mark;
   taken: Mark;
 }
@@ -30,7 +33,7 @@ interface Exchange {
 export class SlowClientGuard {
   readonly #options: SlowClientOptions;
   readonly #clock: Clock;
-  readonly #onSlow: (exchange: Pick<Exchange, 'request' | 'response'>, what: 'body' | 'answer') => void;
+  readonly #onSlow: (exchange: Transfer, what: 'body' | 'answer') => void;
   readonly #exchanges = new Set<Exchange>();
   #cancel: Cancel = () => {};
 
@@ -39,7 +42,7 @@ export class SlowClientGuard {
     dependencies: {
       readonly clock: Clock;
       /** Called to abort an exchange that is too slow. */
-      readonly onSlow: (exchange: Pick<Exchange, 'request' | 'response'>, what: 'body' | 'answer') => void;
+      readonly onSlow: (exchange: Transfer, what: 'body' | 'answer') => void;
     },
   ) {
     this.#options = options;
@@ -63,7 +66,7 @@ export class SlowClientGuard {
    * Watches the transfer rate of a request and its response, and returns a function that stops watching. Requests that
    * are not on a socket have no byte counts and are ignored.
    */
-  watch(request: IncomingMessage, response: ServerResponse): Cancel {
+  watch(request: Transfer['request'], response: Transfer['response']): Cancel {
     const atMs = this.#clock.monotonicMs();
     const { bytesRead, bytesWritten } = request.socket;
     if (bytesRead === undefined) return () => {};

@@ -22,38 +22,57 @@ export function traceIdOfRequest(request: Pick<FastifyRequest, 'headers'>): stri
   return traceparent && traceIdOf(traceparent);
 }
 
+interface SpanDependencies {
+  readonly tracing?: Tracing | undefined;
+  readonly clock: Clock;
+}
+
+interface RequestSpan {
+  readonly at: TraceParent;
+  /** @param status null if the client disconnected before it got one */
+  end(status: number | null): void;
+}
+
 /**
- * Records a span for each write request. A read gets a span only if the caller traces it, because polling would flood
- * the traces. Replaces the `traceparent` header, so that later work, also on the master, becomes a child of this span.
+ * Begins a span for a write request. A read gets a span only if the caller traces it, because polling would flood the
+ * traces.
  */
-export function traceRequest(
-  request: FastifyRequest,
-  reply: FastifyReply,
-  { tracing, clock }: { readonly tracing?: Tracing | undefined; readonly clock: Clock },
-): void {
-  const { traceparent: cause = null } = traceOf(request);
-  if (tracing === undefined || (cause === null && isRead(request.method))) return;
+export function beginRequestSpan(
+  { tracing, clock }: SpanDependencies,
+  method: string,
+  route: string,
+  cause: TraceParent | null,
+): RequestSpan | null {
+  if (tracing === undefined || (cause === null && isRead(method))) return null;
   const at = tracing.within(cause);
-  request.headers.traceparent = at;
-  const fromMs = clock.nowMs();
-  const begunMs = clock.monotonicMs();
-  reply.raw.once('close', () => {
-    const { statusCode, writableFinished } = reply.raw;
-    const route = request.routeOptions.url ?? 'unknown';
+  const [fromMs, begunMs] = [clock.nowMs(), clock.monotonicMs()];
+  const end = (status: number | null): void =>
     tracing.record({
-      ...{ at, cause, fromMs, toMs: fromMs + clock.monotonicMs() - begunMs },
-      name: `${request.method} ${route}`,
+      at,
+      cause,
+      fromMs,
+      toMs: fromMs + clock.monotonicMs() - begunMs,
+      name: `${method} ${route}`,
       side: 'server',
       attributes: {
-        'http.request.method': request.method,
+        'http.request.method': method,
         'http.route': route,
-        ...(writableFinished && { 'http.response.status_code': statusCode }),
+        ...(status !== null && { 'http.response.status_code': status }),
       },
-      error: !writableFinished
-        ? 'the client disconnected'
-        : statusCode >= 500
-          ? `status ${statusCode}`
-          : null,
+      error: status === null ? 'the client disconnected' : status >= 500 ? `status ${status}` : null,
     });
-  });
+  return { at, end };
+}
+
+/** Replaces the `traceparent` header, so that later work, also on the master, becomes a child of the request's span. */
+export function traceRequest(
+  request: FastifyRequest,
+  { raw }: FastifyReply,
+  context: SpanDependencies,
+): void {
+  const cause = readTraceParent(request.headers.traceparent);
+  const span = beginRequestSpan(context, request.method, request.routeOptions.url ?? 'unknown', cause);
+  if (span === null) return;
+  request.headers.traceparent = span.at;
+  raw.once('close', () => span.end(raw.writableFinished ? raw.statusCode : null));
 }

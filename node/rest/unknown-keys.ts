@@ -9,7 +9,7 @@ import { toleranceOf } from './tolerant-routes.ts';
 export interface Described {
   readonly type?: string;
   readonly properties?: Readonly<Record<string, Described>>;
-  readonly required?: readonly string[];
+  readonly required?: readonly string[] | undefined;
   readonly items?: Described;
   readonly additionalProperties?: unknown;
 }
@@ -42,6 +42,20 @@ function* unknownKeys(
   }
 }
 
+const refusalOf = (key: string, known: readonly string[], part: string): ApiError =>
+  new ApiError('BAD_REQUEST', `unknown key ${key} in the ${part}; allowed keys: ${known.join(', ') || NONE}`);
+const warningOf = (key: string, part: string): string => `ignored unknown key ${key} in the ${part}`;
+const headerOf = (warnings: readonly string[]): string => warnings.join('; ').replace(/[^ -~]/g, '?');
+
+/** Checks a query outside of Fastify. @throws ApiError */
+export function refuseUnknownKeys(schema: Described, query: unknown): void {
+  for (const { key, known } of unknownKeys(schema, query)) throw refusalOf(key, known, 'query');
+}
+
+/** Returns the `Fsched-Warning` header for a query that may have unknown keys. Empty if it has none. */
+export const unknownKeyWarning = (schema: Described, query: unknown): string =>
+  headerOf([...unknownKeys(schema, query).take(MAX_WARNINGS)].map(({ key }) => warningOf(key, 'query')));
+
 /**
  * Yields a warning for each unknown key that the route accepts.
  * @throws ApiError for any other unknown key
@@ -56,11 +70,8 @@ function* checkKeys(request: FastifyRequest, part: 'query' | 'body'): Generator<
   for (const { key, known } of unknownKeys(described ?? NO_KEYS, request[part])) {
     const tolerance = toleranceOf(request.method, url);
     if (tolerance !== 'everywhere' && tolerance !== part && !isLambda && !isNeedlessBody)
-      throw new ApiError(
-        'BAD_REQUEST',
-        `unknown key ${key} in the ${part}; allowed keys: ${known.join(', ') || NONE}`,
-      );
-    yield `ignored unknown key ${key} in the ${part}`;
+      throw refusalOf(key, known, part);
+    yield warningOf(key, part);
   }
 }
 
@@ -77,7 +88,7 @@ export function addKeyHooks(app: FastifyInstance): void {
       if (warnings.length > 0) {
         found.set(request, warnings);
         // Set the header on the raw response, because routes that stream write their own head.
-        reply.raw.setHeader('fsched-warning', warnings.join('; ').replace(/[^ -~]/g, '?'));
+        reply.raw.setHeader('fsched-warning', headerOf(warnings));
       }
       done();
     };

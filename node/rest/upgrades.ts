@@ -5,8 +5,11 @@ import { type IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { hasBody } from './http-headers.ts';
 
+/** The TCP keep-alive delay, for detecting a WebSocket client that has vanished without closing its connection. */
+export const WEBSOCKET_KEEP_ALIVE_MS = 60_000;
+
 /** Other upgrades, such as h2c, are ignored, and their requests are served as HTTP/1.1. */
-export const isWebSocketHandshake = (request: IncomingMessage): boolean =>
+export const isWebSocketHandshake = (request: Pick<IncomingMessage, 'method' | 'headers'>): boolean =>
   request.method === 'GET' &&
   request.headers.upgrade?.toLowerCase() === 'websocket' &&
   /\bupgrade\b/i.test(request.headers.connection ?? '') &&

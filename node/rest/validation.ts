@@ -4,7 +4,7 @@
  */
 
 import type { FastifySchemaCompiler } from 'fastify';
-import type { TSchema } from 'typebox';
+import type { Static, TSchema } from 'typebox';
 import { explain, isValid } from '../../protocols/schema/check.ts';
 import { ApiError } from './errors.ts';
 import { stringify } from './raw-json.ts';
@@ -32,19 +32,30 @@ function refuse(schema: TSchema, value: unknown, where: string): ApiError {
   return new ApiError('BAD_REQUEST', explain(schema, value));
 }
 
+type Part = 'query' | 'path' | 'body';
+
+function check(schema: TSchema, input: unknown, where: Part): { value: unknown } | { error: ApiError } {
+  // Treat a missing body as an empty object, so that the error lists the missing keys.
+  const value =
+    where === 'query' ? convertQuery(schema as Described, input) : where === 'body' ? (input ?? {}) : input;
+  return isValid(schema, value) ? { value } : { error: refuse(schema, value, where) };
+}
+
 export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, httpPart }) => {
-  const inQuery = httpPart === 'querystring';
-  const where = inQuery ? 'query' : httpPart === 'params' ? 'path' : 'body';
-  return (input: unknown) => {
-    // Treat a missing body as an empty object, so that the error lists the missing keys.
-    const value = inQuery
-      ? convertQuery(schema as Described, input)
-      : httpPart === 'body'
-        ? (input ?? {})
-        : input;
-    return isValid(schema, value) ? { value } : { error: refuse(schema, value, where) };
-  };
+  const where = httpPart === 'querystring' ? 'query' : httpPart === 'params' ? 'path' : 'body';
+  return (input: unknown) => check(schema, input, where);
 };
+
+/** Validates a part of a request outside of Fastify. @throws ApiError */
+export function validated<Schema extends TSchema>(
+  schema: Schema,
+  input: unknown,
+  where: Part,
+): Static<Schema> {
+  const checked = check(schema, input, where);
+  if ('error' in checked) throw checked.error;
+  return checked.value as Static<Schema>;
+}
 
 /** Responses are type-checked at compile time, so they are not validated again at run time. */
 export const serializerCompiler = () => stringify;

@@ -1,6 +1,7 @@
 /**
  * The tracing interface, which `otlp-tracing.ts` implements. Without a collector, `otlp-tracing.ts` is never loaded.
  */
+import type { Call, CallResult } from '../../protocols/schema/invocation.ts';
 import type { RunSpec } from '../../protocols/schema/run.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
 import type { Clock } from '../lib/ports.ts';
@@ -37,12 +38,15 @@ export interface Step {
   readonly attributes?: Span['attributes'];
 }
 
-/** Runs `work` and records it as a span. `work` receives the span's context, to pass on to its children. */
+/**
+ * Runs `work` and records it as a span. `work` receives the span's context, to pass on to its children.
+ * @param errorOf returns null for a success, and undefined if the work did not happen and gets no span
+ */
 export async function traced<T>(
   { tracing, clock }: { readonly tracing?: Tracing | undefined; readonly clock: Clock },
   { cause, ...step }: Step,
   work: (at: TraceParent | null) => Promise<T>,
-  errorOf: (outcome: T) => string | null = () => null,
+  errorOf: (outcome: T) => string | null | undefined = () => null,
 ): Promise<T> {
   if (tracing === undefined || cause === null || cause === undefined) return work(null);
   const at = tracing.within(cause);
@@ -52,10 +56,29 @@ export async function traced<T>(
     tracing.record({ ...step, at, cause, fromMs, toMs: fromMs + clock.monotonicMs() - begunMs, error });
   try {
     const outcome = await work(at);
-    record(errorOf(outcome));
+    const error = errorOf(outcome);
+    if (error !== undefined) record(error);
     return outcome;
   } catch (error) {
     record(String(error));
     throw error;
   }
+}
+
+/** Records a direct call's execution as a span. `execute` may return null for a call that it leaves to another. */
+export function tracedCall<Result extends CallResult | null>(
+  dependencies: Parameters<typeof traced>[0],
+  functionName: string,
+  call: Call,
+  execute: (call: Call) => Promise<Result>,
+): Promise<Result> {
+  if (call.traceparent === undefined) return execute(call);
+  const attributes = { 'faas.name': functionName, 'faas.invocation_id': call.requestId };
+  return traced(
+    dependencies,
+    { cause: call.traceparent, name: 'invoke', side: 'server', attributes },
+    (at) => execute(at === null ? call : { ...call, traceparent: at }),
+    (result) =>
+      result?.type === 'value' ? null : result?.type === 'error' ? result.error.type : result?.message,
+  );
 }

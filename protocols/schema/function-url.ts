@@ -23,11 +23,14 @@ export type PayloadFormat = Value<typeof PayloadFormat>;
 export const hostPrefixOf = (name: string, tenant: string): string =>
   tenant === DEFAULT_TENANT ? name : `${name}.${tenant}`;
 
+/** The name in a Host header: in lower case, and without a final dot or a port. */
+export const hostNameOf = (host: string): string => host.toLowerCase().replace(/\.?(:\d+)?$/, '');
+
 /**
  * Returns the function that a Host header names, or null if the host is neither NAME.DOMAIN nor NAME.TENANT.DOMAIN.
  */
 export function functionOfHost(host: string, domain: string): { name: string; tenant: string } | null {
-  const hostName = host.toLowerCase().replace(/\.?(:\d+)?$/, '');
+  const hostName = hostNameOf(host);
   if (!hostName.endsWith(`.${domain}`)) return null;
   const [name = '', ...tenant] = hostName.slice(0, -domain.length - 1).split('.');
   return isHostLabel(name) ? { name, tenant: tenant.length === 0 ? DEFAULT_TENANT : tenant.join('.') } : null;

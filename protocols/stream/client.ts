@@ -11,14 +11,14 @@ import { encode, readMessage } from '../wire/codec.ts';
 import { asWireError } from '../wire/error.ts';
 import { StreamReader } from '../wire/reader.ts';
 import { ReceiveWindow, SendWindow } from './flow.ts';
-import { CallerMessage, HostMessage } from './index.ts';
+import { CallerMessage, type CallerPart, HostMessage, type HostPart } from './index.ts';
 
 type Send = (message: CallerMessage) => void;
 
 export class StreamClient {
   readonly #stream: Stream;
   readonly #send: Send;
-  readonly #calls = new Map<number, RemoteCall>();
+  readonly #calls = new Map<number, { readonly remote: RemoteCall; resolve(result: CallResult): void }>();
   #nextId = 0;
   /** Resolves when the stream has ended. */
   readonly closed: Promise<void>;
@@ -35,7 +35,9 @@ export class StreamClient {
     if (this.#stream.status !== 'open') return notStarted('the connection to its node is closed');
     const id = this.#nextId++;
     this.#send({ id, type: 'call', taskId, call, request: stream.request });
-    return new Promise((resolve) => this.#calls.set(id, new RemoteCall(id, stream, this.#send, resolve)));
+    return new Promise((resolve) =>
+      this.#calls.set(id, { remote: new RemoteCall(id, stream, this.#send), resolve }),
+    );
   }
 
   async #read(): Promise<void> {
@@ -43,30 +45,35 @@ export class StreamClient {
     try {
       for (;;) {
         const message = await readMessage(reader, HostMessage, MAX_FRAME_BYTES);
-        this.#calls.get(message.id)?.receive(message);
-        if (message.type === 'result') this.#calls.delete(message.id);
+        if (message.type === 'result') this.#finish(message.id, message.result);
+        else this.#calls.get(message.id)?.remote.receive(message);
       }
     } catch (error) {
       this.#stream.abort(asWireError(error));
-      for (const [id, call] of this.#calls) call.receive({ id, type: 'result', result: NODE_LOST });
-      this.#calls.clear();
+      for (const id of this.#calls.keys()) this.#finish(id, NODE_LOST);
     }
+  }
+
+  #finish(id: number, result: CallResult): void {
+    const call = this.#calls.get(id);
+    this.#calls.delete(id);
+    call?.remote.close();
+    call?.resolve(result);
   }
 }
 
-class RemoteCall implements StreamProducer {
+/** Stands in for the process of one call. A gateway also uses it, for a call that it forwards to the daemon. */
+export class RemoteCall implements StreamProducer {
   readonly #id: number;
   readonly #stream: CallStream;
-  readonly #send: Send;
-  readonly #resolve: (result: CallResult) => void;
+  readonly #send: (message: CallerPart) => void;
   readonly #response: ReceiveWindow;
   #upload: { readonly input: Readable; readonly window: SendWindow; readonly stop: () => void } | undefined;
 
-  constructor(id: number, stream: CallStream, send: Send, resolve: (result: CallResult) => void) {
+  constructor(id: number, stream: CallStream, send: (message: CallerPart) => void) {
     this.#id = id;
     this.#stream = stream;
     this.#send = send;
-    this.#resolve = resolve;
     this.#response = new ReceiveWindow((bytes) => send({ id, type: 'ack', bytes }));
     // Attach a web server's call to the client's stream at once, so that the client can cancel the call from the
     // start. A handler's call is attached only when it begins to stream.
@@ -81,12 +88,14 @@ class RemoteCall implements StreamProducer {
     this.#send({ id: this.#id, type: 'cancel' });
   }
 
-  receive(message: HostMessage): void {
+  /** Call this once the call has its result. */
+  close(): void {
+    this.#upload?.stop();
+  }
+
+  receive(message: HostPart): void {
     const stream = this.#stream;
-    if (message.type === 'result') {
-      this.#upload?.stop();
-      this.#resolve(message.result);
-    } else if (message.type === 'head') {
+    if (message.type === 'head') {
       if (stream.request === null) stream.attach(this);
       stream.begin(message.head as ResponseHead);
     } else if (message.type === 'data') this.#response.received(message.chunk, stream.write(message.chunk));

@@ -12,7 +12,7 @@ import { WireError } from '../wire/error.ts';
 import { StreamReader } from '../wire/reader.ts';
 import { finishWriting, writable } from '../wire/writer.ts';
 import { ReceiveWindow, SendWindow, WINDOW_BYTES } from './flow.ts';
-import { CallerMessage, HostMessage } from './index.ts';
+import { CallerMessage, type CallerPart, HostMessage, type HostPart } from './index.ts';
 
 type Send = (message: HostMessage) => void;
 
@@ -60,16 +60,18 @@ export async function serveStreams(
   }
 }
 
-class RemoteClient implements CallStream {
+/** Stands in for the client of one call. The daemon also uses it, for a call that a gateway has forwarded. */
+export class RemoteClient implements CallStream {
   readonly request: RequestHead | null;
+  beganAtMs: number | undefined;
   readonly #id: number;
-  readonly #send: Send;
+  readonly #send: (message: HostPart) => void;
   readonly #response: SendWindow;
   #producer: StreamProducer | undefined;
   #upload: { readonly input: Readable; readonly window: ReceiveWindow } | undefined;
   #isCancelled = false;
 
-  constructor(id: number, request: RequestHead | null, send: Send) {
+  constructor(id: number, request: RequestHead | null, send: (message: HostPart) => void) {
     this.request = request;
     this.#id = id;
     this.#send = send;
@@ -101,7 +103,7 @@ class RemoteClient implements CallStream {
     this.#send({ id: this.#id, type: 'end' });
   }
 
-  receive(message: Exclude<CallerMessage, { type: 'call' }>): void {
+  receive(message: CallerPart): void {
     if (message.type === 'ack') {
       if (this.#response.acknowledge(message.bytes)) this.#producer?.onDrain();
     } else if (message.type === 'cancel') {

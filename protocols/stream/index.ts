@@ -36,3 +36,7 @@ export const HostMessage = Type.Union([
   Type.Object({ id, type: Type.Literal('pull') }),
 ]);
 export type HostMessage = Value<typeof HostMessage>;
+
+/** The messages between a call and its result. */
+export type CallerPart = Exclude<CallerMessage, { type: 'call' }>;
+export type HostPart = Exclude<HostMessage, { type: 'result' }>;

@@ -1,25 +1,30 @@
 /**
- * One client connection in a gateway, which serves one call at a time. At the first request that is not a direct call,
- * the gateway returns the connection to the daemon, together with all bytes that are not yet served.
+ * One client connection in a gateway, which serves one request at a time. At the first request that is not a simple
+ * call, the gateway returns the connection to the daemon, together with all bytes that are not yet served.
  */
-import { STATUS_CODES } from 'node:http';
 import { connect, type Socket } from 'node:net';
+import type { Exchange } from '../../calls/exchange.ts';
+import type { OpenEntry } from '../../calls/serve.ts';
 import type { Clock } from '../../lib/ports.ts';
-import type { CallResponse } from '../../rest/call-response.ts';
-import { type CallHead, CallReader, MAX_HEAD_BYTES } from '../call-head.ts';
+import { clientOf } from '../../rest/client.ts';
+import type { ListenerName } from '../../rest/handoff.ts';
 import type { GatewaySettings, Notice } from '../messages.ts';
+import { MAX_HEAD_BYTES, RequestReader } from '../simple-request.ts';
+import { type ExchangeOwner, SocketExchange } from './socket-exchange.ts';
 
 /** A request that takes longer than this to arrive is handed to the daemon, which has the rules for slow clients. */
-const ARRIVAL_MS = 1000;
+export const ARRIVAL_MS = 1000;
 /** After this long without a request, the daemon may evict the connection to admit another. */
-const IDLE_MS = 1000;
-/** A body up to this size is copied into one buffer with its headers. A larger body is written separately. */
-const COPIED_BYTES = 16_384;
+export const IDLE_MS = 1000;
 const EMPTY: Buffer = Buffer.alloc(0);
 
+export interface ConnectionOptions extends Pick<GatewaySettings, 'options' | 'tls'> {
+  readonly id: string;
+  readonly listener: ListenerName;
+}
+
 interface ConnectionDependencies {
-  /** Serves a call. Resolves with null if the call has not started and the daemon must respond instead. */
-  readonly serve: (head: CallHead, event: Buffer) => Promise<CallResponse | null>;
+  readonly serve: (entry: OpenEntry, exchange: Exchange) => void;
   readonly send: (notice: Notice) => void;
   readonly clock: Pick<Clock, 'monotonicMs' | 'nowMs' | 'soon'>;
 }
@@ -28,29 +33,31 @@ interface ConnectionDependencies {
  * A `waiting` connection becomes `idle` when the gateway reports it as idle to the daemon. A `relaying` connection is
  * served by the daemon through a tunnel.
  */
-type State = 'arriving' | 'executing' | 'writing' | 'waiting' | 'idle' | 'relaying' | 'gone';
+type State = 'arriving' | 'serving' | 'waiting' | 'idle' | 'relaying' | 'gone';
 
-export class ClientConnection {
-  readonly #id: string;
+export class ClientConnection implements ExchangeOwner {
+  readonly #options: ConnectionOptions;
   readonly #socket: Socket;
-  readonly #settings: GatewaySettings;
   readonly #deps: ConnectionDependencies;
-  readonly #reader = new CallReader();
+  readonly #reader: RequestReader;
   #state: State = 'arriving';
   #sinceMs: number;
   #unserved = EMPTY;
+  #exchange: SocketExchange | null = null;
   #keepsAlive = true;
 
-  constructor(id: string, socket: Socket, settings: GatewaySettings, dependencies: ConnectionDependencies) {
-    this.#id = id;
+  constructor(options: ConnectionOptions, socket: Socket, dependencies: ConnectionDependencies) {
+    this.#options = options;
     this.#socket = socket;
-    this.#settings = settings;
     this.#deps = dependencies;
+    this.#reader = new RequestReader(options.listener);
     this.#sinceMs = dependencies.clock.monotonicMs();
     socket.on('data', this.#onData).on('error', () => undefined);
+    socket.on('drain', () => this.#exchange?.drained());
     socket.once('close', () => {
-      if (this.#state !== 'gone') dependencies.send({ type: 'closed', connection: id });
+      if (this.#state !== 'gone') dependencies.send({ type: 'closed', connection: options.id });
       this.#state = 'gone';
+      this.#exchange?.close();
     });
   }
 
@@ -73,116 +80,95 @@ export class ClientConnection {
    */
   closeAfterCall(): void {
     this.disableKeepAlive();
-    if (this.#state !== 'executing' && this.#state !== 'writing') this.#socket.destroy();
+    if (this.#state !== 'serving') this.#socket.destroy();
   }
 
   checkTimeouts(): void {
-    const { keepAliveMs, keepAliveGraceMs, responseRateWindowMs } = this.#settings;
+    const { keepAliveMs, keepAliveGraceMs } = this.#options.options;
     const elapsedMs = this.#deps.clock.monotonicMs() - this.#sinceMs;
     const state = this.#state;
     if (state === 'arriving' && elapsedMs >= ARRIVAL_MS) this.#returnToDaemon();
-    else if (state === 'writing' && elapsedMs >= responseRateWindowMs) this.#socket.destroy();
     else if (state === 'idle' && elapsedMs >= keepAliveMs + keepAliveGraceMs) this.#socket.destroy();
     else if (state === 'waiting' && elapsedMs >= IDLE_MS) {
       this.#state = 'idle';
-      this.#deps.send({ type: 'idle', connection: this.#id, isIdle: true });
+      this.#deps.send({ type: 'idle', connection: this.#options.id, isIdle: true });
     }
+  }
+
+  keepAliveSeconds(): number | null {
+    return this.#keepsAlive ? Math.floor(this.#options.options.keepAliveMs / 1000) : null;
+  }
+
+  nowMs(): number {
+    return this.#deps.clock.nowMs();
+  }
+
+  releaseSocket(): void {
+    const socket = this.#socket.off('data', this.#onData).pause();
+    socket.allowHalfOpen = true;
+    if (this.#unserved.length > 0) socket.unshift(this.#unserved);
+    this.#unserved = EMPTY;
+  }
+
+  onFinished(keepsAlive: boolean): void {
+    this.#exchange = null;
+    // Keep-alive may have been disabled while a long response was being sent.
+    if (!keepsAlive || !this.#keepsAlive) return void this.#socket.destroySoon();
+    const isPipelined = this.#unserved.length > 0;
+    this.#enter(isPipelined ? 'arriving' : 'waiting');
+    if (isPipelined) this.#deps.clock.soon(this.#readRequest);
   }
 
   readonly #onData = (bytes: Buffer): void => {
     this.#unserved = this.#unserved.length === 0 ? bytes : Buffer.concat([this.#unserved, bytes]);
-    if (this.#state === 'idle') this.#deps.send({ type: 'idle', connection: this.#id, isIdle: false });
+    if (this.#state === 'idle')
+      this.#deps.send({ type: 'idle', connection: this.#options.id, isIdle: false });
     if (this.#state === 'idle' || this.#state === 'waiting') this.#enter('arriving');
     // Read the request later, so that a token revocation received in the same event loop turn takes effect first.
     if (this.#state === 'arriving') this.#deps.clock.soon(this.#readRequest);
-    else this.#socket.pause();
+    // A client could otherwise fill the gateway's memory with pipelined requests.
+    else if (this.#unserved.length > MAX_HEAD_BYTES) this.#socket.pause();
   };
 
   readonly #readRequest = (): void => {
     if (this.#state !== 'arriving') return;
     const request = this.#reader.read(this.#unserved);
-    if (request === 'other') this.#returnToDaemon();
-    if (typeof request === 'string') return;
-    this.#state = 'executing';
-    void this.#deps
-      .serve(request.head, request.event)
-      .then((response) => this.#respond(response, request.length));
-  };
-
-  #respond(response: CallResponse | null, requestBytes: number): void {
-    if (this.#state !== 'executing' || !this.#socket.writable) return;
-    if (response === null) this.#returnToDaemon();
-    else this.#write(response, requestBytes);
-  }
-
-  #write({ status, headers, body }: CallResponse, requestBytes: number): void {
-    const socket = this.#socket;
-    const keepsAlive = this.#keepsAlive && headers.connection !== 'close';
-    this.#unserved = this.#unserved.length === requestBytes ? EMPTY : this.#unserved.subarray(requestBytes);
-    let head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n`;
-    for (const name in headers) if (name !== 'connection') head += `${name}: ${headers[name]}\r\n`;
-    head += `content-length: ${body.length}\r\nDate: ${httpDate(this.#deps.clock.nowMs())}\r\n`;
-    head += keepsAlive
-      ? `Connection: keep-alive\r\nKeep-Alive: timeout=${Math.floor(this.#settings.keepAliveMs / 1000)}\r\n\r\n`
-      : 'Connection: close\r\n\r\n';
-    this.#enter('writing');
-    const onWritten = keepsAlive ? this.#awaitRequest : () => socket.destroySoon();
-    if (body.length > COPIED_BYTES) {
-      socket.write(head, 'latin1');
-      socket.write(body, onWritten);
-    } else {
-      const whole = Buffer.allocUnsafe(head.length + body.length);
-      whole.set(body, whole.write(head, 'latin1'));
-      socket.write(whole, onWritten);
-    }
-  }
-
-  readonly #awaitRequest = (): void => {
-    if (this.#state !== 'writing') return;
-    const isPipelined = this.#unserved.length > 0;
-    this.#enter(isPipelined ? 'arriving' : 'waiting');
-    if (!isPipelined) return;
-    this.#readRequest();
-    // Stay paused while many request bytes are buffered. Otherwise a client could fill the gateway's memory.
-    if (this.#unserved.length <= MAX_HEAD_BYTES || (this.#state as State) === 'arriving')
-      this.#socket.resume();
+    if (request === 'other') return void this.#returnToDaemon();
+    if (request === 'incomplete') return void this.#socket.resume();
+    const { parsed, body, length } = request;
+    this.#unserved = this.#unserved.length === length ? EMPTY : this.#unserved.subarray(length);
+    if (this.#unserved.length > MAX_HEAD_BYTES) this.#socket.pause();
+    else if (this.#socket.isPaused()) this.#socket.resume();
+    this.#state = 'serving';
+    this.#keepsAlive &&= !parsed.isLast;
+    const client = clientOf(this.#socket, this.#options.tls !== null, null);
+    this.#exchange = new SocketExchange(parsed.head, body, client, this);
+    this.#deps.serve(parsed.entry, this.#exchange);
   };
 
   #returnToDaemon(): void {
     const socket = this.#socket;
-    const { tls } = this.#settings;
+    const { id, tls } = this.#options;
     socket.off('data', this.#onData).pause();
     if (tls === null) {
       const bytes = Buffer.concat([this.#unserved, socket.read() ?? EMPTY]);
       this.#state = 'gone';
       // This closes only the gateway's descriptor of the socket. The daemon has its own descriptor.
       socket.destroy();
-      this.#deps.send({ type: 'returned', connection: this.#id, bytes });
+      this.#deps.send({ type: 'returned', connection: id, bytes });
       return;
     }
     this.#state = 'relaying';
     const tunnel = connect(tls.tunnelPath).on('error', () => undefined);
-    tunnel.write(Buffer.concat([Buffer.from(this.#id), this.#unserved]));
+    tunnel.write(Buffer.concat([Buffer.from(id), this.#unserved]));
     this.#unserved = EMPTY;
     socket.pipe(tunnel).pipe(socket);
     socket.once('close', () => tunnel.destroy());
-    tunnel.once('close', () => {
-      // Data that the client has not read within the time limit for responses is dropped.
-      if (this.#state === 'relaying') this.#enter('writing');
-      socket.destroySoon();
-    });
+    tunnel.once('close', () => socket.destroySoon());
   }
 
   #enter(state: State): void {
     this.#state = state;
     this.#sinceMs = this.#deps.clock.monotonicMs();
   }
-}
-
-let date = { second: 0, text: '' };
-
-function httpDate(nowMs: number): string {
-  const second = Math.floor(nowMs / 1000);
-  if (second !== date.second) date = { second, text: new Date(nowMs).toUTCString() };
-  return date.text;
 }

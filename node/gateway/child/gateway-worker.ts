@@ -1,10 +1,11 @@
 /** The entry point of a gateway process. The process exits when its IPC channel to the daemon closes. */
 import type { Socket } from 'node:net';
+import type { Logger } from '../../lib/ports.ts';
 import { VERSION } from '../../lib/version.ts';
-import { systemClock, systemRandom } from '../../os/adapters.ts';
+import { systemClock as clock, systemRandom as random } from '../../os/adapters.ts';
 import { systemLoanPorts } from '../loans/ports.ts';
 import { MessageBatch } from '../message-batch.ts';
-import type { FromGateway, ToGateway } from '../messages.ts';
+import type { FromGateway, GatewaySettings, ToGateway } from '../messages.ts';
 import { Gateway } from './gateway.ts';
 
 // An upgrade replaces this file while the old daemon still runs, and the messages may differ between versions.
@@ -15,19 +16,50 @@ if (process.argv[2] !== VERSION) {
   process.exit(1);
 }
 
+const ports = systemLoanPorts(process.ppid, clock);
 let unsentBatches = 0;
 const batch = new MessageBatch<FromGateway>((messages) => {
   unsentBatches += 1;
   process.send?.(messages, () => void unsentBatches--);
-}, systemClock);
+}, clock);
+const send = (message: FromGateway): void => batch.add(message);
 
-const gateway = new Gateway({
-  send: (message) => batch.add(message),
-  unsentBatches: () => unsentBatches,
-  ports: systemLoanPorts(process.ppid, systemClock),
-  clock: systemClock,
-  random: systemRandom,
-});
+const logAt = (level: 'error' | 'warn' | 'info') => (fields: object, text: string) =>
+  send({ type: 'log', level, fields, text });
+const logger: Logger = {
+  ...{ error: logAt('error'), warn: logAt('warn'), info: logAt('info') },
+  debug: () => undefined,
+  child: () => logger,
+};
+
+type Receive = (message: ToGateway, socket?: Socket) => void;
+
+/** Messages wait here while the gateway loads. The daemon sends no connection until then. */
+const early: ToGateway[] = [];
+let receive: Receive = (message) => {
+  if (early.push(message) === 1 && message.type === 'settings') void start(message.settings);
+};
+
+async function start(settings: GatewaySettings): Promise<void> {
+  const tracing = settings.tracing
+    ? new (await import('../../tracing/otlp-tracing.ts')).OtlpTracing(settings.tracing, {
+        clock,
+        random,
+        logger,
+      })
+    : undefined;
+  const dependencies = { send, ports, tracing, clock, random, logger, unsentBatches: () => unsentBatches };
+  const gateway = new Gateway(settings, dependencies);
+  const exit = async (): Promise<void> => {
+    await tracing?.[Symbol.asyncDispose]();
+    gateway.report();
+    batch.flush();
+    process.send?.([], () => process.exit());
+  };
+  receive = (message, socket) => void (message.type === 'exit' ? exit() : gateway.receive(message, socket));
+  for (const message of early.splice(0).slice(1)) receive(message);
+  await gateway.start();
+}
 
 process.title = 'fsched gateway';
 // Ignore these signals. A terminal signals the whole process group, but the daemon must drain its gateways first.
@@ -35,6 +67,5 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'])
   process.on(signal, () => undefined);
 process.on('disconnect', () => process.exit());
 process.on('message', (messages: readonly ToGateway[], socket) => {
-  for (const message of messages) gateway.receive(message, socket as Socket | undefined);
+  for (const message of messages) receive(message, socket as Socket | undefined);
 });
-batch.add({ type: 'alive' });

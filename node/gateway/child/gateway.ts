@@ -1,79 +1,102 @@
-/**
- * One gateway process. The gateway passes the daemon's messages to its client connections and to the handler processes
- * that it has borrowed.
- */
+/** One gateway process: the client connections that the daemon has handed to it, and a call path for each listener. */
 import type { Socket } from 'node:net';
-import { createServer, type Server, type TLSSocket } from 'node:tls';
-import type { Clock, Random } from '../../lib/ports.ts';
+import type { Control } from '../../calls/control.ts';
+import { serve } from '../../calls/serve.ts';
+import type { ListenerName } from '../../rest/handoff.ts';
+import { SlowClientGuard } from '../../rest/pace.ts';
 import { Borrower, type BorrowerDependencies } from '../loans/borrower.ts';
-import type { Ask, FromGateway, GatewaySettings, ToGateway } from '../messages.ts';
-import { CallServer } from './call-server.ts';
+import type { FromGateway, GatewaySettings, ToGateway } from '../messages.ts';
+import { AnswerCache } from './answer-cache.ts';
 import { ClientConnection } from './client-connection.ts';
+import { DaemonChannel } from './daemon-channel.ts';
+import { createRemoteControl } from './remote-control.ts';
+import { RequestTally } from './request-tally.ts';
+import { TlsHandshakes } from './tls-handshakes.ts';
 
-const SWEEP_MS = 500;
+const SWEEP_MS = 250;
+const REPORT_MS = 50;
 
-interface GatewayDependencies extends Pick<BorrowerDependencies, 'ports' | 'unsentBatches'> {
+export interface GatewayDependencies
+  extends Omit<BorrowerDependencies, 'send'>,
+    Pick<Control, 'tracing' | 'random' | 'logger'> {
   readonly send: (message: FromGateway) => void;
-  readonly clock: Clock;
-  readonly random: Random;
 }
 
-/** Identifies a connection by its addresses, because Node does not expose which TCP socket a TLS socket wraps. */
-const addressesOf = ({ remoteAddress, remotePort, localAddress }: Socket): string =>
-  `${remoteAddress} ${remotePort} ${localAddress}`;
+interface Listener {
+  readonly channel: DaemonChannel;
+  readonly borrower: Borrower;
+  readonly control: Control;
+}
 
 export class Gateway {
+  readonly #settings: GatewaySettings;
   readonly #deps: GatewayDependencies;
-  readonly #borrower: Borrower;
-  readonly #calls: CallServer;
+  readonly #answers: AnswerCache;
+  readonly #listeners: Readonly<Record<ListenerName, Listener>>;
   readonly #connections = new Map<string, ClientConnection>();
-  /** Connection ids by their addresses, during the TLS handshake. */
-  readonly #handshakes = new Map<string, string>();
-  readonly #replies = new Map<number, (value: never) => void>();
-  #settings: GatewaySettings | null = null;
-  #tls: Server | null = null;
-  #nextQuery = 0;
+  readonly #ids = new WeakMap<Socket, string>();
+  readonly #tally = new RequestTally();
+  readonly #slowClients: SlowClientGuard;
+  readonly #tls: TlsHandshakes | null;
   #drain: 'no' | 'draining' | 'stopping' = 'no';
 
-  constructor(dependencies: GatewayDependencies) {
-    const { send, clock } = dependencies;
+  constructor(settings: GatewaySettings, dependencies: GatewayDependencies) {
+    const { clock } = dependencies;
+    const { options, tls } = settings;
+    this.#settings = settings;
     this.#deps = dependencies;
-    const ask: Ask = (type, query) =>
-      new Promise((resolve) => {
-        const id = this.#nextQuery++;
-        this.#replies.set(id, resolve);
-        send({ type, id, ...query } as FromGateway);
-      });
-    this.#borrower = new Borrower({ ...dependencies, send: (message) => send({ type: 'loan', message }) });
-    this.#calls = new CallServer({ ...dependencies, ask, borrower: this.#borrower });
-    clock.every(SWEEP_MS, () => {
-      for (const connection of this.#connections.values()) connection.checkTimeouts();
+    this.#answers = new AnswerCache({
+      clock,
+      askLease: () => this.#listeners.api.channel.ask('lease', null),
+    });
+    this.#listeners = { api: this.#openListener('api'), urls: this.#openListener('urls') };
+    this.#tls = tls && new TlsHandshakes(tls.secureContext, options.headersTimeoutMs);
+    this.#slowClients = new SlowClientGuard(options, {
+      clock,
+      onSlow: ({ request }) => request.socket.destroy(),
     });
   }
 
-  receive(message: ToGateway, socket: Socket | undefined): void {
+  async start(): Promise<void> {
+    const { clock, send } = this.#deps;
+    this.#slowClients.start();
+    clock.every(REPORT_MS, () => this.report());
+    clock.every(SWEEP_MS, () => {
+      void this.#answers.renew();
+      for (const connection of this.#connections.values()) connection.checkTimeouts();
+    });
+    await this.#answers.renew();
+    send({ type: 'alive' });
+  }
+
+  /** Sends the metrics of the requests since the last report. */
+  report(): void {
+    const groups = this.#tally.take();
+    if (groups.length > 0) this.#deps.send({ type: 'served', groups });
+  }
+
+  receive(message: Exclude<ToGateway, { type: 'exit' }>, socket: Socket | undefined): void {
     switch (message.type) {
       case 'settings':
-        this.#configure(message.settings);
+        if (message.settings.tls !== null) this.#tls?.useCertificate(message.settings.tls.secureContext);
         break;
       case 'ping':
         this.#deps.send({ type: 'alive' });
         break;
       case 'connection':
-        if (socket !== undefined) this.#accept(message.connection, socket);
+        if (socket !== undefined) this.#accept(message.connection, message.listener, socket);
         break;
       case 'close':
         this.#connections.get(message.connection)?.closeAfterCall();
         break;
-      case 'reply':
-        this.#replies.get(message.id)?.(message.value as never);
-        this.#replies.delete(message.id);
+      case 'listener': {
+        const { borrower, channel } = this.#listeners[message.listener];
+        if (message.message.type === 'loan') borrower.receive(message.message.message);
+        else channel.receive(message.message);
         break;
+      }
       case 'invalidate':
-        this.#calls.invalidate();
-        break;
-      case 'loan':
-        this.#borrower.receive(message.message);
+        this.#answers.invalidate();
         break;
       case 'drain':
         this.#drain = message.isStopping ? 'stopping' : 'draining';
@@ -81,46 +104,43 @@ export class Gateway {
     }
   }
 
-  #configure(settings: GatewaySettings): void {
-    this.#settings = settings;
-    if (settings.tls === null) return;
-    const options = { handshakeTimeout: settings.headersTimeoutMs, ALPNProtocols: ['http/1.1'] };
-    this.#tls ??= createServer(options, (socket) => this.#onSecure(socket)).on(
-      'tlsClientError',
-      (_error, socket) => socket.destroy(),
-    );
-    this.#tls.setSecureContext(settings.tls.secureContext);
-  }
-
-  #accept(id: string, socket: Socket): void {
-    if (this.#tls === null) this.#serve(id, socket);
-    else this.#shakeHands(this.#tls, id, socket);
-  }
-
-  #shakeHands(server: Server, id: string, socket: Socket): void {
-    const addresses = addressesOf(socket);
-    this.#handshakes.set(addresses, id);
-    socket.once('close', () => {
-      if (this.#handshakes.get(addresses) === id) this.#handshakes.delete(addresses);
-      this.#deps.send({ type: 'closed', connection: id });
-    });
-    server.emit('connection', socket);
-  }
-
-  #onSecure(socket: TLSSocket): void {
-    const id = this.#handshakes.get(addressesOf(socket));
-    if (id === undefined) socket.destroy();
-    else this.#serve(id, socket);
-  }
-
-  #serve(id: string, socket: Socket): void {
-    if (this.#settings === null) throw new Error('the daemon sent a connection before the settings');
-    const connection = new ClientConnection(id, socket, this.#settings, {
+  #openListener(listener: ListenerName): Listener {
+    const channel = new DaemonChannel((message) => this.#deps.send({ type: 'listener', listener, message }));
+    const borrower = new Borrower({
       ...this.#deps,
-      serve: (head, event) => this.#calls.serve(id, head, event),
+      send: (message) => channel.send({ type: 'loan', message }),
     });
+    const control = createRemoteControl({
+      ...{ ...this.#deps, channel, borrower, answers: this.#answers, options: this.#settings.options },
+      connectionOf: (socket) => this.#ids.get(socket) ?? '',
+      observe: ({ head }, served) => this.#tally.add(head.method, served),
+    });
+    return { channel, borrower, control };
+  }
+
+  #accept(id: string, listener: ListenerName, socket: Socket): void {
+    if (this.#tls === null) return void this.#serve(id, listener, socket);
+    socket.once('close', () => this.#deps.send({ type: 'closed', connection: id }));
+    this.#tls.begin(socket, (secure) => this.#serve(id, listener, secure));
+  }
+
+  #serve(id: string, listener: ListenerName, socket: Socket): void {
+    const { control } = this.#listeners[listener];
+    const connection = new ClientConnection({ ...this.#settings, id, listener }, socket, {
+      ...this.#deps,
+      serve: (entry, exchange) => void serve(entry, exchange, control),
+    });
+    this.#ids.set(socket, id);
     this.#connections.set(id, connection);
-    socket.once('close', () => this.#connections.delete(id));
+    // Requests arrive whole, so only responses are watched.
+    const unwatch = this.#slowClients.watch(
+      { socket, complete: true, readableLength: 0 },
+      { headersSent: true },
+    );
+    socket.once('close', () => {
+      unwatch();
+      this.#connections.delete(id);
+    });
     this.#applyDrain(connection);
   }
 

@@ -76,7 +76,7 @@ export class Lender {
     // for a long time.
     const open = lent && {
       ...lent,
-      shares: Array.from({ length: lent.loan.terms.slots }, () => shares.take(holderOf(lent.task), null)),
+      shares: Array.from({ length: lent.loan.terms.slots }, () => shares.take(holderOf(lent.task), '')),
     };
     if (open === null || this.#isClosed || open.shares.includes(null)) {
       if (open !== null) end(open, 'usable');

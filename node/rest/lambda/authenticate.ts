@@ -1,9 +1,10 @@
 /** Identifies the API token whose access key signed a request. */
 import { hash, subtle } from 'node:crypto';
-import type { FastifyRequest } from 'fastify';
+import type { Exchange } from '../../calls/exchange.ts';
+import type { Clock } from '../../lib/ports.ts';
+import type { Authenticator } from '../auth.ts';
 import { failureToError } from '../errors.ts';
 import type { Principal, TokenRejection } from '../principal.ts';
-import type { RouteContext } from '../routes/context.ts';
 import { LambdaError } from './errors.ts';
 import { invalidSignature, isSignedBy, parseSignature, type Service } from './sigv4.ts';
 
@@ -20,18 +21,18 @@ const FAULTS: Readonly<Record<Exclude<TokenRejection, 'UNDECIDED'>, readonly [st
 const INLINE_HASH_BYTES = 256 * 1024;
 
 /**
- * @param readBody called only once the access key is known to be valid
+ * @param request its body is read only once the access key is known to be valid
  * @param mayWait throws if the caller is over its rate limit
  * @throws ApiError
  */
 export async function identifySigner(
-  request: FastifyRequest,
-  { backend, clock, senderOf }: Pick<RouteContext, 'backend' | 'clock' | 'senderOf'>,
-  readBody: () => Promise<Buffer>,
+  request: Pick<Exchange, 'head' | 'client' | 'readBody'>,
+  { authenticator, clock }: { readonly authenticator: Authenticator; readonly clock: Pick<Clock, 'nowMs'> },
   mayWait: () => Promise<void>,
   service?: Service,
 ): Promise<Principal> {
-  const headers = request.raw.headersDistinct;
+  const { method, url, rawHeaders } = request.head;
+  const headers = distinctHeaders(rawHeaders);
   if (headers.authorization === undefined)
     throw new LambdaError(
       'FORBIDDEN',
@@ -39,7 +40,7 @@ export async function identifySigner(
       `the request is not signed; ${REMEDY}`,
     );
   const signature = parseSignature(headers, clock.nowMs(), service);
-  const known = await backend.accessKey(signature.accessKeyId, mayWait);
+  const known = await authenticator.accessKey(signature.accessKeyId, mayWait);
   if (!known.ok) {
     if (known.error !== 'UNDECIDED') throw new LambdaError('FORBIDDEN', ...FAULTS[known.error]);
     throw failureToError({
@@ -50,15 +51,22 @@ export async function identifySigner(
   const { principal, secret } = known.value;
   // Do not verify a forwarded request again, because forwarding changes headers. The forwarding member has verified
   // the signature, and could derive the signing secret anyway.
-  if (senderOf(request) !== null) return principal;
-  const bodySha256 = await sha256(await readBody());
-  if (
-    isSignedBy(secret, signature, { method: request.method, url: request.originalUrl, headers, bodySha256 })
-  )
-    return principal;
+  if (request.client.member !== null) return principal;
+  const bodySha256 = await sha256(await request.readBody());
+  if (isSignedBy(secret, signature, { method, url, headers, bodySha256 })) return principal;
   throw invalidSignature(
     'the signature does not match the request; check the secret access key, and that no proxy changes the Host header or the path',
   );
+}
+
+function distinctHeaders(rawHeaders: readonly string[]): Record<string, string[]> {
+  const headers: Record<string, string[]> = Object.create(null);
+  for (let at = 0; at < rawHeaders.length; at += 2) {
+    const name = (rawHeaders[at] as string).toLowerCase();
+    headers[name] ??= [];
+    headers[name].push(rawHeaders[at + 1] as string);
+  }
+  return headers;
 }
 
 const sha256 = async (body: Buffer): Promise<string> =>

@@ -2,7 +2,6 @@
  * Errors in the form that AWS SDKs parse. SDKs retry 429 and 5xx by themselves, so a synchronous call gets those
  * statuses only if the call has certainly not started.
  */
-import type { FastifyReply } from 'fastify';
 import { ApiError, type ApiErrorCode } from '../errors.ts';
 
 /** The internal path of requests to STS, whose errors are XML. */
@@ -33,18 +32,18 @@ const AWS_ERRORS: Partial<Record<ApiErrorCode, readonly [status: number, type: s
   RATE_LIMITED: [429, 'TooManyRequestsException'],
 };
 
-export function sendLambdaError(
-  reply: FastifyReply,
+export function lambdaErrorOf(
   { code, message, statusCode, headers }: ApiError,
-): FastifyReply {
+  isSts = false,
+): { readonly status: number; readonly headers: ApiError['headers']; readonly body: string } {
   const [usual, general] = AWS_ERRORS[code] ?? [statusCode, 'ServiceException'];
   const type = headers['x-amzn-errortype'] ?? general;
   const status = type === 'PreconditionFailedException' ? 412 : usual;
-  if (reply.request.url === STS_PATH)
-    return reply.code(status).headers(headers).type('text/xml').send(stsError(type, message));
-  return reply
-    .code(status)
-    .headers({ 'x-amzn-errortype': type, ...headers })
-    .type('application/json')
-    .send(JSON.stringify({ Type: status < 500 ? 'User' : 'Service', message }));
+  if (isSts)
+    return { status, headers: { ...headers, 'content-type': 'text/xml' }, body: stsError(type, message) };
+  return {
+    status,
+    headers: { 'x-amzn-errortype': type, ...headers, 'content-type': 'application/json; charset=utf-8' },
+    body: JSON.stringify({ Type: status < 500 ? 'User' : 'Service', message }),
+  };
 }

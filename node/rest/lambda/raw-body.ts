@@ -1,5 +1,5 @@
 /** Reads request bodies unparsed, within a memory budget that all requests of a listener share. */
-import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { ServerResponse } from 'node:http';
 import { MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
 import { ApiError, failureToError } from '../errors.ts';
 
@@ -17,23 +17,21 @@ export interface BodyLimit {
 export const EVENT_LIMIT: BodyLimit = { maxBytes: MAX_EVENT_BYTES, tooLarge: eventTooLarge };
 
 export class RawBodies {
-  readonly #bodies = new WeakMap<FastifyRequest, Promise<Buffer>>();
+  readonly #bodies = new WeakMap<ServerResponse, Promise<Buffer>>();
   #usedBytes = 0;
 
   /**
    * Reads the request's body. Repeated calls return the same body, which counts against the memory budget until the
    * response ends.
    */
-  read(reply: FastifyReply, limit = EVENT_LIMIT): Promise<Buffer> {
-    const body = this.#bodies.get(reply.request) ?? this.#collect(reply, limit);
-    this.#bodies.set(reply.request, body);
+  read({ raw }: { readonly raw: ServerResponse }, limit = EVENT_LIMIT): Promise<Buffer> {
+    const body = this.#bodies.get(raw) ?? this.#collect(raw, limit);
+    this.#bodies.set(raw, body);
     return body;
   }
 
-  #collect(
-    { raw: response, request: { raw: request } }: FastifyReply,
-    { maxBytes, tooLarge }: BodyLimit,
-  ): Promise<Buffer> {
+  #collect(response: ServerResponse, { maxBytes, tooLarge }: BodyLimit): Promise<Buffer> {
+    const request = response.req;
     return new Promise((resolve, reject) => {
       const chunks: Buffer[] = [];
       let size = 0;

@@ -38,6 +38,9 @@ const incomplete = (message: string) =>
 export const invalidSignature = (message: string): LambdaError =>
   new LambdaError('FORBIDDEN', 'InvalidSignatureException', message);
 
+export const accessKeyIdOf = (authorization: string): string | undefined =>
+  AUTHORIZATION.exec(authorization)?.[1];
+
 /** Checks everything that needs neither the secret nor the body. @throws LambdaError */
 export function parseSignature(headers: Headers, nowMs: number, wanted: Service = 'lambda'): Signature {
   const [, accessKeyId, scope = '', names = '', value = ''] =

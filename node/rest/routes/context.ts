@@ -3,13 +3,14 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import type { FastifyBaseLogger, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Clock } from '../../lib/ports.ts';
-import type { AuthDependencies } from '../auth.ts';
+import type { Authenticator } from '../auth.ts';
 import type { RestBackend } from '../backend.ts';
+import type { Client } from '../client.ts';
 import type { ConnectionShares } from '../connection-shares.ts';
 import { ApiError } from '../errors.ts';
-import type { CallGateways } from '../handoff.ts';
 import type { RestMetrics } from '../metrics.ts';
 import type { NextMaster } from '../next-master.ts';
 import type { RestOptions } from '../options.ts';
@@ -19,10 +20,6 @@ declare module 'fastify' {
   interface FastifyContextConfig {
     /** Marks a route that the receiving node serves itself. Requests for other routes are forwarded to the master. */
     readonly local?: boolean;
-    /**
-     * Whether the request is a direct invocation: it is never forwarded, has its own rate limit and an unparsed body.
-     */
-    readonly isDirect?: (request: FastifyRequest) => boolean;
     /**
      * Set on routes that may hold their connection for a long time. Returns the name of what the request waits for, or
      * null if this request does not wait. Each name gets its own share of the tenant's connections.
@@ -63,15 +60,17 @@ export type App = FastifyInstance<
   TypeBoxTypeProvider
 >;
 
-export interface RouteContext extends Pick<AuthDependencies, 'senderOf' | 'localUser'> {
+export interface RouteContext {
+  readonly authenticator: Authenticator;
+  readonly clientOf: (request: FastifyRequest) => Client;
+  /** The member that forwarded the request over the mesh, or null if it arrived at this node's own listener. */
+  readonly senderOf: (request: FastifyRequest) => NodeId | null;
   readonly options: RestOptions;
   readonly backend: RestBackend;
   readonly metrics: RestMetrics;
   readonly nextMaster: NextMaster;
   /** The connection shares of the listener that serves these routes. */
   readonly shares: ConnectionShares;
-  /** Absent if this node runs no gateway processes. */
-  readonly gateways?: Pick<CallGateways, 'shouldMove'> | undefined;
   readonly clock: Clock;
   /** Returns a function's URL, or null if this node serves no function URLs. */
   readonly functionUrlOf: (owner: Pick<Task, 'name' | 'tenant'>) => string | null;
@@ -109,7 +108,7 @@ export function idempotencyKey(request: FastifyRequest): string | null {
  * Returns the wait in ms that the client requests with `Prefer: respond-async` (RFC 7240). Null means wait until the
  * run has finished.
  */
-export function preferredWaitMs({ headers }: FastifyRequest): number | null {
+export function preferredWaitMs({ headers }: Pick<FastifyRequest, 'headers'>): number | null {
   const preferences = [headers.prefer ?? []].flat().flatMap((each) => each.toLowerCase().split(/\s*[,;]\s*/));
   if (!preferences.includes('respond-async')) return null;
   const wait = preferences.find((each) => /^wait=\d{1,5}$/.test(each));

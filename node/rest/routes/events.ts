@@ -49,7 +49,7 @@ export function eventRoutes(app: App, context: RouteContext): void {
       reply.raw.once('close', end);
       stopping.addEventListener('abort', end);
       if (stopping.aborted) end();
-      const isAuthorized = () => isStillAuthenticated(request, options, context);
+      const isAuthorized = () => isStillAuthenticated(request.headers, context.clientOf(request), context);
       // Bypass Fastify, because the headers must be sent before the first event.
       reply.hijack();
       reply.raw.writeHead(200, HEADERS);

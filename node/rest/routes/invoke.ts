@@ -1,19 +1,18 @@
-/** Invokes a handler: directly on a resident instance, or as a durable run if the request needs one. */
+/** Invokes a handler as a durable run. The first hook gives direct calls to the call path (../../calls/invoke/). */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { MAX_PARAMETERS_BYTES } from '../../../protocols/schema/fields.ts';
 import { MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
 import { isTerminal } from '../../../protocols/schema/run.ts';
-import { invokeByName } from '../../invoke/invoke-by-name.ts';
-import { INVOKE_ROUTE, JSON_TYPE, presentCall } from '../call-response.ts';
-import { admitCall, functionSubject } from '../connection-shares.ts';
+import { INVOKE_ROUTE, JSON_TYPE, needsRun } from '../../calls/invoke/entry.ts';
+import { functionSubject } from '../connection-shares.ts';
 import { ApiError, unwrap } from '../errors.ts';
 import { eventTooLarge } from '../lambda/raw-body.ts';
 import { traceOf } from '../request-trace.ts';
 import { Event, InvokeAnswer, InvokeFailure, InvokeParams, InvokeQuery } from '../schemas/deployments.ts';
 import { Accepted } from '../schemas/execution.ts';
 import { masterErrors, toMs } from '../schemas/fields.ts';
-import { qualify, tenantAccessOf } from '../tenancy.ts';
+import { tenantAccessOf } from '../tenancy.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
 import { type App, clientSignal, idempotencyKey, preferredWaitMs, type RouteContext } from './context.ts';
 import { accept } from './execution.ts';
@@ -23,34 +22,23 @@ type InvokeRequest = FastifyRequest<{
   Querystring: Static<typeof InvokeQuery>;
 }>;
 
-const EMPTY_EVENT = Buffer.from('{}');
 const DURABLE_TOO_LARGE = `the event is larger than the limit of ${MAX_PARAMETERS_BYTES} bytes for a durable call; send less data, or pass it as an input file of a run`;
 
-/** Whether the request needs a durable run. This function is also called before the query is validated. */
-function needsRun(request: FastifyRequest): boolean {
-  const { headers } = request;
-  const { durable = false, max_slowdown, time_limit_seconds } = request.query as Record<string, unknown>;
-  if ((headers['idempotency-key'] ?? max_slowdown ?? time_limit_seconds) !== undefined) return true;
-  return String(durable) !== 'false' || (headers.prefer !== undefined && preferredWaitMs(request) !== null);
-}
-
-export function invokeRoutes(app: App, context: RouteContext & { readonly newKey: () => string }): void {
-  const isDirect = (request: FastifyRequest): boolean =>
-    context.backend.invoker.isSupported && !needsRun(request);
-  // A direct call is counted against its share of the connections later, once its function is known, so that a refusal
-  // appears in that function's statistics.
-  const waitsFor = (request: FastifyRequest): string | null => {
-    if (isDirect(request)) return null;
+export function invokeRoutes(app: App, context: RouteContext): void {
+  const waitsFor = (request: FastifyRequest): string => {
     const { name } = request.params as Static<typeof InvokeParams>;
     return functionSubject(name.replace(/@[\w-]+$/, ''));
   };
-  const tooLarge = (request: FastifyRequest): ApiError =>
-    isDirect(request) ? eventTooLarge() : new ApiError('TOO_LARGE', DURABLE_TOO_LARGE);
+  // A direct call comes here only if its declared length exceeds the limit of every request.
+  const tooLarge = ({ headers, query }: FastifyRequest): ApiError =>
+    context.backend.invoker.isSupported && !needsRun(headers, query as Record<string, unknown>)
+      ? eventTooLarge()
+      : new ApiError('TOO_LARGE', DURABLE_TOO_LARGE);
   app.route({
     method: 'POST',
     url: INVOKE_ROUTE,
     bodyLimit: MAX_EVENT_BYTES,
-    config: { repeatable: true, scope: 'submit', isDirect, waitsFor, tooLarge },
+    config: { repeatable: true, scope: 'submit', waitsFor, tooLarge },
     schema: {
       operationId: 'invokeFunction',
       tags: ['execution'],
@@ -68,37 +56,8 @@ export function invokeRoutes(app: App, context: RouteContext & { readonly newKey
         ...masterErrors(404, 409),
       },
     },
-    handler: (request, reply) =>
-      isDirect(request)
-        ? invokeDirectly(request, reply, context.newKey(), context)
-        : invokeDurably(request, reply, context),
+    handler: (request, reply) => invokeDurably(request, reply, context),
   });
-}
-
-async function invokeDirectly(
-  request: InvokeRequest,
-  reply: FastifyReply,
-  requestId: string,
-  context: RouteContext,
-): Promise<unknown> {
-  const { invoker } = context.backend;
-  const { body, bodyText, params, query } = request;
-  // The body stays in bytes unless it had to be converted from another encoding.
-  const event = Buffer.isBuffer(body) ? body : bodyText === null ? EMPTY_EVENT : Buffer.from(bodyText);
-  if (event.length > MAX_EVENT_BYTES) throw eventTooLarge();
-  const call = { requestId, event, wantsLogTail: query.logs === true, ...traceOf(request) };
-  reply.header('fsched-request-id', requestId);
-  const target = qualify(request, params.name);
-  const drawn = unwrap(await invoker.resolve(target.name, target.tenant));
-  admitCall(reply, drawn, context);
-  const { task, result } = unwrap(
-    await invokeByName(invoker, target, call, () => reply.raw.destroyed, drawn),
-  );
-  const response = presentCall(result, requestId, task.version ?? 1);
-  reply.code(response.status).headers(response.headers);
-  if (context.senderOf(request) === null && context.gateways?.shouldMove(request.raw))
-    reply.header('connection', 'close');
-  return response.body;
 }
 
 async function invokeDurably(

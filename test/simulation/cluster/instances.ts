@@ -155,6 +155,8 @@ export class Callers {
       node.invocations,
       { name: task.name, tenant: tenantOf(task) },
       { requestId, event: Buffer.from(requestId) },
+      // The storm has no canaries.
+      { next: () => 1 },
     );
     this.#open.delete(requestId);
     if (!answer.ok) {

@@ -1,124 +1,133 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Directory } from '../../../node/gateway/child/directory.ts';
-import { Grants } from '../../../node/gateway/child/grants.ts';
-import type { Ask } from '../../../node/gateway/messages.ts';
+import { AnswerCache, MAX_AGE_MS } from '../../../node/gateway/child/answer-cache.ts';
+import { RateCredits } from '../../../node/gateway/child/rate-credits.ts';
+import { RequestTally } from '../../../node/gateway/child/request-tally.ts';
 import { RateLimits } from '../../../node/rest/rate-limits.ts';
-import { FakeClock, settled } from '../../support/fake-clock.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
 
-const TOKEN = { authorization: 'Bearer t', tenantHeader: undefined };
-
-/** Creates `count` gateways that share one real rate limit of 500 calls per window. */
-function gateways(count: number) {
+/** Creates `count` gateways that share one real rate limit of `5 * factor` requests per window. */
+function gateways(count: number, factor = 100) {
   const clock = new FakeClock();
-  const rates = new RateLimits({ rateLimit: 1 }, { clock, senderOf: () => null });
-  const daemon = { isValid: true, queries: 0, onQuery: () => {} };
-  const ask = (async (_type: string, query: { credits: number; tenantHeader?: string }) => {
-    daemon.queries += 1;
-    const { count: credits, leftMs } = rates.reserveCalls('id', query.credits);
-    const isRefused = !daemon.isValid || (query.credits > 0 && credits === 0);
-    daemon.onQuery();
-    return isRefused
-      ? null
-      : { tenant: query.tenantHeader ?? 'own', validMs: 1000, credits, creditMs: leftMs };
-  }) as Ask;
-  const all = Array.from({ length: count }, () => new Grants({ ask, clock }));
-  const admit = async (index = 0, credentials: Parameters<Grants['spend']>[0] = TOKEN) =>
-    all[index]?.spend(credentials) ?? all[index]?.renew(credentials);
-  return { clock, daemon, admit, first: all[0] as Grants };
+  const rates = new RateLimits({ rateLimit: 1 }, { clock });
+  const asked: number[] = [];
+  const all = Array.from(
+    { length: count },
+    () =>
+      new RateCredits({
+        clock,
+        reserve: async (counter, wanted) => rates.reserve(counter, asked[asked.push(wanted) - 1] ?? 0),
+      }),
+  );
+  const admit = async (index = 0, key = 'a') => {
+    try {
+      await all[index]?.count({ key, factor });
+      return 'admitted';
+    } catch (error) {
+      return (error as { headers: Record<string, string> }).headers['retry-after'];
+    }
+  };
+  return { clock, asked, admit };
 }
 
 test('several gateways together admit exactly the rate limit in each window, with few daemon queries', async () => {
-  const { clock, daemon, admit } = gateways(4);
+  const { clock, asked, admit } = gateways(4);
   for (let window = 0; window < 2; window++) {
-    const tenants = await Promise.all(Array.from({ length: 800 }, (_, index) => admit(index % 4)));
-    assert.equal(tenants.filter(Boolean).length, 500);
+    const outcomes = await Promise.all(Array.from({ length: 800 }, (_, index) => admit(index % 4)));
+    assert.equal(outcomes.filter((each) => each === 'admitted').length, 500);
     clock.advance(5000);
   }
-  assert.ok(daemon.queries < 250, `${daemon.queries} queries`);
+  assert.ok(asked.length < 250, `${asked.length} queries`);
 });
 
-test('a gateway cannot spend the credits of one rate limit window in the next window', async () => {
-  const { clock, admit, first } = gateways(1);
+test('a gateway refuses a caller over its limit by itself until the window ends, but not other callers', async () => {
+  const { clock, asked, admit } = gateways(1);
+  while ((await admit()) === 'admitted');
+  const queries = asked.length;
+  clock.advance(2000);
+  assert.deepEqual([await admit(), asked.length, await admit(0, 'b')], ['3', queries, 'admitted']);
+  clock.advance(3000);
+  assert.equal(await admit(), 'admitted');
+});
+
+test('blocks of credits double while they are used up, and shrink to what a window has used', async () => {
+  const { clock, asked, admit } = gateways(1, 100_000);
+  for (let call = 0; call < 16 + 32 + 40; call++) await admit();
+  clock.advance(5000);
   await admit();
-  clock.advance(4900);
-  await admit();
-  clock.advance(100);
-  assert.equal(first.spend(TOKEN), null);
+  assert.deepEqual(asked, [16, 32, 64, 40]);
 });
 
-test('a gateway refuses a revoked token once it is notified, or once its cached permission expires', async () => {
-  for (const isPushed of [true, false]) {
-    const { clock, daemon, admit, first } = gateways(1);
-    for (let call = 0; call < 4; call++) assert.equal(await admit(), 'own');
-    daemon.isValid = false;
-    if (isPushed) first.invalidate();
-    else clock.advance(1000);
-    assert.equal(await admit(), null);
-  }
-});
-
-test('a gateway discards a permission from the daemon if an invalidation arrives during the request', async () => {
-  const { daemon, admit, first } = gateways(1);
-  daemon.onQuery = () => {
-    daemon.isValid = false;
-    first.invalidate();
-  };
-  assert.equal(await admit(), null);
-});
-
-test("a gateway's cached permission for one tenant header does not cover another tenant header", async () => {
-  const { admit } = gateways(1);
-  for (let call = 0; call < 4; call++) await admit();
-  assert.equal(await admit(0, { ...TOKEN, tenantHeader: 'acme' }), 'acme');
-});
-
-function directory() {
+async function cache(leaseMs = 1000) {
   const clock = new FakeClock();
-  const daemon = { taskId: 'v1', draw: 0.9, isSilent: false };
-  const ask = (async () =>
-    daemon.isSilent
-      ? new Promise(() => {})
-      : { main: { taskId: daemon.taskId }, canary: { taskId: 'canary', weight: 0.1 }, validMs: 1000 }) as Ask;
-  const names = new Directory({ ask, clock, random: { next: () => daemon.draw } });
-  const draw = (tenant = 'a') => names.draw({ name: 'f', tenant })?.taskId;
-  const burst = async () => {
-    draw();
-    await settled();
-    return draw();
+  const daemon = { value: 1, questions: 0 };
+  const answers = new AnswerCache({ clock, askLease: async () => ({ validMs: leaseMs, featureLevel: 4 }) });
+  await answers.renew();
+  const ask = async () => {
+    daemon.questions += 1;
+    return daemon.value;
   };
-  return { clock, daemon, names, draw, burst };
+  const get = (validMs = Number.POSITIVE_INFINITY, key = 'k') => answers.get(key, ask, () => validMs);
+  return { clock, daemon, answers, get };
 }
 
-test('a gateway resolves a name separately for each tenant', async () => {
-  const { draw, burst } = directory();
-  assert.equal(await burst(), 'v1');
-  assert.equal(draw('b'), undefined);
+test('a gateway asks each question once, and again after an invalidation, even if a reply was in flight', async () => {
+  const { daemon, answers, get } = await cache();
+  assert.deepEqual([await Promise.all([get(), get()]), await get(), daemon.questions], [[1, 1], 1, 1]);
+  daemon.value = 2;
+  assert.equal(await get(1000, 'other'), 2);
+  answers.invalidate();
+  const inFlight = get();
+  daemon.value = 3;
+  answers.invalidate();
+  assert.deepEqual([await inFlight, await get()], [2, 3]);
 });
 
-test('a gateway chooses between the main and canary versions of an alias for each call', async () => {
-  const { daemon, draw, burst } = directory();
-  await burst();
-  daemon.draw = 0.01;
-  assert.equal(draw(), 'canary');
+test('a gateway uses its cached answers only while it has a lease', async () => {
+  const { clock, daemon, answers, get } = await cache();
+  await get();
+  daemon.value = 2;
+  clock.advance(999);
+  assert.deepEqual([await get(), answers.featureLevel], [1, 4]);
+  clock.advance(1);
+  assert.deepEqual([await get(), answers.featureLevel], [2, null]);
+  await answers.renew();
+  assert.equal(await get(), 1);
 });
 
-test('after an invalidation, a gateway sends no call to the old version, even if a reply was in flight', async () => {
-  const { daemon, names, draw, burst } = directory();
-  await burst();
-  names.invalidate();
-  assert.equal(draw(), undefined);
-  daemon.taskId = 'v2';
-  names.invalidate();
-  await settled();
-  assert.equal(draw(), undefined);
-  assert.equal(await burst(), 'v2');
+test('an answer expires with its own lifetime or the longest age, and refusals and failures are not cached', async () => {
+  for (const [validMs, keptMs] of [
+    [300, 300],
+    [Number.POSITIVE_INFINITY, MAX_AGE_MS],
+  ] as const) {
+    const { clock, daemon, get } = await cache(2 * MAX_AGE_MS);
+    await get(validMs);
+    daemon.value = 2;
+    clock.advance(keptMs - 1);
+    assert.equal(await get(), 1);
+    clock.advance(1);
+    assert.equal(await get(), 2);
+  }
+  const { daemon, answers, get } = await cache();
+  await assert.rejects(
+    answers.get(
+      'k',
+      () => Promise.reject(new Error('failed')),
+      () => 1000,
+    ),
+  );
+  await get(0);
+  await get(0);
+  assert.equal(daemon.questions, 2);
 });
 
-test("a gateway's cached route expires if the daemon stops replying", async () => {
-  const { clock, daemon, burst } = directory();
-  await burst();
-  daemon.isSilent = true;
-  clock.advance(1000);
-  assert.equal(await burst(), undefined);
+test('a gateway reports each request once, grouped by its labels and duration', () => {
+  const tally = new RequestTally();
+  const served = { route: '/r', status: 200, seconds: 1, traceparent: null };
+  for (const change of [{}, { seconds: 1.03125 }, { seconds: 2 }, { status: 500 }, { route: '/s' }])
+    tally.add('GET', { ...served, ...change });
+  tally.add('PUT', served);
+  const groups = tally.take();
+  assert.deepEqual(groups[0], { method: 'GET', route: '/r', status: 200, seconds: 1.015625, count: 2 });
+  assert.deepEqual([groups.length, tally.take()], [5, []]);
 });

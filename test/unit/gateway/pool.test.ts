@@ -5,19 +5,13 @@ import { test } from 'node:test';
 import { GatewayDemand, QUIET_SECONDS, START_CALLS_PER_SECOND } from '../../../node/gateway/demand.ts';
 import { MAX_SILENT_CHECKS } from '../../../node/gateway/gateway-link.ts';
 import { CALLS_BEFORE_MOVING, GatewayPool } from '../../../node/gateway/gateway-pool.ts';
+import type { ToLender } from '../../../node/gateway/loans/messages.ts';
 import type { FromGateway, ToGateway } from '../../../node/gateway/messages.ts';
 import { ConnectionShares } from '../../../node/rest/connection-shares.ts';
 import { restDefaults } from '../../../node/rest/options.ts';
-import { RateLimits } from '../../../node/rest/rate-limits.ts';
-import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
-
-const PRINCIPALS = {
-  submit: { scope: 'submit', tokenId: 'id', who: '', trusted: false, tenant: 'acme' },
-  read: { scope: 'read', tokenId: 'id', who: '', trusted: false, tenant: null },
-} as const;
 
 async function setUp(gateways: number | 'auto' = 1, slots = 1) {
   const clock = new FakeClock();
@@ -27,59 +21,55 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1) {
     exit(): void;
     isKilled: boolean;
   }[] = [];
-  const [closedLoans, invoked]: [string[], string[]] = [[], []];
-  const [main, canary] = [handlerTask('main'), handlerTask('canary')];
+  const closedLoans: string[] = [];
+  const main = handlerTask('main');
   const shares = new ConnectionShares({ maxConnections: 16, maxConnectionsPerAddress: 16 });
-  const rates = new RateLimits(restDefaults, { clock, senderOf: () => null });
+  const world = { featureLevel: 4 };
   let ids = 0;
   const pool = new GatewayPool(
-    { gateways, cpus: 8, directory: '' },
-    { options: restDefaults, rates, shares, metrics: { observeRequest() {} }, tls: () => null },
+    { gateways, cpus: 8, directory: '', tracing: null },
+    {
+      ...{ options: restDefaults, metrics: { observeRequest() {} }, tls: () => null },
+      controls: { api: { shares }, urls: { shares } } as never,
+    },
     {
       ...{ clock, logger, random: { id: () => `c${++ids}` }, onChange: () => () => {} },
-      expiryOf: () => clock.nowMs() + 300,
-      backend: {
-        bearer: async (token) =>
-          token in PRINCIPALS ? succeed(PRINCIPALS[token as 'read']) : fail('UNKNOWN_TOKEN'),
-      },
+      expiryOf: () => null,
+      featureLevel: () => world.featureLevel,
       invocations: {
-        ...{ recordRejection() {}, recordLent() {}, resolve: async () => succeed(main) },
-        resolution: () => ({ main, canary: { task: canary, weight: 1 }, validMs: 30_000 }),
-        async invoke({ id }) {
-          invoked.push(id);
-          return succeed({ type: 'value', value: Buffer.from('1'), durationMs: 1 });
-        },
+        recordLent() {},
         lend: async () => ({
           task: main,
-          loan: { terms: { slots }, close: (state: string) => closedLoans.push(state) } as never,
+          loan: { terms: { slots }, close: (state: string) => closedLoans.push(state) },
         }),
-      },
+      } as never,
       spawn(say) {
         const { promise: exited, resolve } = Promise.withResolvers<string>();
         const own = { inbox: [] as ToGateway[], say, exit: () => resolve('status 1'), isKilled: false };
         processes.push(own);
         queueMicrotask(() => say({ type: 'alive' }));
         const kill = () => Object.assign(own, { isKilled: true }).exit();
-        return { exited, kill, send: (messages) => own.inbox.push(...messages) };
+        const send = (messages: readonly ToGateway[]) => {
+          own.inbox.push(...messages);
+          if (messages.some(({ type }) => type === 'exit')) own.exit();
+        };
+        return { exited, kill, send };
       },
     },
   );
   await pool.start();
   const connect = () => {
     const raw = new Socket();
-    return pool.take({ raw, setIdle() {}, resume() {}, resumeThrough() {} }) ? raw : null;
+    return pool.take('api', { raw, setIdle() {}, resume() {}, resumeThrough() {} }) ? raw : null;
   };
-  const ask = async (query: object) => {
-    processes[0]?.say({ id: 1, ...query } as FromGateway);
-    await settled();
-    await settled();
-    return processes[0]?.inbox.findLast((message) => message.type === 'reply')?.value;
-  };
+  const sayOfLoan = (message: ToLender) =>
+    processes[0]?.say({ type: 'listener', listener: 'urls', message: { type: 'loan', message } });
   const borrow = async () => {
-    processes[0]?.say({ type: 'loan', message: { type: 'borrow', loan: 1, taskId: 'main' } });
+    sayOfLoan({ type: 'borrow', loan: 1, taskId: 'main' });
     await settled();
     await settled();
-    return processes[0]?.inbox.findLast((message) => message.type === 'loan')?.message;
+    const last = processes[0]?.inbox.findLast((message) => message.type === 'listener')?.message;
+    return last?.type === 'loan' ? last.message : null;
   };
   const seconds = async (count: number, isResponding = true) => {
     for (let second = 0; second < count; second++) {
@@ -88,7 +78,7 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1) {
       if (isResponding) processes.at(-1)?.say({ type: 'alive' });
     }
   };
-  return { pool, processes, closedLoans, invoked, shares, connect, ask, borrow, seconds };
+  return { pool, processes, closedLoans, world, shares, connect, sayOfLoan, borrow, seconds };
 }
 
 test('the number of gateways depends on the CPU count under load, and is zero on a quiet node', () => {
@@ -114,14 +104,14 @@ test('a connection moves to a gateway, or causes one to start, only if gateways 
   const moves = (url: string, calls: number) => {
     const rawHeaders = ['Host', 'n', 'Authorization', 'Bearer t', 'Content-Length', '2'];
     const request = { socket: {}, method: 'POST', url, httpVersion: '1.1', rawHeaders } as IncomingMessage;
-    return Array.from({ length: calls }, () => pool.shouldMove(request)).indexOf(true) + 1;
+    return Array.from({ length: calls }, () => pool.shouldMove('api', request)).indexOf(true) + 1;
   };
-  moves('/functions/f/invoke?logs=true', 1000);
+  moves('/functions/f/invoke?durable=true', 1000);
   await seconds(1);
   assert.deepEqual([processes.length, connect(), moves('/functions/f/invoke', 1000)], [0, null, 0]);
   await seconds(1);
   assert.deepEqual([processes.length, moves('/functions/f/invoke', 100)], [2, CALLS_BEFORE_MOVING]);
-  assert.equal(moves('/functions/f/invoke?logs=true', 100), 0);
+  assert.equal(moves('/functions/f/invoke?durable=true', 100), 0);
 });
 
 test('a connection goes to the gateway with the fewest connections', async () => {
@@ -156,47 +146,41 @@ test('a gateway that stops responding is killed', async () => {
   assert.deepEqual([processes[0]?.isKilled, pool.status.failures], [true, 1]);
 });
 
-test('a gateway pool stops without a failure once all connections and borrowed processes are done', async () => {
-  const { pool, processes, connect, borrow } = await setUp();
+test('a gateway is told to exit once all its connections and borrowed processes are done', async () => {
+  const { pool, processes, connect, borrow, sayOfLoan } = await setUp();
   const [gateway = assert.fail()] = processes;
   connect();
   await borrow();
   const stopped = pool.stop();
   gateway.say({ type: 'closed', connection: 'c1' });
-  assert.deepEqual([gateway.isKilled, connect()], [false, null]);
-  gateway.say({ type: 'loan', message: { type: 'returned', loan: 1, state: 'usable' } });
+  await settled();
+  assert.deepEqual([gateway.inbox.at(-1)?.type, connect()], ['drain', null]);
+  sayOfLoan({ type: 'returned', loan: 1, state: 'usable' });
   await stopped;
-  assert.deepEqual([gateway.isKilled, pool.status.failures], [true, 0]);
+  assert.deepEqual([gateway.isKilled, pool.status.failures], [false, 0]);
 });
 
-test("the daemon authorizes a gateway's caller by token, scope and tenant, until the token expires", async () => {
-  const { ask } = await setUp();
-  const authorize = (token: string, tenantHeader?: string) =>
-    ask({ type: 'authorize', authorization: `Bearer ${token}`, tenantHeader, credits: 2 });
-  assert.deepEqual(await authorize('submit'), { tenant: 'acme', validMs: 300, credits: 2, creditMs: 5000 });
-  assert.partialDeepStrictEqual(await authorize('submit', 'acme.web'), { tenant: 'acme.web' });
-  for (const refused of [['submit', 'other'], ['read'], ['unknown']] as [string, string?][])
-    assert.equal(await authorize(...refused), null);
+test('gateways get no connections until all members support direct calls', async () => {
+  const { world, connect } = await setUp();
+  world.featureLevel = 1;
+  assert.equal(connect(), null);
 });
 
-test('a forwarded call uses the version that the gateway picked, and obeys the connection limit', async () => {
-  const { connect, ask, invoked, shares } = await setUp();
-  connect();
-  const forward = {
-    type: 'forward',
-    connection: 'c1',
-    name: 'main',
-    tenant: 'default',
-    call: { requestId: 'r' },
-  };
-  for (let call = 0; call < 20; call++) await ask({ ...forward, taskId: 'canary' });
-  assert.deepEqual([invoked.length, new Set(invoked)], [20, new Set(['canary'])]);
-  while (shares.take({ tenant: 'default', subject: 'function main' }, null) !== null);
-  assert.partialDeepStrictEqual(await ask(forward), { status: 429 });
+test('calls on short connections start gateways, and requests that gateways serve keep them running', async () => {
+  const { pool, processes, seconds } = await setUp('auto');
+  const rawHeaders = ['Host', 'n', 'Connection', 'close'];
+  for (let call = 0; call < 2 * START_CALLS_PER_SECOND; call++)
+    pool.shouldMove('urls', { socket: {}, method: 'GET', url: '/', httpVersion: '1.1', rawHeaders } as never);
+  const group = { method: 'GET', route: '/', status: 200, seconds: 0, count: 100 };
+  for (let second = 0; second <= QUIET_SECONDS; second++) {
+    await seconds(1);
+    for (const { say } of processes) say({ type: 'served', groups: [group] });
+  }
+  assert.deepEqual([processes.length, pool.status.running], [2, 2]);
 });
 
 test("the daemon lends no process that takes more calls than the function's share of connections", async () => {
   const { borrow, closedLoans, shares } = await setUp(1, 12);
   assert.deepEqual([await borrow(), closedLoans], [{ type: 'lent', loan: 1, terms: null }, ['usable']]);
-  assert.notEqual(shares.take({ tenant: 'default', subject: 'function main' }, null), null);
+  assert.notEqual(shares.take({ tenant: 'default', subject: 'function main' }, ''), null);
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Resolver } from '../../../node/invoke/resolver.ts';
+import { drawVersion, Resolver } from '../../../node/invoke/resolver.ts';
 import type { Alias } from '../../../protocols/schema/alias.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { aliasOf } from '../../builders/entities.ts';
@@ -19,16 +19,14 @@ function resolverWith(alias: Alias) {
       task: { ...task, settings: { url: task.id === 'f1' ? 'token' : 'public' } },
     });
   assert.ok(apply({ type: 'alias-put', alias, replaces: null }).ok);
-  const random = { next: () => 0 };
-  const resolver = new Resolver({ stateStore, random });
+  const resolver = new Resolver({ stateStore });
   return (reference: string, draw = 0) => {
-    random.next = () => draw;
     const answer = resolver.resolve(reference, 'default');
-    return answer.ok ? answer.value : undefined;
+    return answer.ok ? drawVersion(answer.value, { next: () => draw }) : undefined;
   };
 }
 
-test("the resolver picks an alias's version by weight on every call, even for a cached name", () => {
+test("an alias's version is drawn by weight for every call, even for a cached name", () => {
   for (const weight of [0, 0.25, 1]) {
     const resolve = resolverWith(aliasOf('f', 'f1', { canary: { taskId: 'f2', weight } }));
     const drawn = Array.from({ length: 100 }, (_, n) => resolve('f@live', n / 100)?.version);

@@ -165,6 +165,7 @@ export function cluster(
       nodes[via] as Invocations,
       name,
       { requestId: random.id(), event: Buffer.from(String(ms)) },
+      random,
       isAbandoned,
     );
     return answer.ok ? answer.value.result.type : answer.error.code;

@@ -170,11 +170,17 @@ test('a node reports the calls that it received, and ends its processes when it 
 
 test('a gateway may use a resolved name only as long as the node may serve calls without a master', () => {
   const { node, clock, world } = entryNode(LEASE_MS - 100);
-  assert.partialDeepStrictEqual(node.resolution('f', 'default'), { main: { id: 'f' }, validMs: 100 });
-  assert.equal(node.resolution('f', 'red'), null);
+  assert.partialDeepStrictEqual(
+    [node.resolveId('f', 'default'), node.leaseMs],
+    [{ value: { id: 'f' } }, 100],
+  );
+  assert.partialDeepStrictEqual(node.resolveId('f', 'red'), { error: { code: 'NOT_FOUND' } });
   world.staleMs = null;
   clock.advance(100);
-  assert.equal(node.resolution('f', 'default'), null);
+  assert.partialDeepStrictEqual(
+    [node.resolveId('f', 'default'), node.leaseMs],
+    [{ error: { code: 'UNAVAILABLE' } }, 0],
+  );
 });
 
 test("a gateway's calls count in the statistics, the usage and the load of its node", async () => {

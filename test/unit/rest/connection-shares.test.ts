@@ -7,15 +7,10 @@ import { FakeBackend } from './fake-backend.ts';
 import { other, startRest, until } from './harness.ts';
 
 /** Takes connections until one is refused. */
-function fill(
-  shares: ConnectionShares,
-  tenant: string,
-  subject: string,
-  network: string | null = null,
-): Cancel[] {
+function fill(shares: ConnectionShares, tenant: string, subject: string, address = ''): Cancel[] {
   const held: Cancel[] = [];
   for (;;) {
-    const release = shares.take({ tenant, subject }, network);
+    const release = shares.take({ tenant, subject }, address);
     if (release === null) return held;
     held.push(release);
   }

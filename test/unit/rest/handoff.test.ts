@@ -4,9 +4,9 @@ import type { ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
 import { type AddressInfo, connect, Socket } from 'node:net';
 import { test } from 'node:test';
+import { NodeExchange } from '../../../node/calls/node-exchange.ts';
 import { Connections } from '../../../node/rest/connections.ts';
 import { type HandedConnection, handOff } from '../../../node/rest/handoff.ts';
-import { breakOff } from '../../../node/rest/streamed-response.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 /** A TLS listener that admits one connection, plus those of trusted users, and hands each to a gateway. */
@@ -46,6 +46,7 @@ test("a tunnel has the client's address, and aborting its HTTP/1.0 response drop
   const tunnel = world.adopt(new Socket(), (socket) => socket.destroy());
   world.first.resumeThrough(tunnel);
   assert.deepEqual([tunnel.remoteAddress, tunnel.remotePort], ['127.0.0.1', world.first.raw.remotePort]);
-  breakOff({ socket: tunnel, req: { httpVersion: '1.0' } } as ServerResponse);
+  const response = { socket: tunnel, req: { httpVersion: '1.0' } } as ServerResponse;
+  new NodeExchange(response, {} as never, {} as never).breakOff();
   assert.equal(world.first.raw.destroyed, true);
 });

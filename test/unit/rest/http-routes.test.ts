@@ -1,9 +1,9 @@
 /** Routes, payload formats and CORS on the function URL listener, over a scripted invoker. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { matchesWildcard } from '../../../node/calls/urls/cors.ts';
+import { matchRoute } from '../../../node/calls/urls/router.ts';
 import type { Invoker } from '../../../node/invoke/types.ts';
-import { matchesWildcard } from '../../../node/rest/function-urls/cors.ts';
-import { matchRoute } from '../../../node/rest/function-urls/router.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import {
   type Route,

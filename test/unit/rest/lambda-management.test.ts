@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { test } from 'node:test';
+import { configuredHost } from '../../../node/calls/urls/configured-url.ts';
 import type { ApiError } from '../../../node/rest/errors.ts';
-import { configuredEndpoint } from '../../../node/rest/function-urls/configured-url.ts';
 import {
   ARCHITECTURE,
   CreateFunction,
@@ -74,12 +74,12 @@ test("a URL configured through Lambda's API is public only with a permission, an
   const closed = { tenant: 'default', functionName: 'f', alias: null, tags: [], url, statements: [] };
   const open = { ...closed, statements: [{ id: 's', action: 'lambda:InvokeFunctionUrl' }] } as const;
   for (const [resource, settings, expected] of [
-    [closed, { url: 'public' }, 'unknown'],
+    [closed, { url: 'public' }, 'refused'],
     [open, {}, 'public'],
     [open, { url: 'token' }, 'token'],
   ] as const) {
-    const found = configuredEndpoint(resource, { ...aTask('t'), settings });
-    assert.equal(found?.type === 'endpoint' ? found.access : found?.type, expected);
+    const found = configuredHost(resource, { ...aTask('t'), settings });
+    assert.equal(found?.type === 'function' ? found.access : found?.type, expected);
   }
 });
 

@@ -2,15 +2,14 @@
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import { test } from 'node:test';
-import type { FastifyReply } from 'fastify';
-import { parseInvoke } from '../../../node/rest/lambda/invoke-request.ts';
-import { presentResult } from '../../../node/rest/lambda/invoke-result.ts';
+import { parseInvoke } from '../../../node/calls/lambda/invoke-request.ts';
+import { presentResult } from '../../../node/calls/lambda/invoke-result.ts';
+import { CollectedStream, EventStream } from '../../../node/calls/lambda/response-streams.ts';
+import { RetryGuard } from '../../../node/calls/lambda/retry-guard.ts';
+import { NodeExchange } from '../../../node/calls/node-exchange.ts';
 import { RawBodies } from '../../../node/rest/lambda/raw-body.ts';
-import { CollectedStream, EventStream } from '../../../node/rest/lambda/response-streams.ts';
-import { RetryGuard } from '../../../node/rest/lambda/retry-guard.ts';
 import { MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
 import { LOG_TAIL_BYTES } from '../../../protocols/schema/invocation.ts';
-import { succeed } from '../../../protocols/schema/outcome.ts';
 
 const MIB = 1024 ** 2;
 const RETURNED = { type: 'value', value: Buffer.from('1'), durationMs: 1.5 } as const;
@@ -71,7 +70,7 @@ test('request bodies have a size limit and count against a memory budget until t
   const start = (headers = {}, destroyed = false) => {
     const request = Object.assign(new EventEmitter(), { headers });
     const response = Object.assign(new EventEmitter(), { destroyed });
-    const reply = { raw: response, request: { raw: request } } as unknown as FastifyReply;
+    const reply = { raw: Object.assign(response, { req: request }) } as never;
     const outcome = bodies.read(reply, limit).then(
       ({ length }) => length,
       ({ code }) => code,
@@ -118,24 +117,44 @@ test('InvokeWithResponseStream notifies the handler when the client can take mor
     const raw = Object.assign(new EventEmitter(), { destroyed });
     const seen: string[] = [];
     const producer = { onDrain: () => seen.push('drain'), onCancel: () => seen.push('cancel') };
-    new EventStream({ raw } as never, {} as never).attach(producer as never);
+    new EventStream(new NodeExchange(raw as never, {} as never, {} as never), {} as never).attach(
+      producer as never,
+    );
     for (const event of ['drain', 'close']) raw.emit(event);
     assert.deepEqual(seen, expected);
   }
 });
 
+const waiter = { tenant: 'default', subject: 'function f', address: '' };
+const RESPONSE = { headers: {}, payload: Buffer.from('1') };
+
 test('an SDK retry does not repeat a finished call, even if the first client had disconnected', async () => {
-  const guard = new RetryGuard<number>();
-  for (const isAbandoned of [true, false]) {
-    const key = String(isAbandoned);
-    const attempt = () =>
-      guard.once(
-        key,
-        () => isAbandoned,
-        async () => succeed(1),
-      );
-    assert.equal(guard.knows(key), false);
-    assert.deepEqual([await attempt(), guard.knows(key)], [succeed(1), true]);
-    assert.partialDeepStrictEqual(await attempt(), { error: { code: 'CONFLICT' } });
+  const guard = new RetryGuard({ take: () => () => {} });
+  for (const type of ['abandoned', 'delivered'] as const) {
+    assert.equal(await guard.claim({ key: type, waiter }), null);
+    guard.settle(type, { type, response: RESPONSE });
+    await assert.rejects(guard.claim({ key: type, waiter }), { code: 'CONFLICT' });
   }
+});
+
+test('of the retries that wait for a call that never starts, one starts it and the other gets its response', async () => {
+  let held = 0;
+  const guard = new RetryGuard({ take: () => (++held > 0 ? () => void held-- : null) });
+  const claim = () => guard.claim({ key: 'k', waiter });
+  await claim();
+  const [second, third] = [claim(), claim()];
+  assert.equal(held, 2);
+  await assert.rejects(guard.claim({ key: 'k', waiter: null }), { code: 'CONFLICT' });
+  guard.settle('k', { type: 'not-started' });
+  assert.equal(await second, null);
+  guard.settle('k', { type: 'abandoned', response: RESPONSE });
+  assert.deepEqual([await third, held], [RESPONSE, 0]);
+});
+
+test('a retry is refused if the response of the call that it waited for is lost', async () => {
+  const guard = new RetryGuard({ take: () => () => {} });
+  await guard.claim({ key: 'k', waiter });
+  const retry = guard.claim({ key: 'k', waiter });
+  guard.settle('k', { type: 'abandoned', response: null });
+  await assert.rejects(retry, { code: 'CONFLICT' });
 });

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Invoker } from '../../../node/invoke/types.ts';
 import { systemClock } from '../../../node/os/adapters.ts';
-import { RetryGuard } from '../../../node/rest/lambda/retry-guard.ts';
 import type { RestOptions } from '../../../node/rest/options.ts';
 import { NODE_LOST } from '../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -84,21 +83,27 @@ test('Invoke returns a status that SDKs retry only if the call has certainly not
   }
 });
 
-test("an SDK retry waits for the call that the SDK's first attempt queued, instead of starting another call", async () => {
-  const guard = new RetryGuard<boolean>();
-  const turn = Promise.withResolvers<void>();
-  void guard.once(
-    'a',
-    () => true,
-    (isAbandoned) => turn.promise.then(() => succeed(isAbandoned())),
+test('an SDK retry gets the response of the call that is still running, instead of starting another call', async () => {
+  const [turn, ids] = [Promise.withResolvers<void>(), [] as string[]];
+  await using rest = await start(async (task, call) => {
+    ids.push(call.requestId);
+    await turn.promise;
+    return echo(task, call);
+  });
+  const attempt = () => rest.call('POST', PATH, '[1]', { ...SIGNED, 'amz-sdk-invocation-id': 'a' });
+  const first = attempt();
+  await until(() => ids.length === 1);
+  const { accessKey } = rest.backend;
+  rest.backend.accessKey = (...query) => {
+    setImmediate(() => setImmediate(turn.resolve));
+    return accessKey(...query);
+  };
+  const replies = await Promise.all([attempt(), first]);
+  assert.deepEqual(
+    replies.map(({ headers }) => headers['x-amzn-requestid']),
+    [ids[0], ids[0]],
   );
-  const retry = guard.once(
-    'a',
-    () => false,
-    () => assert.fail('started twice'),
-  );
-  turn.resolve();
-  assert.deepEqual(await retry, succeed(false));
+  assert.equal(ids.length, 1);
 });
 
 test('the function URL listener serves only functions that enabled a URL, and trusts no local user', async () => {

@@ -1,10 +1,10 @@
 /** The prelude and framing of streamed responses, and which calls may stream. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { CollectedStream } from '../../../node/calls/lambda/response-streams.ts';
+import { PreludeReader } from '../../../node/calls/urls/prelude.ts';
+import { frameStream } from '../../../node/calls/urls/response.ts';
 import { mayStream } from '../../../node/invoke/policy.ts';
-import { PreludeReader } from '../../../node/rest/function-urls/prelude.ts';
-import { frameStream } from '../../../node/rest/function-urls/response.ts';
-import { CollectedStream } from '../../../node/rest/lambda/response-streams.ts';
 import { TASK } from '../state/fixtures.ts';
 
 const withPrelude = (json: string, body = ''): Buffer => Buffer.from(`${json}${'\0'.repeat(8)}${body}`);

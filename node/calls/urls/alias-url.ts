@@ -2,12 +2,9 @@
 import { hostLabelOf, referenceOf } from '../../../protocols/schema/alias.ts';
 import type { ResolvedTask } from '../../invoke/types.ts';
 import type { QualifiedName } from '../../master/names.ts';
-import type { RestBackend } from '../backend.ts';
+import type { RestBackend } from '../../rest/backend.ts';
 
-/**
- * Selects the function version that an alias routes one call to. Returns null unless the host name label names an
- * alias that has a URL.
- */
+/** Resolves the alias. Returns null unless the host name label names an alias that has a URL. */
 export async function resolveAliasHost(
   backend: Pick<RestBackend, 'invoker' | 'aliases'>,
   { name: label, tenant }: QualifiedName,

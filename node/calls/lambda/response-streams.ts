@@ -1,11 +1,10 @@
 /** Adapts a handler's stream to Invoke and to InvokeWithResponseStream. Both pass its bytes on unchanged. */
-import type { ServerResponse } from 'node:http';
 import type { Readable } from 'node:stream';
-import type { FastifyReply } from 'fastify';
 import type { CallStream, StreamProducer } from '../../../protocols/schema/call-stream.ts';
 import { MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
 import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Clock } from '../../lib/ports.ts';
+import type { Exchange } from '../exchange.ts';
 import type { encodeEvent } from './event-encoding.ts';
 import { type CallFacts, completionOf } from './invoke-result.ts';
 
@@ -84,30 +83,30 @@ export class CollectedStream extends HandlerOutput {
 interface EventStreamOptions {
   readonly encode: typeof encodeEvent;
   readonly facts: CallFacts;
+  readonly headers: Readonly<Record<string, string>>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
 /** InvokeWithResponseStream returns `PayloadChunk` events, and then `InvokeComplete` with any error. */
 export class EventStream extends HandlerOutput {
   beganAtMs: number | undefined;
-  readonly #reply: FastifyReply;
+  readonly #exchange: Exchange;
   readonly #options: EventStreamOptions;
 
-  constructor(reply: FastifyReply, options: EventStreamOptions) {
+  constructor(exchange: Exchange, options: EventStreamOptions) {
     super();
-    this.#reply = reply;
+    this.#exchange = exchange;
     this.#options = options;
   }
 
   attach(producer: StreamProducer): void {
-    const { raw } = this.#reply;
-    raw.setMaxListeners(raw.getMaxListeners() + 1).on('drain', () => producer.onDrain());
-    if (raw.destroyed) producer.onCancel();
-    else raw.once('close', () => producer.onCancel());
+    this.#exchange.onDrain(() => producer.onDrain());
+    if (this.#exchange.isClosed) producer.onCancel();
+    else this.#exchange.onClose(() => producer.onCancel());
   }
 
   write(chunk: Uint8Array): boolean {
-    return this.#response().write(this.#options.encode('PayloadChunk', 'application/octet-stream', chunk));
+    return this.#send(this.#options.encode('PayloadChunk', 'application/octet-stream', chunk));
   }
 
   /** Ends the event stream. If the handler did not stream, its return value is sent as one chunk. */
@@ -115,20 +114,21 @@ export class EventStream extends HandlerOutput {
     const { encode, facts } = this.#options;
     if (call.type === 'value' && this.state === 'new') this.write(call.value);
     const completion = Buffer.from(JSON.stringify(completionOf(this.checked(call), facts)));
-    this.#response().end(encode('InvokeComplete', 'application/json', completion));
+    this.#send(encode('InvokeComplete', 'application/json', completion));
+    this.#exchange.end();
   }
 
-  #response(): ServerResponse {
-    const { raw } = this.#reply;
-    if (this.beganAtMs !== undefined) return raw;
-    const { requestId, version } = this.#options.facts;
-    this.beganAtMs = this.#options.clock.monotonicMs();
-    this.#reply.hijack();
-    return raw.writeHead(200, {
-      'content-type': 'application/vnd.amazon.eventstream',
-      'x-amzn-requestid': requestId,
-      'x-amz-executed-version': version,
-      'x-accel-buffering': 'no',
-    });
+  #send(event: Uint8Array): boolean {
+    if (this.beganAtMs === undefined) {
+      const { facts, headers, clock } = this.#options;
+      this.beganAtMs = clock.monotonicMs();
+      this.#exchange.begin(200, [
+        ...Object.entries(headers),
+        ['content-type', 'application/vnd.amazon.eventstream'],
+        ['x-amz-executed-version', facts.version],
+        ['x-accel-buffering', 'no'],
+      ]);
+    }
+    return this.#exchange.write(event);
   }
 }

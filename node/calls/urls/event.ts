@@ -3,17 +3,22 @@
  * of Lambda's function URLs. Pure.
  */
 import { isUtf8 } from 'node:buffer';
+import type { PayloadFormat } from '../../../protocols/schema/function-url.ts';
 import { DEFAULT_ROUTE, routeKeyOf } from '../../../protocols/schema/route-set.ts';
-import type { Principal } from '../principal.ts';
+import type { Principal } from '../../rest/principal.ts';
 import { matchesWildcard } from './cors.ts';
-import type { Endpoint } from './lookup.ts';
+import type { RouteEndpoint } from './destination.ts';
 import type { HttpRequest } from './request.ts';
 
 const ACCOUNT = '000000000000';
 const DEFAULT_STAGE = '$default';
 const TEXT_TYPE = /^(text\/|application\/([\w.-]+\+)?(json|xml|javascript)\s*(;|$))/i;
 
-interface EventFacts extends Pick<Endpoint, 'urlId' | 'payload' | 'match'> {
+interface EventFacts {
+  readonly urlId: string;
+  readonly payload: PayloadFormat;
+  /** The matching route, or null for a function URL. */
+  readonly match: RouteEndpoint['match'] | null;
   readonly requestId: string;
   readonly nowMs: number;
   readonly body: Buffer;

@@ -1,8 +1,12 @@
 /** Validates the parameters of Lambda's Invoke operation. Pure. */
+import { hash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
+import { isUnpublished } from '../../../protocols/schema/lambda.ts';
+import type { ResolvedTask } from '../../invoke/types.ts';
+import { ApiError } from '../../rest/errors.ts';
+import { LambdaError } from '../../rest/lambda/errors.ts';
+import type { Principal } from '../../rest/principal.ts';
 import { isJson } from '../../runtimes/json-syntax.ts';
-import { ApiError } from '../errors.ts';
-import { LambdaError } from './errors.ts';
 
 const INVOCATION_TYPES = ['RequestResponse', 'Event', 'DryRun'] as const;
 /** A name, a partial ARN or an ARN, with an optional qualifier. Region and account are ignored. */
@@ -58,4 +62,25 @@ function referenceOf(functionName: string, qualifier: string | undefined): strin
     throw new ApiError('BAD_REQUEST', 'the qualifier in FunctionName differs from Qualifier; give only one');
   const version = suffix || qualifier || LATEST;
   return version === LATEST ? name : `${name}@${version}`;
+}
+
+/**
+ * Rejects a call that uses a version number to address the unpublished $LATEST version. fsched numbers every version
+ * at once, but Lambda's clients must not see the number until the version is published.
+ */
+export function refuseUnpublished(task: ResolvedTask, qualifier = task.selection?.qualifier): void {
+  if (isUnpublished(task) && qualifier === String(task.version))
+    throw new ApiError(
+      'NOT_FOUND',
+      `${task.name} has no published version ${qualifier}; publish it, or use $LATEST`,
+    );
+}
+
+/** Returns a key that is the same for all attempts of one SDK call, or null if the client sends no invocation id. */
+export function retryKeyOf(
+  { headers, url }: { readonly headers: IncomingHttpHeaders; readonly url: string },
+  principal: Principal | null,
+): string | null {
+  const id = headers['amz-sdk-invocation-id'];
+  return id === undefined ? null : hash('sha256', `${principal?.tokenId} ${url} ${id}`, 'base64url');
 }

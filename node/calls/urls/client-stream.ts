@@ -1,7 +1,5 @@
 /** The HTTP client's end of a streamed call. Frames the response so that a failed response never looks complete. */
-import type { ServerResponse } from 'node:http';
-import { Readable } from 'node:stream';
-import type { FastifyReply } from 'fastify';
+import type { Readable } from 'node:stream';
 import type {
   CallStream,
   Header,
@@ -9,19 +7,13 @@ import type {
   ResponseHead,
   StreamProducer,
 } from '../../../protocols/schema/call-stream.ts';
-import { chunksOf } from '../../../protocols/stream/flow.ts';
 import type { Clock } from '../../lib/ports.ts';
-import { breakOff, flushHead } from '../streamed-response.ts';
+import type { Exchange } from '../exchange.ts';
 import { PRELUDE_TYPE, PreludeReader } from './prelude.ts';
 import { frameStream, permittedHeaders } from './response.ts';
 
-/** The TCP keep-alive delay, for detecting a WebSocket client that has vanished without closing its connection. */
-const KEEP_ALIVE_MS = 60_000;
-
 export interface ClientStreamOptions {
   readonly request: RequestHead | null;
-  /** The request's body, if it was already read to verify the request's signature. */
-  readonly body?: Buffer | undefined;
   /** Adds the function URL listener's own headers to the function's response headers. */
   readonly decorate: (headers: readonly Header[]) => readonly Header[];
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -35,7 +27,7 @@ export class ClientStream implements CallStream {
   beganAtMs: number | undefined;
   /** What is wrong with the function's response. */
   problem: string | null = null;
-  readonly #reply: FastifyReply;
+  readonly #exchange: Exchange;
   readonly #options: ClientStreamOptions;
   #state: 'new' | 'body' | 'bodiless' | 'tunnel' | 'ended' | 'cancelled' = 'new';
   #producer: StreamProducer | undefined;
@@ -43,33 +35,24 @@ export class ClientStream implements CallStream {
   /** The bytes that remain of the declared Content-Length. Null if none was declared. */
   #missingBytes: number | null = null;
 
-  constructor(reply: FastifyReply, options: ClientStreamOptions) {
+  constructor(exchange: Exchange, options: ClientStreamOptions) {
     this.request = options.request;
-    this.#reply = reply;
+    this.#exchange = exchange;
     this.#options = options;
   }
 
-  get #response(): ServerResponse {
-    return this.#reply.raw;
-  }
-
   attach(producer: StreamProducer): void {
-    const response = this.#response;
-    if (this.#producer === undefined)
-      response
-        .setMaxListeners(response.getMaxListeners() + 1)
-        .on('drain', () => this.#producer?.onDrain())
-        .once('close', () => this.#cancel());
+    if (this.#producer === undefined) {
+      this.#exchange.onDrain(() => this.#producer?.onDrain());
+      this.#exchange.onClose(() => this.#cancel());
+    }
     this.#producer = producer;
     if (this.#state === 'cancelled') producer.onCancel();
-    else if (response.destroyed) this.#cancel();
+    else if (this.#exchange.isClosed) this.#cancel();
   }
 
   openInput(): Readable {
-    const { raw } = this.#reply.request;
-    const { body } = this.#options;
-    if (this.request?.input === 'websocket') return raw.socket;
-    return body === undefined ? raw : Readable.from(chunksOf(body));
+    return this.#exchange.openInput();
   }
 
   begin({ status, headers }: ResponseHead): void {
@@ -80,7 +63,7 @@ export class ClientStream implements CallStream {
   }
 
   write(chunk: Uint8Array): boolean {
-    if (this.#state === 'tunnel') return this.#reply.request.raw.socket.write(chunk);
+    if (this.#state === 'tunnel') return this.#exchange.write(chunk);
     if (this.#state === 'new') return this.#readPrelude(chunk);
     if (this.#state !== 'body' || chunk.length === 0) return true;
     if (this.#missingBytes !== null) {
@@ -88,7 +71,7 @@ export class ClientStream implements CallStream {
       // The client would read the surplus bytes as the response to its next request on this connection.
       if (this.#missingBytes < 0) return this.#refuse('the body is longer than its Content-Length');
     }
-    return this.#response.write(chunk);
+    return this.#exchange.write(chunk);
   }
 
   end(): void {
@@ -99,15 +82,14 @@ export class ClientStream implements CallStream {
       this.#refuse('the body is shorter than its Content-Length');
     else {
       this.#state = 'ended';
-      if (state === 'tunnel') this.#reply.request.raw.socket.destroySoon();
-      else this.#response.end();
+      this.#exchange.end();
     }
   }
 
   /** Finishes a response that has begun. Call this once the function call has its result. */
   close(): void {
-    if (this.#state === 'bodiless') this.#response.end();
-    else if (this.#state !== 'ended') breakOff(this.#response);
+    if (this.#state === 'bodiless') this.#exchange.end();
+    else if (this.#state !== 'ended') this.#exchange.breakOff();
     this.#state = 'ended';
   }
 
@@ -120,31 +102,29 @@ export class ClientStream implements CallStream {
   }
 
   #writeHead(status: number, given: readonly Header[]): void {
-    const framing = frameStream(status, this.#options.decorate(given), this.#reply.request.method);
+    const framing = frameStream(status, this.#options.decorate(given), this.#exchange.head.method);
     this.#state = framing.hasBody ? 'body' : 'bodiless';
     this.#missingBytes = framing.length;
     this.#send(status, framing.headers);
     // Do not flush the headers before a body of known length, so that a short body shares one packet with them.
-    if (framing.length === null || !framing.hasBody) flushHead(this.#response);
+    if (framing.length === null || !framing.hasBody) this.#exchange.flush();
   }
 
   #upgrade(given: readonly Header[]): void {
-    const own = this.#options.decorate(given).filter(([name]) => !/^(connection|content-length)$/.test(name));
+    const own = this.#options.decorate(given).filter(([name]) => name !== 'content-length');
     this.#state = 'tunnel';
     this.#send(101, [...own, ['connection', 'Upgrade'], ['upgrade', 'websocket']]);
-    flushHead(this.#response);
-    this.#reply.request.raw.socket.setKeepAlive(true, KEEP_ALIVE_MS);
+    this.#exchange.flush();
   }
 
   #send(status: number, headers: readonly Header[]): void {
     this.beganAtMs = this.#options.clock.monotonicMs();
-    this.#reply.hijack();
-    this.#response.writeHead(status, headers.flat());
+    this.#exchange.begin(status, headers);
   }
 
   #refuse(problem: string): true {
     this.problem = problem;
-    if (this.beganAtMs !== undefined) breakOff(this.#response);
+    if (this.beganAtMs !== undefined) this.#exchange.breakOff();
     this.#cancel();
     return true;
   }

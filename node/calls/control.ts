@@ -1,0 +1,63 @@
+/**
+ * What the call path needs from its node. The daemon provides it directly (local-control.ts). A gateway provides it
+ * through messages to the daemon, and caches the answers (../gateway/child/).
+ */
+import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
+import type { Answer } from '../../protocols/schema/outcome.ts';
+import type { Task } from '../../protocols/schema/task.ts';
+import type { TraceParent } from '../../protocols/schema/trace.ts';
+import type { ResolvedTask } from '../invoke/types.ts';
+import type { Clock, Logger, Random } from '../lib/ports.ts';
+import type { Authenticator, TrustOptions } from '../rest/auth.ts';
+import type { RateCounter } from '../rest/rate-limits.ts';
+import type { Tracing } from '../tracing/tracing.ts';
+import type { Exchange } from './exchange.ts';
+import type { Retries } from './lambda/retry-guard.ts';
+import type { Host } from './urls/hosts.ts';
+
+/**
+ * Questions to the daemon, with plain data in and out. A gateway caches each successful answer until the cluster
+ * state changes, and for 30 s at most. Lookups of the state fail with UNAVAILABLE if the node is cut off.
+ */
+export interface Lookups {
+  /** See `Invoker.resolve`. */
+  function(reference: string, tenant: string): Promise<Answer<ResolvedTask>>;
+  /** Describes what the function URL listener serves under a name, in lower case and without a port. */
+  host(hostName: string): Promise<Answer<Host>>;
+}
+
+export type LookUp = <Name extends keyof Lookups>(
+  name: Name,
+  ...query: Parameters<Lookups[Name]>
+) => ReturnType<Lookups[Name]>;
+
+export interface Served {
+  readonly route: string;
+  readonly status: number;
+  readonly seconds: number;
+  readonly traceparent: TraceParent | null;
+}
+
+/** One per listener, because each listener has its own rate limits and connection shares. */
+export interface Control {
+  readonly options: TrustOptions;
+  readonly authenticator: Authenticator;
+  readonly lookUp: LookUp;
+  readonly retries: Retries;
+  /** Counts a request against a rate limit. @throws ApiError RATE_LIMITED */
+  count(counter: RateCounter): Promise<void> | void;
+  /**
+   * Counts the exchange against its function's share of the connections until it closes. Idempotent. A gateway leaves
+   * this to `invoke`.
+   * @throws ApiError QUEUE_FULL
+   */
+  hold(exchange: Exchange, task: Task): void;
+  /** See `Invoker.invoke`. A queued call is dropped once its exchange has closed. @throws ApiError QUEUE_FULL */
+  invoke(task: ResolvedTask, call: Call, exchange: Exchange): Promise<Answer<ExecutedCall>>;
+  /** Counts a finished request in the metrics. */
+  observe(exchange: Exchange, served: Served): void;
+  readonly tracing?: Tracing | undefined;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Pick<Logger, 'error'>;
+}

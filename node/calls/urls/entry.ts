@@ -1,0 +1,180 @@
+/** The entry for function URLs and routes. It has no API routes, and gives local callers no special trust. */
+import type { Header } from '../../../protocols/schema/call-stream.ts';
+import { isServer } from '../../../protocols/schema/function.ts';
+import { hostNameOf, type PayloadFormat } from '../../../protocols/schema/function-url.ts';
+import { type ExecutedCall, MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
+import { isWithin } from '../../../protocols/schema/tenant.ts';
+import type { ResolvedTask } from '../../invoke/types.ts';
+import { authenticateBearer } from '../../rest/auth.ts';
+import { ApiError, failureToError, unwrap } from '../../rest/errors.ts';
+import { identifySigner } from '../../rest/lambda/authenticate.ts';
+import { eventTooLarge } from '../../rest/lambda/raw-body.ts';
+import { ALGORITHM } from '../../rest/lambda/sigv4.ts';
+import type { Principal } from '../../rest/principal.ts';
+import { cacheHeader } from '../cache-header.ts';
+import type { Control } from '../control.ts';
+import type { Exchange } from '../exchange.ts';
+import type { CallInput, Entry, OpenEntry } from '../serve.ts';
+import { ClientStream } from './client-stream.ts';
+import { withCors } from './cors.ts';
+import { type Destination, destinationOf, type Endpoint } from './destination.ts';
+import { encodeEvent } from './event.ts';
+import { describeRequest, requestHeadOf } from './request.ts';
+import { decodeHttpResponse, frame, type HttpResponse } from './response.ts';
+
+const METHODS = ['GET', 'HEAD', 'TRACE', 'DELETE', 'OPTIONS', 'PATCH', 'PUT', 'POST', 'QUERY'];
+/** A placeholder event for functions that are web servers, which receive the HTTP request instead of an event. */
+const NO_EVENT = Buffer.from('{}');
+const PREFLIGHT: HttpResponse = { status: 204, headers: [], body: Buffer.alloc(0) };
+
+export const urlEntry: OpenEntry = (exchange, control, requestId) =>
+  new UrlEntry(exchange, control, requestId);
+
+class UrlEntry implements Entry {
+  readonly route = '/function-url';
+  readonly #exchange: Exchange;
+  readonly #control: Control;
+  readonly #requestId: string;
+  #destination: Destination | undefined;
+  #principal: Principal | null = null;
+  #stream: ClientStream | undefined;
+
+  constructor(exchange: Exchange, control: Control, requestId: string) {
+    this.#exchange = exchange;
+    this.#control = control;
+    this.#requestId = requestId;
+  }
+
+  /** Browsers send no credentials with a preflight request. */
+  async authenticate(countAnonymous: () => Promise<void>): Promise<Principal | null> {
+    const { head } = this.#exchange;
+    if (!METHODS.includes(head.method)) {
+      const allow = METHODS.join(', ');
+      const message = `function URLs do not support ${head.method}; use one of ${allow}`;
+      throw new ApiError('METHOD_NOT_ALLOWED', message, { allow });
+    }
+    const host = unwrap(await this.#control.lookUp('host', hostNameOf(head.headers.host ?? '')));
+    const destination = destinationOf(host, head);
+    this.#destination = destination;
+    if (destination.type === 'refused') throw failureToError(destination.failure);
+    if (destination.type === 'preflight' || destination.access === 'public') return null;
+    const principal = await this.#identify(countAnonymous);
+    const { tenant } = destination;
+    if (principal.tenant === null || isWithin(tenant, principal.tenant)) return principal;
+    throw new ApiError('FORBIDDEN', `the token belongs to tenant ${principal.tenant}; use one of ${tenant}`);
+  }
+
+  async select(principal: Principal | null): Promise<ResolvedTask | null> {
+    this.#principal = principal;
+    if (this.#destination?.type === 'preflight') return this.#send(PREFLIGHT);
+    const endpoint = this.#endpoint;
+    const task = endpoint.type === 'function' ? endpoint.task : await this.#functionOf(endpoint);
+    if (task !== null) return task;
+    const message =
+      'the function or alias of this route was deleted or has no handler; deploy it, or change the route';
+    return this.#send(errorResponse(502, 'NO_FUNCTION', message));
+  }
+
+  async prepare(task: ResolvedTask): Promise<CallInput> {
+    const [exchange, requestId, { clock }] = [this.#exchange, this.#requestId, this.#control];
+    const request = isServer(task) ? requestHeadOf(exchange, this.#principal, requestId) : null;
+    const event = request === null ? await this.#eventOf(task) : NO_EVENT;
+    const decorate = (headers: readonly Header[]): Header[] => this.#decorate(headers);
+    this.#stream = new ClientStream(exchange, { request, decorate, clock });
+    return { event, stream: this.#stream };
+  }
+
+  respond(task: ResolvedTask, result: ExecutedCall): void {
+    const stream = this.#stream as ClientStream;
+    if (stream.beganAtMs !== undefined) stream.close();
+    else if (stream.problem !== null) this.#send(invalidResponse(stream.problem));
+    else {
+      const response = this.#responseTo(task, result);
+      this.#send({ ...response, headers: [...response.headers, ...Object.entries(cacheHeader(result))] });
+    }
+  }
+
+  /** Errors also get CORS headers, so that a page can read them. */
+  refuse({ statusCode, code, message, headers }: ApiError): void {
+    this.#send(errorResponse(statusCode, code, message, headers));
+  }
+
+  /** Precondition: the request was admitted, and is no preflight request. */
+  get #endpoint(): Endpoint {
+    return this.#destination as Endpoint;
+  }
+
+  #identify(countAnonymous: () => Promise<void>): Promise<Principal> {
+    const { authorization } = this.#exchange.head.headers;
+    if (authorization === undefined) {
+      const message = 'this URL needs authentication; send a bearer token or a SigV4 signature';
+      throw new ApiError('UNAUTHORIZED', message, { 'www-authenticate': 'Bearer realm="fsched"' });
+    }
+    return authorization.startsWith(ALGORITHM)
+      ? identifySigner(this.#exchange, this.#control, countAnonymous)
+      : authenticateBearer(authorization, this.#control.authenticator, countAnonymous);
+  }
+
+  async #functionOf({ match, tenant }: Extract<Endpoint, { type: 'route' }>): Promise<ResolvedTask | null> {
+    const found = await this.#control.lookUp('function', match.route.functionName, tenant);
+    return found.ok || found.error.code === 'UNAVAILABLE' ? unwrap(found) : null;
+  }
+
+  #payloadOf({ settings }: ResolvedTask): PayloadFormat {
+    const endpoint = this.#endpoint;
+    return endpoint.type === 'route' ? endpoint.match.route.payload : (settings?.urlPayload ?? '2.0');
+  }
+
+  async #eventOf(task: ResolvedTask): Promise<Buffer> {
+    const endpoint = this.#endpoint;
+    const event = encodeEvent(describeRequest(this.#exchange, this.#principal), {
+      urlId: endpoint.urlId,
+      match: endpoint.type === 'route' ? endpoint.match : null,
+      payload: this.#payloadOf(task),
+      requestId: this.#requestId,
+      body: await this.#exchange.readBody(),
+      nowMs: this.#control.clock.nowMs(),
+    });
+    if (event.length > MAX_EVENT_BYTES) throw eventTooLarge();
+    return event;
+  }
+
+  #responseTo(task: ResolvedTask, result: ExecutedCall): HttpResponse {
+    if (result.type === 'error') {
+      // Callers may be anonymous, so the response does not reveal the function's exception.
+      const message = `the function failed (${result.failure}); look for request ${this.#requestId} in its logs`;
+      return errorResponse(502, 'FUNCTION_FAILED', message);
+    }
+    const response = decodeHttpResponse(result.value, this.#payloadOf(task), this.#endpoint.type === 'route');
+    return response.ok ? response.value : invalidResponse(response.error);
+  }
+
+  /** Adds the listener's own headers to a response's headers. */
+  #decorate(headers: readonly Header[]): Header[] {
+    const [cors, { head }] = [this.#destination?.cors, this.#exchange];
+    const all = cors === undefined ? [...headers] : withCors(headers, cors, head.method, head.headers);
+    all.push(['x-amzn-requestid', this.#requestId]);
+    return all;
+  }
+
+  #send(response: HttpResponse): null {
+    const decorated = { ...response, headers: this.#decorate(response.headers) };
+    const { status, headers, body } = frame(decorated, this.#exchange.head.method);
+    this.#exchange.send(status, headers, body);
+    return null;
+  }
+}
+
+const invalidResponse = (problem: string): HttpResponse =>
+  errorResponse(502, 'INVALID_RESPONSE', `the function returned an invalid response: ${problem}`);
+
+const errorResponse = (
+  status: number,
+  code: string,
+  message: string,
+  headers: ApiError['headers'] = {},
+): HttpResponse => ({
+  status,
+  headers: Object.entries({ ...headers, 'content-type': 'application/json' }),
+  body: Buffer.from(JSON.stringify({ message, code })),
+});

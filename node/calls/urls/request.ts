@@ -1,0 +1,114 @@
+/** The parts of an HTTP request that a function may see, independent of the payload format. */
+import { isUtf8 } from 'node:buffer';
+import type { Header, RequestHead } from '../../../protocols/schema/call-stream.ts';
+import { isLoopback } from '../../net/addresses.ts';
+import { isEndToEnd } from '../../net/hop-by-hop.ts';
+import { hasBody } from '../../rest/http-headers.ts';
+import type { Principal } from '../../rest/principal.ts';
+import { isWebSocketHandshake } from '../../rest/upgrades.ts';
+import type { Exchange } from '../exchange.ts';
+
+/** Frameworks trust these headers, so only a reverse proxy on this machine may send them. */
+const PROXY_HEADERS = ['forwarded', 'x-forwarded-host', 'x-forwarded-prefix', 'x-real-ip', 'x-request-id'];
+const OWN_CREDENTIALS = /^Bearer +fsa_|Credential=FS/i;
+const PORT = /:(\d*)$/;
+
+export interface RequestHeader {
+  /** The name as the client first spelled it. */
+  readonly spelling: string;
+  readonly values: readonly string[];
+}
+
+export interface HttpRequest {
+  readonly method: string;
+  readonly rawPath: string;
+  readonly rawQuery: string;
+  /** The headers, keyed by lower-case name. */
+  readonly headers: ReadonlyMap<string, RequestHeader>;
+  readonly hostName: string;
+  readonly protocol: string;
+  readonly sourceIp: string;
+  readonly principal: Principal | null;
+}
+
+type Incoming = Pick<Exchange, 'head' | 'client'>;
+
+export function describeRequest(request: Incoming, principal: Principal | null): HttpRequest {
+  const { method, url, httpVersion, headers } = request.head;
+  const queryAt = url.indexOf('?');
+  return {
+    method,
+    rawPath: queryAt < 0 ? url : url.slice(0, queryAt),
+    rawQuery: queryAt < 0 ? '' : url.slice(queryAt + 1),
+    headers: headersOf(request, principal, textOf),
+    hostName: (headers.host ?? '').replace(PORT, ''),
+    protocol: `HTTP/${httpVersion}`,
+    sourceIp: request.client.address,
+    principal,
+  };
+}
+
+/** Returns the request line and headers for a function that is a web server. Header bytes are not re-encoded. */
+export function requestHeadOf(
+  request: Incoming,
+  principal: Principal | null,
+  requestId: string,
+): RequestHead {
+  const { head, client } = request;
+  const named = headersOf(request, principal, String);
+  // The listener has already handled `Expect`.
+  named.delete('expect');
+  if (!isLoopback(client.address)) for (const name of PROXY_HEADERS) named.delete(name);
+  const host = head.headers.host ?? '';
+  for (const [name, spelling, value] of [
+    ['host', 'Host', host],
+    ['x-forwarded-host', 'X-Forwarded-Host', host],
+    ['x-request-id', 'X-Request-Id', requestId],
+  ] as const)
+    if (!named.has(name)) named.set(name, { spelling, values: [value] });
+  const headers: Header[] = [];
+  for (const { spelling, values } of named.values())
+    for (const value of values) headers.push([spelling, value]);
+  const input = isWebSocketHandshake(head) ? 'websocket' : hasBody(head) ? 'body' : 'none';
+  return { method: head.method, target: head.url, headers, input };
+}
+
+function headersOf(
+  { head, client }: Incoming,
+  principal: Principal | null,
+  decode: (latin1: string) => string,
+): Map<string, RequestHeader> {
+  const { rawHeaders } = head;
+  const isPassed = isEndToEnd(head.headers);
+  const headers = new Map<string, { readonly spelling: string; readonly values: string[] }>();
+  for (let at = 0; at < rawHeaders.length; at += 2) {
+    const spelling = rawHeaders[at] as string;
+    const name = spelling.toLowerCase();
+    if (!isPassed(name)) continue;
+    const value = decode(rawHeaders[at + 1] as string);
+    if (headers.get(name)?.values.push(value) === undefined) headers.set(name, { spelling, values: [value] });
+  }
+  // Functions are untrusted, so they never see credentials for the cluster, not even through a public URL.
+  if (principal !== null || headers.get('authorization')?.values.some((value) => OWN_CREDENTIALS.test(value)))
+    headers.delete('authorization');
+  const isFromProxy = isLoopback(client.address);
+  const fromProxy = (name: string): string | undefined =>
+    isFromProxy ? headers.get(name)?.values.join(',') : undefined;
+  const scheme = fromProxy('x-forwarded-proto') ?? (client.isTls ? 'https' : 'http');
+  const port = Number(PORT.exec(head.headers.host ?? '')?.[1]) || (scheme === 'https' ? 443 : 80);
+  const forwardedFor = fromProxy('x-forwarded-for') ?? client.address;
+  return headers
+    .set('x-forwarded-for', { spelling: 'X-Forwarded-For', values: [forwardedFor] })
+    .set('x-forwarded-proto', { spelling: 'X-Forwarded-Proto', values: [scheme] })
+    .set('x-forwarded-port', { spelling: 'X-Forwarded-Port', values: [String(port)] });
+}
+
+/**
+ * Decodes a header value as UTF-8 if it is valid UTF-8. Node reads header bytes as Latin-1, but response headers are
+ * written as UTF-8.
+ */
+function textOf(latin1: string): string {
+  if (!/[\x80-\xff]/.test(latin1)) return latin1;
+  const bytes = Buffer.from(latin1, 'latin1');
+  return isUtf8(bytes) ? bytes.toString() : latin1;
+}

@@ -1,0 +1,120 @@
+/**
+ * A gateway's side of the call path. It answers from cached decisions of the daemon. A call runs on a borrowed process
+ * if possible, and is otherwise forwarded to the daemon.
+ */
+import type { Socket } from 'node:net';
+import { succeed } from '../../../protocols/schema/outcome.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Control, LookUp } from '../../calls/control.ts';
+import type { Retries } from '../../calls/lambda/retry-guard.ts';
+import { callFor } from '../../invoke/policy.ts';
+import type { Authenticator } from '../../rest/auth.ts';
+import { tracedCall } from '../../tracing/tracing.ts';
+import type { Borrower } from '../loans/borrower.ts';
+import type { CredentialKind, Queries } from '../messages.ts';
+import type { AnswerCache } from './answer-cache.ts';
+import type { DaemonChannel } from './daemon-channel.ts';
+import { RateCredits } from './rate-credits.ts';
+
+/** Which local users are trusted can change without a change of the cluster state. */
+const LOCAL_USER_MS = 1000;
+/** No retry can be waiting for a call that was shorter than this, unless its client has disconnected. */
+const RETRY_AFTER_MS = 20;
+
+export interface RemoteControlDependencies
+  extends Pick<Control, 'options' | 'observe' | 'tracing' | 'clock' | 'random' | 'logger'> {
+  readonly channel: Pick<DaemonChannel, 'ask' | 'send' | 'forward'>;
+  readonly answers: AnswerCache;
+  readonly borrower: Pick<Borrower, 'invoke'>;
+  readonly connectionOf: (socket: Socket) => string;
+}
+
+export function createRemoteControl(dependencies: RemoteControlDependencies): Control {
+  const { channel, answers, borrower, connectionOf, options, observe, tracing, clock, random, logger } =
+    dependencies;
+  const credits = new RateCredits({
+    clock,
+    reserve: (counter, wanted) => channel.ask('credits', { counter, wanted }),
+  });
+  return {
+    ...{ options, observe, tracing, clock, random, logger },
+    authenticator: remoteAuthenticator(dependencies),
+    retries: remoteRetries(dependencies),
+    lookUp: ((name, ...words) =>
+      answers.get(
+        `${name}${JSON.stringify(words)}`,
+        () => channel.ask('lookUp', { name, words }),
+        ({ ok }) => (ok ? Number.POSITIVE_INFINITY : 0),
+      )) as LookUp,
+    count: (counter) => credits.count(counter),
+    hold: () => undefined,
+    async invoke(task, call, { client }) {
+      const { featureLevel } = answers;
+      if (featureLevel !== null) {
+        const sent = callFor(task, call, { featureLevel });
+        const result = await tracedCall(dependencies, task.name, sent, (child) =>
+          borrower.invoke(task, child),
+        );
+        if (result !== null) return succeed(result);
+      }
+      const { address, socket } = client;
+      const target = { connection: connectionOf(socket), address, taskId: task.id, tenant: tenantOf(task) };
+      const answer = await channel.forward(
+        target,
+        task.selection ? { ...call, qualifier: task.selection.qualifier } : call,
+      );
+      // The call path resolves the name again, and must not find the deleted version in the cache.
+      if (!answer.ok && answer.error.code === 'NOT_FOUND') answers.invalidate();
+      return answer;
+    },
+  };
+}
+
+function remoteAuthenticator({ channel, answers, connectionOf }: RemoteControlDependencies): Authenticator {
+  const identify = async (kind: CredentialKind, credential: string, mayWait: () => Promise<void>) => {
+    const ask = (isWaiting: boolean): Promise<Queries['credential']['reply']> =>
+      channel.ask('credential', { kind, credential, mayWait: isWaiting });
+    const { known } = await answers.get(
+      `${kind} ${credential}`,
+      () => ask(false),
+      ({ validMs }) => validMs,
+    );
+    if (known.ok || known.error !== 'UNDECIDED') return known;
+    await mayWait();
+    return (await ask(true)).known;
+  };
+  return {
+    bearer: (token, mayWait) => identify('bearer', token, mayWait) as ReturnType<Authenticator['bearer']>,
+    accessKey: (id, mayWait) => identify('accessKey', id, mayWait) as ReturnType<Authenticator['accessKey']>,
+    vouchFor({ socket }) {
+      const connection = connectionOf(socket);
+      return answers.get(
+        `localUser ${connection}`,
+        () => channel.ask('localUser', { connection }),
+        () => LOCAL_USER_MS,
+      );
+    },
+  };
+}
+
+/** Each attempt is claimed before it starts, so that the daemon knows of it even if this gateway crashes. */
+function remoteRetries({ channel, clock }: RemoteControlDependencies): Retries {
+  const claimedAtMs = new Map<string, number>();
+  return {
+    async claim(attempt) {
+      const earlier = await channel.ask('claim', attempt);
+      if (earlier === null) claimedAtMs.set(attempt.key, clock.monotonicMs());
+      return earlier;
+    },
+    settle(key, end) {
+      const isShort = clock.monotonicMs() - (claimedAtMs.get(key) ?? 0) < RETRY_AFTER_MS;
+      claimedAtMs.delete(key);
+      // Do not copy every response to the daemon.
+      channel.send({
+        type: 'settle',
+        key,
+        end: end.type === 'delivered' && isShort ? { ...end, response: null } : end,
+      });
+    },
+  };
+}
