@@ -475,6 +475,36 @@ export type Cluster = {
   running: number;
 };
 
+export type DeletedAlias = {
+  /** Name of the alias, as used in NAME@ALIAS. */
+  name: string;
+  function_name: string;
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
+  tenant: string;
+  /** NAME@ALIAS, for use wherever a function name is accepted. */
+  reference: string;
+  /** The main version. */
+  version: number;
+  /** Whether the main version is always the newest one. */
+  follows_latest: boolean;
+  canary: {
+    /** A version number. */
+    version: number;
+    /** Share of calls and runs that go to the canary version, from 0 to 1. */
+    weight: number;
+  } | null;
+  /** Free text. */
+  description: string;
+  url: "token" | "public" | "none" | null;
+  address: string | null;
+  /** Changes with every update of the alias. */
+  revision: string;
+  created_at: string;
+  updated_at: string;
+  /** Present if the function's URL still calls the alias. */
+  warnings?: Array<string> | undefined;
+};
+
 export type DeletedTask = {
   task_id: string;
   name: string;
@@ -3868,7 +3898,7 @@ export type Paths = {
       responses: {
         200: {
           content: {
-            "application/json": Alias;
+            "application/json": DeletedAlias;
           };
         };
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;

@@ -6,7 +6,7 @@ import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatAge } from '../format.ts';
-import { show } from '../output.ts';
+import { note, show } from '../output.ts';
 import { type Column, formatPairs, formatTable, withTenantColumn } from '../table.ts';
 
 const MORE = `
@@ -159,7 +159,7 @@ async function showOne(path: AliasPath, flags: ApiFlags): Promise<void> {
 
 async function remove(path: AliasPath, flags: ChangeFlags): Promise<void> {
   const query = { if_revision: flags.ifRevision };
-  show(flags, await makeClient(flags).delete(URL_ENDPOINT, { path, query }), ({ reference }) => [
-    `alias ${reference} was removed`,
-  ]);
+  const removed = await makeClient(flags).delete(URL_ENDPOINT, { path, query });
+  show(flags, removed, ({ reference }) => [`alias ${reference} was removed`]);
+  for (const warning of removed.warnings ?? []) note(`warning: ${warning}`);
 }

@@ -20,6 +20,7 @@ import { lacksRevision } from './deploy-revision.ts';
 import type { Deployed, Pending, Prepared, WriteVersions } from './deploy-types.ts';
 import { sandboxWarnings } from './sandbox-warnings.ts';
 import { isSameVersion, type TaskService } from './task-service.ts';
+import { missingUrlAlias } from './url-alias.ts';
 
 /** The failure for a version whose function changed during preparation. Preparing the request again may succeed. */
 export const OUTDATED: ApiFailure = {
@@ -182,6 +183,10 @@ export class VersionCommitter {
       ),
     });
     const warnings = [...findings.warnings, ...missing, ...sandboxWarnings(task, nodes())];
+    // A project's aliases were committed with its versions, so they exist by now.
+    const hasAlias = (alias: string) =>
+      stateStore.aliases.get({ tenant, functionName: name, name: alias }) !== undefined;
+    warnings.push(...missingUrlAlias(task, hasAlias));
     if ('changes' in pending.request) warnings.push(...pinnedAliases(stateStore, task));
     return succeed({ task, isNew, carryOver, build, commandRuns, verification, dropped, warnings });
   }

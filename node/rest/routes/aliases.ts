@@ -7,6 +7,7 @@ import type { Static } from 'typebox';
 import { type AliasKey, hostLabelOf, referenceOf, urlAccessOf } from '../../../protocols/schema/alias.ts';
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
 import { type AliasView, unknownAlias } from '../../master/functions/alias-service.ts';
+import { missingUrlAlias } from '../../master/functions/url-alias.ts';
 import { unwrap } from '../errors.ts';
 import {
   AliasAnswer,
@@ -15,6 +16,7 @@ import {
   AliasListQuery,
   AliasParams,
   DeleteAliasQuery,
+  DeletedAlias,
   presentAlias,
   toAliasChange,
 } from '../schemas/aliases.ts';
@@ -120,13 +122,18 @@ export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext):
         'Its versions remain. Schedules, triggers and routes that name it fail until it exists again.',
       params: AliasParams,
       querystring: DeleteAliasQuery,
-      response: { 200: AliasAnswer, ...masterErrors(404, 409) },
+      response: { 200: DeletedAlias, ...masterErrors(404, 409) },
     },
-    handler: async (request) =>
-      present(
-        unwrap(
-          await backend.changeAliases((aliases) => aliases.delete(keyOf(request), request.query.if_revision)),
-        ),
-      ),
+    handler: async (request) => {
+      const key = keyOf(request);
+      const view = unwrap(
+        await backend.changeAliases((aliases) => aliases.delete(key, request.query.if_revision)),
+      );
+      const newest = backend.functionNamed({ tenant: key.tenant, name: key.functionName });
+      const warnings = newest.ok
+        ? missingUrlAlias(newest.value.task, (name) => name !== key.name, view.version)
+        : [];
+      return { ...present(view), ...(warnings.length > 0 && { warnings }) };
+    },
   });
 }

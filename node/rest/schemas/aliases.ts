@@ -98,6 +98,15 @@ const example: AliasJson = {
 };
 
 export const AliasAnswer = { ...AliasObject, description: 'The alias.', examples: [example] };
+export const DeletedAlias = Type.Object(
+  {
+    ...AliasObject.properties,
+    warnings: Type.Optional(
+      Type.Array(Type.String(), { description: "Present if the function's URL still calls the alias." }),
+    ),
+  },
+  { title: 'DeletedAlias', description: 'The alias as it was.', examples: [example] },
+);
 export const AliasList = Type.Object(
   { aliases: Type.Array(AliasObject) },
   { title: 'AliasList', description: 'Aliases, grouped by function.', examples: [{ aliases: [example] }] },

@@ -5,7 +5,7 @@ import type { UpdateRequest } from '../../../../node/master/functions/deploy-typ
 import { configOf, type SettingsPatch } from '../../../../protocols/schema/function-config.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { secretVariable } from '../../../../protocols/schema/secret.ts';
-import { profileOf } from '../../../builders/entities.ts';
+import { aliasOf, profileOf } from '../../../builders/entities.ts';
 import { setUp } from './deploy-fixture.ts';
 
 function atLevel4(t: TestContext) {
@@ -151,4 +151,20 @@ test('prepared versions are invisible until one write commits them all', async (
   });
   for (const each of prepared) await each[Symbol.asyncDispose]();
   assert.deepEqual([writes, versions(), stateStore.tasks().filter(({ staged }) => staged)], [1, [2, 2], []]);
+});
+
+test('a deployment warns while its URL calls an alias that does not exist', async (t) => {
+  const { deploy, answers, apply, functions, requestOf } = atLevel4(t);
+  apply({ type: 'feature-level', level: 5, members: [] });
+  const commandsIn = (warnings: readonly string[] = []) => warnings.join().match(/alias set \S+ \d+/g);
+  const updated = async (changes: SettingsPatch) => {
+    const answer = await functions.service.deploy(requestOf(changes));
+    return answer.ok ? commandsIn(answer.value.warnings) : answer.error.message;
+  };
+  await deploy('', { config: { url: 'public', url_alias: 'live' } });
+  assert.deepEqual(commandsIn(answers[0]?.warnings), ['alias set f@live 1']);
+  apply({ type: 'alias-put', alias: aliasOf('f', null), replaces: null });
+  assert.equal(await updated({ time_limit_seconds: 3 }), null);
+  assert.deepEqual(await updated({ url_alias: 'beta' }), ['alias set f@beta 3']);
+  assert.equal(await updated({ url_alias: null }), null);
 });
