@@ -6,6 +6,7 @@ import type { Reading } from './reading.ts';
 import {
   bootstrapRecipe,
   cargoRecipe,
+  goMakeRecipe,
   goRecipe,
   gradleRecipe,
   hasGradle,
@@ -76,13 +77,23 @@ export function withRecipe(
     );
     return planned;
   }
-  const program =
-    config.runtime === GO && tree.has(join(path, config.handler ?? '')) ? config.handler : undefined;
-  const recipe = built ?? (program === undefined ? null : bootstrapRecipe(path, program, code.patterns));
+  const program = config.runtime === GO ? config.handler : undefined;
+  const recipe = built ?? (program === undefined ? null : programRecipe(path, program, code.patterns, tree));
   if (recipe === null) return planned;
   // A Go program for go1.x also serves the Runtime API.
   const runtime = config.runtime === GO ? { runtime: 'provided.al2023' } : {};
   return { ...planned, code: { ...code, recipe }, config: { ...config, ...runtime } };
+}
+
+/** Returns the recipe for the handler of a go1.x function, which names a compiled program. */
+function programRecipe(
+  path: string,
+  program: string,
+  patterns: readonly string[],
+  tree: ProjectTree,
+): Recipe | null {
+  if (tree.has(join(path, program))) return bootstrapRecipe(path, program, patterns);
+  return path === '.' ? goMakeRecipe(program, tree) : null;
 }
 
 function sourceRecipe(

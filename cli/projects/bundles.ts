@@ -1,10 +1,11 @@
 /** Turns the code of a planned function into a file to upload. */
-import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
-import { basename, join, relative, resolve } from 'node:path';
+import { existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs';
+import { basename, dirname, join, relative, resolve } from 'node:path';
 import { ArchiveError } from '../../node/bundle/member.ts';
 import { ignoreRules, packDirectory } from '../../node/bundle/pack.ts';
 import { writeTar } from '../../node/bundle/write-tar.ts';
 import { checkEnclosingWorkspace } from '../../node/environments/enclosing-workspace.ts';
+import { orNull } from '../../node/lib/or-null.ts';
 import { parseJson } from '../../protocols/input/text.ts';
 import { LAYERS_DIRECTORY } from '../../protocols/schema/function.ts';
 import { CONFIG_FILE } from '../../protocols/schema/function-config.ts';
@@ -20,6 +21,7 @@ import {
 import { copyLayers } from './copied-layers.ts';
 import { ProjectError } from './document.ts';
 import { buildOf, inspectLayer, keepModuleFormat, stageLayer } from './layers.ts';
+import { copyOutsideFiles, reachesOutside } from './outside-files.ts';
 import { MANIFEST, selectedBy } from './patterns.ts';
 import type { Code, PlannedFunction, Recipe } from './plan.ts';
 import { projectTree } from './project-tree.ts';
@@ -48,15 +50,27 @@ type Uploaded = Exclude<Code, { type: 'registry' }>;
  * Checks that the code exists, and returns findings for the parts that cannot be deployed.
  * @throws ProjectError
  */
-export async function inspectCode(
-  { name, code }: PlannedFunction,
-  root: string,
-): Promise<readonly Finding[]> {
-  if (code.type === 'path' && code.recipe === undefined && !existsSync(resolve(root, code.path)))
-    throw new ProjectError(`${name}: there is no ${code.path}; build it first, or correct the path`);
+export async function inspectCode(planned: PlannedFunction, root: string): Promise<readonly Finding[]> {
+  const { name, code } = planned;
+  const path = code.type === 'path' && code.recipe === undefined ? code.path : imageArchiveOf(planned);
+  if (path !== undefined && !existsSync(resolve(root, path)))
+    throw new ProjectError(`${name}: there is no ${path}; ${adviceFor(resolve(root, path))}`);
   const findings = [];
   for (const layer of code.layers) findings.push(...(await inspectLayer(layer, root)));
   return findings;
+}
+
+/** The image archive that a template or a `--param` names in place of a registry's image. */
+export const imageArchiveOf = ({ code, config: { image = '' } }: PlannedFunction): string | undefined =>
+  code.type === 'registry' && /^\.{0,2}\//.test(image) ? image : undefined;
+
+/** A project that was written on macOS or Windows can spell a name in another case than its file has. */
+function adviceFor(missing: string): string {
+  const isSame = (name: string): boolean => name.toLowerCase() === basename(missing).toLowerCase();
+  const found = orNull(() => readdirSync(dirname(missing)))?.find(isSame);
+  return found === undefined || found === basename(missing)
+    ? 'build it first, or correct the path'
+    : `names are case-sensitive here, so write ${found}`;
 }
 
 /** Returns the `build` setting for the file that `bundleCode` makes. */
@@ -94,7 +108,13 @@ export async function bundleCode(
   const steps = stepsOf(code, root, options);
   const isBuilt = needsScript(steps);
   mkdirSync(scratch, { recursive: true });
-  if (code.type === 'path' && code.layers.length === 0 && !isBuilt && !code.generated) {
+  if (
+    code.type === 'path' &&
+    code.layers.length === 0 &&
+    !isBuilt &&
+    !code.generated &&
+    !reachesOutside(code.patterns)
+  ) {
     const source = realpathSync(resolve(root, code.path));
     if (!statSync(source).isDirectory()) return source;
     checkWorkspace(source);
@@ -146,6 +166,8 @@ async function stageCode(
   const { excludes, isWanted } = selectionOf(source, recipe?.patterns ?? code.patterns, project);
   const isIgnored = ignoreRules(source, isWanted);
   copyInto(source, target, { excludes: (...entry) => excludes(...entry) || isIgnored(...entry) });
+  // serverless-python-requirements keeps only the files of a function's `module`.
+  if (source === project.root) copyOutsideFiles(source, code.patterns, target);
   for (const [path, text] of Object.entries(code.generated ?? {})) writeGenerated(join(target, path), text);
 }
 

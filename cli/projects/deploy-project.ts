@@ -9,11 +9,12 @@ import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient } from '../api-command.ts';
 import { awaitDeployment, type Report, reportFor, summarize } from '../deploy/await-deployment.ts';
 import { confirmDrops, type DeployFields, planDeployment } from '../deploy/deploy-code.ts';
+import { uploadImage } from '../deploy/image.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { plural } from '../format.ts';
 import { note, show } from '../output.ts';
 import { uploadFile } from '../upload.ts';
-import { buildSettingOf, bundleCode, inspectCode, type ProjectFiles } from './bundles.ts';
+import { buildSettingOf, bundleCode, imageArchiveOf, inspectCode, type ProjectFiles } from './bundles.ts';
 import { ProjectError } from './document.ts';
 import { loadProject } from './load.ts';
 import { defined, type Plan, type PlannedFunction } from './plan.ts';
@@ -93,7 +94,9 @@ async function run(
 /** Functions with the same code are inspected once. */
 async function inspectAll({ functions }: Plan, root: string): Promise<Finding[]> {
   const findings = [];
-  for (const each of new Map(functions.map((each) => [JSON.stringify(each.code), each])).values())
+  for (const each of new Map(
+    functions.map((each) => [JSON.stringify([each.code, each.config.image]), each]),
+  ).values())
     findings.push(...(await inspectCode(each, root)));
   return findings;
 }
@@ -136,22 +139,24 @@ function unanswered(questions: readonly Question[], file: string): CliError {
 async function upload(client: ApiClient, plan: Plan, project: ProjectFiles, report: Report) {
   const scratch = await mkdtemp(join(tmpdir(), 'fsched-deploy-'));
   process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
-  const uploaded = new Map<string, Pick<DeployRequest, 'sha256' | 'file_name'>>();
+  const uploaded = new Map<string, Pick<DeployRequest, 'image' | 'sha256' | 'file_name'>>();
   const isOldCluster = await lacksLayers(client, plan, project, report);
   const bodies = [];
-  for (const { name, alias, code, config, secretEnvironment } of plan.functions) {
+  for (const planned of plan.functions) {
+    const { name, alias, code, config, secretEnvironment } = planned;
+    const archive = imageArchiveOf(planned);
     const options = { isOldCluster, build: config.build };
-    const key = JSON.stringify([code, options]);
-    let stored = uploaded.get(key);
-    if (stored === undefined && code.type !== 'registry') {
+    const key = JSON.stringify([code, options, archive]);
+    if (!uploaded.has(key) && archive !== undefined)
+      uploaded.set(key, await uploadImage(client, resolve(project.root, archive)));
+    if (!uploaded.has(key) && code.type !== 'registry') {
       const file = await bundleCode(code, project, join(scratch, `${uploaded.size}`), options);
-      stored = { sha256: (await uploadFile(client, file)).sha256, file_name: basename(file) };
-      uploaded.set(key, stored);
+      uploaded.set(key, { sha256: (await uploadFile(client, file)).sha256, file_name: basename(file) });
     }
     bodies.push({
       ...(config as DeployFields),
       ...defined({ build: buildSettingOf(code, project, options) }),
-      ...stored,
+      ...uploaded.get(key),
       name,
       alias,
       secret_environment: secretEnvironment,

@@ -11,7 +11,10 @@ export function imageSettings(uri: Section, command: Section | null, unsupported
   return { image: uri.required(), image_mode: 'lambda', ...defined({ handler }) } as const;
 }
 
-export const UNBUILT_IMAGE = 'fsched builds no container images; build this one, push it, and give its name';
+const GIVE_IMAGE =
+  'give its name in a registry, or the output of "docker save" as ./FILE beside the project file';
+
+export const UNBUILT_IMAGE = `fsched builds no container images; build this one, and ${GIVE_IMAGE}`;
 
 /** Returns the image that the user gives instead of a function's code. It is asked for if fsched lacks the runtime. */
 export function imageFor(runtime: Section, key: string): string | undefined {
@@ -19,6 +22,6 @@ export function imageFor(runtime: Section, key: string): string | undefined {
   if (language === undefined) return runtime.reading.given(key);
   return runtime.reading.ask(
     key,
-    `fsched has no ${language} runtime; copy the built code to /var/task of AWS's ${language} base image, push that, and give its name`,
+    `fsched has no ${language} runtime; copy the built code to /var/task of AWS's ${language} base image, and ${GIVE_IMAGE}`,
   );
 }

@@ -24,6 +24,16 @@ export const EFFECTS = {
   vpc: "the function uses the nodes' network",
 } as const;
 
+/** The refusals of Lambda's features that fsched lacks. */
+export const UNSUPPORTED = {
+  durable:
+    "durable functions are not supported, because their SDK needs Lambda's checkpoint service; remove this function from the file to deploy any others",
+  mount:
+    'mounting a file system is not supported; change the code to use an object store or a database, and remove this key',
+  tenancy:
+    'tenant isolation is not supported: callers would share instances, and get no tenant id; deploy one function for each tenant, and remove this key',
+} as const;
+
 const MAX_LABEL_LENGTH = 63;
 
 /** Builds a label that is valid in a host name. A long label ends in a hash, so that it stays unique. */
@@ -180,15 +190,19 @@ export function assemble(name: string, units: readonly Unit[], reading: Reading)
   };
 }
 
+/** A variable to which two APIs give different values is left out, so that no function gets another API's value. */
 function mergeStageVariables(apis: readonly Api[], reading: Reading): Record<string, string> | undefined {
+  const written = apis.flatMap(({ path, variables = {} }) =>
+    Object.entries(variables).map(([name, value]) => ({ path, name, value })),
+  );
   const merged = new Map<string, string>();
-  for (const { path, variables = {} } of apis)
-    for (const [name, value] of Object.entries(variables)) {
-      if ((merged.get(name) ?? value) !== value && reading.questions.size === 0)
-        throw new ProjectError(
-          `${path}: another API gives the stage variable ${name} another value, and a project has one set; rename it`,
+  for (const [name, uses] of Map.groupBy(written, (each) => each.name))
+    for (const { path, value } of uses)
+      if (uses.every((other) => other.value === value)) merged.set(name, value);
+      else
+        reading.report(
+          `${path} (stage variable ${name})`,
+          'not set, because the APIs give it different values and a project has one set; if a function reads it, rename it',
         );
-      merged.set(name, value);
-    }
   return merged.size === 0 ? undefined : Object.fromEntries(merged);
 }

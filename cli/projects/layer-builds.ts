@@ -13,6 +13,8 @@ export interface LayerBuild {
   /** The language of a layer whose sources `sam build` would arrange. */
   readonly language?: 'python' | 'nodejs';
   readonly recipe?: Recipe;
+  /** A build method that is not run, so that the layer has only the files that it has already. */
+  readonly skipped?: string;
 }
 
 /** @throws ProjectError if the layer's build method is not supported */
@@ -20,7 +22,9 @@ export function layerBuildOf({ path, build: request, origin }: Layer, tree: Proj
   const asItIs = { path, subdirectory: '' };
   const method = request?.method;
   if (request === undefined || method === undefined || /\.(?:zip|jar)$/i.test(path)) return asItIs;
-  if (method === 'makefile')
+  // These build programs, usually extensions, which a function's code does not import.
+  if (method === 'rust-cargolambda' || method === 'go1.x') return { ...asItIs, skipped: method };
+  if (method === 'makefile' || method.startsWith('provided'))
     return tree.has(makefileOf(path, request)) ? { ...asItIs, recipe: makeRecipe(path, request) } : asItIs;
   if (method.startsWith('java'))
     return { ...asItIs, ...defined({ recipe: javaRecipe(path, 'layer', tree) ?? undefined }) };

@@ -22,7 +22,14 @@ export async function inspectLayer(layer: Layer, root: string): Promise<Finding[
     throw new ProjectError(`${origin}: there is no ${path}; build it first, or correct the path`);
   if (!stats.isDirectory() && formatOf(asArchive(path)) === null)
     throw new ProjectError(`${origin}: ${path} is neither a directory nor a zip or tar archive`);
-  buildOf(layer, root);
+  const { skipped } = buildOf(layer, root);
+  if (skipped !== undefined)
+    return [
+      {
+        path: `${origin}.Metadata.BuildMethod`,
+        effect: `${skipped} is not run for a layer, so ContentUri must hold its result; extensions are not started`,
+      },
+    ];
   const source = resolve(root, path);
   const hasExtensions = stats.isDirectory()
     ? existsSync(join(source, 'extensions'))

@@ -37,7 +37,7 @@ export function readProject(inputs: Inputs): ProjectReading {
   if (plan !== null && questions.length === 0) {
     const stray = [...inputs.answers.keys()].find((key) => !reading.knownKeys.has(key));
     if (stray !== undefined) throw new ProjectError(`${inputs.file} does not use the parameter ${stray}`);
-    checkPlan(plan, inputs.file);
+    checkPlan(plan, reading);
   }
   return { plan, questions, findings: reading.findings };
 }
@@ -79,8 +79,13 @@ function readPlan(bytes: Uint8Array, reading: Reading): Plan {
 }
 
 /** Validates the plan locally. The master does the same checks, but only after the uploads, and never in a dry run. */
-function checkPlan({ name, functions, schedules, http }: Plan, file: string): void {
-  if (functions.length === 0) throw new ProjectError(`${file} has no functions to deploy`);
+function checkPlan({ name, functions, schedules, http }: Plan, reading: Reading): void {
+  if (functions.length === 0) {
+    const reasons = reading.findings
+      .filter(({ effect }) => /^(?:not deployed|left out)\b/.test(effect))
+      .map(({ path, effect }) => `; ${path} is ${effect}`);
+    throw new ProjectError(`${reading.inputs.file} has no functions to deploy${reasons.join('')}`);
+  }
   if (name === '') throw new ProjectError('the project needs a name with letters or digits; give --name');
   for (const [kind, named] of [
     ['functions', functions],

@@ -98,6 +98,18 @@ export const bootstrapRecipe = (path: string, program: string, patterns: readonl
   patterns,
 });
 
+/**
+ * The Serverless Framework compiles nothing, so its Go services have a Makefile with the target `build`. Returns null
+ * unless that target compiles `program` in a Go module.
+ */
+export function goMakeRecipe(program: string, tree: ProjectTree): Recipe | null {
+  const [, commands = ''] = /^build\s*:.*\n((?:\t.*\n?)+)/m.exec(tree.text('Makefile') ?? '') ?? [];
+  const outputs = Array.from(commands.matchAll(/\bgo build\b.*\s-o\s+(\S+)/g), ([, path = '']) => join(path));
+  if (!outputs.includes(join(program)) || !tree.has('go.mod')) return null;
+  const recipe = bootstrapRecipe('.', program, []);
+  return { ...recipe, title: 'make build', tools: ['make', 'go'], script: `make build\n${recipe.script}` };
+}
+
 export function cargoRecipe(path: string, { binary }: BuildRequest, tree: ProjectTree): Recipe {
   const workspace =
     ancestorsOf(path).find((each) => /^\s*\[workspace\b/m.test(tree.text(join(each, 'Cargo.toml')) ?? '')) ??

@@ -27,6 +27,7 @@ export class Section {
   readonly #resolve: Resolve;
   readonly #children = new Map<string, Section>();
   #items: readonly Section[] | undefined;
+  #isLeftOut = false;
 
   constructor(raw: Data, path: string, reading: Reading, resolve: Resolve) {
     this.raw = raw;
@@ -106,7 +107,7 @@ export class Section {
   number(): number | undefined {
     const text = this.text();
     if (text === undefined || this.reading.isPending(text)) return undefined;
-    return /^\d+(?:\.\d+)?$/.test(text) ? Number(text) : this.refuse('expected a number');
+    return /^\d+(?:\.\d+)?$/.test(text) ? Number(text) : this.refuse('expected a number, without a unit');
   }
 
   flag(): boolean | undefined {
@@ -130,6 +131,16 @@ export class Section {
 
   report(effect: string): void {
     this.reading.report(this.path, effect);
+  }
+
+  /** Lists the section, and marks it as not deployed. Only such a section can contain a key that is otherwise refused. */
+  leaveOut(effect: string): void {
+    this.#isLeftOut = true;
+    this.report(effect);
+  }
+
+  get isLeftOut(): boolean {
+    return this.#isLeftOut;
   }
 
   refuse(problem: string): never {

@@ -51,47 +51,59 @@ export const verdictIn = (
 ): Verdict | undefined => (Object.hasOwn(table, name) ? table[name] : others);
 
 const UNKNOWN = listed('unknown to fsched, and not applied; check its spelling and indentation');
+const NOT_READ = listed('not applied');
+
+interface Context {
+  /** Whether the reader asked for the key. */
+  readonly wasRead: boolean;
+  /** Whether the key, or one that contains it, has a finding already. It gets no second one, but can still be refused. */
+  readonly isListed: boolean;
+}
 
 /** Lists or refuses the keys under `section`. Only a `byValue` verdict asks for a value. Throws `ProjectError`. */
-export function judge(section: Section, verdict: Verdict, wasRead = true): void {
+export function judge(
+  section: Section,
+  verdict: Verdict,
+  outer: Context = { wasRead: true, isListed: false },
+): void {
   const { reading } = section;
-  // A key that the reader has listed itself is left out as a whole, so its parts need no verdicts.
-  if (section.raw == null || reading.isReported(section.path)) return;
+  if (section.raw == null || section.isLeftOut) return;
+  const context = { ...outer, isListed: outer.isListed || reading.isReported(section.path) };
   switch (verdict.kind) {
     case 'no effect':
       return;
     case 'translated':
       // An open question may have stopped the reader before this key.
-      if (!wasRead && reading.questions.size === 0 && hasValue(section)) section.report('not applied');
+      if (!context.wasRead && reading.questions.size === 0) judge(section, NOT_READ, context);
       return;
     case 'listed':
-      if (hasValue(section)) section.report(verdict.text);
+      if (!context.isListed && hasValue(section)) section.report(verdict.text);
       return;
     case 'refused':
       if (hasValue(section)) section.refuse(verdict.text);
       return;
     case 'by value': {
       const decided = reading.attempt(() => verdict.decide(section));
-      if (decided !== undefined) judge(section, decided, wasRead);
+      if (decided !== undefined) judge(section, decided, context);
       return;
     }
     default:
       if (reading.unasked(() => isSettled(section)))
-        reading.attempt(() => judgeParts(section, verdict, wasRead));
-      else judge(section, TRANSLATED, wasRead);
+        reading.attempt(() => judgeParts(section, verdict, context));
+      else judge(section, TRANSLATED, context);
   }
 }
 
-function judgeParts(section: Section, verdict: Extract<Verdict, { table: Table }>, wasRead: boolean): void {
+function judgeParts(section: Section, verdict: Extract<Verdict, { table: Table }>, context: Context): void {
   const { value } = section;
-  if (isList(value)) for (const item of section.items()) judge(item, verdict, wasRead);
-  else if (!isMapping(value)) judge(section, TRANSLATED, wasRead);
+  if (isList(value)) for (const item of section.items()) judge(item, verdict, context);
+  else if (!isMapping(value)) judge(section, TRANSLATED, context);
   else if (verdict.kind === 'types')
-    judge(section, verdictIn(verdict, section.get('Type').required()) ?? UNKNOWN, wasRead);
+    judge(section, verdictIn(verdict, section.get('Type').required()) ?? UNKNOWN, context);
   else
     for (const key of Object.keys(value)) {
-      const isRead = section.wasRead(key);
-      judge(section.get(key), verdictIn(verdict, key) ?? UNKNOWN, isRead);
+      const wasRead = section.wasRead(key);
+      judge(section.get(key), verdictIn(verdict, key) ?? UNKNOWN, { ...context, wasRead });
     }
 }
 

@@ -37,7 +37,7 @@ export function readSchedules(resources: Resources, draft: Draft): void {
         expression,
         functionName === undefined ? target.with({}) : target,
       );
-      if (functionName === undefined) target.report(EFFECTS.foreign);
+      if (functionName === undefined) target.leaveOut(EFFECTS.foreign);
       const name = labelOf(draft.name, id, ...(index === 0 ? [] : [`${index + 1}`]));
       return functionName === undefined ? [] : [{ ...timing, name, functionName }];
     });

@@ -1,5 +1,5 @@
 /** The verdict for each key of the CloudFormation resources that fsched reads. */
-import { EFFECTS } from '../lambda-parts.ts';
+import { EFFECTS, UNSUPPORTED } from '../lambda-parts.ts';
 import {
   all,
   byValue,
@@ -82,11 +82,9 @@ export const FUNCTION_KEYS: Table = {
     'CapacityProviderConfig FunctionScalingConfig',
   ),
   AcceleratorConfig: refused('functions get no GPU; remove it if the code also runs without one'),
-  DurableConfig: refused("a durable function needs Lambda's checkpoint service; leave it on AWS"),
-  FileSystemConfigs: refused('no file system is mounted; keep the files in an object store, and remove it'),
-  TenancyConfig: refused(
-    'callers would share instances, and get no tenant id; deploy one function for each tenant, and remove it',
-  ),
+  DurableConfig: refused(UNSUPPORTED.durable),
+  FileSystemConfigs: refused(UNSUPPORTED.mount),
+  TenancyConfig: refused(UNSUPPORTED.tenancy),
 };
 
 export const LAYER_KEYS = all(

@@ -2,8 +2,11 @@
 import { posix } from 'node:path';
 import { type Data, fieldOf, isList, isMapping } from '../document.ts';
 import { EFFECTS } from '../lambda-parts.ts';
+import { reachesOutside } from '../outside-files.ts';
 import { selectedBy, withSearchEffects } from '../patterns.ts';
 import type { Code, Layer } from '../plan.ts';
+import { treeOf } from '../project-tree.ts';
+import { goMakeRecipe } from '../recipes.ts';
 import type { Section } from '../section.ts';
 import { isAdapterLayer } from '../web-adapter.ts';
 import { textAt } from './files.ts';
@@ -25,7 +28,8 @@ export function readCode(service: Service, definition: Section, entry: Entry): C
   checkGeneratedHandler(service, definition, entry);
   const { reading } = definition;
   if ((reading.inputs.runtime ?? entry.runtime) === 'go1.x' && !reading.inputs.has(entry.handler))
-    definition.get('handler').refuse(`there is no program ${entry.handler}; compile it for Linux first`);
+    if (goMakeRecipe(entry.handler, treeOf(reading.inputs)) === null)
+      definition.get('handler').refuse(missingProgram(entry.handler, reading.inputs.has('go.mod')));
   const bundled = isBundled(service, definition, entry);
   const layerPaths = service.root
     .get('layers')
@@ -38,6 +42,11 @@ export function readCode(service: Service, definition: Section, entry: Entry): C
   if (!bundled && selectedBy(patterns)(dotenv) === undefined && textAt(reading.inputs, dotenv) !== undefined)
     reading.report(dotenv, 'not packed by default; if the code reads it, add it to package.patterns');
   return { type: 'path', ...source, layers, patterns };
+}
+
+function missingProgram(handler: string, hasModule: boolean): string {
+  const module = hasModule ? '' : '"go mod init app && go mod tidy", then ';
+  return `there is no program ${handler}; compile it for Linux: run ${module}"GOOS=linux CGO_ENABLED=0 go build -o ${handler} FILE.go"`;
 }
 
 /**
@@ -53,9 +62,6 @@ function readPatterns(
   const shared = service.root.get('package');
   const written = (section: Section | undefined, isExcluding = false): string[] => {
     const patterns = (section?.texts() ?? []).map((glob) => (isExcluding ? negated(glob) : glob));
-    const outside = patterns.find((glob) => glob.startsWith('../') && !glob.includes('node_modules'));
-    if (outside !== undefined)
-      section?.refuse(`${outside} is outside the packed directory; ${PACKAGE_FIRST}`);
     // A bundler follows imports into excluded sources, so only the patterns that add files apply to the sources.
     const applied = patterns.filter((glob) => !bundled || !glob.startsWith('!'));
     if (applied.length < patterns.length)
@@ -96,6 +102,14 @@ function itemsOf(service: Service, layers: Section): Data[] {
   return (isList(items) ? items : [items]).map(chosen);
 }
 
+/** Lists the layers that `resources` gives a function, if they can neither be nor replace a layer that fsched includes. */
+export function checkLayerOverride(service: Service, layers: Section | undefined): void {
+  if (layers === undefined) return;
+  if (service.root.get('layers').keys().length > 0 || itemsOf(service, layers).some(isAdapterLayer))
+    layers.refuse(`give them as the function's "layers", or ${PACKAGE_FIRST}`);
+  layers.report(EFFECTS.layer);
+}
+
 export const hasAdapterLayer = (service: Service, definition: Section): boolean =>
   itemsOf(service, layersOf(service, definition)).some(isAdapterLayer);
 
@@ -119,6 +133,11 @@ function readLayers(service: Service, layers: Section): Layer[] {
     const artifact = layer.get('package').get('artifact').settled();
     if (artifact !== undefined) return [{ path: posix.join(artifact, '.'), origin: layer.path }];
     const patterns = readPatterns(service, layer.get('package'), [], false);
+    for (const own of ['include', 'patterns'].map((key) => layer.get('package').get(key)))
+      if (reachesOutside(own.texts() ?? []))
+        own.report(
+          "files outside the layer's path are left out; the framework packs them under truncated names",
+        );
     return [{ path: posix.join(layer.get('path').required(), '.'), patterns, origin: layer.path }];
   });
 }

@@ -53,7 +53,7 @@ export function readEvents(service: Service, key: string, definition: Section): 
 
 function readEventBridge(service: Service, event: Section): Timing[] {
   if (!event.get('schedule').isSet) {
-    event.report(EFFECTS.event);
+    event.leaveOut(EFFECTS.event);
     return [];
   }
   // The id of such a rule can contain a hash, so any change to one of them counts.
@@ -61,7 +61,11 @@ function readEventBridge(service: Service, event: Section): Timing[] {
     if (
       id.endsWith('EventBridgeRule') &&
       !each.get('Type').isSet &&
-      each.get('Properties').or(each.get('Condition')).isSet
+      (each.get('Condition').isSet ||
+        each
+          .get('Properties')
+          .keys()
+          .some((key) => !/^(?:Name|Description|RoleArn|Tags)$/.test(key)))
     )
       each.refuse(`a change to the rule of an eventBridge event is not supported; ${PACKAGE_FIRST}`);
   return [readTiming(event, event.get('schedule'), undefined)];

@@ -1,5 +1,5 @@
 /** The verdicts for plugins, and for their settings under `custom`. Version 4 has two of these plugins built in. */
-import { fieldOf, isMapping } from '../document.ts';
+import { isMapping } from '../document.ts';
 import type { Section } from '../section.ts';
 import { all, byValue, keys, listed, NO_EFFECT, refused, TRANSLATED, type Verdict } from '../verdicts.ts';
 import { textAt } from './files.ts';
@@ -19,19 +19,8 @@ export const BUNDLERS = [
 const UNNEEDED_PLUGIN =
   /^serverless-(?:offline.*|python-requirements|dotenv-plugin|pseudo-parameters|cf-vars|prune-plugin|dynamodb-local|localstack)$/;
 
-const CHANGING_PLUGINS: Readonly<Record<string, string>> = {
-  'serverless-plugin-ifelse': 'changes settings',
-  'serverless-plugin-conditional-functions': 'removes functions',
-  'serverless-import-config-plugin': 'adds settings from other files',
-  'serverless-env-generator': 'generates variables',
-  'serverless-package-external': 'adds code from other directories',
-  'serverless-plugin-chrome': 'wraps the handlers',
-};
-
 export const PLUGIN: Verdict = byValue((plugin) => {
   const name = plugin.required();
-  const change = fieldOf(CHANGING_PLUGINS, name);
-  if (change !== undefined) return refused(`${name} ${change}, and fsched runs no plugins; ${PACKAGE_FIRST}`);
   return UNNEEDED_PLUGIN.test(name) ? NO_EFFECT : listed(`${name} is not run`);
 });
 
@@ -45,12 +34,11 @@ export const unless = (
 
 const isOff = ({ value }: Section): boolean => value === false || value === '';
 const allMatch = (pattern: RegExp) => (section: Section) => pattern.test(section.texts()?.join(' ') ?? '');
+const eachMatches = (pattern: RegExp) => (section: Section) =>
+  (section.texts() ?? []).every((text) => pattern.test(text));
 
 const OTHER_PACKAGES = unless(isOff, refused(`it changes which packages are installed; ${PACKAGE_FIRST}`));
 const BUILT_BY_NODES = unless(isOff, listed('the nodes install the packages for their own platform'));
-/** Options of pip that change how or for which platform it installs, but not what. */
-const NEUTRAL_PIP_OPTIONS =
-  /^(?:\s*(?:--(?:no-cache-dir|(?:no-)?compile|upgrade|quiet|verbose|prefer-binary|disable-pip-version-check|no-warn-[\w-]+)|-[Uqv]+|--(?:platform|implementation|python-version|abi|only-binary|no-binary|(?:default-)?timeout|retries)[= ]\S+)(?=\s|$))*$/;
 
 export const PYTHON_REQUIREMENTS: Verdict = keys({
   // These count only for Python functions, which the service may not have.
@@ -67,12 +55,11 @@ export const PYTHON_REQUIREMENTS: Verdict = keys({
   ),
   zip: unless(isOff, listed('packages are installed, so there is no unzip_requirements to import')),
   noDeploy: listed('these packages are installed too'),
-  pipCmdExtraArgs: unless(allMatch(NEUTRAL_PIP_OPTIONS), OTHER_PACKAGES, BUILT_BY_NODES),
+  pipCmdExtraArgs: TRANSLATED,
+  // These are usually the system libraries that a package was compiled against.
+  dockerExtraFiles: unless(eachMatches(/\.so[.\d*]*$/), OTHER_PACKAGES, BUILT_BY_NODES),
   poetryOnlyGroups: unless(allMatch(/^(?:main)?$/), OTHER_PACKAGES),
-  ...all(
-    OTHER_PACKAGES,
-    'vendor dockerExtraFiles poetryWithGroups uvWithGroups uvOnlyGroups uvOptionalDependencies',
-  ),
+  ...all(OTHER_PACKAGES, 'vendor poetryWithGroups uvWithGroups uvOnlyGroups uvOptionalDependencies'),
 });
 
 export const PYTHON_FUNCTION_SETTINGS = { module: TRANSLATED, vendor: OTHER_PACKAGES };
@@ -90,9 +77,40 @@ const CHANGES_CODE = unless(
   refused(`fsched runs no bundler, and this can change what the code does; ${PACKAGE_FIRST}`),
 );
 
-/** The usual banner of an ES module bundle, which only gives it the variables of CommonJS. */
+/** The usual banners, which only give a bundle the variables of CommonJS, or source maps in its stack traces. */
 const COMMONJS_SHIM =
-  /^(?:\s*(?:import\s[\w\s{},*]+from\s*(['"])(?:node:)?(?:module|url|path)\1|(?:const|var|let)\s+(?:require|__dirname|__filename)\s*=[^;\n]+);?)*\s*$/;
+  /^(?:\s*(?:import\s[\w\s{},*]+from\s*(['"])(?:node:)?(?:module|url|path)\1|(?:const|var|let)\s+(?:require|__dirname|__filename)\s*=[^;\n]+|(?:import\s*|require\()['"]source-map-support(?:\/register)?(?:\.js)?['"]\)?(?:\.install\(\))?);?)*\s*$/;
+
+const isInert = (section: Section): boolean =>
+  section.entries().every(([, text]) => COMMONJS_SHIM.test(withoutComments(text.settled() ?? '')));
+
+/** Whether each loader treats its files as Node does without a bundler. */
+const hasPlainLoaders = (section: Section): boolean =>
+  section
+    .entries()
+    .every(([extension, loader]) =>
+      /^\.(?:node (?:file|copy)|json json|[cm]?js js|[cm]?ts ts|tsx tsx)$/.test(
+        `${extension} ${loader.settled()}`,
+      ),
+    );
+
+/** Whether each alias repeats an entry of `paths` in tsconfig.json, which fsched applies. */
+function repeatsPaths(section: Section): boolean {
+  const config = withoutComments(textAt(section.reading.inputs, 'tsconfig.json') ?? '');
+  const bare = (path: string): string => path.replace(/^\.\/|\/\*?$/g, '');
+  const paths = Array.from(
+    config.matchAll(/"([^"]+)"\s*:\s*\[\s*"([^"]+)"/g),
+    ([, name = '', target = '']) => `${bare(name)} ${bare(target)}`,
+  );
+  return section
+    .items()
+    .flatMap((item) => item.entries())
+    .every(([name, target]) => paths.includes(`${name} ${bare(target.required())}`));
+}
+
+/** The usual commands after an install, which fit the packages to Lambda's platform or remove some. */
+const PLATFORM_SCRIPT =
+  /^(?:\w+=\S+ )*(?:npm rebuild(?: [^;&|]*)?|rm -rf? (?:\.\/)?node_modules\/[^\s;&|]+|npm (?:i|install) (?=.*--(?:arch|platform|os|cpu)=)(?:(?:--[\w=-]+|sharp) ?)+)$/;
 
 const withoutComments = (script: string): string => script.replace(/^\s*(?:\/\/.*|\/\*[\s\S]*?\*\/)/gm, '');
 
@@ -124,13 +142,17 @@ export const ESBUILD: Verdict = keys({
     UNBUNDLED,
     `bundle minify minifyWhitespace minifyIdentifiers minifySyntax keepNames treeShaking ignoreAnnotations splitting
       sourcemap sourceRoot sourcesContent legalComments lineLimit charset target supported format outExtension
-      outputFileExtension preserveSymlinks skipBuild`,
+      outputFileExtension preserveSymlinks skipBuild mangleProps reserveProps mangleQuoted mangleCache globalName
+      publicPath assetNames`,
   ),
   ...all(
     listed('nothing is bundled; packages are installed from package.json'),
     'external exclude packages packager nodeExternals installExtraArgs',
   ),
-  packagerOptions: keys({ scripts: CHANGES_CODE, ...all(NO_EFFECT, 'noInstall ignoreLockfile') }),
+  packagerOptions: keys({
+    scripts: unless(eachMatches(PLATFORM_SCRIPT), CHANGES_CODE, BUILT_BY_NODES),
+    ...all(NO_EFFECT, 'noInstall ignoreLockfile'),
+  }),
   packagePath: unless(allMatch(/^(?:\.\/)?package\.json$/), OTHER_PACKAGES),
   tsconfig: unless(
     allMatch(/^(?:\.\/)?tsconfig\.json$/),
@@ -141,13 +163,23 @@ export const ESBUILD: Verdict = keys({
   resolveExtensions: unless(allMatch(/^(?:\.(?:[cm]?[jt]sx?|json) ?)*$/), CHANGES_CODE, UNBUNDLED),
   // The framework's TypeScript template defines `require.resolve` away, to silence a warning of esbuild.
   define: unless(onlyKey('require.resolve', /^(?:undefined)?$/), CHANGES_CODE),
-  banner: unless(onlyKey('js', COMMONJS_SHIM), CHANGES_CODE, UNBUNDLED),
+  ...all(unless(isInert, CHANGES_CODE, UNBUNDLED), 'banner footer'),
+  alias: unless(repeatsPaths, CHANGES_CODE, UNBUNDLED),
+  loader: unless(hasPlainLoaders, CHANGES_CODE, UNBUNDLED),
+  conditions: unless(eachMatches(/^(?:node|import|require|default|module)$/), CHANGES_CODE, UNBUNDLED),
+  ...all(
+    unless(
+      eachMatches(/^(?:debugger|console(?:\.\w+)?)$/),
+      CHANGES_CODE,
+      listed('nothing is bundled, so these log calls stay'),
+    ),
+    'drop pure',
+  ),
   ...all(unless(onlyShapesBundle, CHANGES_CODE, UNBUNDLED), 'config configFile plugins'),
   ...all(
     CHANGES_CODE,
-    `alias loader inject footer drop dropLabels pure conditions globalName mangleProps reserveProps mangleQuoted
-      mangleCache jsx jsxFactory jsxFragment jsxImportSource jsxDev jsxSideEffects tsconfigRaw publicPath entryNames
-      assetNames entryPoints stdin absWorkingDir nodePaths`,
+    `inject dropLabels jsx jsxFactory jsxFragment jsxImportSource jsxDev jsxSideEffects tsconfigRaw entryNames
+      entryPoints stdin absWorkingDir nodePaths`,
   ),
 });
 
@@ -157,14 +189,21 @@ export const ESBUILD_FUNCTION_SETTINGS = {
 };
 
 /** The settings of serverless-bundle. */
-export const BUNDLE: Verdict = keys({ aliases: CHANGES_CODE, concatText: CHANGES_CODE }, UNBUNDLED);
+export const BUNDLE: Verdict = keys(
+  { aliases: unless(repeatsPaths, CHANGES_CODE, UNBUNDLED), concatText: CHANGES_CODE },
+  UNBUNDLED,
+);
 
 /** Judges serverless-webpack by its configuration script. `settings` is `custom.webpack`, which may be the path. */
 export function webpackVerdict(settings: Section): Verdict {
   const { inputs } = settings.reading;
   const path =
     (isMapping(settings.value) ? settings.get('webpackConfig') : settings).settled() ?? 'webpack.config.js';
-  const script = withoutComments(textAt(inputs, path) ?? '');
+  // Defining GENTLY only undoes what bundling does to the package formidable.
+  const script = withoutComments(textAt(inputs, path) ?? '').replace(
+    /DefinePlugin\(\{\s*['"]global\.GENTLY['"]:\s*false,?\s*\}\)/,
+    '',
+  );
   // Aliases usually repeat the `paths` of tsconfig.json, which fsched applies.
   const hasPaths = /"paths"\s*:/.test(withoutComments(textAt(inputs, 'tsconfig.json') ?? ''));
   const [change] =

@@ -4,6 +4,7 @@ import { joinText, ProjectError } from '../document.ts';
 import type { Reading } from '../reading.ts';
 import type { Section } from '../section.ts';
 import { textAt } from './files.ts';
+import { readPipOptions } from './pip-options.ts';
 import type { Entry } from './plugins.ts';
 import type { Service } from './service.ts';
 
@@ -22,10 +23,26 @@ export function readPythonModule(
   const { reading } = definition;
   const isIndividual = service.root.get('package').get('individually').flag();
   const path = posix.join((isIndividual && definition.get('module').settled()) || '.', '.');
-  const read = (file: string) => textAt(reading.inputs, posix.join(path, file));
   const written = service.root.get('custom').get('pythonRequirements');
   const settings = written.value === true ? written.with({}) : written;
+  const { directory, files } = readDeclaration(settings, path, handler);
+  const options = readPipOptions(settings.get('pipCmdExtraArgs'), posix.join(path, directory));
+  if (options.length > 0) {
+    const file = posix.join(directory, 'pip.conf');
+    const own = textAt(reading.inputs, posix.join(path, file)) ?? '';
+    files[file] = joinText([own, '[install]', ...options, ''], '\n');
+  }
+  return Object.keys(files).length === 0 ? { path } : { path, generated: files };
+}
 
+/** Returns the files to replace in the module at `path`, and the directory of the one that declares the packages. */
+function readDeclaration(
+  settings: Section,
+  path: string,
+  handler: string,
+): { readonly directory: string; readonly files: Record<string, string> } {
+  const { reading } = settings;
+  const read = (file: string) => textAt(reading.inputs, posix.join(path, file));
   const directories = handler.split(/[./]/).slice(0, -2);
   const found = [...directories, '']
     .map((_, depth) => posix.join(...directories.slice(0, depth), REQUIREMENTS))
@@ -37,17 +54,15 @@ export function readPythonModule(
     (isPoetry && settings.get('usePoetry').flag() !== false) ||
     (read('Pipfile') !== undefined && settings.get('usePipenv').flag() !== false);
   // A file that declares nothing is passed over, which leaves Poetry's or Pipenv's.
-  if (prefersOther)
-    return found.length === 0
-      ? { path }
-      : { path, generated: Object.fromEntries(found.map((file) => [file, ''])) };
+  if (prefersOther) return { directory: '.', files: Object.fromEntries(found.map((file) => [file, ''])) };
+  const nearest = found.at(-1) ?? REQUIREMENTS;
+  const directory = posix.dirname(nearest);
   if (read(wanted) === undefined)
     return wanted === REQUIREMENTS || found.length === 0
-      ? { path }
+      ? { directory, files: {} }
       : fileName.refuse(`there is no ${posix.join(path, wanted)}; create it, or remove the setting`);
-  const nearest = found.at(-1) ?? REQUIREMENTS;
-  if (nearest === REQUIREMENTS && wanted === REQUIREMENTS) return { path };
-  return { path, generated: { [nearest]: flattened(reading, posix.join(path, wanted)) } };
+  if (nearest === REQUIREMENTS && wanted === REQUIREMENTS) return { directory, files: {} };
+  return { directory, files: { [nearest]: flattened(reading, posix.join(path, wanted)) } };
 }
 
 /** Returns a requirements file with the files that it includes in place, as the plugin reads it. */

@@ -7,11 +7,12 @@ import { defined, IN_REGISTRY, type Plan, type Unit } from '../plan.ts';
 import type { Reading } from '../reading.ts';
 import type { Section } from '../section.ts';
 import { judge } from '../verdicts.ts';
-import { hasAdapterLayer, readCode } from './code.ts';
+import { checkLayerOverride, hasAdapterLayer, readCode } from './code.ts';
 import { readDotenvPlugin } from './dotenv.ts';
 import { readEvents } from './events.ts';
 import { PLUGIN, webpackVerdict } from './plugin-verdicts.ts';
 import { readResources } from './resources.ts';
+import { rewriterVerdict } from './rewriting-plugins.ts';
 import { readHttpCors, withFallbacks } from './routes.ts';
 import { logicalNameOf, Service } from './service.ts';
 import { serviceVerdicts } from './verdicts.ts';
@@ -29,12 +30,15 @@ export function readServerless(document: Data, reading: Reading): Plan {
   const units = service
     .functions()
     .flatMap(([key, each]) => reading.attempt(() => readFunction(service, key, each, shared)) ?? []);
-  for (const plugin of service.plugins())
-    judge(plugin, plugin.required() === 'serverless-webpack' ? webpackVerdict(custom('webpack')) : PLUGIN);
+  for (const plugin of service.plugins()) {
+    const own = plugin.required() === 'serverless-webpack' ? webpackVerdict(custom('webpack')) : PLUGIN;
+    judge(plugin, rewriterVerdict(service, plugin.required()) ?? own);
+  }
   // `isBundled` reads this switch, but only for some functions.
   if (isMapping(root.get('build').value)) root.get('build').get('esbuild');
   const called = readResources(service, name, withFallbacks(units));
-  judge(root, serviceVerdicts(service, called.judged));
+  const hasPython = units.some(({ planned }) => planned.config.runtime?.startsWith('python'));
+  judge(root, serviceVerdicts(service, called.judged, hasPython));
   return assemble(name, called.units, reading);
 }
 
@@ -52,7 +56,7 @@ function readFunction(
   const condition = [resource.condition, definition.get('condition')].find((each) => each !== undefined);
   if (!service.holds(condition)) {
     for (const each of [definition, ...resource.overrides])
-      each.report(`left out, because ${condition?.text()} is false`);
+      each.leaveOut(`left out, because ${condition?.text()} is false`);
     return undefined;
   }
   const setting = (property: string, own: Section): Section => resource.property(property) ?? own;
@@ -79,6 +83,7 @@ function readFunction(
   const image = readImage(`${key}.image`, definition.get('image'), handler, runtime);
   const readSource = () => {
     const entry = { handler: handler.required().replace(/^\.\//, ''), runtime: runtime.settled() };
+    checkLayerOverride(service, resource.property('Layers'));
     return { code: readCode(service, definition, entry), entry: defined(entry) };
   };
   const { code, entry } = image === undefined ? readSource() : { code: IN_REGISTRY, entry: image };

@@ -1,5 +1,5 @@
 /** What fsched does with each key of serverless.yml, in versions 3 and 4 of the framework. */
-import { EFFECTS } from '../lambda-parts.ts';
+import { EFFECTS, UNSUPPORTED } from '../lambda-parts.ts';
 import {
   all,
   byValue,
@@ -32,6 +32,7 @@ const RESTRICTION = NO_EFFECT;
 const ROLE = listed(EFFECTS.role);
 const NOT_CREATED = listed(EFFECTS.resource);
 const NOT_APPLIED = listed('not applied');
+const NOT_RETRIED = listed('a failed run is not retried');
 const LOGS = listed('the nodes retain the logs; see "fsched logs"');
 const TRACING = unless(
   ({ value }) => value === false,
@@ -41,9 +42,7 @@ const ENCRYPTION = listed(
   "variables are not encrypted with this key; use --secret-env for the cluster's own",
 );
 const ASYNCHRONOUS = listed("asynchronous calls follow fsched's own retry rules, and have no destinations");
-const MOUNT = refused(
-  'fsched mounts no network file systems; remove it, and keep the data in a store that the function calls',
-);
+const MOUNT = refused(UNSUPPORTED.mount);
 const TRANSFORMED = refused('the event of a schedule cannot be transformed; give it as "input"');
 
 const CORS = keys(
@@ -81,7 +80,7 @@ const EVENT = keys({
     schedule: TRANSLATED,
     eventBus: NO_EFFECT,
     pattern: listed(EFFECTS.event),
-    ...all(listed('a failed run is not retried'), 'retryPolicy deadLetterQueueArn'),
+    ...all(NOT_RETRIED, 'retryPolicy deadLetterQueueArn'),
   }),
   rabbitmq: listed(EFFECTS.queue),
   ...all(
@@ -122,12 +121,8 @@ const FUNCTION: Table = {
   ephemeralStorageSize: listed("the nodes' disk limit applies"),
   ...all(NOT_APPLIED, 'snapStart recursiveLoop capacityProvider'),
   fileSystemConfig: MOUNT,
-  durableConfig: refused(
-    "fsched has no durable executions; remove the function, or its use of Lambda's durable SDK",
-  ),
-  tenancy: refused(
-    'instances are not separated by tenant id; remove it, and deploy a function for each tenant',
-  ),
+  durableConfig: refused(UNSUPPORTED.durable),
+  tenancy: refused(UNSUPPORTED.tenancy),
 };
 
 const PROVIDER = keys({
@@ -199,15 +194,22 @@ const OVERRIDES: Readonly<Record<GeneratedKind, Verdict>> = {
     LoggingConfig: LOGS,
     DeadLetterConfig: ASYNCHRONOUS,
     FileSystemConfigs: MOUNT,
+    // code.ts lists these, or refuses them if they could add or replace a local layer.
+    Layers: NO_EFFECT,
     ...all(
       NOT_APPLIED,
-      'Tags EphemeralStorage SnapStart RuntimeManagementConfig CodeSigningConfigArn RecursiveLoop',
+      'Tags EphemeralStorage SnapStart RuntimeManagementConfig CodeSigningConfigArn RecursiveLoop CapacityProviderConfig',
     ),
   }),
   url: override({ AuthType: TRANSLATED, InvokeMode: NO_EFFECT }),
   schedule: override({
     ...all(TRANSLATED, 'State ScheduleExpression'),
-    ...all(NO_EFFECT, 'Name Description GroupName RoleArn'),
+    ...all(NO_EFFECT, 'Name Description GroupName RoleArn KmsKeyArn FlexibleTimeWindow'),
+    ...all(
+      keys({ Id: NO_EFFECT, ...all(NOT_RETRIED, 'RetryPolicy DeadLetterConfig') }, OVERRIDDEN),
+      'Targets Target',
+    ),
+    Tags: NOT_APPLIED,
   }),
   layer: override({ Content: OVERRIDDEN }, NO_EFFECT),
 };
@@ -229,10 +231,12 @@ function resourceVerdicts(generated: Service['generatedIds'], judged: readonly s
 /**
  * Returns the table for a service. A plugin's settings count only if the service uses that plugin.
  * @param judged the ids of the resources that have had the verdicts of plain CloudFormation
+ * @param hasPython whether a Python function is deployed from its code
  */
 export function serviceVerdicts(
   service: Pick<Service, 'uses' | 'installsRequirements' | 'generatedIds'>,
   judged: readonly string[] = [],
+  hasPython = true,
 ): Verdict {
   const when = (isUsed: boolean, table: Table): Table => (isUsed ? table : {});
   const esbuild = service.uses('serverless-esbuild');
@@ -254,7 +258,7 @@ export function serviceVerdicts(
     build: keys({ esbuild: ESBUILD }),
     custom: keys(
       {
-        ...when(service.installsRequirements, { pythonRequirements: PYTHON_REQUIREMENTS }),
+        ...when(service.installsRequirements && hasPython, { pythonRequirements: PYTHON_REQUIREMENTS }),
         ...when(esbuild, { esbuild: ESBUILD }),
         ...when(service.uses('serverless-dotenv-plugin'), { dotenv: DOTENV }),
         ...when(service.uses('serverless-bundle'), { bundle: BUNDLE }),

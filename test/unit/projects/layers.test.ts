@@ -231,4 +231,7 @@ test('extensions are listed, and a layer that is missing, damaged or cannot be b
   await assert.rejects(inspect(layer('a.txt')), /L: a.txt is neither/);
   await assert.rejects(inspect(layer('bad.zip')), /L: .*archive/);
   await assert.rejects(inspect(layer('two', 'dotnet8')), /L: the BuildMethod dotnet8/);
+  for (const method of ['rust-cargolambda', 'go1.x'])
+    assert.match(JSON.stringify(await inspect(layer('two', method))), /L\.Metadata\.BuildMethod/);
+  assert.deepEqual(await inspect(layer('two', 'provided.al2')), await inspect(layer('two', 'makefile')));
 });

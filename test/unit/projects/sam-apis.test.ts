@@ -74,7 +74,7 @@ test('a SAM event for a plain API adds no route of its own', () => {
   assert.deepEqual(routesOf(text), ['GET /items/{id} shop-fn public 1.0']);
 });
 
-test('two APIs cannot have the same route, or different values of a stage variable', () => {
+test('two APIs cannot have the same route, and a stage variable with different values is left out', () => {
   const second = (Path: string, Variables: object = {}) =>
     template({
       Fn: samFunction({ Events: { A: event(), B: event({ RestApiId: ref('Other'), Path }) } }),
@@ -82,7 +82,9 @@ test('two APIs cannot have the same route, or different values of a stage variab
       Other: resource('Serverless::Api', { Variables }),
     });
   assert.throws(() => planOf(second('/a')), refusal(/Api also has the route GET \/a/));
-  assert.throws(() => planOf(second('/b', { a: '2' })), refusal(/stage variable a/));
+  const differing = second('/b', { a: '2', b: '3' });
+  assert.deepEqual(planOf(differing).http?.stageVariables, { b: '3' });
+  assert.deepEqual(listedIn(differing), ['Api (stage variable a)', 'Other (stage variable a)']);
   assert.deepEqual(planOf(second('/b', { a: '1', b: '2' })).http?.stageVariables, { a: '1', b: '2' });
   const events = { A: { Type: 'Api', Properties: { Path: '/items/{key}', Method: 'get' } } };
   const beside = rest({ Fn: samFunction({ Events: events }), Get: method() });

@@ -50,7 +50,6 @@ test("a function's patterns count only if it is packaged individually, and unuse
   assert.deepEqual(await withOwn('exclude: [b.py], individually: true', 'package: {artifact: x.zip}'), [
     'a.py',
   ]);
-  await assert.rejects(packed({ patterns: ['../shared/**'] }), refusal(/\.\.\/shared.*serverless package/));
 });
 
 test("a bundler's exclusions do not apply to the sources", async () => {

@@ -78,7 +78,6 @@ test('changes to a generated URL or schedule are honoured, and others are refuse
   assert.equal(planWith('FnLambdaFunctionUrl: {Condition: Live}').functions[0]?.config.url, undefined);
   for (const extension of [
     'FnLambdaFunction: {Properties: {Code: {ZipFile: x}}}',
-    'FnLambdaFunction: {Properties: {Layers: [arn]}}',
     'FnEventsRuleSchedule1: {Properties: {Targets: [{Input: "1"}]}}',
     'Shopdevfnrule2EventBridgeRule: {Condition: Live}',
   ])
@@ -117,13 +116,13 @@ test("a plugin's setting that changes code or packages is refused, but only if t
     ['serverless-esbuild', 'esbuild: {banner: {js: "globalThis.a = 1"}}', 'banner'],
     ['serverless-esbuild', 'esbuild: {plugins: plugins.js}', 'plugins'],
     ['serverless-python-requirements', 'pythonRequirements: {vendor: ./lib}', 'vendor'],
-    ['serverless-python-requirements', 'pythonRequirements: {pipCmdExtraArgs: [--no-deps]}', 'pipCmd'],
+    ['serverless-python-requirements', 'pythonRequirements: {pipCmdExtraArgs: [-r more.txt]}', 'pipCmd'],
     ['serverless-dotenv-plugin', 'dotenv: {dotenvParser: parse.js}', 'dotenvParser'],
     ['serverless-webpack', '', 'alias'],
     ['serverless-bundle', 'bundle: {aliases: [a: b]}', 'aliases'],
-    ['serverless-plugin-ifelse', '', 'ifelse'],
+    ['serverless-plugin-ifelse', 'serverlessIfElse: [{If: a, Exclude: [functions.fn]}]', 'ifelse'],
   ]) {
-    const text = serverless([], [], `custom: {${custom}}`);
+    const text = serverless([], ['runtime: python3.13'], `custom: {${custom}}`);
     assert.deepEqual(listedIn(text, { files }), []);
     assert.throws(
       () => planOf(`${text}\nplugins: [${plugin}]`, { files }),
@@ -153,7 +152,6 @@ custom:
   assert.deepEqual(listedIn(serverless([], [], rest), { files }), [
     'custom.esbuild.banner',
     'custom.esbuild.plugins',
-    'custom.pythonRequirements.pipCmdExtraArgs',
     'plugins[0]',
     'plugins[1]',
   ]);
@@ -282,8 +280,4 @@ test('a REST API whose default endpoint is disabled is not public', () => {
     const plan = planOf(serverless(['events: [http: GET /a]'], [`apiGateway: ${api}`]));
     assert.equal(plan.http?.routes[0]?.access, 'token');
   }
-});
-
-test('a Go program that has not been compiled is named', () => {
-  assert.throws(() => planOf(serverless(['runtime: go1.x'])), refusal(/no program app\.handler; compile/));
 });

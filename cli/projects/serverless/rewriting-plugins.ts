@@ -1,0 +1,79 @@
+/** Plugins that rewrite the service while it is packaged. Each is refused if its settings can change a function. */
+import type { Section } from '../section.ts';
+import { hasValue, refused, type Verdict } from '../verdicts.ts';
+import { PLUGIN, unless } from './plugin-verdicts.ts';
+import { PACKAGE_FIRST } from './script.ts';
+import type { Service } from './service.ts';
+
+interface Rewriter {
+  readonly change: string;
+  readonly isIdle: (service: Service) => boolean;
+}
+
+const custom = ({ root }: Service, key: string): Section => root.get('custom').get(key);
+
+const REWRITERS: Readonly<Record<string, Rewriter>> = {
+  'serverless-plugin-ifelse': {
+    change: 'changes settings',
+    isIdle: (service) =>
+      custom(service, 'serverlessIfElse')
+        .items()
+        .flatMap(changedPaths)
+        .every((path) => UNAPPLIED_SETTING.test(path)),
+  },
+  'serverless-plugin-conditional-functions': {
+    change: 'removes functions',
+    isIdle: (service) =>
+      service.functions().every(([, each]) => !each.get('enabled').isSet || truthOf(each.get('enabled'))),
+  },
+  'serverless-import-config-plugin': {
+    change: 'adds settings from other files',
+    isIdle: (service) => !hasValue(custom(service, 'import')),
+  },
+  'serverless-env-generator': {
+    change: 'generates variables',
+    isIdle: (service) => !hasValue(custom(service, 'envFiles')),
+  },
+  'serverless-package-external': {
+    change: 'adds code from other directories',
+    isIdle: (service) => !hasValue(custom(service, 'packageExternal')),
+  },
+  'serverless-plugin-chrome': { change: 'wraps the handlers', isIdle: () => false },
+};
+
+export function rewriterVerdict(service: Service, name: string): Verdict | undefined {
+  const rewriter = Object.hasOwn(REWRITERS, name) ? REWRITERS[name] : undefined;
+  if (rewriter === undefined) return undefined;
+  const refusal = refused(`${name} ${rewriter.change}, and fsched runs no plugins; ${PACKAGE_FIRST}`);
+  return unless(() => rewriter.isIdle(service), refusal, PLUGIN);
+}
+
+/** Settings that fsched does not apply, whatever their value. */
+const UNAPPLIED_SETTING =
+  /^(?:provider|functions\.[^.]+)\.(?:profile|role|iam\w*|vpc|tracing|tags|stackTags|logs|logRetentionInDays|deploymentBucket|description)(?:\.|$)/;
+
+/** The paths that a rule of serverless-plugin-ifelse may set or remove. */
+function changedPaths(rule: Section): string[] {
+  const branch = (prefix: string): string[] => [
+    ...rule.get(`${prefix}Set`).keys(),
+    ...(rule.get(`${prefix}Exclude`).texts() ?? []),
+  ];
+  const holds = truthOf(rule.get('If'));
+  return [
+    ...(holds === false ? [] : branch('')),
+    ...(holds === true ? [] : branch('Else')),
+    ...rule
+      .get('ExcludeIf')
+      .entries()
+      .flatMap(([path, condition]) => (truthOf(condition) === false ? [] : path)),
+  ];
+}
+
+/** These plugins evaluate JavaScript. Returns undefined for anything but a boolean or a comparison of two strings. */
+function truthOf(condition: Section): boolean | undefined {
+  const text = condition.settled()?.trim() ?? '';
+  if (text === 'true' || text === 'false') return text === 'true';
+  const [, , left, operator, , right] =
+    /^(["'])([^"'\\]*)\1\s*([=!])==?\s*(["'])([^"'\\]*)\4$/.exec(text) ?? [];
+  return operator === undefined ? undefined : (left === right) === (operator === '=');
+}

@@ -1,0 +1,236 @@
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { gunzipSync } from 'node:zlib';
+import { EXIT } from '../../../cli/exit-codes.ts';
+import { answersOf, flagFor } from '../../../cli/projects/questions.ts';
+import { deployed } from './fake-cluster.ts';
+import { directoryWith } from './on-disk.ts';
+import { sam, samWith } from './read.ts';
+
+const SHOP = {
+  'template.yaml': `Parameters: {Password: {NoEcho: true, Default: hunter2}}
+Globals: {Function: {Runtime: python3.13, Handler: app.handler, CodeUri: src}}
+Resources:
+  A:
+    Type: AWS::Serverless::Function
+    Properties:
+      AutoPublishAlias: live
+      Tracing: Active
+      Timeout: 9
+      Environment: {Variables: {PLAIN: a, PASSWORD: !Ref Password}}
+      Events:
+        Get: {Type: HttpApi, Properties: {Path: /a, Method: get}}
+        Tick: {Type: Schedule, Properties: {Schedule: rate(1 day), Enabled: false}}
+  B: {Type: AWS::Serverless::Function}
+  C: {Type: AWS::Serverless::Function, Properties: {InlineCode: pass}}`,
+  'src/app.py': '',
+};
+const PLAN = '/deployments/plan';
+
+test('a deploy uploads each bundle once, plans every function, and then sends one request', async () => {
+  const { steps, project, stdout, stderr, error } = await deployed(SHOP);
+  assert.equal(error, undefined);
+  assert.deepEqual(steps, ['/files', '/files', PLAN, PLAN, PLAN, 'start', '/projects/shop']);
+  assert.deepEqual(
+    project?.functions.map((each) => [each.name, each.sha256, each.alias, each.secret_environment]),
+    [
+      ['shop-a', '0', 'live', { PASSWORD: 'hunter2' }],
+      ['shop-b', '0', undefined, {}],
+      ['shop-c', '1', undefined, {}],
+    ],
+  );
+  assert.deepEqual(
+    [project?.http?.routes[0]?.function_name, project?.schedules?.[0]?.function_name],
+    ['shop-a@live', 'shop-a@live'],
+  );
+  assert.equal(stdout, 'shop-a@7\nshop-b@7\nshop-c@7\n');
+  for (const fact of [
+    'A.Tracing',
+    '2 bundles',
+    'of-function',
+    'of-project',
+    'shop-a-tick',
+    'http://shop.localhost',
+  ])
+    assert.ok(stderr.includes(fact), fact);
+});
+
+test('a project without findings, schedules or routes reports none, and --json prints only the result', async () => {
+  const plain = await deployed({ 'template.yaml': sam([]), 'app.py': '' });
+  assert.equal(plain.error, undefined);
+  assert.doesNotMatch(plain.stderr, /equivalent|schedules|route/);
+  const { stdout, stderr } = await deployed(SHOP, { flags: { json: true } });
+  assert.deepEqual([JSON.parse(stdout).unsupported[0].path, stderr], ['A.Tracing', '']);
+});
+
+test("the command line's settings override the file for every function", async () => {
+  const fields = {
+    time_limit_seconds: 2,
+    environment: { NEW: 'b' },
+    secret_environment: { PLAIN: 'sealed' },
+    verify: false,
+  };
+  const { project } = await deployed(SHOP, { fields });
+  const [first] = project?.functions ?? [];
+  assert.deepEqual(
+    [first?.time_limit_seconds, first?.environment, first?.secret_environment, project?.verify],
+    [2, { NEW: 'b' }, { PASSWORD: 'hunter2', PLAIN: 'sealed' }, false],
+  );
+});
+
+test('a dry run sends nothing, and shows each function with its own events but no secret', async () => {
+  const { steps, stdout } = await deployed(SHOP, { flags: { dryRun: true } });
+  assert.deepEqual(steps, []);
+  const [, a = '', b = '', c = '', findings = ''] = stdout.split('\n\n');
+  for (const fact of [
+    /code +src/,
+    /alias +live/,
+    /handler +app\.handler/,
+    /seconds +9/,
+    /PLAIN=a/,
+    /PASSWORD/,
+    /GET \/a \(public, payload 2\.0\)/,
+    /shop-a-tick.*UTC, paused/,
+  ])
+    assert.match(a, fact);
+  assert.doesNotMatch(b, /route|schedule|built/);
+  assert.match(c, /code +inline/);
+  assert.match(findings, /A\.Tracing\n.*X-Ray/);
+  const json = (await deployed(SHOP, { flags: { dryRun: true, json: true } })).stdout;
+  assert.deepEqual(
+    JSON.parse(json).functions.map((each: Record<string, unknown>) => [each.path, each.secret_environment]),
+    [
+      ['src', ['PASSWORD']],
+      ['src', []],
+      [null, []],
+    ],
+  );
+  assert.doesNotMatch(stdout + json, /hunter2/);
+  const built = { 'template.yaml': sam([], '    Metadata: {BuildMethod: makefile}'), Makefile: '' };
+  assert.match(
+    (await deployed(built, { flags: { dryRun: true } })).stdout,
+    /make build-Fn\n(?!.*equivalent)/s,
+  );
+  assert.equal(
+    JSON.parse((await deployed(built, { flags: { dryRun: true, json: true } })).stdout).functions[0]
+      .built_with,
+    'make build-Fn',
+  );
+});
+
+test('a missing value or missing code stops the deploy before any request', async () => {
+  const files = {
+    'template.yaml': samWith(['A: !Ref Table'], '  Table: {Type: AWS::DynamoDB::Table}'),
+    'app.py': '',
+  };
+  for (const dryRun of [{}, { dryRun: true as const }]) {
+    const { steps, error, stderr } = await deployed(files, { flags: { json: true, ...dryRun } });
+    assert.deepEqual([steps, error?.exitCode], [[], EXIT.USAGE]);
+    assert.match(stderr, /--param Table=VALUE/);
+  }
+  const { project } = await deployed(files, { flags: { param: ['Table=a=b'] } });
+  assert.deepEqual(project?.functions[0]?.environment, { A: 'a=b' });
+  const missing = async (path: string) => {
+    const { steps, error } = await deployed({
+      'template.yaml': sam([`CodeUri: ${path}`]),
+      'mySrc/app.py': '',
+    });
+    assert.deepEqual([steps, error?.exitCode], [[], EXIT.USAGE]);
+    return error?.message ?? '';
+  };
+  assert.match(await missing('MySrc'), /write mySrc$/);
+  assert.match(await missing('none/src'), /build it first/);
+});
+
+test('a refused plan names its function, and a dropped setting is reported', async () => {
+  const refused = await deployed(SHOP, { plan: [400, { code: 'BAD_REQUEST', error: 'no', message: 'no' }] });
+  assert.match(refused.error?.message ?? '', /shop-a/);
+  assert.equal(refused.steps.at(-1), PLAN);
+  const dropping = await deployed(SHOP, {
+    flags: { yes: true },
+    plan: [200, { name: 'f', replaces: 1, dropped: ['variable OLD'] }],
+  });
+  assert.match(dropping.stderr, /variable OLD/);
+});
+
+test('an image is sent by its name, and an image archive is uploaded', async () => {
+  const image = (id: string) =>
+    `  ${id}: {Type: AWS::Serverless::Function, Properties: {PackageType: Image}}`;
+  const files = {
+    'template.yaml': ['Resources:', ...['A', 'B', 'C'].map(image)].join('\n'),
+    'out/app.tar': 'layers',
+  };
+  const given = (...images: string[]) => ({
+    flags: { param: images.map((each, index) => `${'ABC'[index]}.ImageUri=${each}`) },
+  });
+  const { project, uploads } = await deployed(
+    files,
+    given('./out/app.tar', 'host.example/b', './out/app.tar'),
+  );
+  assert.deepEqual(uploads.map(String), ['layers']);
+  assert.deepEqual(
+    project?.functions.map(({ image, sha256 }) => [image, sha256]),
+    [
+      ['./app.tar', '0'],
+      ['host.example/b', undefined],
+      ['./app.tar', '0'],
+    ],
+  );
+  const { steps, error } = await deployed(files, given('./none.tar', 'host.example/b', 'host.example/c'));
+  assert.deepEqual([steps, error?.exitCode], [[], EXIT.USAGE]);
+});
+
+test('below feature level 5, layers are copied into the code and nothing is built', async () => {
+  const layer = '  L: {Type: AWS::Serverless::LayerVersion, Properties: {ContentUri: l}}';
+  const files = {
+    'template.yaml': sam(['CodeUri: src', 'Layers: [!Ref L]'], layer),
+    'src/app.py': '',
+    'l/python/m.py': '',
+  };
+  for (const level of [4, 5]) {
+    const { uploads, stderr } = await deployed(files, { level });
+    const hasLayer = gunzipSync(uploads[0] ?? '').includes('python/m.py');
+    assert.deepEqual([hasLayer, stderr.includes('upgraded')], [level === 5, level === 4]);
+  }
+  const unbuilt = { 'template.yaml': sam(['CodeUri: target/a.jar']), 'pom.xml': '' };
+  assert.match((await deployed(unbuilt, { level: 4 })).error?.message ?? '', /target\/a\.jar.*upgrade/);
+  assert.match((await deployed(unbuilt)).project?.functions[0]?.build ?? '', /mvn/);
+  const shown = await deployed(files, { flags: { dryRun: true } });
+  assert.match(shown.stdout, /layer +l\n/);
+});
+
+test('answers come from flags, and a secret from a file without its final line break', async () => {
+  using directory = directoryWith({ secret: 'a b\r\n', empty: '\n' });
+  const secretParam = (name: string) => ({ secretParam: [`S=${join(directory.path, name)}`] });
+  assert.deepEqual(Object.fromEntries(await answersOf({ param: ['P='], ...secretParam('secret') })), {
+    P: { value: '', secret: false },
+    S: { value: 'a b', secret: true },
+  });
+  for (const flags of [{ param: ['P'] }, { param: ['=v'] }, secretParam('empty'), secretParam('none')])
+    await assert.rejects(answersOf(flags), { exitCode: EXIT.USAGE });
+  assert.match(
+    flagFor({ key: "file(a's)", about: '', secret: true }),
+    /^--secret-param 'file\(a'\\''s\)=FILE' /,
+  );
+});
+
+test('a project file that is too large, invalid or without functions is refused', async () => {
+  const custom = `Resources:
+  Fn: {Type: AWS::Lambda::Function, Properties: {}}
+  Seed: {Type: Custom::Seed, Properties: {ServiceToken: !GetAtt Fn.Arn}}`;
+  for (const [files, message] of [
+    [{ 'a.yaml': '' }, /is empty|neither/],
+    [{ 'a.yaml': `#${' '.repeat(2 ** 20)}` }, /cannot read.*1 MiB/],
+    [{ 'a.yaml': 'functions: {}' }, /neither/],
+    [{ 'a.json': '{}' }, /neither/],
+    [{ 'a.json': '{"functions": {}}' }, /no functions to deploy$/],
+    [{ 'a.yaml': custom }, /no functions to deploy; Fn .*CloudFormation/],
+    [{ 'a.yaml': sam([]).replace('python3.13', 'cobol') }, /no runtime cobol/],
+    [{ 'a.yaml': sam(['Timeout: 3s']) }, /Timeout/],
+  ] as const) {
+    const { error, steps } = await deployed(files);
+    assert.deepEqual([error?.exitCode, steps], [EXIT.USAGE, []]);
+    assert.match(error?.message ?? '', message);
+  }
+});
