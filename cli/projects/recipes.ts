@@ -104,8 +104,10 @@ export const bootstrapRecipe = (path: string, program: string, patterns: readonl
  */
 export function goMakeRecipe(program: string, tree: ProjectTree): Recipe | null {
   const [, commands = ''] = /^build\s*:.*\n((?:\t.*\n?)+)/m.exec(tree.text('Makefile') ?? '') ?? [];
-  const outputs = Array.from(commands.matchAll(/\bgo build\b.*\s-o\s+(\S+)/g), ([, path = '']) => join(path));
-  if (!outputs.includes(join(program)) || !tree.has('go.mod')) return null;
+  const compiles = ([, directory = '.', output = '']: RegExpExecArray): boolean =>
+    join(directory, output) === join(program) &&
+    ancestorsOf(directory).some((each) => tree.has(join(each, 'go.mod')));
+  if (!commands.matchAll(/^\t(?:cd (\S+) &&)?.*\bgo build\b.*\s-o\s+(\S+)/gm).some(compiles)) return null;
   const recipe = bootstrapRecipe('.', program, []);
   return { ...recipe, title: 'make build', tools: ['make', 'go'], script: `make build\n${recipe.script}` };
 }

@@ -100,19 +100,21 @@ test('every key that version 4 adds has a verdict', () => {
   );
 });
 
-async function compare({ service, files, flags = {}, environment = {}, fails }: Case): Promise<void> {
+async function compare(given: Case): Promise<void> {
+  const { service, files, directory: home = '.', flags = {}, environment = {}, fails } = given;
   const text = stringify(service, { aliasDuplicateObjects: false });
-  using directory = directoryWith({ ...files, 'serverless.yml': text });
-  const planned = await plannedView(directory.path, flags, environment);
-  const packaging = framework.package(directory.path, flags, environment);
+  using top = directoryWith({ ...files, [join(home, 'serverless.yml')]: text });
+  const directory = join(top.path, home);
+  const planned = await plannedView(directory, flags, environment);
+  const packaging = framework.package(directory, flags, environment);
   if (fails !== undefined) return await assert.rejects(packaging, { stdout: fails });
   await packaging;
-  const expected = await packagedView(directory.path);
+  const expected = await packagedView(directory);
   const context = `${JSON.stringify({ flags, environment })}\n${text}`;
   assert.deepEqual(planned, expected, context);
 
   // The packaged output deploys too. Its archives hold the installed packages instead of their requirements.
-  const output = join(directory.path, '.serverless');
+  const output = join(directory, '.serverless');
   const repacked = await plannedView(output, {}, {}, 'cloudformation-template-update-stack.json');
   for (const { functions } of [repacked, expected])
     for (const each of Object.values<Json>(functions)) each.requirements = undefined;

@@ -27,9 +27,8 @@ export function readCode(service: Service, definition: Section, entry: Entry): C
   if (artifact !== undefined) return { type: 'path', path: artifact, layers, patterns: [] };
   checkGeneratedHandler(service, definition, entry);
   const { reading } = definition;
-  if ((reading.inputs.runtime ?? entry.runtime) === 'go1.x' && !reading.inputs.has(entry.handler))
-    if (goMakeRecipe(entry.handler, treeOf(reading.inputs)) === null)
-      definition.get('handler').refuse(missingProgram(entry.handler, reading.inputs.has('go.mod')));
+  if ((reading.inputs.runtime ?? entry.runtime) === 'go1.x')
+    requireProgram(definition.get('handler'), entry.handler);
   const bundled = isBundled(service, definition, entry);
   const layerPaths = service.root
     .get('layers')
@@ -44,9 +43,12 @@ export function readCode(service: Service, definition: Section, entry: Entry): C
   return { type: 'path', ...source, layers, patterns };
 }
 
-function missingProgram(handler: string, hasModule: boolean): string {
-  const module = hasModule ? '' : '"go mod init app && go mod tidy", then ';
-  return `there is no program ${handler}; compile it for Linux: run ${module}"GOOS=linux CGO_ENABLED=0 go build -o ${handler} FILE.go"`;
+function requireProgram(handler: Section, path: string): void {
+  const tree = treeOf(handler.reading.inputs);
+  if (!tree.has(path) && goMakeRecipe(path, tree) === null)
+    handler.refuse(
+      `there is no program ${path}; compile it with "GOOS=linux CGO_ENABLED=0 go build -o ${path} FILE.go", after "go mod init IMPORT_PATH && go mod tidy" if the sources are in no module`,
+    );
 }
 
 /**

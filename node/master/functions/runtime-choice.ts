@@ -94,7 +94,7 @@ export function checkOffered(
       code: 'UNPROCESSABLE',
       message: `${subject}, and no version meets them all; ${has}, so change one of them, for example with --runtime`,
     });
-  const other = offered.length === 0 ? '' : ', or ask for a version that they have';
+  const other = offered.length === 0 ? '' : ', or ask for a version that they have with --runtime';
   return fail({
     code: 'UNPROCESSABLE',
     message: `${subject}, but ${has}; install it on a node (${installAdvice(lowest)})${other}`,

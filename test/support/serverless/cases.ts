@@ -7,6 +7,8 @@ import type { Flags, Json } from './framework.ts';
 export interface Case {
   readonly service: Json;
   readonly files: Files;
+  /** The service's directory among `files`. @default '.'. */
+  readonly directory?: string;
   readonly flags?: Flags;
   readonly environment?: Readonly<Record<string, string>>;
   /** The framework's error, for a service that only fsched accepts. */
@@ -83,6 +85,22 @@ export const CASES: Readonly<Record<string, Case>> = {
   'a pattern includes .env': plain(
     { useDotenv: true, package: { patterns: ['!**', 'app.py', '.env', 'serverless.yml'] } },
     STAGED,
+  ),
+  'patterns that reach outside the service': plain(
+    {
+      package: {
+        patterns: [
+          '../../*.py',
+          '../../tests/**',
+          '!../../tests/data/**',
+          '../*.md',
+          '!**/c.py',
+          '../none/**',
+        ],
+      },
+    },
+    { 'billing/api/own.py': '' },
+    { directory: 'billing/api' },
   ),
   'patterns that name directories': plain({
     package: {

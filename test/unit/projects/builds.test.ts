@@ -4,8 +4,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { buildSettingOf, bundleCode } from '../../../cli/projects/bundles.ts';
+import { layerBuildOf } from '../../../cli/projects/layer-builds.ts';
 import type { Plan } from '../../../cli/projects/plan.ts';
-import { projectTree } from '../../../cli/projects/project-tree.ts';
+import { projectTree, treeOf } from '../../../cli/projects/project-tree.ts';
+import { gradleRecipe, mavenRecipe } from '../../../cli/projects/recipes.ts';
 import { unpack } from '../../../cli/projects/staging.ts';
 import { directoryWith } from '../../builders/directories.ts';
 import { planOf, read, refusal, serverless } from './read.ts';
@@ -167,4 +169,52 @@ test('a Makefile runs in the directories that Metadata names, and only its artif
   assert.deepEqual(readdirSync(tree).sort(), ['.made', 'fsched.json']);
   assert.equal(readFileSync(join(tree, '.made'), 'utf8'), 'here top');
   assert.equal(buildSettingOf(code, project, { isOldCluster: true }), undefined);
+});
+
+test('a Java build collects classes for a function, jars for a layer, or the named artifact', () => {
+  const tree = treeOf({
+    has: (path) => path === 'pom.xml',
+    isElf: () => false,
+    read: (path) => (path === 'pom.xml' ? Buffer.from('<module>a</module>') : null),
+  });
+  const signs = [/target\/classes|sourceSets/, /java\/lib/, /cp "\$artifact"/, /jar" xf/];
+  const products = ['function', 'layer', { artifact: 'a/out/x.jar' }, { artifact: 'a/out/x.zip' }] as const;
+  for (const recipe of [mavenRecipe, gradleRecipe])
+    assert.deepEqual(
+      products.map((product) =>
+        signs.flatMap((sign, index) => (sign.test(recipe('a', product, tree).script) ? index : [])),
+      ),
+      [[0], [1], [2], [3]],
+    );
+  assert.match(mavenRecipe('a', 'function', tree).script, / install -pl a -am$/m);
+  assert.match(mavenRecipe('b', 'function', tree).script, / install$/m);
+  const gradle = (...files: string[]) =>
+    gradleRecipe('a/b', 'function', { ...tree, has: (path) => files.includes(path) });
+  assert.deepEqual(
+    [gradle().root, gradle('a/settings.gradle').root, gradle('gradlew').root],
+    ['a/b', 'a', '.'],
+  );
+  assert.deepEqual(
+    [gradle(), gradle('gradlew')].map(({ script }) => script.includes('../../gradlew')),
+    [false, true],
+  );
+});
+
+test("a layer's BuildMethod selects its recipe only if the layer has that tool's manifest", () => {
+  const titleOf = (method: string, file: string, path = 'l') => {
+    const tree = {
+      has: (each: string) => each === `l/${file}`,
+      isElf: () => false,
+      text: (each: string) => (each === `l/${file}` ? 'a' : null),
+    };
+    return layerBuildOf({ path, origin: 'L', build: { logicalId: 'L', method } }, tree).recipe?.title;
+  };
+  for (const [method, file, title] of [
+    ['java21', 'pom.xml', 'mvn install'],
+    ['python3.13', 'requirements.txt', 'pip install'],
+    ['nodejs22.x', 'nodejs/package.json', 'npm install'],
+    ['provided.al2', 'Makefile', 'make build-L'],
+  ] as const)
+    assert.deepEqual([titleOf(method, file), titleOf(method, 'other')], [title, undefined]);
+  assert.equal(titleOf('dotnet8', 'other', 'l.zip'), undefined);
 });

@@ -235,3 +235,26 @@ test('extensions are listed, and a layer that is missing, damaged or cannot be b
     assert.match(JSON.stringify(await inspect(layer('two', method))), /L\.Metadata\.BuildMethod/);
   assert.deepEqual(await inspect(layer('two', 'provided.al2')), await inspect(layer('two', 'makefile')));
 });
+
+test('below feature level 5, requirements that cannot be merged are refused', async (t) => {
+  const merged = (files: Record<string, string>, method: string) =>
+    bundled(t, directoryWith(t, { 'src/app.py': '', ...files }), 'src', [layer('l', method)], {
+      isOldCluster: true,
+    });
+  const python = { 'l/requirements.txt': 'a', 'src/pyproject.toml': 'dependencies = []' };
+  await assert.rejects(merged(python, 'python3.13'), /pyproject\.toml/);
+  for (const own of [{ 'src/requirements.txt': '' }, { 'src/pyproject.toml': '' }])
+    assert.equal((await merged({ ...python, ...own }, 'python3.13'))['requirements.txt'], '-r .layer-0.txt');
+  await assert.rejects(
+    merged({ 'l/package.json': '{"dependencies": {"a": "file:../a"}}' }, 'nodejs22.x'),
+    /local package a/,
+  );
+  await assert.rejects(merged({ 'l/package.json': '{' }, 'nodejs22.x'), /package\.json/);
+  for (const method of ['python3.13', 'nodejs22.x'])
+    assert.deepEqual(
+      Object.keys(await merged({ 'l/notes': '' }, method)).filter((path) =>
+        /requirements|package/.test(path),
+      ),
+      [],
+    );
+});

@@ -215,9 +215,9 @@ test("a missing Go program is built by the Makefile's target build, if that comp
   const { code, config } = planOf(text, { files: { Makefile, 'go.mod': '' } }).functions[0] ?? assert.fail();
   assert.equal(config.runtime, 'provided.al2023');
   assert.match(code.type === 'path' ? (code.recipe?.script ?? '') : '', /^make build\n.*bin\/a.*bootstrap/s);
-  assert.throws(() => planOf(text, { files: { Makefile } }), refusal(/go mod init.*go build -o bin\/a/));
-  assert.throws(
-    () => planOf(text.replace('bin/a', 'bin/b'), { files: { Makefile, 'go.mod': '' } }),
-    refusal(/^(?!.*go mod init).*go build -o bin\/b/),
-  );
+  const nested = 'build:\n\tcd src && go build -o ../bin/a a.go && cd ..';
+  assert.equal(outcomeOf(text, { Makefile: nested, 'src/go.mod': '' }), '');
+  assert.equal(outcomeOf(text, { 'bin/a': '' }), '');
+  assert.throws(() => planOf(text, { files: { Makefile } }), refusal(/go build -o bin\/a/));
+  assert.equal(outcomeOf(text.replace('bin/a', 'bin/b'), { Makefile, 'go.mod': '' }), 'refused');
 });

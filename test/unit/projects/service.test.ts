@@ -68,7 +68,13 @@ function setUp(level = 4) {
       prepare: async (request) => {
         assert.ok('config' in request);
         const { name = '' } = request.config;
-        const task = { ...handlerTask(name), id: `${name}-${request.fileName}` };
+        const { deployment, ...program } = { ...handlerTask(name), id: `${name}-${request.fileName}` };
+        const { url } = request.config;
+        const task = {
+          ...program,
+          ...(program.id !== 'a-program' && { deployment }),
+          ...(url && { settings: { url } }),
+        };
         if (task.id === 'b-broken') return fail({ code: 'UNPROCESSABLE', message: 'it fails to load' });
         const dispose = async () => void disposed.push(task.id);
         return succeed({
@@ -232,4 +238,31 @@ test('a route set of its own also needs feature level 5 for stage variables', as
     return (await routes.put({ ...OWNER, routes: [ROUTE], stageVariables: { a: 'b' } })).ok;
   };
   assert.deepEqual([await putAt(4), await putAt(5)], [false, true]);
+});
+
+test('a project cannot route to a plain program, or take over a route set that was made by hand', async () => {
+  const { service, apply } = setUp();
+  const outcomeOf = async (request: ProjectRequest) => {
+    const answer = await service.deploy(request);
+    return answer.ok ? 'ok' : answer.error.code;
+  };
+  const other = { ...ROUTE, path: '/b', functionName: 'b' };
+  assert.equal(await outcomeOf(requestOf('program', { http: { routes: [other, ROUTE] } })), 'BAD_REQUEST');
+  assert.equal(await outcomeOf(requestOf('1', { http: null })), 'ok');
+  apply({ type: 'routes-put', routeSet: aRouteSet({ ...OWNER, routes: [{ ...ROUTE, functionName: 'b' }] }) });
+  assert.equal(await outcomeOf(requestOf('1')), 'CONFLICT');
+  assert.equal(await outcomeOf(requestOf('program', { http: null })), 'ok');
+});
+
+test('a function that leaves a project is named in a warning, with its URL if it has one', async () => {
+  const { service } = setUp();
+  const [a, b] = requestOf('1').functions;
+  assert.ok(a && b);
+  await service.deploy(requestOf('1', { functions: [a, b, { ...b, name: 'c', config: { url: 'public' } }] }));
+  const answer = await service.deploy(requestOf('1', { functions: [a], schedules: [] }));
+  assert.deepEqual(answer.ok && answer.value.warnings.map((text) => [text[0], text.includes('public')]), [
+    ['b', false],
+    ['c', true],
+  ]);
+  assert.deepEqual([(await service.delete(OWNER)).ok, (await service.delete(OWNER)).ok], [true, false]);
 });
