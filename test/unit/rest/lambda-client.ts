@@ -1,8 +1,8 @@
-/** A REST server with a fake backend, and a client that signs its requests as the AWS documentation describes. */
-import { createHmac, hash } from 'node:crypto';
+/** A REST server with a fake backend, and a client that signs its requests. */
 import { systemClock } from '../../../node/os/adapters.ts';
 import type { Principal } from '../../../node/rest/principal.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
+import { signedHeaders } from '../../support/lambda/sign.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { type Reply, startRest } from './harness.ts';
 
@@ -13,6 +13,8 @@ export const SIGNER: Principal = {
   trusted: false,
   tenant: null,
 };
+
+const NOW_MS = Date.parse('2025-01-31T12:00:00Z');
 
 type Headers = Record<string, string>;
 
@@ -26,28 +28,14 @@ export function sign(
   more: Headers = {},
   service = 'lambda',
 ): Headers {
-  const [time, scope] = ['20250131T120000Z', `20250131/eu-west-1/${service}/aws4_request`];
-  const headers: Headers = { host: 'localhost', 'x-amz-date': time, ...more };
-  const names = Object.keys(headers).sort();
-  const [path = '', query = ''] = url.split('?');
-  const canonical = [
-    ...[method, path.split('/').map(encodeURIComponent).join('/'), query.split('&').sort().join('&')],
-    ...names.map((name) => `${name}:${headers[name]}`),
-    ...['', names.join(';'), hash('sha256', body)],
-  ].join('\n');
-  let key = Buffer.from('AWS4secret');
-  for (const part of [
-    ...scope.split('/'),
-    `AWS4-HMAC-SHA256\n${time}\n${scope}\n${hash('sha256', canonical)}`,
-  ])
-    key = createHmac('sha256', key).update(part).digest();
-  const authorization = `AWS4-HMAC-SHA256 Credential=KEY/${scope}, SignedHeaders=${names.join(';')}, Signature=${key.toString('hex')}`;
-  return { ...headers, authorization, 'content-length': String(Buffer.byteLength(body)) };
+  const signer = { id: 'KEY', secret: 'secret', atMs: NOW_MS, service };
+  const headers = signedHeaders(signer, { method, url, body, headers: { host: 'localhost', ...more } });
+  return { ...headers, 'content-length': String(Buffer.byteLength(body)) };
 }
 
 export async function startLambda(backend = new FakeBackend(), servesUrls = false) {
   backend.accessKey = async () => succeed({ principal: SIGNER, secret: 'secret' });
-  const clock = { ...systemClock, nowMs: () => Date.parse('2025-01-31T12:00:00Z') };
+  const clock = { ...systemClock, nowMs: () => NOW_MS };
   const options = servesUrls ? { functionUrls: { host: '127.0.0.1', port: 0, domain: 'fn.test' } } : {};
   const rest = await startRest(options, backend, { clock });
   const send = (method: string, url: string, body: object | string = '', headers: Headers = {}) => {
