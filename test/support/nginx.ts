@@ -16,11 +16,20 @@ export interface Nginx extends AsyncDisposable {
   readonly url: string;
 }
 
+interface NginxOptions {
+  /** Directives for the `http` block, such as an `upstream`. */
+  readonly http?: string;
+}
+
 /**
  * Starts nginx as a proxy for `upstream`.
  * @param directives added to the `location` block, such as a shorter timeout
  */
-export async function startNginx(upstream: string, directives = ''): Promise<Nginx> {
+export async function startNginx(
+  upstream: string,
+  directives = '',
+  { http = '' }: NginxOptions = {},
+): Promise<Nginx> {
   const prefix = await mkdtemp(join(tmpdir(), 'fsched-nginx-'));
   // Under root, the workers run as another user.
   await chmod(prefix, 0o755);
@@ -32,7 +41,7 @@ export async function startNginx(upstream: string, directives = ''): Promise<Ngi
     join(prefix, 'nginx.conf'),
     `daemon off; pid nginx.pid; error_log error.log; events {}
     http {
-      access_log off; gzip on; ${paths.join(' ')}
+      access_log off; gzip on; ${paths.join(' ')} ${http}
       server {
         listen ${address};
         location = /nginx-ready { return 204; }

@@ -1,7 +1,4 @@
-/**
- * Reads the CPU time of a daemon's main thread, which runs Raft, and the total of all its threads and gateway
- * processes.
- */
+/** Reads the CPU time of a daemon's main thread, which runs Raft, of all its threads, and of its gateway processes. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { gatewaysOf } from '../../support/gateways.ts';
 
@@ -11,7 +8,14 @@ const runMs = (pid: number, thread: number | string): number =>
 const processMs = (pid: number): number =>
   readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + runMs(pid, thread), 0);
 
-export function daemonCpu(pid: number): { mainMs: number; totalMs: number } {
-  const gateways = gatewaysOf(pid).reduce((sum, gateway) => sum + processMs(gateway), 0);
-  return { mainMs: runMs(pid, pid), totalMs: processMs(pid) + gateways };
+export interface DaemonCpu {
+  readonly mainMs: number;
+  /** All threads of the daemon, including the main thread. */
+  readonly daemonMs: number;
+  readonly gatewaysMs: number;
+}
+
+export function daemonCpu(pid: number): DaemonCpu {
+  const gatewaysMs = gatewaysOf(pid).reduce((sum, gateway) => sum + processMs(gateway), 0);
+  return { mainMs: runMs(pid, pid), daemonMs: processMs(pid), gatewaysMs };
 }

@@ -2,103 +2,18 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
-import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { median } from '../../../protocols/schema/statistics.ts';
 import { AS_SHIPPED, type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
-import { daemonCpu } from './daemon-cpu.ts';
-import { callOnce, deploy, endpointOf, startFramework, startWorkerd } from './systems.ts';
-import { type Endpoint, wrk } from './wrk.ts';
+import { compare } from './compare.ts';
+import { callOnce, deploy, endpointOf } from './systems.ts';
+import { wrk } from './wrk.ts';
 
-const ROUNDS = 3;
-const SECONDS = 2;
-const WARM_UP_SECONDS = 6;
 const COLD_STARTS = 11;
 
 const instancesOf = async (node: DaemonProcess) => (await node.get('/functions/double/stats')).json.instances;
-
-type System = Endpoint & { readonly daemonPid?: number };
-
-async function measure(system: System) {
-  const one = await wrk(system, 1, SECONDS);
-  const cpu = () => (system.daemonPid ? daemonCpu(system.daemonPid) : { mainMs: NaN, totalMs: NaN });
-  const before = cpu();
-  const many = await wrk(system, 16, SECONDS);
-  const after = cpu();
-  const mainMs = after.mainMs - before.mainMs;
-  return {
-    'median ms, 1 connection': one.p50Ms,
-    'calls/s, 16': many.perSecond,
-    'p99 ms, 16': many.p99Ms,
-    'daemon µs/call': Math.round((1000 * (after.totalMs - before.totalMs)) / many.calls),
-    'main thread µs/call': Number(((1000 * mainMs) / many.calls).toFixed(1)),
-    'main thread busy %': Math.round(mainMs / SECONDS / 10),
-    failed: one.failed + many.failed,
-  };
-}
-
-/** Warms up the systems and measures them in interleaved rounds. Reports medians, except that failures are summed. */
-async function compare(systems: Record<string, System>): Promise<void> {
-  const samples = [];
-  for (const system of Object.values(systems)) await wrk(system, 16, WARM_UP_SECONDS);
-  for (let round = 0; round < ROUNDS; round++)
-    for (const [name, system] of Object.entries(systems)) samples.push({ name, row: await measure(system) });
-  const rows = [...Map.groupBy(samples, ({ name }) => name)].map(([name, rounds]) => {
-    const columns = Object.groupBy(
-      rounds.flatMap(({ row }) => Object.entries(row)),
-      ([column]) => column,
-    );
-    const cells = Object.entries(columns).flatMap(([column, entries = []]) => {
-      const values = entries.map(([, value]) => value);
-      const cell = column === 'failed' ? values.reduce((a, b) => a + b) : median(values);
-      return Number.isNaN(cell) ? [] : [[column, cell]];
-    });
-    return [name, Object.fromEntries(cells)];
-  });
-  console.table(Object.fromEntries(rows));
-}
-
-/**
- * Measures calls to a function that is already loaded.
- * @param baseline a built checkout of another version
- */
-export async function warm(baseline?: string): Promise<void> {
-  await using stack = new AsyncDisposableStack();
-  // The default rate limit is 20,000 calls a second per token. The benchmark raises the limit instead of turning it
-  // off, so that the cost of counting calls is still measured.
-  const start = async (bundle?: string, ...flags: string[]) => {
-    const { first } = stack.use(
-      await TestCluster.of(1, [...AS_SHIPPED, '--rate-limit', '1000', ...flags], bundle),
-    );
-    const user = stack.use(new FunctionUser(first));
-    for (const [file, name] of [
-      ['double.py', 'python'],
-      ['double.mjs', 'node'],
-    ] as const)
-      await deploy(user, file, '--name', name);
-    const { result } = await user.json('invoke', '--durable', 'python', '{"n":21}');
-    console.log(`sandbox: ${result.isolation.sandbox}; cache ways: ${result.enforcement}`);
-    return (name: string): System => ({ ...endpointOf(first, name), daemonPid: first.pid });
-  };
-  const ours = await start();
-  const other = await (baseline
-    ? start(join(baseline, 'dist/fsched.js'))
-    : start(undefined, '--gateways', '0'));
-  const label = baseline ? 'baseline' : 'fsched without gateways';
-  await compare({
-    'fsched, Python': ours('python'),
-    [`${label}, Python`]: other('python'),
-    'functions-framework, a worker per CPU': await startFramework(stack, {
-      WORKERS: String(availableParallelism()),
-    }),
-    'fsched, Node': ours('node'),
-    [`${label}, Node`]: other('node'),
-    workerd: await startWorkerd(stack),
-  });
-}
 
 /**
  * Measures calls to a function whose only instance is on a follower. The calls are sent both to that follower and to
@@ -151,7 +66,7 @@ export async function cold(): Promise<void> {
       const { headers } = await callOnce(endpointOf(user.node));
       ours.push(performance.now() - middleMs);
       bare.push(middleMs - startMs);
-      assert.match(headers.get('server-timing') ?? '', /cold-start/);
+      assert.match(String(headers['server-timing']), /cold-start/);
     }
     rows.push({ file, 'cold call ms': median(ours)?.toFixed(1), 'interpreter ms': median(bare)?.toFixed(1) });
   }

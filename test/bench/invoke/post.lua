@@ -1,6 +1,16 @@
-wrk.method = "POST"
-wrk.body = '{"n":21}'
-wrk.headers["Content-Type"] = "application/json"
+-- The arguments are the body and, for calls that each need an invocation id, the prefix of those ids.
+function init(args)
+  wrk.method = "POST"
+  wrk.body = args[1]
+  if args[2] == nil then return end
+  wrk.headers["amz-sdk-invocation-id"] = args[2] .. "-COUNT"
+  local before, after = wrk.format():match("(.*)COUNT(.*)")
+  local count = 0
+  request = function()
+    count = count + 1
+    return before .. count .. after
+  end
+end
 
 function done(summary, latency)
   local e = summary.errors

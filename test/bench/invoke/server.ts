@@ -2,11 +2,10 @@
  * Measures the latency that fsched adds to a web server. The same server is called directly, at its function URL and
  * through `invoke`.
  */
-import { join } from 'node:path';
 import { median } from '../../../protocols/schema/statistics.ts';
 import { AS_SHIPPED, TestCluster } from '../../support/daemon-process.ts';
 import { FunctionUser } from '../../support/function-user.ts';
-import { endpointOf, serve } from './systems.ts';
+import { endpointOf, SERVER, startServer } from './systems.ts';
 import { type Endpoint, wrk } from './wrk.ts';
 
 const GOAL_MS = 0.4;
@@ -14,23 +13,15 @@ const ROUNDS = 5;
 const SECONDS = 2;
 const WARM_UP_SECONDS = 5;
 
-const SOURCE = `import { createServer } from 'node:http';
-import { json } from 'node:stream/consumers';
-createServer(async (request, response) => {
-  const { n } = await json(request);
-  response.setHeader('content-type', 'application/json').end(JSON.stringify({ n: 2 * n }));
-}).listen(process.env.PORT, '127.0.0.1');
-`;
-
 export async function server(): Promise<void> {
   await using stack = new AsyncDisposableStack();
   const { first } = stack.use(await TestCluster.of(1, [...AS_SHIPPED, '--function-urls', '127.0.0.1:0']));
   const user = stack.use(new FunctionUser(first));
-  user.write({ 'double.mjs': SOURCE });
+  user.write({ 'double.mjs': SERVER });
   const flags = ['--serve', 'node double.mjs', '--url', 'token', '--max-instances', '1'];
   const { host, port } = new URL((await user.json('deploy', 'double.mjs', ...flags)).function_url);
   const endpoints: Record<string, Endpoint> = {
-    direct: await serve(stack, process.execPath, [join(user.directory, 'double.mjs')]),
+    direct: await startServer(stack),
     'function URL': { url: `http://127.0.0.1:${port}/`, host, token: first.apiToken },
     invoke: endpointOf(first),
   };

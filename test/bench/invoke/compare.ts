@@ -1,0 +1,82 @@
+/** Measures systems under the same load, in interleaved rounds. */
+import { median } from '../../../protocols/schema/statistics.ts';
+import { type DaemonCpu, daemonCpu } from './daemon-cpu.ts';
+import { type Endpoint, wrk } from './wrk.ts';
+
+const ROUNDS = 3;
+const CONNECTIONS = 16;
+const SECONDS = { warmUp: 5, one: 1, many: 2 };
+/** A daemon stops its gateways after a quiet minute, so it gets some load while it waits for its turn. */
+const MAX_QUIET_MS = 40_000;
+const RATE = 'calls/s';
+
+export interface System extends Endpoint {
+  /** The daemons that take part in a call. Their CPU time is summed, and the busiest Raft thread is reported. */
+  readonly daemons?: readonly number[];
+  /** The system to compare with, and the share of its call rate that this system should reach. */
+  readonly peer?: string | undefined;
+  readonly goal?: number | undefined;
+}
+
+type Sample = Readonly<Record<string, number>>;
+
+async function measure(system: System): Promise<Sample> {
+  const { daemons = [] } = system;
+  const one = await wrk(system, 1, SECONDS.one);
+  const [before, startMs] = [daemons.map(daemonCpu), performance.now()];
+  const many = await wrk(system, CONNECTIONS, SECONDS.many);
+  const [after, elapsedMs] = [daemons.map(daemonCpu), performance.now() - startMs];
+  const used = (part: keyof DaemonCpu): number[] =>
+    after.map((cpu, at) => cpu[part] - (before[at]?.[part] ?? 0));
+  const perCall = (part: keyof DaemonCpu): number =>
+    Math.round((1000 * used(part).reduce((a, b) => a + b)) / many.calls);
+  return {
+    'p50 ms, alone': one.p50Ms,
+    [RATE]: many.perSecond,
+    'p99 ms': many.p99Ms,
+    ...(daemons.length > 0 && {
+      'daemon µs': perCall('daemonMs'),
+      'gateways µs': perCall('gatewaysMs'),
+      'Raft busy %': Math.round((100 * Math.max(...used('mainMs'))) / elapsedMs),
+    }),
+    failed: one.failed + many.failed,
+  };
+}
+
+/** Reports medians, except that failures are summed. */
+function summaryOf(samples: readonly Sample[]): Sample {
+  const cells = Object.keys(samples[0] ?? {}).map((column) => {
+    const values = samples.map((sample) => sample[column] ?? Number.NaN);
+    return [column, column === 'failed' ? values.reduce((a, b) => a + b) : median(values)];
+  });
+  return Object.fromEntries(cells);
+}
+
+export async function compare(systems: Readonly<Record<string, System>>): Promise<void> {
+  const loaded = new Map<number | undefined, { readonly system: System; readonly atMs: number }>();
+  const noteLoad = (system: System): unknown =>
+    loaded.set(system.daemons?.[0], { system, atMs: performance.now() });
+  const samples = new Map<string, Sample[]>();
+  for (let round = 0; round <= ROUNDS; round++)
+    for (const [name, system] of Object.entries(systems)) {
+      if (round === 0) await wrk(system, CONNECTIONS, SECONDS.warmUp);
+      else samples.set(name, [...(samples.get(name) ?? []), await measure(system)]);
+      noteLoad(system);
+      for (const [daemon, quiet] of loaded) {
+        if (daemon === undefined || performance.now() - quiet.atMs < MAX_QUIET_MS) continue;
+        await wrk(quiet.system, CONNECTIONS, 1);
+        noteLoad(quiet.system);
+      }
+    }
+  const summaries = new Map([...samples].map(([name, rounds]) => [name, summaryOf(rounds)]));
+  const rateOf = (name: string): number => summaries.get(name)?.[RATE] ?? Number.NaN;
+  const rows = Object.entries(systems).map(([name, { peer = '', goal }]) => {
+    const ratio = Number((rateOf(name) / rateOf(peer)).toFixed(2));
+    return [
+      name,
+      { ...summaries.get(name), ...(summaries.has(peer) && { peer, ratio, ...(goal && { goal }) }) },
+    ];
+  });
+  console.log(`${CONNECTIONS} connections; CPU time is per call, without the function's own`);
+  console.table(Object.fromEntries(rows));
+}

@@ -1,0 +1,90 @@
+/** Measures calls to functions that are already loaded, through every entry. Calls have a token unless a row says so. */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { compare, type System } from './compare.ts';
+import { type Setup, Setups } from './setups.ts';
+import { callOnce, startGranian, startProxiedServer, startWorkerd } from './systems.ts';
+import { EVENT } from './wrk.ts';
+
+interface Row extends Pick<System, 'peer' | 'goal'> {
+  /** @default usual */
+  readonly setup?: Parameters<Setups['of']>[0];
+  readonly start: (setup: Setup) => Promise<System>;
+}
+
+const python = (setup: Setup): Promise<System> => setup.invoke('python', 'double.py');
+const pythonUrl = (setup: Setup): Promise<System> => setup.url('web', 'web.py');
+const server = (setup: Setup): Promise<System> =>
+  setup.url('server', 'server.mjs', '--serve', 'node server.mjs', '--max-instances', '1');
+
+async function profiled(setup: Setup, name: string, ...flags: string[]): Promise<System> {
+  const system = await setup.invoke(name, 'double.py', ...flags);
+  await setup.user.ok('benchmark', name, '--event', EVENT);
+  return system;
+}
+
+async function route(setup: Setup): Promise<System> {
+  const { url, host = '', ...system } = await pythonUrl(setup);
+  const routes = [{ method: 'POST', path: '/items/{id}', function_name: 'web' }];
+  setup.user.write({ 'routes.json': JSON.stringify({ routes }) });
+  await setup.user.ok('routes', 'set', 'api', 'routes.json');
+  return { ...system, url: `${url}items/1`, host: host.replace('web', 'api') };
+}
+
+async function lambda(setup: Setup): Promise<System> {
+  const { token: _token, url, ...system } = await python(setup);
+  const key = await setup.user.json('token', 'create', '--aws');
+  const signer = { id: key.aws_access_key_id, secret: key.aws_secret_access_key };
+  return { ...system, url: new URL('/2015-03-31/functions/python/invocations', url).href, signer };
+}
+
+const ROWS: Readonly<Record<string, Row>> = {
+  python: { peer: 'granian', goal: 1, start: python },
+  'python-no-gateways': { peer: 'python', setup: 'no gateways', start: python },
+  'python-benchmarked': { peer: 'python', goal: 1, start: (setup) => profiled(setup, 'benchmarked') },
+  'python-guaranteed': {
+    ...{ peer: 'python', setup: 'emulated cache' },
+    start: (setup) => profiled(setup, 'guaranteed', '--max-slowdown', '1.1'),
+  },
+  'python-local-user': {
+    ...{ peer: 'python', goal: 0.9 },
+    start: (setup) => python(setup).then(({ token: _token, ...system }) => system),
+  },
+  'python-url': { peer: 'python', goal: 0.8, start: pythonUrl },
+  'python-route': { peer: 'python', goal: 0.8, start: route },
+  'python-lambda': { peer: 'python', start: lambda },
+  'python-tracing': { peer: 'python', setup: 'tracing', start: python },
+  'python-tls': { peer: 'python', setup: 'TLS', start: python },
+  'python-url-tls': { peer: 'python-url', setup: 'TLS', start: pythonUrl },
+  'python-other-node': { peer: 'python', setup: 'two nodes', start: python },
+  node: { peer: 'workerd', goal: 0.6, start: (setup) => setup.invoke('node', 'double.mjs') },
+  'node-url': { peer: 'node', goal: 0.8, start: (setup) => setup.url('node-web', 'web.mjs') },
+  'server-url': { peer: 'nginx', goal: 0.5, start: server },
+};
+
+const PEERS = { granian: startGranian, workerd: startWorkerd, nginx: startProxiedServer };
+const NAMES = [...Object.keys(ROWS), ...Object.keys(PEERS)];
+
+/**
+ * @param names the rows to measure. A ratio needs the row's peer too.
+ * @param baseline a built checkout of another version, which is measured beside each row
+ */
+export async function warm(names: readonly string[] = NAMES, baseline?: string): Promise<void> {
+  for (const name of names) assert.ok(NAMES.includes(name), `${name} is not one of ${NAMES.join(', ')}`);
+  await using stack = new AsyncDisposableStack();
+  const [ours, theirs] = [new Setups(stack), baseline && new Setups(stack, join(baseline, 'dist/fsched.js'))];
+  const systems: Record<string, System> = {};
+  for (const [name, { setup = 'usual', start, peer, goal }] of Object.entries(ROWS)) {
+    if (!names.includes(name)) continue;
+    systems[name] = { ...(await start(await ours.of(setup))), peer, goal };
+    if (theirs) systems[`${name}, baseline`] = { ...(await start(await theirs.of(setup))), peer: name };
+  }
+  for (const [name, start] of Object.entries(PEERS))
+    if (names.includes(name)) systems[name] = await start(stack);
+  for (const system of Object.values(systems)) await callOnce(system);
+  if (systems.python) {
+    const { result } = await (await ours.of('usual')).user.json('invoke', '--durable', 'python', EVENT);
+    console.log(`sandbox: ${result.isolation.sandbox}; cache ways: ${result.enforcement}`);
+  }
+  await compare(systems);
+}
