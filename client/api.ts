@@ -242,6 +242,8 @@ export type AuditTrail = {
     token_id: string | null;
     /** Peer id of the node that received the request. */
     node: string;
+    /** The client's IP address, if the request came through a trusted proxy. */
+    client_address?: string | undefined;
     /** The action, such as `DELETE /cluster/workers/:id`. */
     action: string;
     /** The target of the action. */

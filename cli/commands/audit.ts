@@ -21,9 +21,12 @@ interface AuditFlags extends ApiFlags {
 
 type Entry = AuditTrail['entries'][number];
 
-const columnsOf = (nameOf: (node: string) => string): readonly Column<Entry>[] => [
+const CLIENT: Column<Entry> = { title: 'CLIENT', value: ({ client_address }) => client_address ?? '-' };
+
+const columnsOf = (entries: readonly Entry[], nameOf: (node: string) => string): readonly Column<Entry>[] => [
   { title: 'TIME', value: ({ at }) => formatMoment(at) },
   { title: 'CALLER', value: ({ who, token_id: id }) => (id === null ? who : `${who} (${id})`), cut: 'end' },
+  ...(entries.some(({ client_address }) => client_address !== undefined) ? [CLIENT] : []),
   { title: 'NODE', value: ({ node }) => nameOf(node), cut: 'end' },
   { title: 'ACTION', value: ({ action }) => action, cut: 'end' },
   { title: 'TARGET', value: ({ subject }) => subject, cut: 'middle' },
@@ -40,7 +43,7 @@ async function showAudit(flags: AuditFlags): Promise<void> {
   show(flags, trail, ({ entries, total }) =>
     entries.length === 0
       ? ['nothing']
-      : [...formatTable(entries, columnsOf(nameOf)), ...truncationNote(total, entries.length)],
+      : [...formatTable(entries, columnsOf(entries, nameOf)), ...truncationNote(total, entries.length)],
   );
 }
 

@@ -3,7 +3,7 @@ import type { Task } from '../../protocols/schema/task.ts';
 import { traceIdOf } from '../../protocols/schema/trace.ts';
 import type { Cancel, Logger } from '../lib/ports.ts';
 import type { RestBackend } from '../rest/backend.ts';
-import type { Client } from '../rest/client.ts';
+import { type Client, proxiedAddress } from '../rest/client.ts';
 import { ConnectionShares, holderOf, overShare } from '../rest/connection-shares.ts';
 import { loggable } from '../rest/http-headers.ts';
 import type { RestMetrics } from '../rest/metrics.ts';
@@ -64,10 +64,13 @@ export function createLocalControl(
       holding.add(exchange);
     },
     invoke: (task, call, exchange) => backend.invoker.invoke(task, call, () => exchange.isClosed),
-    observe({ head: { method, url } }, { route, status, seconds, traceparent }) {
+    observe({ head: { method, url }, client }, { route, status, seconds, traceparent }) {
       metrics.observeRequest(method, route, status, seconds);
       const trace = traceparent === null ? undefined : traceIdOf(traceparent);
-      logger.debug({ method, url: loggable(url), status, seconds, trace_id: trace }, 'request');
+      logger.debug(
+        { method, url: loggable(url), client: proxiedAddress(client), status, seconds, trace_id: trace },
+        'request',
+      );
     },
   };
 }

@@ -47,6 +47,8 @@ export interface NodeConfig {
   readonly tlsKey: string | null;
   /** Host names that REST accepts besides IP addresses and localhost, such as a reverse proxy's. @default [] */
   readonly allowedHost: readonly string[];
+  /** Networks (CIDR) or addresses of the reverse proxies whose forwarded headers count. @default [] */
+  readonly trustedProxy: readonly string[];
   /**
    * The read timeout of a reverse proxy, in ms. `auto` assumes nginx's default for HTTP/1.0 requests, and null means
    * no timeout. @default auto
@@ -231,6 +233,7 @@ export const FIXED_DEFAULTS = {
   tlsCert: null,
   tlsKey: null,
   allowedHost: [],
+  trustedProxy: [],
   proxyTimeout: 'auto',
   rateLimit: 200,
   gateways: 'auto',

@@ -79,6 +79,7 @@ export function createApi(
       functionUrls: config.functionUrls && { ...config.functionUrls, domain: config.functionDomain },
       tls: tlsFilesOf(config),
       allowedHosts: config.allowedHost,
+      trustedProxies: config.trustedProxy,
       proxyTimeout: config.proxyTimeout,
       rateLimit: config.rateLimit,
       maxUploadBytes: config.maxUploadBytes,

@@ -18,6 +18,7 @@ import type { Clock, Logger, Random } from '../lib/ports.ts';
 import type { NodeStatusCache } from '../membership/node-status-cache.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { KeyRing } from '../secrets/key-ring.ts';
+import { entryAtLevel } from '../state/audit-trail.ts';
 import type { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
 import type { RunHistory } from '../store/history/run-history.ts';
@@ -374,7 +375,8 @@ export class Master {
 
   /** Records an audit event. Call it before the audited action, and skip the action if recording fails. */
   async record(event: AuditEvent): Promise<Answer<void>> {
-    const entry = { ...event, atMs: this.#deps.clock.nowMs() };
+    const { clock, stateStore } = this.#deps;
+    const entry = entryAtLevel({ ...event, atMs: clock.nowMs() }, stateStore.featureLevel);
     const outcome = await this.#propose({ type: 'audit', entry });
     return outcome.ok ? succeed(undefined) : unavailable(outcome.error);
   }

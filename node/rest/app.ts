@@ -13,6 +13,7 @@ import type { Tracing } from '../tracing/tracing.ts';
 import { addAuditHook, checkConfig } from './audit.ts';
 import { checkScope, identify, needsToken } from './auth.ts';
 import { isOversized, jsonTooLarge, oversized } from './body-limits.ts';
+import { proxiedAddress } from './client.ts';
 import { ApiError, INTERNAL_ERROR, noMaster, respondAndClose, toApiError } from './errors.ts';
 import type { Forwarder } from './forward.ts';
 import { isRead, loggable, NOT_MASTER_HEADER } from './http-headers.ts';
@@ -181,6 +182,7 @@ function admission(context: AppContext, lambda: LambdaApi): Admission {
   const { options, rates } = context;
   return async (request, reply) => {
     const startedAtMs = context.clock.monotonicMs();
+    const client = context.clientOf(request);
     reply.raw.once('close', () => {
       const status = reply.raw.writableFinished ? reply.raw.statusCode : 499;
       const seconds = (context.clock.monotonicMs() - startedAtMs) / 1000;
@@ -189,6 +191,7 @@ function admission(context: AppContext, lambda: LambdaApi): Admission {
       const line = {
         method: request.method,
         url: loggable(request.url),
+        client: proxiedAddress(client),
         status,
         seconds,
         trace_id: traceIdOfRequest(request),
@@ -199,7 +202,6 @@ function admission(context: AppContext, lambda: LambdaApi): Admission {
     const { scope = 'read' } = request.routeOptions.config;
     // Health probes skip authentication, which would cost more than the response itself.
     if (scope === 'probe') return;
-    const client = context.clientOf(request);
     // Monitoring has separate counters, so that it still works for a caller that is over its limit.
     const isMonitoring = MONITORING_ROUTES.has(request.routeOptions.url ?? '');
     const count = async (counter: RateCounter | null): Promise<void> => {
@@ -321,6 +323,7 @@ function refuse(
         err: error,
         method: request.method,
         url: loggable(request.url),
+        client: proxiedAddress(context.clientOf(request)),
         trace_id: traceIdOfRequest(request),
       },
       'request failed',

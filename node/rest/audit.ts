@@ -2,10 +2,13 @@
 import type { FastifyRequest, RouteOptions } from 'fastify';
 import { printable } from '../../protocols/schema/text.ts';
 import { MAX_SUBJECT } from '../../protocols/schema/token.ts';
+import type { AuditEvent } from '../master/requests.ts';
 import { unwrap } from './errors.ts';
 import { isRead } from './http-headers.ts';
 import type { Principal } from './principal.ts';
 import type { App, RouteContext } from './routes/context.ts';
+
+type AuditContext = Pick<RouteContext, 'backend' | 'clientOf'>;
 
 /** Throws if a route omits its scope or audit subject, which would leave it unprotected or unaudited. */
 export function checkConfig({ method, url, config: { scope, subject } = {} }: RouteOptions): void {
@@ -18,27 +21,28 @@ export function checkConfig({ method, url, config: { scope, subject } = {} }: Ro
 /**
  * Adds the audit hook. The hook runs on the master after validation, and refuses a request that cannot be recorded.
  */
-export function addAuditHook(
-  app: App,
-  { backend, senderOf }: Pick<RouteContext, 'backend' | 'senderOf'>,
-): void {
+export function addAuditHook(app: App, context: AuditContext): void {
   app.addHook('preHandler', async (request) => {
     const { principal, routeOptions } = request;
     const subject = routeOptions.config.subject?.(request);
     if (subject === undefined || principal === null) return;
-    unwrap(await backend.record(auditEventOf(request, principal, subject, { backend, senderOf })));
+    unwrap(await context.backend.record(auditEventOf(request, principal, subject, context)));
   });
 }
 
-export const auditEventOf = (
+export function auditEventOf(
   request: FastifyRequest,
   { who, tokenId }: Principal,
   subject: string,
-  { backend, senderOf }: Pick<RouteContext, 'backend' | 'senderOf'>,
-) => ({
-  who,
-  tokenId,
-  node: senderOf(request) ?? backend.localHealth().id,
-  action: `${request.method} ${request.routeOptions.url}`,
-  subject: printable(subject).slice(0, MAX_SUBJECT) || 'nothing',
-});
+  { backend, clientOf }: AuditContext,
+): AuditEvent {
+  const { member, address, isProxied } = clientOf(request);
+  return {
+    who,
+    tokenId,
+    node: member ?? backend.localHealth().id,
+    ...(isProxied && { clientAddress: address }),
+    action: `${request.method} ${request.routeOptions.url}`,
+    subject: printable(subject).slice(0, MAX_SUBJECT) || 'nothing',
+  };
+}

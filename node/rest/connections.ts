@@ -10,11 +10,14 @@ import type { Cancel, Clock } from '../lib/ports.ts';
 import { isLoopback, networkOf } from '../net/addresses.ts';
 import type { LocalUser } from './auth.ts';
 import { ApiError, rawResponseOf } from './errors.ts';
+import { isTrustedProxy, type ProxyRanges } from './trusted-proxies.ts';
 
 export interface ConnectionLimits {
   readonly maxConnections: number;
   /** The connection limit per client address. Loopback is exempt, because reverse proxies connect from loopback. */
   readonly maxConnectionsPerAddress: number;
+  /** These are exempt from the limit per address too. @default none */
+  readonly trustedProxies?: ProxyRanges;
 }
 
 /** Extra connections for trusted local users, so that an operator can connect when the limit is reached. */
@@ -125,9 +128,10 @@ export class Connections {
     };
     this.#callers.set(raw, caller);
     if (byTls) this.#expectHandshake(caller);
-    const { maxConnections, maxConnectionsPerAddress } = this.#limits;
+    const { maxConnections, maxConnectionsPerAddress, trustedProxies = [] } = this.#limits;
     const isLocal = isLoopback(address);
-    if (!isLocal && (this.#counted.get(network) ?? 0) >= maxConnectionsPerAddress && !this.#evict(network))
+    const isExempt = isLocal || isTrustedProxy(address, trustedProxies);
+    if (!isExempt && (this.#counted.get(network) ?? 0) >= maxConnectionsPerAddress && !this.#evict(network))
       return void this.#refuse(caller, `${network} has`);
     if (this.#open >= maxConnections) this.#evict(null);
     if (this.#open >= maxConnections + (isLocal ? EXTRA_TRUSTED_CONNECTIONS : 0))

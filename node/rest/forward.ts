@@ -10,8 +10,9 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import type { Authority, RestBackend } from './backend.ts';
 import { jsonTooLarge } from './body-limits.ts';
+import { type Client, proxiedAddress } from './client.ts';
 import { ApiError, noMaster } from './errors.ts';
-import { hasBody, isRead, loggable } from './http-headers.ts';
+import { CLIENT_ADDRESS_HEADER, hasBody, isRead, loggable } from './http-headers.ts';
 import { drainRest } from './linger.ts';
 import type { NextMaster } from './next-master.ts';
 import { upgradeNeeded } from './older-master.ts';
@@ -26,6 +27,7 @@ type Other = Extract<Authority, { kind: 'other' }>;
 export interface ForwarderDependencies {
   readonly backend: Pick<RestBackend, 'authority' | 'cluster'>;
   readonly nextMaster: NextMaster;
+  readonly clientOf: (request: FastifyRequest) => Client;
   readonly logger: Logger;
   readonly clock: Clock;
   readonly random: Random;
@@ -135,6 +137,7 @@ export class Forwarder {
   ): Promise<{ readonly repeatable: boolean } | null> {
     const { request, reply } = forwarded;
     const { stream: opening, unwatch } = this.#open(master, forwarded.repeatable, hungUp);
+    const address = proxiedAddress(this.#deps.clientOf(request));
     let outdated = null as ApiError | null;
     try {
       const stream = await opening;
@@ -149,6 +152,7 @@ export class Forwarder {
         body: forwarded.body,
         extraHeaders: {
           ...(forwarded.key !== null && { 'idempotency-key': forwarded.key }),
+          ...(address !== undefined && { [CLIENT_ADDRESS_HEADER]: address }),
           ...traceOf(request),
           ...waitLimitHeader(request, this.#deps.clock),
         },

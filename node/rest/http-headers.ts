@@ -5,6 +5,9 @@ import { endToEndPairs } from '../net/hop-by-hop.ts';
 /** Marks a response to a forwarded request: this node is not the master, so the sender should try the next master. */
 export const NOT_MASTER_HEADER = 'fsched-not-master';
 
+/** Tells the master which client of a trusted proxy has sent a forwarded request. */
+export const CLIENT_ADDRESS_HEADER = 'fsched-client-address';
+
 /** The `Accept` header that every release of the CLI sends. It identifies the CLI, which sends no `User-Agent`. */
 export const CLI_ACCEPT = 'application/json, */*;q=0.5';
 

@@ -12,6 +12,8 @@ export interface RestOptions {
   readonly tls: TlsFiles | null;
   /** Names (without port) that are accepted in the Host header, besides IP addresses and localhost. @default [] */
   readonly allowedHosts: readonly string[];
+  /** Networks (CIDR) or addresses of the reverse proxies whose forwarded headers count. @default [] */
+  readonly trustedProxies: readonly string[];
   /**
    * The read timeout of a reverse proxy in ms, or null for none. `auto` assumes nginx's default timeout for HTTP/1.0
    * requests. @default auto
@@ -27,7 +29,7 @@ export interface RestOptions {
   readonly rateLimit: number | null;
   /** Maximum open connections per listener. @default 2048 */
   readonly maxConnections: number;
-  /** Maximum open connections from one address. Loopback is exempt. @default 512 */
+  /** Maximum open connections from one address. Loopback and trusted proxies are exempt. @default 512 */
   readonly maxConnectionsPerAddress: number;
   /** Maximum open event streams. @default 128 */
   readonly maxEventStreams: number;
@@ -68,6 +70,7 @@ export const restDefaults: RestOptions = {
   functionUrls: null,
   tls: null,
   allowedHosts: [],
+  trustedProxies: [],
   proxyTimeout: 'auto',
   maxUploadBytes: 256 * 1024 * 1024,
   maxFileBytes: 4 * 1024 ** 3,

@@ -3,7 +3,7 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import { request as httpRequest } from 'node:http';
 import type { Duplex, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { endToEndHeaders, hasBody, NOT_MASTER_HEADER } from './http-headers.ts';
+import { CLIENT_ADDRESS_HEADER, endToEndHeaders, hasBody, NOT_MASTER_HEADER } from './http-headers.ts';
 
 const MAX_REFUSAL_BYTES = 64 * 1024;
 
@@ -113,8 +113,8 @@ const isStream = (body: RelayJob['body']): body is Readable => body !== null && 
 
 function upstreamHeaders(job: RelayJob): OutgoingHttpHeaders {
   const headers = {
-    // This node has already handled `expect`.
-    ...endToEndHeaders(job.request, ['authorization', 'expect']),
+    // This node has already handled `expect`, and a client must not name its own address.
+    ...endToEndHeaders(job.request, ['authorization', 'expect', CLIENT_ADDRESS_HEADER]),
     // Set Authorization separately. Otherwise a caller could have that header stripped by listing it in `Connection`,
     // and the request would then run with this node's identity.
     ...(job.authorization !== null && { authorization: job.authorization }),

@@ -147,15 +147,16 @@ class FastifyRestServer implements RestServer {
     this.#gateways = dependencies.createGateways?.({ options, controls, metrics, tls });
     if (this.#gateways !== undefined) metrics.watchGateways(this.#gateways);
     const onAttempt = (outcome: string) => metrics.countForward(outcome);
+    const clientOfRequest = ({ raw }: { readonly raw: IncomingMessage }): Client => this.#clientOf(raw);
     const bodies = new RawBodies();
     this.#app = buildApp({
       ...{ ...common, options, nextMaster, bodies, rates: controls.api.rates, shares: controls.api.shares },
       stopping: this.#stopping.signal,
       newKey: () => random.id(),
-      forwarder: new Forwarder(options, { backend, nextMaster, logger, clock, random, onAttempt }),
+      forwarder: new Forwarder(options, { ...common, nextMaster, onAttempt, clientOf: clientOfRequest }),
       // For a forwarded request, `raw.socket` is the mesh stream.
       senderOf: ({ raw }) => this.#senders.get(raw.socket) ?? null,
-      clientOf: ({ raw }) => this.#clientOf(raw),
+      clientOf: clientOfRequest,
       mustClose: (request) => this.#mustClose(request),
       functionUrlOf: (task) =>
         this.functionUrls?.replace('*', hostPrefixOf(task.name, tenantOf(task))) ?? null,
@@ -230,8 +231,8 @@ class FastifyRestServer implements RestServer {
     this.#internal.emit('connection', stream);
   }
 
-  #clientOf({ socket }: IncomingMessage): Client {
-    return clientOf(socket, this.#options.tls !== null, this.#senders.get(socket) ?? null);
+  #clientOf({ socket, headers }: IncomingMessage): Client {
+    return clientOf(socket, headers, this.#options, this.#senders.get(socket) ?? null);
   }
 
   #mustClose(request: IncomingMessage): boolean {

@@ -1,10 +1,17 @@
 /** The audit trail: a bounded list of the latest entries. */
 
+import { supports } from '../../protocols/schema/features.ts';
 import type { AuditEntry } from '../../protocols/schema/token.ts';
 import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 export const KEPT_AUDIT_ENTRIES = 10_000;
+
+/** Leaves out what a member at the feature level would drop, so that all members store the same entry. */
+export function entryAtLevel(entry: AuditEntry, level: number): AuditEntry {
+  const { clientAddress: _clientAddress, ...older } = entry;
+  return supports(level, 'clientAddresses') ? entry : older;
+}
 
 export class AuditTrail implements Table {
   readonly rowTypes = ['audit'] as const;

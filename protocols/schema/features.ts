@@ -49,6 +49,7 @@ export const FEATURES = {
   storedImages: { level: 5, title: 'stored image layers' },
   runtimeRevisions: { level: 5, title: 'runtime revisions' },
   buildCommands: { level: 5, title: 'build commands and retained builds' },
+  clientAddresses: { level: 5, title: "clients' addresses in the audit log" },
   layers: { level: 5, title: 'layers at /opt' },
   projectUrls: { level: 5, title: 'URLs that follow an alias, and stage variables' },
   conditionalChanges: { level: 5, title: 'conditional changes of functions' },

@@ -25,6 +25,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: ['node/rest/{unknown-keys,tolerant-routes,body-limits}.ts'],
     tests: ['rest/{unknown-keys,submit,body-limits,upload}'],
   },
+  proxies: {
+    sources: ['node/rest/{trusted-proxies,client}.ts'],
+    tests: ['rest/trusted-proxies'],
+  },
   bucket: {
     sources: ['node/lib/semaphore.ts', 'node/store/blobs/bucket.ts'],
     tests: ['store/{semaphore,s3-*,blob-migration}'],

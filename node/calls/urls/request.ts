@@ -8,7 +8,7 @@ import type { Principal } from '../../rest/principal.ts';
 import { isWebSocketHandshake } from '../../rest/upgrades.ts';
 import type { Exchange } from '../exchange.ts';
 
-/** Frameworks trust these headers, so only a reverse proxy on this machine may send them. */
+/** Frameworks trust these headers, so only a reverse proxy may send them. */
 const PROXY_HEADERS = ['forwarded', 'x-forwarded-host', 'x-forwarded-prefix', 'x-real-ip', 'x-request-id'];
 const OWN_CREDENTIALS = /^Bearer +fsa_|Credential=FS/i;
 const PORT = /:(\d*)$/;
@@ -32,6 +32,9 @@ export interface HttpRequest {
 }
 
 type Incoming = Pick<Exchange, 'head' | 'client'>;
+
+/** A proxy on this machine needs no `--trusted-proxy` for its headers to reach a function. */
+const isFromProxy = ({ isProxied, address }: Incoming['client']): boolean => isProxied || isLoopback(address);
 
 export function describeRequest(request: Incoming, principal: Principal | null): HttpRequest {
   const { method, url, httpVersion, headers } = request.head;
@@ -58,7 +61,7 @@ export function requestHeadOf(
   const named = headersOf(request, principal, String);
   // The listener has already handled `Expect`.
   named.delete('expect');
-  if (!isLoopback(client.address)) for (const name of PROXY_HEADERS) named.delete(name);
+  if (!isFromProxy(client)) for (const name of PROXY_HEADERS) named.delete(name);
   const host = head.headers.host ?? '';
   for (const [name, spelling, value] of [
     ['host', 'Host', host],
@@ -91,9 +94,9 @@ function headersOf(
   // Functions are untrusted, so they never see credentials for the cluster, not even through a public URL.
   if (principal !== null || headers.get('authorization')?.values.some((value) => OWN_CREDENTIALS.test(value)))
     headers.delete('authorization');
-  const isFromProxy = isLoopback(client.address);
+  const isBelieved = isFromProxy(client);
   const fromProxy = (name: string): string | undefined =>
-    isFromProxy ? headers.get(name)?.values.join(',') : undefined;
+    isBelieved ? headers.get(name)?.values.join(',') : undefined;
   const scheme = fromProxy('x-forwarded-proto') ?? (client.isTls ? 'https' : 'http');
   const port = Number(PORT.exec(head.headers.host ?? '')?.[1]) || (scheme === 'https' ? 443 : 80);
   const forwardedFor = fromProxy('x-forwarded-for') ?? client.address;

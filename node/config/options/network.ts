@@ -14,6 +14,7 @@ import {
   parseJoin,
   parseLabels,
   parseNetworks,
+  parseProxies,
   parseRegistries,
 } from './parsers.ts';
 
@@ -109,6 +110,13 @@ export const NETWORK_OPTIONS: readonly NodeOption[] = [
     'NAME',
     'additional host name of the REST API, such as that of a reverse proxy; repeatable',
     parseHostNames,
+    { repeats: true },
+  ),
+  option(
+    'trustedProxy',
+    'CIDR',
+    "network or address of a reverse proxy whose X-Forwarded-For gives the client's address; repeatable",
+    parseProxies,
     { repeats: true },
   ),
   option(

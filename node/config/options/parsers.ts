@@ -62,6 +62,15 @@ export function parseNetworks(value: unknown): Outcome<readonly string[], string
     : fail(`expected a network such as 169.254.0.0/16 or an address, not ${JSON.stringify(wrong)}`);
 }
 
+export function parseProxies(value: unknown): Outcome<readonly string[], string> {
+  const items = itemsOf(value);
+  // With the prefix length 0, every client would be a proxy and could choose its own address.
+  const wrong = items.find((item) => (parseNetwork(item)?.prefix ?? 0) === 0);
+  return wrong === undefined
+    ? succeed(items)
+    : fail(`expected the proxy's own address or network, such as 10.0.0.0/24, not ${JSON.stringify(wrong)}`);
+}
+
 export function parseRegistries(value: unknown): Outcome<readonly string[], string> {
   const items = itemsOf(value);
   // Reject URLs, because they may hold credentials and the configuration is included in support bundles.

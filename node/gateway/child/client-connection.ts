@@ -141,7 +141,7 @@ export class ClientConnection implements ExchangeOwner {
     else if (this.#socket.isPaused()) this.#socket.resume();
     this.#state = 'serving';
     this.#keepsAlive &&= !parsed.isLast;
-    const client = clientOf(this.#socket, this.#options.tls !== null, null);
+    const client = clientOf(this.#socket, parsed.head.headers, this.#options.options, null);
     this.#exchange = new SocketExchange(parsed.head, body, client, this);
     this.#deps.serve(parsed.entry, this.#exchange);
   };

@@ -83,6 +83,7 @@ describe('loadConfig', () => {
       tlsCert: '/c',
       tlsKey: '/k',
       allowedHost: 'a.example,b.example',
+      trustedProxy: '10.0.0.0/24,2001:db8::1',
       rateLimit: 'none',
       gateways: '0',
       llc: 'emulated',
@@ -153,6 +154,7 @@ describe('loadConfig', () => {
       tlsCert: '/c',
       tlsKey: '/k',
       allowedHost: ['a.example', 'b.example'],
+      trustedProxy: ['10.0.0.0/24', '2001:db8::1'],
       rateLimit: null,
       gateways: 0,
       llc: 'emulated',
@@ -288,6 +290,9 @@ describe('invalid configurations', () => {
 
   const bad: readonly (readonly [keyof NodeConfig, string, RegExp])[] = [
     ['rest', '127.0.0.1', /--rest: write HOST:PORT/],
+    ['trustedProxy', 'proxy.example', /--trusted-proxy: .*"proxy.example"/],
+    ['trustedProxy', '10.0.0.1,10.0.0.0/33', /"10.0.0.0\/33"/],
+    ['trustedProxy', '0.0.0.0/0', /"0.0.0.0\/0"/],
     ['memoryLimit', '120%', /at most 100%.*\bnone\b/],
     ['memoryLimit', '1k', /size in bytes.*\bnone\b/],
     ['cpuLimit', '-1', /a number, from 0\.01/],

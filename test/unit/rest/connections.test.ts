@@ -37,7 +37,7 @@ class Arrival extends EventEmitter {
 function setUp({ tls = false, maxConnections = 1000, maxConnectionsPerAddress = 2 } = {}) {
   const clock = new FakeClock();
   const connections = new Connections(
-    { maxConnections, maxConnectionsPerAddress },
+    { maxConnections, maxConnectionsPerAddress, trustedProxies: ['198.51.100.0/24'] },
     { clock, localUser: nobodyTrusted },
   );
   const server = Object.assign(new EventEmitter(), tls && { setSecureContext() {} });
@@ -57,6 +57,12 @@ describe('the per-network connection limit', () => {
       (address) => arrive(address).response.slice(0, 12),
     );
     assert.deepEqual(response, ['', '', 'HTTP/1.1 503', '', 'HTTP/1.1 503']);
+  });
+
+  test("a trusted proxy has no per-network limit, but the listener's limit applies", () => {
+    const { arrive } = setUp({ maxConnections: 3 });
+    const responses = Array.from({ length: 4 }, () => arrive('::ffff:198.51.100.1').response.slice(0, 12));
+    assert.deepEqual(responses, ['', '', '', 'HTTP/1.1 503']);
   });
 
   test('the per-network limit counts a TLS connection before its handshake, but sends a 503 only after the handshake', () => {
