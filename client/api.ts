@@ -2105,6 +2105,10 @@ export type ProjectRequest = {
       payload?: "1.0" | "2.0" | undefined;
       /** Who may call: callers with a token, or anyone. */
       access?: "token" | "public" | undefined;
+      /** The authorizer that admits callers without an fsched token. */
+      authorizer?: string | undefined;
+      /** The JWT must have at least one of these scopes. */
+      scopes?: Array<string> | undefined;
       /** Answers preflight requests for this route. The function adds the CORS headers of its responses. */
       preflight?: {
         /** Origins that may call. `*` matches any text, as in https://*. */
@@ -2142,6 +2146,31 @@ export type ProjectRequest = {
     stage_variables?: { [key: string]: string } | undefined;
     /** Content types, such as image/*, whose request bodies are always base64 in 1.0 events. */
     binary_media_types?: Array<string> | undefined;
+    /** The authorizers that routes can name. */
+    authorizers?: Array<{
+      /** Name of the authorizer. */
+      name: string;
+      /** jwt and cognito verify a JWT. token passes one header to a function, and request the whole request without its body. */
+      type: "jwt" | "cognito" | "token" | "request";
+      /** OpenID providers, exactly as the claim `iss` names them. */
+      issuers?: Array<string> | undefined;
+      /** Accepted values of `aud`, or of `client_id` in a JWT without it. */
+      audiences?: Array<string> | undefined;
+      /** Accepted signature algorithms. Default: those of RSA. */
+      algorithms?: Array<"RS256" | "RS384" | "RS512" | "PS256" | "PS384" | "PS512" | "ES256" | "ES384" | "ES512" | "EdDSA" | "Ed25519"> | undefined;
+      /** A regular expression for the whole token, or for `aud` with the type cognito. */
+      pattern?: string | undefined;
+      /** The format of the function's event. Default: 2.0. */
+      payload?: "1.0" | "2.0" | undefined;
+      /** The parts of a request that identify the caller. Default: $request.header.Authorization, or none for the type request. */
+      identity_sources?: Array<string> | undefined;
+      /** The handler that decides: NAME, NAME@VERSION or NAME@ALIAS. */
+      function_name?: string | undefined;
+      /** Whether the function returns `isAuthorized` instead of an IAM policy. */
+      simple_responses?: boolean | undefined;
+      /** How long the function's result is cached. Default: 0. */
+      ttl_seconds?: number | undefined;
+    }> | undefined;
   } | undefined;
   /** Resolve the dependencies again, even if their declaration is unchanged. */
   upgrade?: boolean | undefined;
@@ -2324,6 +2353,10 @@ export type RouteSet = {
     payload: "1.0" | "2.0";
     /** Who may call: callers with a token, or anyone. */
     access: "token" | "public";
+    /** The authorizer that admits callers without an fsched token. */
+    authorizer?: string | undefined;
+    /** The JWT must have at least one of these scopes. */
+    scopes?: Array<string> | undefined;
     /** Answers preflight requests for this route. The function adds the CORS headers of its responses. */
     preflight?: {
       /** Origins that may call. `*` matches any text, as in https://*. */
@@ -2361,6 +2394,31 @@ export type RouteSet = {
   stage_variables?: { [key: string]: string } | undefined;
   /** Content types, such as image/*, whose request bodies are always base64 in 1.0 events. */
   binary_media_types?: Array<string> | undefined;
+  /** The authorizers that routes can name. */
+  authorizers?: Array<{
+    /** Name of the authorizer. */
+    name: string;
+    /** jwt and cognito verify a JWT. token passes one header to a function, and request the whole request without its body. */
+    type: "jwt" | "cognito" | "token" | "request";
+    /** OpenID providers, exactly as the claim `iss` names them. */
+    issuers?: Array<string> | undefined;
+    /** Accepted values of `aud`, or of `client_id` in a JWT without it. */
+    audiences?: Array<string> | undefined;
+    /** Accepted signature algorithms. Default: those of RSA. */
+    algorithms?: Array<"RS256" | "RS384" | "RS512" | "PS256" | "PS384" | "PS512" | "ES256" | "ES384" | "ES512" | "EdDSA" | "Ed25519"> | undefined;
+    /** A regular expression for the whole token, or for `aud` with the type cognito. */
+    pattern?: string | undefined;
+    /** The format of the function's event. Default: 2.0. */
+    payload?: "1.0" | "2.0" | undefined;
+    /** The parts of a request that identify the caller. Default: $request.header.Authorization, or none for the type request. */
+    identity_sources?: Array<string> | undefined;
+    /** The handler that decides: NAME, NAME@VERSION or NAME@ALIAS. */
+    function_name?: string | undefined;
+    /** Whether the function returns `isAuthorized` instead of an IAM policy. */
+    simple_responses?: boolean | undefined;
+    /** How long the function's result is cached. Default: 0. */
+    ttl_seconds?: number | undefined;
+  }> | undefined;
   updated_at: string;
 };
 
@@ -2379,6 +2437,10 @@ export type RouteSetRequest = {
     payload?: "1.0" | "2.0" | undefined;
     /** Who may call: callers with a token, or anyone. */
     access?: "token" | "public" | undefined;
+    /** The authorizer that admits callers without an fsched token. */
+    authorizer?: string | undefined;
+    /** The JWT must have at least one of these scopes. */
+    scopes?: Array<string> | undefined;
     /** Answers preflight requests for this route. The function adds the CORS headers of its responses. */
     preflight?: {
       /** Origins that may call. `*` matches any text, as in https://*. */
@@ -2416,6 +2478,31 @@ export type RouteSetRequest = {
   stage_variables?: { [key: string]: string } | undefined;
   /** Content types, such as image/*, whose request bodies are always base64 in 1.0 events. */
   binary_media_types?: Array<string> | undefined;
+  /** The authorizers that routes can name. */
+  authorizers?: Array<{
+    /** Name of the authorizer. */
+    name: string;
+    /** jwt and cognito verify a JWT. token passes one header to a function, and request the whole request without its body. */
+    type: "jwt" | "cognito" | "token" | "request";
+    /** OpenID providers, exactly as the claim `iss` names them. */
+    issuers?: Array<string> | undefined;
+    /** Accepted values of `aud`, or of `client_id` in a JWT without it. */
+    audiences?: Array<string> | undefined;
+    /** Accepted signature algorithms. Default: those of RSA. */
+    algorithms?: Array<"RS256" | "RS384" | "RS512" | "PS256" | "PS384" | "PS512" | "ES256" | "ES384" | "ES512" | "EdDSA" | "Ed25519"> | undefined;
+    /** A regular expression for the whole token, or for `aud` with the type cognito. */
+    pattern?: string | undefined;
+    /** The format of the function's event. Default: 2.0. */
+    payload?: "1.0" | "2.0" | undefined;
+    /** The parts of a request that identify the caller. Default: $request.header.Authorization, or none for the type request. */
+    identity_sources?: Array<string> | undefined;
+    /** The handler that decides: NAME, NAME@VERSION or NAME@ALIAS. */
+    function_name?: string | undefined;
+    /** Whether the function returns `isAuthorized` instead of an IAM policy. */
+    simple_responses?: boolean | undefined;
+    /** How long the function's result is cached. Default: 0. */
+    ttl_seconds?: number | undefined;
+  }> | undefined;
 };
 
 export type Run = {

@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { RouteSet, RouteSetRequest } from '../../client/index.ts';
+import { describeAccess, describeAuthorizer } from '../../node/ui/shared/routes.ts';
 import { readJson } from '../../protocols/input/text.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
@@ -42,14 +43,15 @@ const COLUMNS: readonly Column<RouteSet['routes'][number]>[] = [
   { title: 'PATH', value: ({ path }) => path, cut: 'end' },
   { title: 'FUNCTION', value: (route) => route.function_name, cut: 'end' },
   { title: 'PAYLOAD', value: ({ payload }) => payload },
-  { title: 'ACCESS', value: ({ access }) => access },
+  { title: 'ACCESS', value: describeAccess, cut: 'end' },
 ];
 
-const describe = ({ name, tenant, url, routes, cors }: RouteSet): readonly string[] => [
+const describe = ({ name, tenant, url, routes, cors, authorizers = [] }: RouteSet): readonly string[] => [
   ...wrap(
     `${tenant === 'default' ? name : `${name} of tenant ${tenant}`}: ${url ?? 'served only by nodes started with --function-urls'}`,
   ),
   ...(cors ? wrap(`CORS origins: ${cors.allow_origins?.join(', ') || 'none'}`) : []),
+  ...authorizers.flatMap((each) => wrap(`Authorizer ${each.name}: ${describeAuthorizer(each)}`)),
   ...formatTable(routes, COLUMNS),
 ];
 

@@ -73,7 +73,12 @@ async function run(
   for (const { alias: _, ...body } of bodies) plans.push(await planFunction(client, body));
   await confirmDrops(plans, { report, asks: asks && !flags.yes });
   onStart();
-  const body: ProjectRequest = { functions: bodies, ...eventFieldsOf(plan), upgrade, verify };
+  const body: ProjectRequest = {
+    functions: bodies,
+    ...eventFieldsOf(await withSupportedAuthorizers(client, plan, report)),
+    upgrade,
+    verify,
+  };
   const deployed = await awaitDeployment<ProjectDeployment>(
     (headers) => client.put('/projects/{name}', { path: { name: plan.name }, body, headers }),
     report,
@@ -179,6 +184,21 @@ async function lacksLayers(client: ApiClient, { functions }: Plan, { root }: Pro
     `warning: until every node is upgraded, no BuildMethod is run, /opt does not exist, and the packages of layers are copied into the code, where they hide its dependencies: ${affected.map(({ name }) => name).join(', ')}`,
   );
   return true;
+}
+
+/** On a cluster whose feature level is too low for authorizers, their routes take only fsched's own credentials. */
+async function withSupportedAuthorizers(client: ApiClient, plan: Plan, report: Report): Promise<Plan> {
+  if (plan.http?.authorizers === undefined) return plan;
+  const { feature_level: level = BASE_LEVEL } = await client.get('/cluster');
+  if (supports(level, 'authorizers')) return plan;
+  const { authorizers, routes, ...rest } = plan.http;
+  report(
+    `warning: until every node is upgraded and the project is deployed again, the routes of these authorizers need an fsched token: ${authorizers.map(({ name }) => name).join(', ')}`,
+  );
+  return {
+    ...plan,
+    http: { ...rest, routes: routes.map(({ authorizer: _, scopes: __, ...route }) => route) },
+  };
 }
 
 async function planFunction(client: ApiClient, body: DeployRequest) {

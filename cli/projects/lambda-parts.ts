@@ -5,6 +5,7 @@ import { parseJson } from '../../protocols/input/text.ts';
 import type { Cors } from '../../protocols/schema/cors.ts';
 import type { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { DEFAULT_ROUTE, type Route } from '../../protocols/schema/route-set.ts';
+import { NEEDS_TOKEN, nameAuthorizers } from './authorizers.ts';
 import { translateSchedule } from './aws-schedule.ts';
 import { ProjectError } from './document.ts';
 import { type Api, defined, type Plan, type PlannedFunction, type Unit } from './plan.ts';
@@ -18,7 +19,7 @@ export const EFFECTS = {
   resource: 'not created',
   foreign: 'it refers to no function or alias of this project, so it is left out',
   rollout: 'the alias moves at once; "fsched alias" shifts traffic gradually',
-  token: 'cannot be enforced, so the routes that it protects need an fsched token',
+  token: NEEDS_TOKEN,
   layer: 'only local layers are included; declare its packages as dependencies',
   architecture: "the function runs on the nodes' architecture",
   vpc: "the function uses the nodes' network",
@@ -167,7 +168,8 @@ export function assemble(name: string, units: readonly Unit[], reading: Reading)
       `${api.path} (CORS)`,
       "the project's APIs differ in CORS, so only preflight requests are answered; functions must send the headers",
     );
-  const routes = planned.map(({ api, ...route }) => ({
+  const { routes: guarded, authorizers } = nameAuthorizers(planned);
+  const routes = guarded.map(({ api, ...route }) => ({
     ...route,
     ...(!isShared && defined({ preflight: api.cors })),
   }));
@@ -181,6 +183,7 @@ export function assemble(name: string, units: readonly Unit[], reading: Reading)
     stage,
     stageVariables: mergeStageVariables(apis, reading),
     binaryMediaTypes: types.length === 0 ? undefined : types,
+    authorizers: authorizers.length === 0 ? undefined : authorizers,
   });
   return {
     name,

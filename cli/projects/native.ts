@@ -5,6 +5,7 @@
 import { posix } from 'node:path';
 import Type, { type TObject } from 'typebox';
 import { AliasName } from '../../protocols/schema/alias.ts';
+import { type Authorizer, AuthorizerFields, toAuthorizer } from '../../protocols/schema/authorizer.ts';
 import { explain, isValid } from '../../protocols/schema/check.ts';
 import { CorsFields, toCors } from '../../protocols/schema/cors.ts';
 import type { Value } from '../../protocols/schema/fields.ts';
@@ -18,7 +19,9 @@ import { type Api, IN_REGISTRY, type Plan, referenceTo, type Unit } from './plan
 import type { Reading } from './reading.ts';
 
 const { name: _name, ...settings } = FunctionConfig.properties;
-const { method, path, access, payload } = Route.properties;
+const { method, path, access, payload, authorizer, scopes } = Route.properties;
+const { name: _key, ...authorizerSettings } = AuthorizerFields.properties;
+const AuthorizerEntry = Type.Object(authorizerSettings);
 const anyByName = Type.Record(Type.String(), Type.Unknown());
 
 const RouteEntry = Type.Object({
@@ -26,6 +29,8 @@ const RouteEntry = Type.Object({
   path,
   access: Type.Optional(access),
   payload: Type.Optional(payload),
+  authorizer,
+  scopes,
 });
 const ScheduleEntry = Type.Object({
   cron: Schedule.properties.cron,
@@ -44,16 +49,42 @@ const ProjectFile = Type.Object({
   ...FunctionConfig.properties,
   $schema: Type.Optional(Type.String()),
   cors: Type.Optional(CorsFields),
+  authorizers: Type.Optional(anyByName),
   functions: anyByName,
 });
 
 export function readNative(document: unknown, reading: Reading): Plan {
   const { inputs } = reading;
-  const { name, $schema: _, cors, functions, ...shared } = checked(ProjectFile, document, inputs.file);
+  const {
+    name,
+    $schema: _,
+    cors,
+    functions,
+    authorizers = {},
+    ...shared
+  } = checked(ProjectFile, document, inputs.file);
   const project = labelOf(inputs.name ?? name ?? inputs.directoryName);
   const api = { path: 'cors', cors: cors && toCors(cors) };
   const units = Object.entries(functions).map(([key, entry]) => readFunction(key, entry, shared, api));
-  return assemble(project, units, reading);
+  const plan = assemble(project, units, reading);
+  const stated = Object.entries(authorizers).map(([key, entry]) => readAuthorizer(key, entry, units));
+  if (stated.length === 0) return plan;
+  const unused = stated.find((each) => !plan.http?.routes.some((route) => route.authorizer === each.name));
+  if (unused !== undefined)
+    throw new ProjectError(`no route has the authorizer ${unused.name}; name it in a route, or remove it`);
+  return { ...plan, http: plan.http && { ...plan.http, authorizers: stated } };
+}
+
+/** Like a route, an authorizer calls the alias of a function that has one. */
+function readAuthorizer(name: string, entry: unknown, units: readonly Unit[]): Authorizer {
+  const place = `authorizers.${name}`;
+  const read = toAuthorizer({ ...checked(AuthorizerEntry, entry, place), name });
+  if (read.functionName === undefined) return read;
+  const unit = units.find(({ planned }) =>
+    [planned.name, referenceTo(planned)].includes(read.functionName ?? ''),
+  );
+  if (unit === undefined) throw new ProjectError(`${place}: "functions" has no ${read.functionName}`);
+  return { ...read, functionName: referenceTo(unit.planned) };
 }
 
 function readFunction(name: string, entry: unknown, shared: FunctionConfig, api: Api): Unit {

@@ -1,4 +1,7 @@
 /** Formats a plan for `--dry-run`. The values of secret variables are never shown. */
+
+import { describeAccess, describeAuthorizer } from '../../node/ui/shared/routes.ts';
+import { toAuthorizerFields } from '../../protocols/schema/authorizer.ts';
 import { toCorsFields } from '../../protocols/schema/cors.ts';
 import { routeKeyOf } from '../../protocols/schema/route-set.ts';
 import { formatPairs, type Pair, wrap } from '../table.ts';
@@ -7,16 +10,17 @@ import type { Finding } from './reading.ts';
 
 /** Returns the plan's routes and schedules as REST request fields. */
 export function eventFieldsOf({ http, schedules }: Plan) {
-  const routes = http?.routes.map(({ functionName, preflight, ...route }) => ({
+  const routes = http?.routes.map(({ functionName, preflight, scopes, ...route }) => ({
     ...route,
     function_name: functionName,
-    ...defined({ preflight: preflight && toCorsFields(preflight) }),
+    ...defined({ preflight: preflight && toCorsFields(preflight), scopes: scopes && [...scopes] }),
   }));
   const shared = defined({
     cors: http?.cors && toCorsFields(http.cors),
     stage: http?.stage,
     stage_variables: http?.stageVariables,
     binary_media_types: http?.binaryMediaTypes && [...http.binaryMediaTypes],
+    authorizers: http?.authorizers?.map(toAuthorizerFields),
   });
   return {
     ...(routes && { http: { routes, ...shared } }),
@@ -48,6 +52,10 @@ export const describePlan = (plan: Plan): readonly string[] => [
     `Function ${each.name}`,
     ...formatPairs(pairsOf(each, plan)).map((line) => `  ${line}`),
   ]),
+  ...(plan.http?.authorizers ?? []).flatMap((each) => [
+    '',
+    ...wrap(`Authorizer ${each.name}: ${describeAuthorizer(toAuthorizerFields(each))}`),
+  ]),
 ];
 
 function pairsOf(planned: PlannedFunction, { http, schedules }: Plan): Pair[] {
@@ -66,7 +74,7 @@ function pairsOf(planned: PlannedFunction, { http, schedules }: Plan): Pair[] {
     ...Object.keys(secretEnvironment).map((name): Pair => ['variable', `${name} (sealed)`]),
     ...(http?.routes ?? []).filter(isOwn).map((route): Pair => {
       const cors = (route.preflight ?? http?.cors) ? ', CORS' : '';
-      return ['route', `${routeKeyOf(route)} (${route.access}, payload ${route.payload}${cors})`];
+      return ['route', `${routeKeyOf(route)} (${describeAccess(route)}, payload ${route.payload}${cors})`];
     }),
     ...schedules
       .filter(isOwn)

@@ -1,4 +1,5 @@
 /** The deployment plan: what a project file specifies, independent of the file's format. */
+import type { Authorizer } from '../../protocols/schema/authorizer.ts';
 import type { Cors } from '../../protocols/schema/cors.ts';
 import type { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import type { Route, RouteSet } from '../../protocols/schema/route-set.ts';
@@ -96,15 +97,24 @@ export interface Api {
   readonly binaryMediaTypes?: readonly string[] | undefined;
 }
 
+/** The authorizer of a route, and the scopes that the route requires of it. */
+export interface Guard extends Pick<Route, 'scopes'> {
+  readonly authorizer: Authorizer;
+  /** The id of the resource that the Serverless Framework generates for it, and for others with that id. */
+  readonly generatedId?: string;
+}
+
 export interface PlannedRoute extends Route {
   readonly api: Api;
+  /** `assemble` turns it into `authorizer` and `scopes`. */
+  readonly guard?: Guard;
 }
 
 export interface Plan {
   readonly name: string;
   readonly functions: readonly PlannedFunction[];
   readonly schedules: readonly PlannedSchedule[];
-  readonly http: Pick<RouteSet, 'routes' | 'cors' | 'stage' | 'stageVariables' | 'binaryMediaTypes'> | null;
+  readonly http: Omit<RouteSet, 'name' | 'tenant' | 'updatedAtMs'> | null;
 }
 
 /** One function of a file, with its events. */

@@ -11,6 +11,8 @@ import type { Clock, Logger, Random } from '../lib/ports.ts';
 import type { Authenticator, TrustOptions } from '../rest/auth.ts';
 import type { RateCounter } from '../rest/rate-limits.ts';
 import type { Tracing } from '../tracing/tracing.ts';
+import type { Authorizers } from './authorizers/authorizers.ts';
+import type { SigningKey } from './authorizers/signing-keys.ts';
 import type { Exchange } from './exchange.ts';
 import type { Retries } from './lambda/retry-guard.ts';
 import type { Host } from './urls/hosts.ts';
@@ -24,6 +26,8 @@ export interface Lookups {
   function(reference: string, tenant: string): Promise<Answer<ResolvedTask>>;
   /** Describes what the function URL listener serves under a name, in lower case and without a port. */
   host(hostName: string): Promise<Answer<Host>>;
+  /** See `SigningKeys.find`. */
+  signingKeys(issuer: string, kid: string): Promise<Answer<readonly SigningKey[]>>;
 }
 
 export type LookUp = <Name extends keyof Lookups>(
@@ -44,6 +48,7 @@ export interface Control {
   readonly authenticator: Authenticator;
   readonly lookUp: LookUp;
   readonly retries: Retries;
+  readonly authorizers: Authorizers;
   /** Counts a request against a rate limit. @throws ApiError RATE_LIMITED */
   count(counter: RateCounter): Promise<void> | void;
   /**

@@ -2,6 +2,8 @@
 import type { Task } from '../../protocols/schema/task.ts';
 import { traceIdOf } from '../../protocols/schema/trace.ts';
 import type { Cancel, Logger } from '../lib/ports.ts';
+import { DialRules } from '../net/dial-rules.ts';
+import { getJsonBy } from '../net/http-get.ts';
 import type { RestBackend } from '../rest/backend.ts';
 import { type Client, proxiedAddress } from '../rest/client.ts';
 import { ConnectionShares, holderOf, overShare } from '../rest/connection-shares.ts';
@@ -9,6 +11,8 @@ import { loggable } from '../rest/http-headers.ts';
 import type { RestMetrics } from '../rest/metrics.ts';
 import type { RestOptions } from '../rest/options.ts';
 import { RateLimits } from '../rest/rate-limits.ts';
+import { Authorizers } from './authorizers/authorizers.ts';
+import { KEY_FETCH_LIMITS, SigningKeys } from './authorizers/signing-keys.ts';
 import type { Control, LookUp, Lookups } from './control.ts';
 import type { Exchange } from './exchange.ts';
 import { RetryGuard } from './lambda/retry-guard.ts';
@@ -17,7 +21,7 @@ import { describeHost } from './urls/hosts.ts';
 export interface LocalControlDependencies
   extends Pick<Control, 'authenticator' | 'tracing' | 'clock' | 'random'> {
   readonly backend: RestBackend;
-  readonly logger: Pick<Logger, 'error' | 'debug'>;
+  readonly logger: Pick<Logger, 'error' | 'warn' | 'debug'>;
   readonly metrics: Pick<RestMetrics, 'observeRequest'>;
 }
 
@@ -39,7 +43,10 @@ export function createLocalControl(
 ): LocalControl {
   const { backend, metrics, authenticator, tracing, clock, random, logger } = dependencies;
   const [rates, shares] = [new RateLimits(options, { clock }), new ConnectionShares(options)];
+  const getJson = getJsonBy(KEY_FETCH_LIMITS, new DialRules({ listen: [], allowed: options.allowDial }));
+  const keys = new SigningKeys({ getJson, clock, logger });
   const lookups: Lookups = {
+    signingKeys: (issuer, kid) => keys.find(issuer, kid),
     function: (reference, tenant) => backend.invoker.resolve(reference, tenant),
     host: (hostName) => describeHost(backend, options.functionUrls?.domain ?? '', hostName),
   };
@@ -55,6 +62,7 @@ export function createLocalControl(
   return {
     ...{ options, authenticator, tracing, clock, random, logger, rates, shares, takeShare },
     lookUp: ((name, ...query) => Reflect.apply(lookups[name], lookups, query)) as LookUp,
+    authorizers: new Authorizers(),
     retries: new RetryGuard(shares),
     count: (counter) => rates.count(counter),
     hold(exchange, task) {

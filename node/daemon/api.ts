@@ -80,6 +80,7 @@ export function createApi(
       tls: tlsFilesOf(config),
       allowedHosts: config.allowedHost,
       trustedProxies: config.trustedProxy,
+      allowDial: config.allowDial,
       proxyTimeout: config.proxyTimeout,
       rateLimit: config.rateLimit,
       maxUploadBytes: config.maxUploadBytes,

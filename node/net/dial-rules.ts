@@ -99,6 +99,12 @@ export class DialRules {
     );
   }
 
+  /** Whether the operator has exempted this IP address from the rules. */
+  exempts(written: string): boolean {
+    const end = parseAddress(written);
+    return end !== null && this.#allowed.check(end.address, end.family);
+  }
+
   /**
    * Whether a registry that the operator has listed may be dialled at this address. Private and loopback addresses are
    * permitted, but link-local addresses and metadata services are not.

@@ -7,6 +7,7 @@ import { DeployAction } from './deploy-form.tsx';
 import { configOf, patchOf } from './function-config.ts';
 import { headersFor, versions } from './function-names.ts';
 import { functionKey } from './function-status.ts';
+import { describeAccess, describeAuthorizer } from './shared/routes.ts';
 import { maySubmit } from './state.ts';
 import { POLL_MS, useApi } from './use-api.ts';
 import { ExternalLink, type Fact, Facts, Section, Table } from './widgets.tsx';
@@ -112,17 +113,24 @@ function RollbackForm({ task }: { readonly task: Task }) {
   );
 }
 
-/** Lists the HTTP routes to any version or alias of the function. Most functions have no routes. */
+/** Lists the HTTP routes that any version or alias of the function serves or authorizes. Most have none. */
 export function Routes({ task }: { readonly task: Task }) {
   const { value } = useApi(
     (signal) => fsched.GET('/routes', { headers: headersFor(task), signal }),
     [],
     5 * POLL_MS,
   );
+  const isOwn = (name = ''): boolean => name === task.name || name.replace(/@[\w-]+$/, '') === task.name;
   const rows = (value?.route_sets ?? [])
     .filter(({ tenant }) => tenant === task.tenant)
-    .flatMap((set) => set.routes.map((route) => ({ ...route, host: set.url ?? set.name })))
-    .filter(({ function_name: name }) => name === task.name || name.replace(/@[\w-]+$/, '') === task.name);
+    .flatMap((set) =>
+      set.routes.map((route) => ({
+        ...route,
+        host: set.url ?? set.name,
+        guard: set.authorizers?.find(({ name }) => name === route.authorizer),
+      })),
+    )
+    .filter((route) => isOwn(route.function_name) || isOwn(route.guard?.function_name));
   if (rows.length === 0) return null;
   return (
     <Section title="HTTP routes">
@@ -134,7 +142,12 @@ export function Routes({ task }: { readonly task: Task }) {
           Route: ({ method, path }) => <code>{`${method} ${path}`}</code>,
           Host: ({ host }) => <ExternalLink url={host} />,
           Function: ({ function_name: name }) => name,
-          Access: ({ access }) => access,
+          Access: (route) => (
+            <>
+              {describeAccess(route)}
+              {route.guard && <div>{`${route.guard.name}: ${describeAuthorizer(route.guard)}`}</div>}
+            </>
+          ),
           'Payload format': ({ payload }) => payload,
         }}
       />

@@ -53,6 +53,7 @@ export const FEATURES = {
   layers: { level: 5, title: 'layers at /opt' },
   projectUrls: { level: 5, title: 'URLs that follow an alias, and stage variables' },
   conditionalChanges: { level: 5, title: 'conditional changes of functions' },
+  authorizers: { level: 5, title: 'authorizers' },
   oneOffCommands: { level: 5, title: 'release commands and one-off commands' },
 } as const;
 export type Feature = keyof typeof FEATURES;

@@ -2,7 +2,9 @@
  * A route set maps the requests for one host name to functions, as an API Gateway does. Needs the feature `routes`.
  */
 import Type from 'typebox';
+import { Authorizer, AuthorizerName, authorizerProblem, Scopes, verifiesJwts } from './authorizer.ts';
 import { Cors } from './cors.ts';
+import type { Feature } from './features.ts';
 import { FunctionName, listOf, moment, name, oneOf, type Value } from './fields.ts';
 import { HostLabel, PayloadFormat } from './function-url.ts';
 import { TenantName } from './tenant.ts';
@@ -26,6 +28,12 @@ export const Route = Type.Object({
    * CORS settings for this path's preflight requests. Other responses are unchanged, as in an API Gateway REST API.
    */
   preflight: Type.Optional(Cors),
+  /** The route's `access` is then `token`, so code that knows no authorizers admits only fsched's own credentials. */
+  authorizer: Type.Optional({
+    ...AuthorizerName,
+    description: 'The authorizer that admits callers without an fsched token.',
+  }),
+  scopes: Type.Optional(Scopes),
 });
 export type Route = Value<typeof Route>;
 
@@ -53,6 +61,8 @@ export const RouteSet = Type.Object({
       description: 'Content types, such as image/*, whose request bodies are always base64 in 1.0 events.',
     }),
   ),
+  /** Needs the feature `authorizers`. */
+  authorizers: Type.Optional(listOf(Authorizer, MAX_ROUTES)),
   updatedAtMs: moment(),
 });
 export type RouteSet = Value<typeof RouteSet>;
@@ -81,13 +91,35 @@ export const segmentsOf = (path: string): readonly Segment[] =>
     return { type: plus ? 'greedy' : 'parameter', name: parameter };
   });
 
+/** The feature that storing a route set needs, if its settings are newer than route sets. */
+export const newestFeatureOf = (
+  set: Pick<RouteSet, 'authorizers' | 'stageVariables'>,
+): Feature | undefined => (set.authorizers ? 'authorizers' : set.stageVariables && 'projectUrls');
+
+/** The functions that a route set calls, each with the name of the route or authorizer that calls it. */
+export const calleesOf = ({ routes, authorizers = [] }: Pick<RouteSet, 'routes' | 'authorizers'>) => [
+  ...routes.map((route) => ({
+    name: routeKeyOf(route),
+    functionName: route.functionName,
+  })),
+  ...authorizers.flatMap(({ name, functionName }) =>
+    functionName === undefined ? [] : [{ name: `authorizer ${name}`, functionName }],
+  ),
+];
+
 /** Checks the rules that the schema cannot express. Returns the problem, or null if the route set is valid. */
-export function routeSetProblem(set: Pick<RouteSet, 'routes'>): string | null {
+export function routeSetProblem(set: Pick<RouteSet, 'routes' | 'authorizers'>): string | null {
   if (JSON.stringify(set).length > MAX_ROUTE_SET_BYTES)
     return `the routes are larger than ${MAX_ROUTE_SET_BYTES / 1024} KiB as JSON; split them into several sets`;
+  const { authorizers = [] } = set;
+  for (const authorizer of authorizers) {
+    const isFirst = authorizers.find(({ name }) => name === authorizer.name) === authorizer;
+    const problem = isFirst ? authorizerProblem(authorizer) : 'is defined twice';
+    if (problem !== null) return `the authorizer ${authorizer.name} ${problem}`;
+  }
   const keysByShape = new Map<string, string>();
   for (const route of set.routes) {
-    const problem = pathProblem(route);
+    const problem = pathProblem(route) ?? accessProblem(route, authorizers);
     if (problem !== null) return `the route ${route.method} ${route.path} ${problem}`;
     const key = routeKeyOf(route);
     const shape = key.replace(/\{[^}+]+/g, '{');
@@ -97,6 +129,17 @@ export function routeSetProblem(set: Pick<RouteSet, 'routes'>): string | null {
     keysByShape.set(shape, key);
   }
   return null;
+}
+
+function accessProblem(route: Route, authorizers: readonly Authorizer[]): string | null {
+  const authorizer = authorizers.find(({ name }) => name === route.authorizer);
+  if (route.authorizer !== undefined && authorizer === undefined)
+    return `has the authorizer ${route.authorizer}, which "authorizers" does not define`;
+  if (authorizer && route.access === 'public')
+    return 'is public and has an authorizer; remove one of the two';
+  if (route.scopes && !(authorizer && verifiesJwts(authorizer)))
+    return 'has scopes, which need an authorizer of the type jwt or cognito';
+  return route.scopes?.length === 0 ? 'has an empty list of scopes' : null;
 }
 
 function pathProblem({ method, path }: Route): string | null {

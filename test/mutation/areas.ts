@@ -21,6 +21,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: ['node/rest/lambda/**/*.ts', 'node/master/lambda/conditions.ts'],
     tests: ['rest/{sigv4,lambda*,stream-framing,http-routes}'],
   },
+  authorizers: {
+    sources: [
+      'node/calls/authorizers/*.ts',
+      'protocols/schema/authorizer.ts',
+      'cli/projects/**/authorizers.ts',
+    ],
+    tests: ['rest/{authorizer-*,signing-keys}', 'projects/authorizers'],
+  },
   requests: {
     sources: ['node/rest/{unknown-keys,tolerant-routes,body-limits}.ts'],
     tests: ['rest/{unknown-keys,submit,body-limits,upload}'],

@@ -15,7 +15,10 @@ test('the function page can update a function, start a canary and roll back', {
   using user = new FunctionUser(node);
   user.write({ 'f.py': 'import os\ndef handler(event): return [os.environ["A"], os.environ["B"]]\n' });
   await user.ok('deploy', 'f.py', '--env', 'A=1', '--env', 'B=<b>2</b>');
-  await api.ok('PUT', '/routes/shop', { routes: [{ method: 'GET', path: '/items', function_name: 'f' }] });
+  await api.ok('PUT', '/routes/shop', {
+    routes: [{ method: 'GET', path: '/items', function_name: 'f', authorizer: 'own' }],
+    authorizers: [{ name: 'own', type: 'token', function_name: 'f' }],
+  });
   const invoke = async (name: string) => (await node.post(`/functions/${name}/invoke`, {})).json;
   await using browser = await launchBrowser();
   const { page, complaints } = await visit(browser, `${node.rest}/ui`, node.apiToken);
@@ -26,6 +29,7 @@ test('the function page can update a function, start a canary and roll back', {
   await page.goto(`${node.rest}/ui#/functions/f`);
   await shows('Settings', 'B=<b>2</b>');
   await shows('HTTP routes', 'GET /items');
+  await shows('HTTP routes', 'token, decided by f, not cached');
 
   await click('Update…');
   const settings = page.getByLabel('Settings (JSON');

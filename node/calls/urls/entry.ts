@@ -11,15 +11,16 @@ import { identifySigner } from '../../rest/lambda/authenticate.ts';
 import { eventTooLarge } from '../../rest/lambda/raw-body.ts';
 import { ALGORITHM } from '../../rest/lambda/sigv4.ts';
 import type { Principal } from '../../rest/principal.ts';
+import type { Grant } from '../authorizers/grant.ts';
 import { cacheHeader } from '../cache-header.ts';
 import type { Control } from '../control.ts';
 import type { Exchange } from '../exchange.ts';
 import type { CallInput, Entry, OpenEntry } from '../serve.ts';
 import { ClientStream } from './client-stream.ts';
 import { withCors } from './cors.ts';
-import { type Destination, destinationOf, type Endpoint } from './destination.ts';
+import { type Destination, destinationOf, type Endpoint, type RouteEndpoint } from './destination.ts';
 import { encodeEvent } from './event.ts';
-import { describeRequest, requestHeadOf } from './request.ts';
+import { describeRequest, isOwnCredential, requestHeadOf } from './request.ts';
 import { decodeHttpResponse, frame, type HttpResponse } from './response.ts';
 
 const METHODS = ['GET', 'HEAD', 'TRACE', 'DELETE', 'OPTIONS', 'PATCH', 'PUT', 'POST', 'QUERY'];
@@ -37,6 +38,7 @@ class UrlEntry implements Entry {
   readonly #requestId: string;
   #destination: Destination | undefined;
   #principal: Principal | null = null;
+  #grant: Grant | null = null;
   #stream: ClientStream | undefined;
 
   constructor(exchange: Exchange, control: Control, requestId: string) {
@@ -56,8 +58,14 @@ class UrlEntry implements Entry {
     const host = unwrap(await this.#control.lookUp('host', hostNameOf(head.headers.host ?? '')));
     const destination = destinationOf(host, head);
     this.#destination = destination;
+    this.#grant = null;
     if (destination.type === 'refused') throw failureToError(destination.failure);
     if (destination.type === 'preflight' || destination.access === 'public') return null;
+    const isGuarded = destination.type === 'route' && destination.match.route.authorizer !== undefined;
+    if (isGuarded && !isOwnCredential(head.headers.authorization ?? '')) {
+      this.#grant = await this.#authorize(destination, countAnonymous);
+      return null;
+    }
     const principal = await this.#identify(countAnonymous);
     const { tenant } = destination;
     if (principal.tenant === null || isWithin(tenant, principal.tenant)) return principal;
@@ -77,7 +85,7 @@ class UrlEntry implements Entry {
 
   async prepare(task: ResolvedTask): Promise<CallInput> {
     const [exchange, requestId, { clock }] = [this.#exchange, this.#requestId, this.#control];
-    const request = isServer(task) ? requestHeadOf(exchange, this.#principal, requestId) : null;
+    const request = isServer(task) ? requestHeadOf(exchange, this.#principal, requestId, this.#grant) : null;
     const event = request === null ? await this.#eventOf(task) : NO_EVENT;
     const decorate = (headers: readonly Header[]): Header[] => this.#decorate(headers);
     this.#stream = new ClientStream(exchange, { request, decorate, clock });
@@ -115,6 +123,23 @@ class UrlEntry implements Entry {
       : authenticateBearer(authorization, this.#control.authenticator, countAnonymous);
   }
 
+  #authorize({ urlId, match }: RouteEndpoint, countAnonymous: () => Promise<void>): Promise<Grant> {
+    const [exchange, control] = [this.#exchange, this.#control];
+    const authorizer = match.set.authorizers?.find(({ name }) => name === match.route.authorizer);
+    if (authorizer === undefined) throw new Error('a stored route names an authorizer that its set lacks');
+    const http = describeRequest(exchange, null);
+    return control.authorizers.admit(
+      { authorizer, urlId, match, http, requestId: this.#requestId },
+      {
+        lookUp: (name, ...query) => control.lookUp(name, ...query),
+        invoke: (task, call) => control.invoke(task, call, exchange),
+        countAnonymous,
+        clock: control.clock,
+        random: control.random,
+      },
+    );
+  }
+
   async #functionOf({ match, tenant }: Extract<Endpoint, { type: 'route' }>): Promise<ResolvedTask | null> {
     const found = await this.#control.lookUp('function', match.route.functionName, tenant);
     return found.ok || found.error.code === 'UNAVAILABLE' ? unwrap(found) : null;
@@ -132,6 +157,7 @@ class UrlEntry implements Entry {
       match: endpoint.type === 'route' ? endpoint.match : null,
       payload: this.#payloadOf(task),
       requestId: this.#requestId,
+      grant: this.#grant,
       body: await this.#exchange.readBody(),
       nowMs: this.#control.clock.nowMs(),
     });

@@ -6,12 +6,13 @@ import { isUtf8 } from 'node:buffer';
 import type { PayloadFormat } from '../../../protocols/schema/function-url.ts';
 import { DEFAULT_ROUTE, routeKeyOf } from '../../../protocols/schema/route-set.ts';
 import type { Principal } from '../../rest/principal.ts';
+import { authorizerContextOf, type Grant } from '../authorizers/grant.ts';
 import { matchesWildcard } from './cors.ts';
 import type { RouteEndpoint } from './destination.ts';
 import type { HttpRequest } from './request.ts';
 
-const ACCOUNT = '000000000000';
-const DEFAULT_STAGE = '$default';
+export const ACCOUNT = '000000000000';
+export const DEFAULT_STAGE = '$default';
 const TEXT_TYPE = /^(text\/|application\/([\w.-]+\+)?(json|xml|javascript)\s*(;|$))/i;
 
 interface EventFacts {
@@ -22,12 +23,17 @@ interface EventFacts {
   readonly requestId: string;
   readonly nowMs: number;
   readonly body: Buffer;
+  /** Null unless an authorizer admitted the request. */
+  readonly grant: Grant | null;
 }
 
-export const encodeEvent = (request: HttpRequest, facts: EventFacts): Buffer =>
-  Buffer.from(JSON.stringify(facts.payload === '1.0' ? eventV1(request, facts) : eventV2(request, facts)));
+export const eventOf = (request: HttpRequest, facts: EventFacts): object =>
+  facts.payload === '1.0' ? eventV1(request, facts) : eventV2(request, facts);
 
-function eventV2(request: HttpRequest, { requestId, urlId, nowMs, body, match }: EventFacts): object {
+export const encodeEvent = (request: HttpRequest, facts: EventFacts): Buffer =>
+  Buffer.from(JSON.stringify(eventOf(request, facts)));
+
+function eventV2(request: HttpRequest, { requestId, urlId, nowMs, body, match, grant }: EventFacts): object {
   const { method, rawQuery, principal, protocol, sourceIp } = request;
   const headers = mapValues(request.headers, ({ values }, name) =>
     values.join(name === 'cookie' ? '; ' : ','),
@@ -53,6 +59,7 @@ function eventV2(request: HttpRequest, { requestId, urlId, nowMs, body, match }:
       accountId: principal === null && match === null ? 'anonymous' : ACCOUNT,
       apiId: urlId,
       ...(principal !== null && { authorizer: { iam: callerOf(principal) } }),
+      ...(grant !== null && { authorizer: authorizerContextOf(grant, '2.0') }),
       domainName: request.hostName,
       domainPrefix: urlId,
       http: { method, path, protocol, sourceIp, userAgent: headers['user-agent'] ?? '' },
@@ -67,7 +74,7 @@ function eventV2(request: HttpRequest, { requestId, urlId, nowMs, body, match }:
   };
 }
 
-function eventV1(request: HttpRequest, { requestId, urlId, nowMs, body, match }: EventFacts): object {
+function eventV1(request: HttpRequest, { requestId, urlId, nowMs, body, match, grant }: EventFacts): object {
   const { method, rawPath: path, principal } = request;
   const lastOf = (name: string): string | null => request.headers.get(name)?.values.at(-1) ?? null;
   const headers = new Map([...request.headers.values()].map(({ spelling, values }) => [spelling, values]));
@@ -92,6 +99,7 @@ function eventV1(request: HttpRequest, { requestId, urlId, nowMs, body, match }:
     requestContext: {
       accountId: ACCOUNT,
       apiId: urlId,
+      ...(grant !== null && { authorizer: authorizerContextOf(grant, '1.0') }),
       domainName: request.hostName,
       domainPrefix: urlId,
       extendedRequestId: requestId,
@@ -137,7 +145,7 @@ function resourceOf(path: string, match: EventFacts['match']) {
     : { resource: '/{proxy+}', pathParameters: { proxy } };
 }
 
-function queryOf(rawQuery: string): Map<string, string[]> {
+export function queryOf(rawQuery: string): Map<string, string[]> {
   const query = new Map<string, string[]>();
   // URLSearchParams drops one leading "?". Add one, so that a query that itself starts with "?" keeps that character.
   for (const [name, value] of new URLSearchParams(`?${rawQuery}`))

@@ -6,12 +6,18 @@ import { isEndToEnd } from '../../net/hop-by-hop.ts';
 import { hasBody } from '../../rest/http-headers.ts';
 import type { Principal } from '../../rest/principal.ts';
 import { isWebSocketHandshake } from '../../rest/upgrades.ts';
+import { GRANT_HEADER, type Grant, grantHeaderOf, isGrantHeader } from '../authorizers/grant.ts';
 import type { Exchange } from '../exchange.ts';
 
 /** Frameworks trust these headers, so only a reverse proxy may send them. */
 const PROXY_HEADERS = ['forwarded', 'x-forwarded-host', 'x-forwarded-prefix', 'x-real-ip', 'x-request-id'];
-const OWN_CREDENTIALS = /^Bearer +fsa_|Credential=FS/i;
+const OWN_CREDENTIALS = /^Bearer +fsa_|fs[aj]_[\da-f]{64}|Credential=FS/i;
+/** Behind the Lambda Web Adapter, servers trust this header to hold an authorizer's claims. */
+const ADAPTER_CONTEXT = /^x.amzn.request.context$/;
 const PORT = /:(\d*)$/;
+
+/** Whether a value holds a token or a signature for the cluster. */
+export const isOwnCredential = (value: string): boolean => OWN_CREDENTIALS.test(value);
 
 export interface RequestHeader {
   /** The name as the client first spelled it. */
@@ -56,6 +62,7 @@ export function requestHeadOf(
   request: Incoming,
   principal: Principal | null,
   requestId: string,
+  grant: Grant | null,
 ): RequestHead {
   const { head, client } = request;
   const named = headersOf(request, principal, String);
@@ -70,6 +77,10 @@ export function requestHeadOf(
   ] as const)
     if (!named.has(name)) named.set(name, { spelling, values: [value] });
   const headers: Header[] = [];
+  if (grant !== null) {
+    for (const name of named.keys()) if (ADAPTER_CONTEXT.test(name)) named.delete(name);
+    headers.push([GRANT_HEADER, grantHeaderOf(grant)]);
+  }
   for (const { spelling, values } of named.values())
     for (const value of values) headers.push([spelling, value]);
   const input = isWebSocketHandshake(head) ? 'websocket' : hasBody(head) ? 'body' : 'none';
@@ -87,12 +98,12 @@ function headersOf(
   for (let at = 0; at < rawHeaders.length; at += 2) {
     const spelling = rawHeaders[at] as string;
     const name = spelling.toLowerCase();
-    if (!isPassed(name)) continue;
+    if (!isPassed(name) || isGrantHeader(name)) continue;
     const value = decode(rawHeaders[at + 1] as string);
     if (headers.get(name)?.values.push(value) === undefined) headers.set(name, { spelling, values: [value] });
   }
   // Functions are untrusted, so they never see credentials for the cluster, not even through a public URL.
-  if (principal !== null || headers.get('authorization')?.values.some((value) => OWN_CREDENTIALS.test(value)))
+  if (principal !== null || headers.get('authorization')?.values.some(isOwnCredential))
     headers.delete('authorization');
   const isBelieved = isFromProxy(client);
   const fromProxy = (name: string): string | undefined =>

@@ -66,7 +66,7 @@ export const NETWORK_OPTIONS: readonly NodeOption[] = [
   option(
     'allowDial',
     'NETWORK',
-    'allow connections to members, webhooks and brokers in this normally blocked network (CIDR); repeatable',
+    'allow connections to members, webhooks, brokers and OpenID providers in this normally blocked network (CIDR); repeatable',
     parseNetworks,
     { repeats: true },
   ),

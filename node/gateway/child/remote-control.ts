@@ -5,6 +5,7 @@
 import type { Socket } from 'node:net';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { Authorizers } from '../../calls/authorizers/authorizers.ts';
 import type { Control, LookUp } from '../../calls/control.ts';
 import type { Retries } from '../../calls/lambda/retry-guard.ts';
 import { callFor } from '../../invoke/policy.ts';
@@ -39,6 +40,7 @@ export function createRemoteControl(dependencies: RemoteControlDependencies): Co
   return {
     ...{ options, observe, tracing, clock, random, logger },
     authenticator: remoteAuthenticator(dependencies),
+    authorizers: new Authorizers(),
     retries: remoteRetries(dependencies),
     lookUp: ((name, ...words) =>
       answers.get(

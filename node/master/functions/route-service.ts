@@ -1,9 +1,10 @@
 /** Stores and deletes HTTP route sets. */
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import {
+  calleesOf,
   MAX_ROUTE_SETS_PER_TENANT,
+  newestFeatureOf,
   type RouteSet,
-  routeKeyOf,
   routeSetProblem,
 } from '../../../protocols/schema/route-set.ts';
 import type { Clock } from '../../lib/ports.ts';
@@ -29,7 +30,7 @@ export class RouteService {
 
   /** Creates the route set, or replaces all of it. */
   async put(wanted: RouteSetRequest): Promise<Answer<RouteSet>> {
-    const supported = requireFeature(wanted.stageVariables ? 'projectUrls' : 'routes', this.#deps);
+    const supported = requireFeature(newestFeatureOf(wanted) ?? 'routes', this.#deps);
     const valid = supported.ok ? this.#check(wanted) : supported;
     if (!valid.ok) return valid;
     const routeSet = { ...wanted, updatedAtMs: this.#deps.clock.nowMs() };
@@ -59,11 +60,11 @@ export class RouteService {
       'choose another name for the routes',
     );
     if (!free.ok) return free;
-    for (const route of wanted.routes) {
-      const task = resolveFunction(stateStore, { tenant, name: route.functionName });
-      if (!task.ok) return fail({ ...task.error, message: `${routeKeyOf(route)}: ${task.error.message}` });
+    for (const { name: caller, functionName } of calleesOf(wanted)) {
+      const task = resolveFunction(stateStore, { tenant, name: functionName });
+      if (!task.ok) return fail({ ...task.error, message: `${caller}: ${task.error.message}` });
       if (task.value.deployment?.handler) continue;
-      const message = `${routeKeyOf(route)}: ${route.functionName} is a plain program, but a route needs a handler`;
+      const message = `${caller}: ${functionName} is a plain program, but a route needs a handler`;
       return fail({ code: 'BAD_REQUEST', message });
     }
     return succeed(undefined);

@@ -2,7 +2,7 @@
 import { hostLabelOf, referenceOf } from '../../../protocols/schema/alias.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { MAX_PROJECTS_PER_TENANT } from '../../../protocols/schema/project.ts';
-import { routeKeyOf, routeSetProblem } from '../../../protocols/schema/route-set.ts';
+import { calleesOf, routeSetProblem } from '../../../protocols/schema/route-set.ts';
 import { hasRoomForProject } from '../../state/apply/projects.ts';
 import { hasRoomForRouteSet } from '../../state/apply/route-sets.ts';
 import type { StateStore } from '../../state/state-store.ts';
@@ -66,8 +66,8 @@ function inconsistencyOf(
   const targets = functions.flatMap(({ name, alias }) =>
     alias === null ? [name] : [name, referenceOf({ functionName: name, name: alias })],
   );
-  const routes = (http?.routes ?? []).map((route) => ({ ...route, name: routeKeyOf(route) }));
-  const stray = [...routes, ...schedules].find(({ functionName }) => !targets.includes(functionName));
+  const callers = [...(http ? calleesOf(http) : []), ...schedules];
+  const stray = callers.find(({ functionName }) => !targets.includes(functionName));
   if (stray !== undefined)
     return refuse(`${stray.name}: ${stray.functionName} is not a function or alias of the project`);
   for (const schedule of schedules) {

@@ -6,6 +6,7 @@
 import pMap from 'p-map';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Project } from '../../../protocols/schema/project.ts';
+import { calleesOf, newestFeatureOf } from '../../../protocols/schema/route-set.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import { encodeCommand } from '../../state/commands.ts';
@@ -41,7 +42,7 @@ export class ProjectService {
 
   async deploy(request: ProjectRequest, onProgress?: OnProgress): Promise<Answer<DeployedProject>> {
     const { stateStore, deploys, clock } = this.#deps;
-    const supported = requireFeature(request.http?.stageVariables ? 'projectUrls' : 'projects', this.#deps);
+    const supported = requireFeature(newestFeatureOf(request.http ?? {}) ?? 'projects', this.#deps);
     const valid = supported.ok ? checkProject(request, stateStore, clock.nowMs()) : supported;
     if (!valid.ok) return valid;
     const audited = await request.audit?.();
@@ -144,7 +145,7 @@ function checkCalls(
   for (const { task } of prepared) {
     const isOwn = ({ functionName }: { readonly functionName: string }): boolean =>
       functionName === task.name || functionName.startsWith(`${task.name}@`);
-    if (!task.deployment?.handler && http?.routes.some(isOwn))
+    if (!task.deployment?.handler && http && calleesOf(http).some(isOwn))
       return fail({
         code: 'BAD_REQUEST',
         message: `${task.name} is a plain program, but a route needs a handler`,

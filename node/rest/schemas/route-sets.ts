@@ -1,14 +1,15 @@
 /** HTTP route sets as JSON. */
 import Type, { type Static } from 'typebox';
+import { AuthorizerFields, toAuthorizer, toAuthorizerFields } from '../../../protocols/schema/authorizer.ts';
 import { CorsFields, toCors, toCorsFields } from '../../../protocols/schema/cors.ts';
-import { nullable } from '../../../protocols/schema/fields.ts';
+import { listOf, nullable } from '../../../protocols/schema/fields.ts';
 import { MAX_ROUTES, Route, RouteSet } from '../../../protocols/schema/route-set.ts';
 import type { RouteSetRequest } from '../../master/functions/route-service.ts';
 import type { QualifiedName } from '../../master/names.ts';
 import { timestamp } from '../json.ts';
 import { named, Timestamp } from './fields.ts';
 
-const { method, path, functionName, payload, access } = Route.properties;
+const { method, path, functionName, payload, access, authorizer, scopes } = Route.properties;
 const { name, tenant, stage, stageVariables, binaryMediaTypes } = RouteSet.properties;
 
 const preflight = Type.Optional({
@@ -24,6 +25,9 @@ const settings = {
   stage,
   stage_variables: stageVariables,
   binary_media_types: binaryMediaTypes,
+  authorizers: Type.Optional(
+    listOf(AuthorizerFields, MAX_ROUTES, { description: 'The authorizers that routes can name.' }),
+  ),
 };
 const common = { method: 'GET', path: '/items/{id}', function_name: 'get-item' } as const;
 
@@ -36,6 +40,8 @@ export const RouteSetBody = Type.Object(
         function_name: functionName,
         payload: Type.Optional({ ...payload, default: '2.0' }),
         access: Type.Optional({ ...access, default: 'token' }),
+        authorizer,
+        scopes,
         preflight,
       }),
       { minItems: 1, maxItems: MAX_ROUTES, 'x-expected': `a list of 1 to ${MAX_ROUTES} routes` },
@@ -51,7 +57,18 @@ const RouteSetObject = named('RouteSet', {
   name,
   tenant,
   url: nullable(Type.String({ description: 'Null if the node that answered serves no function URLs.' })),
-  routes: Type.Array(Type.Object({ method, path, function_name: functionName, payload, access, preflight })),
+  routes: Type.Array(
+    Type.Object({
+      method,
+      path,
+      function_name: functionName,
+      payload,
+      access,
+      authorizer,
+      scopes,
+      preflight,
+    }),
+  ),
   ...settings,
   updated_at: Timestamp,
 });
@@ -70,6 +87,11 @@ export const RouteSetList = Type.Object(
   { title: 'RouteSetList', description: 'Route sets, oldest first.', examples: [{ route_sets: [example] }] },
 );
 
+const guardOf = (route: Pick<Route, 'authorizer' | 'scopes'>) => ({
+  ...(route.authorizer !== undefined && { authorizer: route.authorizer }),
+  ...(route.scopes && { scopes: [...route.scopes] }),
+});
+
 export const toRouteSet = (owner: QualifiedName, body: Static<typeof RouteSetBody>): RouteSetRequest => ({
   ...owner,
   routes: body.routes.map((route) => ({
@@ -78,12 +100,14 @@ export const toRouteSet = (owner: QualifiedName, body: Static<typeof RouteSetBod
     functionName: route.function_name,
     payload: route.payload ?? '2.0',
     access: route.access ?? 'token',
+    ...guardOf(route),
     ...(route.preflight && { preflight: toCors(route.preflight) }),
   })),
   ...(body.cors && { cors: toCors(body.cors) }),
   ...(body.stage !== undefined && { stage: body.stage }),
   ...(body.stage_variables && { stageVariables: body.stage_variables }),
   ...(body.binary_media_types && { binaryMediaTypes: body.binary_media_types }),
+  ...(body.authorizers?.length && { authorizers: body.authorizers.map(toAuthorizer) }),
 });
 
 export const presentRouteSet = (set: RouteSet, url: string | null): Static<typeof RouteSetObject> => ({
@@ -96,11 +120,13 @@ export const presentRouteSet = (set: RouteSet, url: string | null): Static<typeo
     function_name: route.functionName,
     payload: route.payload,
     access: route.access,
+    ...guardOf(route),
     ...(route.preflight && { preflight: toCorsFields(route.preflight) }),
   })),
   ...(set.cors && { cors: toCorsFields(set.cors) }),
   ...(set.stage !== undefined && { stage: set.stage }),
   ...(set.stageVariables && { stage_variables: set.stageVariables }),
   ...(set.binaryMediaTypes && { binary_media_types: [...set.binaryMediaTypes] }),
+  ...(set.authorizers && { authorizers: set.authorizers.map(toAuthorizerFields) }),
   updated_at: timestamp(set.updatedAtMs),
 });

@@ -4,6 +4,7 @@ import asyncio, base64, json, sys
 import flask
 from aws_lambda_powertools.event_handler import APIGatewayHttpResolver, APIGatewayRestResolver, Response
 from aws_lambda_powertools.shared.cookies import Cookie
+from aws_lambda_powertools.utilities.data_classes import api_gateway_authorizer_event as authorizers
 from aws_lambda_powertools.utilities.parser import models
 from mangum import Mangum
 from samcli.local.apigw.event_constructor import construct_v1_event, construct_v2_event_http
@@ -29,6 +30,23 @@ def powertools(event):
         return Response(201, "image/png", body[::-1], {"x-seen": json.dumps(seen)}, cookies)
 
     return app.resolve(event, None)
+
+
+def authorize(event):
+    """Allows GET for all items but one, with Powertools' edition of AWS's authorizer blueprint."""
+    if event["type"] == "TOKEN":
+        models.ApiGatewayAuthorizerToken.model_validate(event)
+    elif event["version"] == "1.0":
+        models.ApiGatewayAuthorizerRequest.model_validate(event)
+    else:
+        models.ApiGatewayAuthorizerRequestV2.model_validate(event)
+    arn = authorizers.parse_api_gateway_arn(event.get("methodArn") or event["routeArn"])
+    policy = authorizers.APIGatewayAuthorizerResponse(
+        "ann", arn.region, arn.aws_account_id, arn.api_id, arn.stage, {"plan": "free"}
+    )
+    policy.allow_route("GET", "/items/*")
+    policy.deny_route("*", "/items/secret")
+    return policy.asdict()
 
 
 async def reverse(request):
@@ -60,4 +78,4 @@ def sam(request):
 asyncio.set_event_loop(asyncio.new_event_loop())
 for line in sys.stdin:
     name, value = json.loads(line)
-    print(json.dumps({"powertools": powertools, "mangum": mangum, "sam": sam}[name](value)), flush=True)
+    print(json.dumps({"powertools": powertools, "authorize": authorize, "mangum": mangum, "sam": sam}[name](value)), flush=True)

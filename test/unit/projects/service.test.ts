@@ -266,3 +266,26 @@ test('a function that leaves a project is named in a warning, with its URL if it
   ]);
   assert.deepEqual([(await service.delete(OWNER)).ok, (await service.delete(OWNER)).ok], [true, false]);
 });
+
+test('authorizers need feature level 5, and a function that exists', async () => {
+  const httpOf = (functionName: string) => ({
+    routes: [{ ...ROUTE, access: 'token', authorizer: 'own' } as const],
+    authorizers: [{ name: 'own', type: 'token', functionName } as const],
+  });
+  const results = async (level: number, functionName: string) => {
+    const { service, stateStore, apply } = setUp(level);
+    await service.deploy(requestOf('1'));
+    const routes = new RouteService({
+      stateStore,
+      clock: new FakeClock(),
+      statusCache: { get: () => undefined },
+      propose: async (command) => succeed(apply(command)),
+    });
+    const http = httpOf(functionName);
+    const answers = [await service.deploy(requestOf('2', { http })), await routes.put({ ...OWNER, ...http })];
+    return [...answers.map(({ ok }) => ok), stateStore.routeSets.named(OWNER)?.authorizers?.length];
+  };
+  assert.deepEqual(await results(4, 'b'), [false, false, undefined]);
+  assert.deepEqual(await results(5, 'absent'), [false, false, undefined]);
+  assert.deepEqual(await results(5, 'b'), [true, true, 1]);
+});

@@ -1,0 +1,22 @@
+/** The responses of authorizers. Callers are strangers, so these reveal nothing about functions or providers. */
+import { ApiError } from '../../rest/errors.ts';
+
+/** `error` is an error code from RFC 6750, section 3.1. */
+const challenge = (error?: string) => ({ 'www-authenticate': error ? `Bearer error="${error}"` : 'Bearer' });
+
+export const noIdentity = (message: string): ApiError => new ApiError('UNAUTHORIZED', message, challenge());
+
+export const invalidToken = (problem: string): ApiError =>
+  new ApiError('UNAUTHORIZED', `the token was refused: ${problem}`, challenge('invalid_token'));
+
+export const lacksScope = (code: 'UNAUTHORIZED' | 'FORBIDDEN', scopes: readonly string[]): ApiError =>
+  new ApiError(
+    code,
+    `the token needs one of the scopes ${scopes.join(', ')}`,
+    challenge('insufficient_scope'),
+  );
+
+export const denied = (): ApiError => new ApiError('FORBIDDEN', 'the authorizer denied this request');
+
+export const authorizerFailed = (problem: string): ApiError =>
+  new ApiError('INTERNAL', `the authorizer's function ${problem}`);
