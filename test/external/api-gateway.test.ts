@@ -116,6 +116,26 @@ test('HTTP events and responses are compatible with tools written for API Gatewa
         assert.deepEqual(headers['set-cookie']?.map((cookie) => cookie.slice(0, 3)).sort(), ['a=1', 'b=2']);
       });
 
+  await t.test('Powertools reads the events of authorizers, and its policies are enforced', async () => {
+    handler = async (event) =>
+      'type' in event ? python('authorize', event) : { statusCode: 200, body: JSON.stringify(event) };
+    const { routeSet } = backend;
+    const routes = [aRoute('ANY /items/{item}', { access: 'token', authorizer: 'a' })];
+    for (const kind of [
+      { type: 'token' },
+      { type: 'request', payload: '1.0' },
+      { type: 'request' },
+    ] as const) {
+      backend.routeSet = () =>
+        aRouteSet({ routes, authorizers: [{ name: 'a', functionName: 'f', ...kind }] });
+      const ask = (item: string, body?: string) =>
+        requestUrl(`${urlOf('shop')}/items/${item}`, { authorization: 'ann', 'user-agent': 'test' }, body);
+      assert.deepEqual((await ask('7')).json().requestContext.authorizer, { lambda: { plan: 'free' } });
+      assert.deepEqual([(await ask('secret')).status, (await ask('7', 'body')).status], [403, 403]);
+    }
+    backend.routeSet = routeSet;
+  });
+
   const requests = [
     ['GET', '/', '/', {}, ''],
     ['GET', '/files/{proxy+}', '/files/a/b.txt?x=1&x=2&y=%C3%A9+z&empty', { Cookie: 'a=1; b=2' }, ''],

@@ -141,6 +141,60 @@ test('a template, and the plain CloudFormation that SAM makes of it, give the pl
   }
 });
 
+test("each route has the same authorizer and scopes in a template and in SAM's translation of it", () => {
+  const pool = 'arn:aws:cognito-idp:us-east-1:000000000000:userpool/us-east-1_a';
+  const FunctionArn = { 'Fn::GetAtt': ['Fn', 'Arn'] };
+  const Identity = { Headers: ['A', 'B'], Context: ['path'], ReauthorizeEvery: 7 };
+  const jwt = { JwtConfiguration: { Issuer: 'https://login.test', audience: ['a'] } };
+  const kinds = {
+    Api: {
+      Login: { UserPoolArn: [pool], AuthorizationScopes: ['shared'], Identity: { Header: 'Id' } },
+      Other: { FunctionArn, Identity: { ValidationExpression: 'a+' } },
+      Request: { FunctionArn, FunctionPayloadType: 'REQUEST', Identity },
+    },
+    HttpApi: {
+      Login: { ...jwt, IdentitySource: '$request.header.Id', AuthorizationScopes: ['shared'] },
+      Other: { FunctionArn, AuthorizerPayloadFormatVersion: '2.0', EnableSimpleResponses: true },
+      Request: { FunctionArn, AuthorizerPayloadFormatVersion: '1.0', Identity },
+    },
+  };
+  const uses = [
+    ...[undefined, ['own'], []].flatMap((AuthorizationScopes) => [
+      { AuthorizationScopes },
+      { AuthorizationScopes, Authorizer: 'Login' },
+    ]),
+    ...['Other', 'Request', 'NONE'].map((Authorizer) => ({ Authorizer })),
+  ];
+  const templates = Object.entries(kinds).map(([Type, Authorizers]) => {
+    // SAM refuses scopes without an authorizer in a REST API.
+    const valid = uses.filter(
+      (use) => Type !== 'Api' || JSON.stringify(use) !== '{"AuthorizationScopes":["own"]}',
+    );
+    const events = valid.map((Auth, at) => [
+      `E${at}`,
+      { Type, Properties: { Path: `/${at}`, Method: 'get', Auth } },
+    ]);
+    const Properties = {
+      Handler: 'a.b',
+      Runtime: 'python3.13',
+      InlineCode: 'pass',
+      Events: Object.fromEntries(events),
+    };
+    return JSON.stringify({
+      Transform: 'AWS::Serverless-2016-10-31',
+      Globals: { [Type]: { Auth: { DefaultAuthorizer: 'Login', Authorizers } } },
+      Resources: { Fn: { Type: 'AWS::Serverless::Function', Properties } },
+    });
+  });
+  for (const [index, translated] of python(TRANSLATE, templates).entries()) {
+    const [direct, plain] = [templates[index] ?? '', JSON.stringify(translated)].map(
+      (text) => planOf(text).http,
+    );
+    assert.equal(direct?.authorizers?.length, 3);
+    assert.deepEqual([direct?.routes, direct?.authorizers], [plain?.routes, plain?.authorizers]);
+  }
+});
+
 test("every key in SAM's schema has a verdict", () => {
   const schema = python(PRINT_SCHEMA);
   const types = Object.keys(SAM_RESOURCES).filter((type) => type.startsWith('AWS::Serverless::'));

@@ -4,6 +4,7 @@ import { readCors, routeOf } from '../lambda-parts.ts';
 import { Section } from '../section.ts';
 import { hasValue } from '../verdicts.ts';
 import { CORS_KEYS } from './aliases.ts';
+import { describeResource, HTTP_AUTHORIZER, REST_AUTHORIZER } from './authorizers.ts';
 import type { Draft } from './draft.ts';
 import {
   addRoutes,
@@ -147,7 +148,7 @@ class ApiReader {
       ...route,
       place: method,
       integration: type === 'AWS_PROXY' ? proxy() : type === 'MOCK' ? mock() : OTHER,
-      restrictions: guardsOf(method),
+      ...this.#access(method),
     };
   }
 
@@ -181,7 +182,26 @@ class ApiReader {
       ...routeKeyIn(route.get('RouteKey')),
       place: route,
       integration: target,
-      restrictions: guardsOf(route),
+      ...this.#access(route),
+    };
+  }
+
+  #access(operation: Section): Pick<Operation, 'restrictions' | 'claim'> {
+    const [place, key] = [operation.get('AuthorizationType'), operation.get('ApiKeyRequired')];
+    const type = (place.settled() ?? 'NONE').toUpperCase();
+    const read = () => {
+      if (type === 'AWS_IAM') return null;
+      const reference = operation.get('AuthorizerId');
+      const id = this.#resources.idIn(reference.raw, this.#isRest ? REST_AUTHORIZER : HTTP_AUTHORIZER);
+      const properties = id === undefined ? undefined : this.#resources.use(id);
+      if (id === undefined || properties === undefined)
+        return reference.refuse('expected a Ref to an authorizer of this template');
+      const described = describeResource(id, properties, this.#isRest, this.#draft.reference);
+      return { ...described, scopes: operation.get('AuthorizationScopes') };
+    };
+    return {
+      restrictions: [...(type === 'NONE' ? [] : [place]), ...(key.flag() ? [key] : [])],
+      claim: { place, read },
     };
   }
 
@@ -199,12 +219,4 @@ const OTHER: Integration = { type: 'other' };
 function routeKeyIn(key: Section): Pick<Operation, 'method' | 'path'> {
   const [method = '', path = method] = (key.settled() ?? DEFAULT_ROUTE).trim().split(/\s+/);
   return routeOf(key, method, path);
-}
-
-function guardsOf(operation: Section): Section[] {
-  const [type, key] = [operation.get('AuthorizationType'), operation.get('ApiKeyRequired')];
-  return [
-    ...((type.settled() ?? 'NONE').toUpperCase() === 'NONE' ? [] : [type]),
-    ...(key.flag() ? [key] : []),
-  ];
 }

@@ -14,6 +14,13 @@ import type { Section } from '../section.ts';
 const FUNCTION_REFERENCE =
   /(?:^|:function:)([^:/]+)(?::([^:/]+))?(?:\/(?:response-streaming-)?invocations)?$/;
 
+/** Returns the function that a value names. The user is not asked for the region or the account in an ARN. */
+export function functionIn(section: Section): { readonly name: string; readonly qualifier: string } {
+  const { text = '' } = section.reading.unasked(() => ({ text: section.text() })) ?? { text: section.text() };
+  const [, name = '', qualifier = '$LATEST'] = FUNCTION_REFERENCE.exec(text) ?? [];
+  return { name, qualifier };
+}
+
 export interface Target {
   readonly planned: PlannedFunction;
   /** NAME or NAME@ALIAS. */
@@ -33,15 +40,9 @@ export class Draft {
     return this.#units;
   }
 
-  /**
-   * Finds the function or alias of this project that a value names. The user is not asked for the region or the
-   * account in an ARN.
-   */
+  /** Finds the function or alias of this project that a value names. */
   target(section: Section): Target | undefined {
-    const { text = '' } = section.reading.unasked(() => ({ text: section.text() })) ?? {
-      text: section.text(),
-    };
-    const [, name = '', qualifier = '$LATEST'] = FUNCTION_REFERENCE.exec(text) ?? [];
+    const { name, qualifier } = functionIn(section);
     const functions = this.#units.map((unit) => unit.planned);
     const planned =
       functions.find((each) => each.name === name) ??
@@ -50,6 +51,8 @@ export class Draft {
     if (qualifier === '$LATEST') return { planned, reference: planned.name };
     return qualifier === planned.alias ? { planned, reference: referenceTo(planned) } : undefined;
   }
+
+  readonly reference = (section: Section): string | undefined => this.target(section)?.reference;
 
   amend(planned: PlannedFunction): void {
     this.#change(planned.name, (unit) => ({ ...unit, planned }));

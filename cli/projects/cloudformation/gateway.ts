@@ -1,11 +1,12 @@
 /**
  * Turns the operations of an API Gateway API into routes. A route is public only if nothing in the template restricts
- * it: every authorizer, key, policy or firewall that fsched cannot enforce makes it require a token instead.
+ * it: every key, policy, firewall or authorizer that fsched cannot enforce makes it require a token instead.
  */
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { type Route, routeKeyOf } from '../../../protocols/schema/route-set.ts';
+import { type Claim, guardOf } from '../authorizers.ts';
 import { isMapping } from '../document.ts';
-import { EFFECTS, readCorsList } from '../lambda-parts.ts';
+import { readCorsList } from '../lambda-parts.ts';
 import { type Api, defined } from '../plan.ts';
 import type { Section } from '../section.ts';
 import { hasValue } from '../verdicts.ts';
@@ -24,6 +25,8 @@ export interface Operation extends Pick<Route, 'method' | 'path'> {
   readonly place: Section;
   readonly integration: Integration;
   readonly restrictions: readonly Section[];
+  /** The authorizer, whose place is one of the restrictions. */
+  readonly claim?: Claim | undefined;
   /** True for the route of a SAM event. A problem with it stops the deploy, even in a supplement. */
   readonly isEssential?: boolean;
 }
@@ -44,31 +47,32 @@ export const NOT_SERVED = {
 
 export function addRoutes(resources: Resources, draft: Draft, gateway: Gateway): void {
   const { api, operations } = gateway;
-  const open = operations.filter(
-    (each) =>
-      each.integration.type === 'function' && gateway.restrictions.length + each.restrictions.length === 0,
-  );
+  const restrictionsOn = (operation: Operation) => [...gateway.restrictions, ...operation.restrictions];
+  const served = operations.filter(({ integration }) => integration.type === 'function');
+  const guards = new Map(served.map((each) => [each, guardOf(restrictionsOn(each), each.claim)]));
+  const open = served.filter((each) => restrictionsOn(each).length === 0 || guards.get(each) !== undefined);
   for (const operation of operations) {
     const { method, path, place, restrictions, isEssential } = operation;
     const { type } = operation.integration;
     const isLeftOut = type === 'foreign' || type === 'other';
     if (isLeftOut) place.report(NOT_SERVED[type]);
-    // Leaving a restricted route out must not hand its requests to a public one.
+    // Leaving a restricted route out must not hand its requests to one that needs no fsched token.
     const fallback = isLeftOut && restrictions.length > 0 ? fallbackOf(operation, open) : undefined;
     const { integration } = fallback ?? operation;
     if (integration.type !== 'function') continue;
-    const guards = [...gateway.restrictions, ...restrictions];
-    const effect = fallback
-      ? `${routeKeyOf(operation)} goes to the function of ${routeKeyOf(fallback)} instead, and needs an fsched token`
-      : EFFECTS.token;
-    for (const guard of guards) guard.report(effect);
+    if (fallback !== undefined)
+      for (const restriction of restrictions)
+        restriction.report(
+          `${routeKeyOf(operation)} goes to the function of ${routeKeyOf(fallback)} instead, and needs an fsched token`,
+        );
     const [preflight = gateway.preflight] = operations.flatMap((other) =>
       other.path === path && other.integration.type === 'preflight' ? [other.integration.cors] : [],
     );
     const { functionName, payload } = integration;
-    const access = guards.length > 0 ? 'token' : 'public';
+    const access = restrictionsOn(operation).length > 0 ? 'token' : 'public';
+    const optional = defined({ preflight, guard: guards.get(operation) });
     const add = () =>
-      draft.addRoute({ method, path, functionName, payload, access, ...defined({ preflight }), api }, place);
+      draft.addRoute({ method, path, functionName, payload, access, ...optional, api }, place);
     if (isEssential) add();
     else resources.tolerate(add, (effect) => place.report(effect));
   }
@@ -78,7 +82,7 @@ export const payloadOf = (version: Section): Route['payload'] =>
   Number(version.settled() ?? 2) === 1 ? '1.0' : '2.0';
 
 export function proxyTo(draft: Draft, uri: Section, payload: Route['payload']): Integration {
-  const functionName = draft.target(uri)?.reference;
+  const functionName = draft.reference(uri);
   return functionName === undefined ? { type: 'foreign' } : { type: 'function', functionName, payload };
 }
 

@@ -1,10 +1,12 @@
 /** The operations of an OpenAPI definition with API Gateway's extensions. */
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { DEFAULT_ROUTE } from '../../../protocols/schema/route-set.ts';
+import type { Described } from '../authorizers.ts';
 import { ProjectError } from '../document.ts';
 import { readCors, routeOf } from '../lambda-parts.ts';
 import type { Section } from '../section.ts';
 import { hasValue } from '../verdicts.ts';
+import { describeScheme } from './authorizers.ts';
 import type { Draft } from './draft.ts';
 import { type Integration, type Operation, payloadOf, proxyTo, readMediaTypes, readMock } from './gateway.ts';
 
@@ -13,6 +15,8 @@ export interface DefinedOperation extends Omit<Operation, 'integration'> {
   readonly integration: Integration | null;
   /** True if the operation opts out of SAM's default authorizer. */
   readonly isExempt: boolean;
+  /** The security schemes that the operation itself names. */
+  readonly schemes: readonly string[];
 }
 
 export interface Definition {
@@ -21,6 +25,9 @@ export interface Definition {
   readonly cors: Cors | undefined;
   readonly binaryMediaTypes: readonly string[] | undefined;
 }
+
+/** Returns an authorizer that is defined outside the definition, as in SAM's `Auth`. */
+type FindAuthorizer = (name: string) => Described | undefined;
 
 const METHOD = /^(?:get|head|post|put|patch|delete|options|x-amazon-apigateway-any-method)$/i;
 const CORS_KEYS = [
@@ -42,13 +49,14 @@ export function readDefinition(
   body: Section,
   file: Section,
   isRest: boolean,
+  findAuthorizer?: FindAuthorizer,
 ): Definition | Section | undefined {
   const place = hasValue(body) ? body : file;
   if (!hasValue(place)) return undefined;
   try {
     const include = { 'Fn::Transform': { Name: 'AWS::Include', Parameters: { Location: file.raw } } };
     const root = place === body ? body : file.with(include);
-    return root.get('paths').isSet ? readRoot(draft, root, isRest) : place;
+    return root.get('paths').isSet ? readRoot(draft, root, isRest, findAuthorizer) : place;
   } catch (error) {
     if (!(error instanceof ProjectError)) throw error;
     place.report(
@@ -58,7 +66,11 @@ export function readDefinition(
   }
 }
 
-function readRoot(draft: Draft, root: Section, isRest: boolean): Definition {
+function readRoot(draft: Draft, root: Section, isRest: boolean, findAuthorizer?: FindAuthorizer): Definition {
+  const describe = (name: string): Described | null => {
+    const schemes = root.get('securityDefinitions').or(root.get('components').get('securitySchemes'));
+    return findAuthorizer?.(name) ?? describeScheme(name, schemes.get(name), isRest, draft.reference);
+  };
   const cors = root.get(`${EXTENSION}-cors`);
   const operations = root
     .get('paths')
@@ -76,7 +88,7 @@ function readRoot(draft: Draft, root: Section, isRest: boolean): Definition {
             route.method,
             isRest,
           );
-          return { ...route, place: operation, integration, ...readSecurity(operation, root) };
+          return { ...route, place: operation, integration, ...readSecurity(operation, root, describe) };
         });
     });
   return {
@@ -92,15 +104,25 @@ function readRoot(draft: Draft, root: Section, isRest: boolean): Definition {
 function readSecurity(
   operation: Section,
   root: Section,
-): Pick<DefinedOperation, 'restrictions' | 'isExempt'> {
+  describe: (scheme: string) => Described | null,
+): Pick<DefinedOperation, 'restrictions' | 'isExempt' | 'claim' | 'schemes'> {
   const security = operation.get('security').or(root.get('security'));
-  const schemes = security.items().flatMap((requirement) => requirement.keys());
+  const required = security.items().flatMap((requirement) => requirement.entries());
+  const schemes = required.map(([name]) => name);
+  const read = () => {
+    const [first, second] = required.filter(([name]) => name !== 'NONE');
+    // API Gateway requires an API key and an authorizer together, even if they are listed as alternatives.
+    const described = first && second === undefined ? describe(first[0]) : null;
+    return first && described ? { ...described, scopes: first[1] } : null;
+  };
   const auth = operation.get(`${EXTENSION}-auth`).or(root.get(`${EXTENSION}-auth`));
   return {
     restrictions: [
       ...(schemes.some((scheme) => scheme !== 'NONE') ? [security] : []),
       ...((auth.get('type').settled() ?? 'NONE') === 'NONE' ? [] : [auth]),
     ],
+    claim: { place: security, read },
+    schemes: operation.get('security').isSet ? schemes : [],
     isExempt: operation.get('security').isSet && schemes.includes('NONE'),
   };
 }

@@ -110,11 +110,14 @@ export const REST_API_KEYS: Table = {
   Tags: TAGS,
 };
 
-/** The authorizer's settings add nothing, because its routes already need a token. */
+/** If a route's authorizer is not applied, the reader lists its `AuthorizationType`, which stands for the rest. */
 const GUARD_KEYS: Table = {
   ...all(TRANSLATED, 'AuthorizationType ApiKeyRequired'),
   ...all(NO_EFFECT, 'AuthorizerId AuthorizationScopes OperationName RequestModels RequestParameters'),
 };
+
+const AUTHORIZER_KEYS =
+  'Name AuthorizerUri AuthorizerResultTtlInSeconds IdentitySource IdentityValidationExpression';
 
 /** A target with any of these settings is not a function, and is listed as a whole. */
 const OTHER_TARGETS = all(
@@ -193,6 +196,19 @@ export const RESOURCES: Table = {
       ),
       TimeoutInMillis: API_TIMEOUT,
     }),
+  }),
+  // The reader applies an authorizer as a whole, or lists the routes that name it.
+  'AWS::ApiGateway::Authorizer': resource({
+    ...all(NO_EFFECT, `${AUTHORIZER_KEYS} RestApiId Type AuthType AuthorizerCredentials ProviderARNs`),
+    JwtConfiguration: listed(EFFECTS.token),
+  }),
+  'AWS::ApiGatewayV2::Authorizer': resource({
+    ...all(
+      NO_EFFECT,
+      `${AUTHORIZER_KEYS} ApiId AuthorizerType AuthorizerCredentialsArn AuthorizerPayloadFormatVersion
+       EnableSimpleResponses`,
+    ),
+    JwtConfiguration: keys(all(NO_EFFECT, 'Issuer Audience')),
   }),
   'AWS::ApiGateway::Stage': resource({
     ...STAGE_KEYS,

@@ -19,6 +19,7 @@ import { readCors, readCorsList, routeOf } from '../lambda-parts.ts';
 import { defined } from '../plan.ts';
 import { Section } from '../section.ts';
 import { apiGuards, routeGuards } from './auth.ts';
+import { describeSamAuthorizer } from './authorizers.ts';
 import { IMPLICIT_APIS } from './globals.ts';
 
 const REST_CORS_KEYS = ['AllowOrigin', ...CORS_KEYS.slice(1)] as never as typeof CORS_KEYS;
@@ -76,29 +77,32 @@ function readApi(resources: Resources, draft: Draft, id: string, events: readonl
   const properties = resources.use(id);
   if (properties === undefined) return;
   const isRest = resources.typeOf(id) === 'AWS::Serverless::Api';
+  const auth = properties.get('Auth');
+  const findAuthorizer = (name: string) => {
+    const settings = auth.get('Authorizers').get(name);
+    return settings.isSet ? describeSamAuthorizer(name, settings, isRest, draft.reference) : undefined;
+  };
   const found = readDefinition(
     draft,
     properties.get('DefinitionBody'),
     properties.get('DefinitionUri'),
     isRest,
+    findAuthorizer,
   );
   const definition = found instanceof Section ? undefined : found;
   // SAM adds an event's route and its `Auth` to a REST API's own definition only on request.
   const isClosed = isRest && definition !== undefined && !properties.get('MergeDefinitions').flag();
-  const auth = properties.get('Auth');
+  // SAM adds its default authorizer to an operation of a REST API unless that names one of SAM's own.
+  const replacesDefault = (scheme: string): boolean =>
+    !isRest || fieldOf(fieldOf(auth.raw, 'Authorizers'), scheme) !== undefined;
   const operations = combine(events, definition?.operations ?? [], isRest, isClosed).map(
-    ({ operation, event, described }): Operation => ({
-      ...operation,
-      restrictions: [
-        ...(described?.restrictions ?? []),
-        ...routeGuards(auth, event?.place.get('Auth'), {
-          ...operation,
-          isRest,
-          isClosed,
-          isExempt: described?.isExempt === true,
-        }),
-      ],
-    }),
+    ({ operation, event, described }): Operation => {
+      const isExempt =
+        described !== undefined && (described.isExempt || described.schemes.some(replacesDefault));
+      const facts = { ...operation, isRest, isClosed, isExempt, findAuthorizer };
+      const { restrictions, claim = described?.claim } = routeGuards(auth, event?.place.get('Auth'), facts);
+      return { ...operation, restrictions: [...(described?.restrictions ?? []), ...restrictions], claim };
+    },
   );
   const domain = properties.get('Domain');
   const restrictions = [

@@ -1,5 +1,6 @@
 /** Which of SAM's `Auth` settings restrict a route. An unknown setting counts as a restriction. */
 import type { Route } from '../../../protocols/schema/route-set.ts';
+import type { Claim, Described } from '../authorizers.ts';
 import type { Section } from '../section.ts';
 import { hasValue } from '../verdicts.ts';
 
@@ -19,9 +20,14 @@ interface RouteFacts {
   readonly isClosed: boolean;
   /** True if the definition exempts the route from the default authorizer. */
   readonly isExempt: boolean;
+  readonly findAuthorizer: (name: string) => Described | undefined;
 }
 
-export function routeGuards(api: Section, event: Section | undefined, route: RouteFacts): Section[] {
+export function routeGuards(
+  api: Section,
+  event: Section | undefined,
+  route: RouteFacts,
+): { readonly restrictions: Section[]; readonly claim: Claim | undefined } {
   const own = event ?? api.with({});
   const mayRelax = !route.isClosed || own.get('OverrideApiAuth').flag() === true;
   const skipsPreflight = (key: string): boolean =>
@@ -40,16 +46,32 @@ export function routeGuards(api: Section, event: Section | undefined, route: Rou
   const isExempt =
     route.isExempt ||
     (route.isRest ? skipsPreflight('AddDefaultAuthorizerToCorsPreflight') : route.method === 'OPTIONS');
-  return [
-    ...guard(
-      own.get('Authorizer'),
-      isExempt ? null : api.get('DefaultAuthorizer'),
-      (setting) => (setting.settled() ?? 'NONE') !== 'NONE',
-    ),
+  const [stated, fallback] = [own.get('Authorizer'), api.get('DefaultAuthorizer')];
+  const namesOne = (setting: Section): boolean => (setting.settled() ?? 'NONE') !== 'NONE';
+  const [place] = guard(stated, isExempt ? null : fallback, namesOne);
+  const read = (selection: Section) => {
+    const name = selection.required();
+    if (name === 'AWS_IAM') return null;
+    if (!mayRelax && namesOne(fallback) && name !== fallback.required())
+      selection.refuse(
+        "SAM applies the default authorizer under the API's own definition; set OverrideApiAuth",
+      );
+    const described = route.findAuthorizer(name) ?? selection.refuse(`Auth.Authorizers has no ${name}`);
+    const scopes = own.get('AuthorizationScopes');
+    // A REST API takes an event's scopes only with its `Authorizer`, and then also an empty list.
+    const applies = mayRelax && (route.isRest ? selection === stated && scopes.isSet : hasValue(scopes));
+    if (!applies && hasValue(scopes))
+      scopes.refuse("it needs the event's Authorizer, and OverrideApiAuth under the API's own definition");
+    const shared = api.get('Authorizers').get(name).get('AuthorizationScopes');
+    return { ...described, scopes: applies ? scopes : shared };
+  };
+  const restrictions = [
+    ...(place ? [place] : []),
     ...guard(
       own.get('ApiKeyRequired'),
       skipsPreflight('AddApiKeyRequiredToCorsPreflight') ? null : api.get('ApiKeyRequired'),
       (setting) => setting.flag() === true,
     ),
   ];
+  return { restrictions, claim: place && { place, read: () => read(place) } };
 }

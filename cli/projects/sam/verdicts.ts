@@ -26,7 +26,7 @@ const event = (properties: Table): Verdict => keys({ Type: TRANSLATED, Propertie
 
 const S3_LOCATION = keys(all(NO_EFFECT, 'Bucket Key Version StorageMode'));
 
-/** The settings of an authorizer add nothing, because its routes already need a token. auth.ts reads the others. */
+/** auth.ts applies an authorizer as a whole, or lists the setting that selects it. */
 const AUTH = keys(
   {
     ...all(NO_EFFECT, 'Authorizers AuthorizationScopes InvokeRole EnableIamAuthorizer'),

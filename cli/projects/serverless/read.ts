@@ -7,6 +7,7 @@ import { defined, IN_REGISTRY, type Plan, type Unit } from '../plan.ts';
 import type { Reading } from '../reading.ts';
 import type { Section } from '../section.ts';
 import { judge } from '../verdicts.ts';
+import { withMergedAuthorizers } from './authorizers.ts';
 import { checkLayerOverride, hasAdapterLayer, readCode } from './code.ts';
 import { readDotenvPlugin } from './dotenv.ts';
 import { readEvents } from './events.ts';
@@ -36,7 +37,7 @@ export function readServerless(document: Data, reading: Reading): Plan {
   }
   // `isBundled` reads this switch, but only for some functions.
   if (isMapping(root.get('build').value)) root.get('build').get('esbuild');
-  const called = readResources(service, name, withFallbacks(units));
+  const called = readResources(service, name, withFallbacks(withMergedAuthorizers(units)));
   const hasPython = units.some(({ planned }) => planned.config.runtime?.startsWith('python'));
   judge(root, serviceVerdicts(service, called.judged, hasPython));
   return assemble(name, called.units, reading);

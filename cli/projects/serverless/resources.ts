@@ -33,6 +33,7 @@ export function readResources(
   });
   const draft = new Draft(name, units);
   readCallers(resources, draft);
+  for (const [id] of plain) if (service.authorizerIds.has(id)) resources.use(id);
   resources.finish();
   return { units: draft.units, judged: plain.map(([id]) => id) };
 }

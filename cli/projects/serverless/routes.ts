@@ -1,14 +1,16 @@
 /**
  * The `http` and `httpApi` events of serverless.yml. A route is public only if nothing in the file restricts it: every
- * authorizer, key, policy or firewall that fsched cannot enforce makes it require a token instead.
+ * key, policy, firewall or authorizer that fsched cannot enforce makes it require a token instead.
  */
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { DEFAULT_ROUTE } from '../../../protocols/schema/route-set.ts';
+import { type Claim, guardOf } from '../authorizers.ts';
 import { fallbackOf } from '../cloudformation/fallback.ts';
 import { isMapping } from '../document.ts';
-import { EFFECTS, readCors, readCorsList, routeOf } from '../lambda-parts.ts';
+import { readCors, readCorsList, routeOf } from '../lambda-parts.ts';
 import { defined, type PlannedRoute, type Unit } from '../plan.ts';
 import type { Section } from '../section.ts';
+import { httpClaim, restClaim } from './authorizers.ts';
 import type { Service } from './service.ts';
 
 type Unbound = Omit<PlannedRoute, 'functionName'>;
@@ -30,14 +32,13 @@ export function readHttpRoute(service: Service, written: Section, definition: Se
   const event = longForm(written);
   const path = event.get('path').required();
   const route = routeOf(event, event.get('method').settled() ?? '*', path === '*' ? DEFAULT_ROUTE : path);
-  const access = accessOf(service, [
-    event.get('authorizer'),
+  const access = accessOf(service, httpClaim(service, event.get('authorizer')), [
     api.get('id'),
     api.get('disableDefaultEndpoint'),
   ]);
   return {
     ...route,
-    access,
+    ...access,
     payload: definition.get('httpApi').get('payload').or(api.get('payload')).number() === 1 ? '1.0' : '2.0',
     api: { path: api.path, cors: readHttpCors(api.get('cors')) },
   };
@@ -58,8 +59,8 @@ export function readRestRoute(service: Service, written: Section, functionName: 
     if (!event.get('authorizer').raw && !event.get('private').raw) return [];
   }
   const route = routeOf(event, event.get('method').required(), event.get('path').settled() ?? '/');
-  const access = accessOf(service, [
-    event.get('authorizer'),
+  const place = event.get('authorizer');
+  const access = accessOf(service, isServed ? restClaim(service, place) : { place, read: () => null }, [
     event.get('private'),
     ...['resourcePolicy', 'restApiId', 'disableDefaultEndpoint'].map((key) => api.get(key)),
     api.get('endpoint').get('disable'),
@@ -75,14 +76,16 @@ export function readRestRoute(service: Service, written: Section, functionName: 
     binaryMediaTypes: api.get('binaryMediaTypes').texts(),
   };
   const target = { functionName: isServed ? functionName : NO_FUNCTION, payload: '1.0' } as const;
-  return isServed || access === 'token'
-    ? [{ ...route, ...target, access, ...defined({ preflight }), api: shared }]
+  return isServed || access.access === 'token'
+    ? [{ ...route, ...target, ...access, ...defined({ preflight }), api: shared }]
     : [];
 }
 
-/** Keeps a public route from getting the requests of a restricted one that is not served, unless they have a token. */
+/** Keeps other routes from getting the requests of a restricted one that is not served, unless they have a token. */
 export function withFallbacks(units: readonly Unit[]): Unit[] {
-  const open = units.flatMap(({ routes }) => routes.filter(({ access }) => access === 'public'));
+  const open = units.flatMap(({ routes }) =>
+    routes.filter(({ access, guard }) => access === 'public' || guard),
+  );
   const resolved = (route: PlannedRoute): PlannedRoute[] => {
     if (route.functionName !== NO_FUNCTION) return [route];
     const fallback = fallbackOf(route, open);
@@ -101,15 +104,19 @@ function longForm(event: Section): Section {
 }
 
 /**
- * Decides whether a route is public. A setting that cannot be resolved counts as a restriction. The user is not asked
- * for it, because fsched cannot use an authorizer's ARN.
+ * Decides who may call a route. A setting that cannot be resolved counts as a restriction, and the user is not asked
+ * for it.
  */
-function accessOf(service: Service, settings: readonly Section[]): Unbound['access'] {
+function accessOf(
+  service: Service,
+  claim: Claim,
+  settings: readonly Section[],
+): Pick<Unbound, 'access' | 'guard'> {
   const isOn = ({ raw, reading }: Section): boolean =>
     raw != null && raw !== false && reading.unasked(() => service.variables.expand(raw)) !== false;
   const resources = service.resources('Resources');
   const restrictions = [
-    ...settings.filter(isOn),
+    ...[claim.place, ...settings].filter(isOn),
     ...service
       .plugins()
       .filter((plugin) => /auth|waf|firewall|api-?key|whitelist|allowlist/i.test(plugin.required())),
@@ -125,8 +132,8 @@ function accessOf(service: Service, settings: readonly Section[]): Unbound['acce
       .resources('extensions')
       .flatMap(([id, each]) => (/^(?:ApiGateway|HttpApi)/.test(id) ? [each] : [])),
   ];
-  for (const restriction of restrictions) restriction.report(EFFECTS.token);
-  return restrictions.length > 0 ? 'token' : 'public';
+  const guard = guardOf(restrictions, claim);
+  return { access: restrictions.length > 0 ? 'token' : 'public', ...defined({ guard }) };
 }
 
 export function readHttpCors(section: Section): Cors | undefined {

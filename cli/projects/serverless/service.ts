@@ -20,6 +20,8 @@ export class Service {
   readonly variables: Variables;
   /** The generated resources that the reader has asked for. */
   readonly generatedIds = new Map<string, GeneratedKind>();
+  /** The plain resources that events use as their authorizers. */
+  readonly authorizerIds = new Set<string>();
   readonly #intrinsics: Intrinsics;
   #template: Section | undefined;
 

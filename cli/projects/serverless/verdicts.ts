@@ -26,7 +26,7 @@ import type { Service } from './service.ts';
 
 /** The reader takes the key only if a variable or a reference needs it, and it has no effect otherwise. */
 const REFERENCED = NO_EFFECT;
-/** The key restricts access. routes.ts lists it if it protects a route, and it has no effect otherwise. */
+/** The key restricts access. routes.ts applies or lists it if it protects a route, and it has no effect otherwise. */
 const RESTRICTION = NO_EFFECT;
 
 const ROLE = listed(EFFECTS.role);
@@ -134,7 +134,7 @@ const PROVIDER = keys({
     payload: TRANSLATED,
     cors: CORS,
     ...all(RESTRICTION, 'id disableDefaultEndpoint'),
-    authorizers: listed(EFFECTS.token),
+    authorizers: RESTRICTION,
     ...all(NO_EFFECT, 'name shouldStartNameWithService useProviderTags'),
     metrics: NOT_APPLIED,
   }),
