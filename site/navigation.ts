@@ -68,6 +68,7 @@ export const NAVIGATION: readonly Group[] = [
     'Function URLs': 'docs/function-urls.md',
     Streaming: 'docs/streaming.md',
     'HTTP routes': 'docs/http-routes.md',
+    Authorizers: 'docs/authorizers.md',
     'Durable runs': 'docs/runs.md',
     Arrays: 'docs/arrays.md',
     'Cron schedules': 'docs/schedules.md',
