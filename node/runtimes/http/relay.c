@@ -14,11 +14,17 @@
 /* Must match SOCKET_NAME in runtime.ts. */
 #define SOCKET_NAME "server.sock"
 #define BUFFER_BYTES 65536
+#define MAX_EVENTS 64
+#define READ_EVENTS (EPOLLIN | EPOLLRDHUP | EPOLLET)
 
 /* One of the two sockets of a relayed connection, with the bytes that were read from it. */
 struct end {
   int fd;
   bool is_worker, has_ended, is_unwritable;
+  /* Whether a read may find something, and whether the peer's end of the stream has arrived. */
+  bool is_readable, is_closing;
+  /* Whether EPOLLOUT is requested. A Unix socket would otherwise report it each time that its peer reads. */
+  bool awaits_room;
   size_t sent, filled;
   struct end *other;
   char buffer[BUFFER_BYTES];
@@ -39,6 +45,13 @@ void open_relay(const char *directory) {
   close(parent);
 }
 
+static void await_room(struct end *end, bool is_wanted) {
+  if (end->awaits_room == is_wanted) return;
+  end->awaits_room = is_wanted;
+  struct epoll_event wanted = {.events = READ_EVENTS | (is_wanted ? EPOLLOUT : 0), .data.ptr = end};
+  if (epoll_ctl(poller, EPOLL_CTL_MOD, end->fd, &wanted) != 0) die("relay a connection");
+}
+
 /*
  * Copies bytes until a socket would block. If the server responds and closes before it has read the whole request, the
  * rest of the request is dropped.
@@ -47,9 +60,14 @@ static void pump(struct end *from) {
   struct end *to = from->other;
   while (!from->has_ended) {
     bool is_empty = from->sent == from->filled || to->is_unwritable;
+    if (is_empty && !from->is_readable) break;
     ssize_t count = is_empty ? read(from->fd, from->buffer, BUFFER_BYTES)
                              : send(to->fd, from->buffer + from->sent, from->filled - from->sent, MSG_NOSIGNAL);
-    if (count < 0 && errno == EAGAIN) return;
+    bool is_blocked = count < 0 && errno == EAGAIN;
+    if (is_blocked && !is_empty) return await_room(to, true);
+    // A short read has emptied the socket (epoll(7)), unless the end of the stream is behind the data.
+    if (is_empty) from->is_readable = !is_blocked && (count == BUFFER_BYTES || from->is_closing);
+    if (is_blocked) break;
     if (count < 0 && errno == ECONNREFUSED) retire();
     if (!is_empty && count < 0) to->is_unwritable = true;
     else if (!is_empty) from->sent += count;
@@ -57,9 +75,13 @@ static void pump(struct end *from) {
     else from->has_ended = true, shutdown(to->fd, SHUT_WR);
     if (to->is_unwritable && to->is_worker) return;
   }
+  await_room(to, false);
 }
 
-static void close_connection(struct end *end) {
+/* Closes both sockets, and cancels their events that have been fetched but not handled. */
+static void close_connection(struct end *end, struct epoll_event *pending, int count) {
+  for (int at = 0; at < count; at++)
+    if (pending[at].data.ptr == end || pending[at].data.ptr == end->other) pending[at].events = 0;
   close(end->fd);
   close(end->other->fd);
   free(end->other);
@@ -69,12 +91,12 @@ static void close_connection(struct end *end) {
 
 static struct end *watch(int fd, bool is_worker) {
   struct end *end = malloc(sizeof *end);
-  struct epoll_event wanted = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.ptr = end};
+  struct epoll_event wanted = {.events = READ_EVENTS, .data.ptr = end};
   if (end == NULL || epoll_ctl(poller, EPOLL_CTL_ADD, fd, &wanted) != 0) die("relay a connection");
   // Do not initialize the buffer: unwritten pages take no memory, which keeps a quiet connection cheap.
   end->fd = fd;
   end->is_worker = is_worker;
-  end->has_ended = end->is_unwritable = false;
+  end->has_ended = end->is_unwritable = end->is_readable = end->is_closing = end->awaits_room = false;
   end->sent = end->filled = 0;
   return end;
 }
@@ -94,22 +116,26 @@ static void accept_connection(void) {
   count_exchange(1);
 }
 
+/* Handles an event of one socket. Returns whether the connection has ended. */
+static bool handle(struct end *end, uint32_t events) {
+  if (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) end->is_closing = true;
+  if (events & EPOLLIN || end->is_closing) end->is_readable = true;
+  pump(end);
+  pump(end->other);
+  struct end *worker = end->is_worker ? end : end->other;
+  bool has_worker_left = worker->is_unwritable || (end == worker && (events & EPOLLHUP) && !end->other->has_ended);
+  return has_worker_left || (end->has_ended && end->other->has_ended);
+}
+
 void *run_relay(void *unused) {
   poller = epoll_create1(EPOLL_CLOEXEC);
   if (epoll_ctl(poller, EPOLL_CTL_ADD, listener, &(struct epoll_event){.events = EPOLLIN}) != 0) die("relay connections");
-  // Fetch one event at a time, because handling an event can close the connection that a second event refers to.
-  for (struct epoll_event event;;) {
-    if (epoll_wait(poller, &event, 1, -1) != 1) continue;
-    struct end *end = event.data.ptr;
-    if (end == NULL) {
-      accept_connection();
-      continue;
+  for (struct epoll_event events[MAX_EVENTS];;)
+    for (int count = epoll_wait(poller, events, MAX_EVENTS, -1), at = 0; at < count; at++) {
+      struct end *end = events[at].data.ptr;
+      if (end == NULL) accept_connection();
+      else if (events[at].events != 0 && handle(end, events[at].events))
+        close_connection(end, events + at + 1, count - at - 1);
     }
-    pump(end);
-    pump(end->other);
-    struct end *worker = end->is_worker ? end : end->other;
-    bool has_worker_left = worker->is_unwritable || (end == worker && (event.events & EPOLLHUP) && !end->other->has_ended);
-    if (has_worker_left || (end->has_ended && end->other->has_ended)) close_connection(end);
-  }
   return unused;
 }
