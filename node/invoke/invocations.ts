@@ -196,7 +196,7 @@ export class Invocations implements DirectInvocations {
 
   /**
    * Lends one of this node's processes to a gateway. Resolves with null if no process is available. A gateway cannot
-   * reach other nodes, so the loan is refused or recalled while the calls are better served there.
+   * reach other nodes, so a loan is refused while the calls are better served there.
    */
   async lend(
     taskId: string,
@@ -208,16 +208,12 @@ export class Invocations implements DirectInvocations {
     if (task === undefined || policyOf(stateStore, task).maxQueued < MAX_QUEUED_CALLS) return null;
     if (this.#router.isBetterElsewhere(task)) return null;
     const loan = await this.#host.lend(taskId, borrower);
-    if (loan === null) return null;
-    const report: Loan['report'] = (use) => {
-      loan.report(use);
-      if (this.#router.isBetterElsewhere(task)) borrower.onRecall();
-    };
-    return { task, loan: { ...loan, report } };
+    return loan && { task, loan };
   }
 
   /**
-   * Records the calls that a gateway executed on a lent process.
+   * Records the calls that a gateway executed on a lent process, and recalls the function's loans if another node
+   * would serve better.
    * @param callMs the time that finished and unfinished calls have spent in the process since the last report
    */
   recordLent(task: Task, calls: readonly FinishedCall[], callMs: number): void {
@@ -229,6 +225,7 @@ export class Invocations implements DirectInvocations {
     }
     this.#work.addLent(task.id, callMs);
     this.#router.countLent(task, { calls: count, callMs, demandMs: Math.max(callMs, latencySumMs) });
+    if (this.#router.isBetterElsewhere(task)) this.#host.recallLoans(task.id);
   }
 
   async invoke(task: ResolvedTask, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {

@@ -20,7 +20,10 @@ export function isEndToEnd({ connection }: IncomingHttpHeaders): (name: string) 
 }
 
 /** Returns the end-to-end headers in their original order, with lower-case names. */
-export function endToEndPairs({ headers, rawHeaders }: IncomingMessage): [name: string, value: string][] {
+export function endToEndPairs({
+  headers,
+  rawHeaders,
+}: Pick<IncomingMessage, 'headers' | 'rawHeaders'>): [name: string, value: string][] {
   const isPassed = isEndToEnd(headers);
   const pairs: [string, string][] = [];
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {

@@ -96,6 +96,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: ['node/worker/functions/{domain-choice,domain-loads,site-domains}.ts'],
     tests: ['worker/{domain-choice,site-domains}'],
   },
+  loans: {
+    sources: [
+      'node/gateway/loans/*.ts',
+      'node/worker/functions/{site-loans,process-loan,server-call,server-log}.ts',
+      'node/worker/exec/resident/{server-port,server-connection,response-parser}.ts',
+    ],
+    tests: ['gateway/{borrowed-process,lent-*}', 'invoke/loans', 'worker/server-{call,log}'],
+  },
   classes: {
     sources: ['node/llc/classes/*.ts', 'node/llc/partitions/unowned-ways.ts'],
     tests: ['llc/{classes,classes-property,guaranteed-class}'],

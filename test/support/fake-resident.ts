@@ -4,6 +4,7 @@ import type {
   ProcessListener,
   ProcessSample,
   ResidentProcess,
+  ServerPort,
 } from '../../node/worker/handlers/process-port.ts';
 
 const NO_OUTPUT = { bytes: new Uint8Array(), truncated: false };
@@ -74,7 +75,7 @@ export class FakeResident implements ResidentProcess {
     this.isLent = false;
   }
 
-  readonly server = null;
+  server: ServerPort | null = null;
   drainOutput(): void {}
   countRun(): void {}
   unreadBytes = (): number => this.unread;

@@ -1,69 +1,42 @@
 /**
- * A handler process whose pipes the daemon has lent to this gateway. Calls use the same session, time limits and log
- * rules as in the daemon. The daemon still owns the process, so the daemon kills the process and reports its exit.
+ * A process whose pipes the daemon has lent to this gateway. Calls use the same session, time limits and log rules as
+ * in the daemon.
+ *
+ * A long call must not keep a recalled process from the calls that its other slots could serve. The gateway then hands
+ * the pipes over, and the daemon relays the frames of the calls that remain.
  */
-import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
-import type { Cancel, Clock } from '../../lib/ports.ts';
-import { CallLog, errorChunk } from '../../worker/functions/call-log.ts';
-import { type CallProcess, DirectCall } from '../../worker/functions/direct-call.ts';
-import type { LoanEnd, LoanTerms, LogChunk } from '../../worker/functions/types.ts';
+import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
+import type { Cancel } from '../../lib/ports.ts';
+import { CallLog } from '../../worker/functions/call-log.ts';
+import { type CallContext, type CallProcess, DirectCall } from '../../worker/functions/direct-call.ts';
+import type { LoanTerms } from '../../worker/functions/types.ts';
 import { explainAbort, type Fault } from '../../worker/handlers/faults.ts';
+import type { PipeReference } from '../../worker/handlers/process-port.ts';
 import { Session } from '../../worker/handlers/session.ts';
-import { LoanTally } from './loan-tally.ts';
-import type { ToLender } from './messages.ts';
+import { Borrowed, type BorrowedDependencies } from './borrowed.ts';
+import type { LoanEvent } from './messages.ts';
 import type { LentPipes } from './ordered-pipes.ts';
-import type { LoanPorts } from './ports.ts';
 
-export const REPORT_MS = 50;
-/** A borrowed process is returned to the daemon after this long without a call. */
-export const UNUSED_MS = 50;
-/**
- * A process that logs more characters than this between two activity reports is returned to the daemon, which has the
- * rules for dropping logs.
- */
-export const MAX_LOG_CHARS = 1024 ** 2;
-const MAX_UNSENT_BATCHES = 16;
-const NO_OUTPUT = new Uint8Array();
+/** After a recall, the calls in progress get this long to finish before the pipes are handed over. */
+export const HANDOVER_MS = 10;
 
-export interface BorrowedDependencies {
-  readonly ports: LoanPorts;
-  readonly send: (message: ToLender) => void;
-  /** Returns the number of message batches that the daemon has not read yet. */
-  readonly unsentBatches: () => number;
-  readonly clock: Clock;
-}
+type PipeTerms = LoanTerms & { readonly pipes: readonly PipeReference[] };
 
-interface Dependencies extends BorrowedDependencies {
-  /** Called when the process stops taking calls for any reason other than its idle timeout. */
-  readonly onChange: () => void;
-  readonly onReturned: () => void;
-}
-
-export class BorrowedProcess implements CallProcess {
+export class BorrowedProcess extends Borrowed implements CallProcess {
   readonly session: Session;
-  readonly uses = { call: 0 };
   readonly resident = null;
-  readonly startupMs = null;
-  usedAtMs: number;
-  readonly #loan: number;
-  readonly #terms: LoanTerms;
-  readonly #deps: Dependencies;
-  readonly #pipes: LentPipes;
-  readonly #tally: LoanTally;
-  readonly #cancelReports: Cancel;
-  #state: 'serving' | 'recalled' | 'returned' = 'serving';
-  #isUsable = true;
-  #ended: LoanEnd | null = null;
-  /**
-   * The number of calls whose result has not been added to the activity report yet. This count decreases later than
-   * `uses`.
-   */
-  #pending = 0;
+  protected readonly loan: number;
+  /** Null once the pipes are closed or handed over. */
+  #pipes: LentPipes | null;
+  #isServing = true;
+  /** The slots that the daemon counts for this loan after a handover. Null before. */
+  #keptSlots: number | null = null;
+  #cancelHandover: Cancel | undefined;
   #unreadBytes = 0;
   #background: CallLog | null = null;
 
   /** Opens a lent process. If its pipes cannot be opened, gives the process back to the daemon and returns null. */
-  static open(loan: number, terms: LoanTerms, dependencies: Dependencies): BorrowedProcess | null {
+  static open(loan: number, terms: PipeTerms, dependencies: BorrowedDependencies): BorrowedProcess | null {
     try {
       return new BorrowedProcess(loan, terms, dependencies);
     } catch {
@@ -72,13 +45,10 @@ export class BorrowedProcess implements CallProcess {
     }
   }
 
-  private constructor(loan: number, terms: LoanTerms, dependencies: Dependencies) {
-    const { clock, send, ports } = dependencies;
-    this.#loan = loan;
-    this.#terms = terms;
-    this.#deps = dependencies;
-    this.usedAtMs = clock.monotonicMs();
-    this.#tally = new LoanTally(this.usedAtMs);
+  private constructor(loan: number, terms: PipeTerms, dependencies: BorrowedDependencies) {
+    super(terms, dependencies);
+    const { send, ports } = dependencies;
+    this.loan = loan;
     this.session = new Session(
       {
         onReady: () => undefined,
@@ -88,112 +58,83 @@ export class BorrowedProcess implements CallProcess {
           this.retire();
         },
         onOutput: (stream, bytes) => {
-          this.#background ??= new CallLog(null, this.#onLog);
-          if (this.#isUsable && !this.#background.write(stream, bytes)) this.retire();
+          this.#background ??= new CallLog(null, this.onLog);
+          if (this.state === 'usable' && !this.#background.write(stream, bytes)) this.retire();
         },
       },
       'ready',
     );
     this.#pipes = ports.openPipes(terms.pipes, this.session);
-    this.#cancelReports = clock.every(REPORT_MS, () => this.#review());
-    this.session.connect({ ...this.#pipes, unreadBytes: () => this.#unreadBytes });
+    this.session.connect({
+      send: (bytes) =>
+        this.#pipes === null ? send({ type: 'write', loan, bytes }) : this.#pipes.send(bytes),
+      drainOutput: () => this.#pipes?.drainOutput(),
+      unreadBytes: () => this.#unreadBytes,
+    });
+    this.startReports();
   }
 
   get slots(): number {
-    return this.#state === 'serving' ? this.#terms.slots : 0;
-  }
-
-  get freeSlots(): number {
-    return this.slots - this.uses.call;
-  }
-
-  get isReturned(): boolean {
-    return this.#state === 'returned';
+    return this.#isServing ? this.terms.slots : 0;
   }
 
   get fault(): Fault | null {
-    return this.#ended?.fault ?? explainAbort(this.end, this.session.hasFullHeap);
+    return this.ended?.fault ?? explainAbort(this.end, this.session.hasFullHeap);
   }
 
-  get end(): LoanEnd['end'] {
-    return this.#ended?.end ?? null;
-  }
-
-  /** Executes a call. Resolves with null if the handler has certainly not seen the call. */
-  async execute(call: Call, queuedAtMs: number): Promise<ExecutedCall | null> {
-    const { clock } = this.#deps;
-    const { timeLimitMs, cache } = this.#terms;
-    this.#background = null;
-    this.#pending += 1;
-    const context = { clock, timeLimitMs, queuedAtMs, onLog: this.#onLog, initOutput: NO_OUTPUT };
-    const result = await new DirectCall(call, this, context).start();
-    if (result.type === 'error') this.#tally.addLog(errorChunk(call.requestId, result.error));
-    if (result.type !== 'not-started') this.#tally.addCall(result, this.usedAtMs - queuedAtMs);
-    this.#pending -= 1;
-    this.#returnIfDone();
-    return result.type === 'not-started' ? null : Object.assign(result, { cache });
-  }
-
-  acquire(): void {
-    this.#tally.account(this.uses.call++, this.#deps.clock.monotonicMs());
-  }
-
-  release(): void {
-    this.usedAtMs = this.#deps.clock.monotonicMs();
-    this.#tally.account(this.uses.call--, this.usedAtMs);
-  }
-
-  retire(): void {
-    this.#isUsable = false;
-    this.recall(null);
-  }
-
-  /**
-   * Stops taking calls, and returns the process to the daemon once the calls in progress have finished.
-   * @param end how the process ended, or null if it is still alive
-   */
-  recall(end: LoanEnd | null): void {
-    if (this.#state === 'returned' || this.#ended !== null) return;
-    this.#state = 'recalled';
-    this.#deps.onChange();
-    if (end !== null) {
-      this.#ended = end;
-      this.#unreadBytes = this.#pipes.close();
+  override receive(event: LoanEvent): void {
+    if (event.type === 'frame') this.session.onFrame(event.frame);
+    else if (event.type === 'recalled') this.recall();
+    else if (event.type === 'ended') {
+      this.ended = event.end;
+      this.retire();
+      this.#unreadBytes = this.#closePipes();
       this.session.close();
-    }
-    // Return the process in a microtask. This method may run during a read of the pipes, and the pipes must not be
-    // closed mid-read.
-    queueMicrotask(() => this.#returnIfDone());
+    } else super.receive(event);
   }
 
-  readonly #onLog = (chunk: LogChunk): void => {
-    if (this.#tally.addLog(chunk) > MAX_LOG_CHARS && this.#state === 'serving') this.recall(null);
-  };
-
-  #review(): void {
-    const { clock, unsentBatches } = this.#deps;
-    this.#report();
-    if (this.#state !== 'serving') return;
-    if (unsentBatches() > MAX_UNSENT_BATCHES) this.recall(null);
-    else if (this.#pending === 0 && clock.monotonicMs() - this.usedAtMs >= UNUSED_MS)
-      this.#state = 'recalled';
-    this.#returnIfDone();
+  protected start(call: Call, context: CallContext): Promise<CallResult> {
+    this.#background = null;
+    return new DirectCall(call, this, context).start();
   }
 
-  #report(): void {
-    this.#tally.account(this.uses.call, this.#deps.clock.monotonicMs());
-    this.#deps.send({ type: 'report', loan: this.#loan, report: this.#tally.take() });
+  protected giveUp(): void {
+    this.#isServing = false;
+    if (this.terms.slots > 1 && this.pending > 0)
+      this.#cancelHandover ??= this.deps.clock.every(HANDOVER_MS, () => this.#handOver());
   }
 
-  #returnIfDone(): void {
-    if (this.#state !== 'recalled' || this.#pending > 0) return;
-    this.#state = 'returned';
-    this.#cancelReports();
+  protected settle(): void {
+    if (this.#isServing || this.isReturned) return;
+    if (this.pending > 0) return void this.#shrink();
+    this.#cancelHandover?.();
     // The daemon can reuse the process only at a frame boundary and with no call left in the pipe.
-    const isClean = this.#ended === null && this.#pipes.close() === 0 && !this.session.isInsideFrame;
-    this.#report();
-    const state = isClean && this.#isUsable ? 'usable' : 'unusable';
-    this.#deps.send({ type: 'returned', loan: this.#loan, state });
-    this.#deps.onReturned();
+    if (this.#closePipes() > 0 || this.session.isInsideFrame) this.state = 'unusable';
+    this.finish();
+    this.giveBack(this.loan);
+  }
+
+  #closePipes(): number {
+    const pipes = this.#pipes;
+    this.#pipes = null;
+    return pipes?.close() ?? 0;
+  }
+
+  #handOver(): void {
+    const pipes = this.#pipes;
+    pipes?.flush();
+    if (pipes === null || this.session.isInsideFrame || pipes.hasUnwritten() || this.uses.call === 0) return;
+    this.#cancelHandover?.();
+    this.#pipes = null;
+    pipes.detach();
+    this.deps.send({ type: 'handover', loan: this.loan, callIds: this.session.executingIds });
+    this.#keptSlots = Number.POSITIVE_INFINITY;
+    this.#shrink();
+  }
+
+  #shrink(): void {
+    if (this.#keptSlots === null || this.#keptSlots === this.pending) return;
+    this.#keptSlots = this.pending;
+    this.deps.send({ type: 'shrunk', loan: this.loan, slots: this.pending, state: this.state });
   }
 }

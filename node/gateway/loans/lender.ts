@@ -5,22 +5,22 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import type { Invocations } from '../../invoke/invocations.ts';
 import type { Cancel, Logger } from '../../lib/ports.ts';
 import { type ConnectionShares, holderOf } from '../../rest/connection-shares.ts';
-import type { Loan } from '../../worker/functions/types.ts';
-import type { CallGroup, LoanReport, ToBorrower, ToLender } from './messages.ts';
+import type { Loan, LoanKind } from '../../worker/functions/types.ts';
+import type { LoanReport, ToBorrower, ToLender } from './messages.ts';
 
 export interface LenderDependencies {
   readonly send: (message: ToBorrower) => void;
   readonly invocations: Pick<Invocations, 'lend' | 'recordLent'>;
   readonly shares: Pick<ConnectionShares, 'take'>;
   /** Called with the number of calls that the gateway has served on borrowed processes. */
-  readonly onCalls: (count: number, group: CallGroup) => void;
+  readonly onCalls: (count: number) => void;
   readonly logger: Logger;
 }
 
 interface OpenLoan {
   readonly task: Task;
   readonly loan: Loan;
-  readonly shares: readonly (Cancel | null)[];
+  readonly shares: (Cancel | null)[];
 }
 
 export class Lender {
@@ -39,32 +39,56 @@ export class Lender {
   }
 
   receive(message: ToLender): void {
-    if (message.type === 'borrow') return void this.#lend(message.loan, message.taskId);
-    const open = this.#loans.get(message.loan);
+    const [{ send }, { loan }] = [this.#deps, message];
+    const open = this.#loans.get(loan);
+    if (message.type === 'borrow') return void this.#lend(loan, message.taskId, message.kind);
+    if (message.type === 'check')
+      return void send({ type: 'checked', isStopped: open?.loan.isStopped ?? true });
     if (open === undefined) return;
-    if (message.type === 'report') this.#record(open, message.report);
-    else if (message.type === 'fault') open.loan.kill(message.fault);
-    else {
-      if (message.state === 'unopened') this.#warnOnce();
-      this.#loans.delete(message.loan);
-      end(open, message.state === 'unusable' ? 'unusable' : 'usable');
+    switch (message.type) {
+      case 'report':
+        this.#record(open, message.report);
+        break;
+      case 'fault':
+        open.loan.kill(message.fault);
+        break;
+      case 'handover':
+        open.loan.handOver(message.callIds, (frame) => {
+          if (this.#loans.has(loan))
+            send({ type: 'frame', loan, frame: { ...frame, body: Buffer.from(frame.body) } });
+        });
+        break;
+      case 'write':
+        open.loan.send(message.bytes);
+        break;
+      case 'shrunk':
+        for (const release of open.shares.splice(message.slots)) release?.();
+        open.loan.shrink(message.slots, message.state);
+        break;
+      case 'returned':
+        if (message.state === 'unopened') this.#warnOnce();
+        this.#loans.delete(loan);
+        end(open, message.state === 'unusable' ? 'unusable' : 'usable');
     }
   }
 
   /** Ends all loans. Call this once the gateway's process has ended. */
   close(): void {
     this.#isClosed = true;
-    // The processes cannot be reused, because the state of their pipes is unknown.
+    // The processes cannot be reused, because the state of their pipes and of their requests is unknown.
     for (const open of this.#loans.values()) end(open, 'unusable');
     this.#loans.clear();
   }
 
-  async #lend(loan: number, taskId: string): Promise<void> {
+  async #lend(loan: number, taskId: string, kind: LoanKind): Promise<void> {
     const { invocations, shares, send, logger } = this.#deps;
     let early: ToBorrower[] | null = [];
     const post = (message: ToBorrower): void => void (early === null ? send(message) : early.push(message));
     const lent = await invocations
       .lend(taskId, {
+        kind,
+        onCache: (cache) => post({ type: 'cache', loan, cache }),
+        onSampleDue: (pid) => post({ type: 'sample', loan, pid }),
         onRecall: () => post({ type: 'recalled', loan }),
         onEnd: (end) => post({ type: 'ended', loan, end }),
       })
@@ -91,11 +115,10 @@ export class Lender {
   #record({ task, loan }: OpenLoan, { groups, use }: LoanReport): void {
     const { invocations, onCalls } = this.#deps;
     loan.report(use);
-    const calls = groups.map((group) => {
-      const { isError, count, latencyMs, durationMs } = group;
-      onCalls(count, group);
+    const calls = groups.map(({ isError, cache, count, latencyMs, durationMs }) => {
+      onCalls(count);
       const type: ExecutedCall['type'] = isError ? 'error' : 'value';
-      return { task, answer: succeed({ type, durationMs, cache: loan.terms.cache }), latencyMs, count };
+      return { task, answer: succeed({ type, durationMs, cache }), latencyMs, count };
     });
     invocations.recordLent(task, calls, use.callMs);
   }

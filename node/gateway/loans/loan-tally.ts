@@ -2,8 +2,8 @@
  * Sums the activity of a borrowed process between two reports, so that the daemon's work does not grow with the call
  * rate. Pure.
  */
-import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
-import type { LogChunk } from '../../worker/functions/types.ts';
+import type { ExecutedCall, FinishedCache } from '../../../protocols/schema/invocation.ts';
+import type { FailedRequest, LogChunk, MeasuredCall } from '../../worker/functions/types.ts';
 import type { LoanReport } from './messages.ts';
 
 /** Calls whose latencies differ by less than about 4 % form one group. */
@@ -17,7 +17,9 @@ interface Sums {
 }
 
 export class LoanTally {
-  readonly #groups = new Map<number, Sums>();
+  sample: MeasuredCall | null = null;
+  readonly #groups = new Map<FinishedCache, Map<number, Sums>>();
+  #failures: FailedRequest[] = [];
   #logs: LogChunk[] = [];
   #logChars = 0;
   #use = { calls: 0, busyMs: 0, callMs: 0 };
@@ -35,11 +37,20 @@ export class LoanTally {
     this.#accountedAtMs = nowMs;
   }
 
-  addCall({ type, durationMs }: Pick<ExecutedCall, 'type' | 'durationMs'>, latencyMs: number): void {
+  addCall(
+    {
+      type,
+      durationMs,
+      cache,
+    }: Pick<ExecutedCall, 'type' | 'durationMs'> & { readonly cache: FinishedCache },
+    latencyMs: number,
+  ): void {
     const isError = type === 'error';
     const key = 2 * Math.round(STEPS_PER_DOUBLING * Math.log2(latencyMs + 1e-3)) + Number(isError);
-    const sums = this.#groups.get(key) ?? { isError, count: 0, latencyMs: 0, durationMs: 0 };
-    if (sums.count++ === 0) this.#groups.set(key, sums);
+    const groups = this.#groups.get(cache) ?? new Map<number, Sums>();
+    if (groups.size === 0) this.#groups.set(cache, groups);
+    const sums = groups.get(key) ?? { isError, count: 0, latencyMs: 0, durationMs: 0 };
+    if (sums.count++ === 0) groups.set(key, sums);
     sums.latencyMs += latencyMs;
     sums.durationMs += durationMs;
     this.#use.calls += 1;
@@ -52,14 +63,23 @@ export class LoanTally {
     return this.#logChars;
   }
 
+  addFailure(failure: FailedRequest): void {
+    this.#failures.push(failure);
+  }
+
   take(): LoanReport {
-    const groups = Array.from(this.#groups.values(), ({ isError, count, latencyMs, durationMs }) => ({
-      isError,
-      count,
-      latencyMs: latencyMs / count,
-      durationMs: durationMs / count,
-    }));
-    const use = { ...this.#use, logs: this.#logs };
+    const groups = [...this.#groups].flatMap(([cache, sums]) =>
+      Array.from(sums.values(), ({ isError, count, latencyMs, durationMs }) => ({
+        isError,
+        cache,
+        count,
+        latencyMs: latencyMs / count,
+        durationMs: durationMs / count,
+      })),
+    );
+    const use = { ...this.#use, logs: this.#logs, failures: this.#failures, sample: this.sample };
+    this.sample = null;
+    this.#failures = [];
     this.#groups.clear();
     this.#logs = [];
     this.#logChars = 0;

@@ -4,7 +4,7 @@
  */
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
-import type { BorrowedProcess } from './borrowed-process.ts';
+import type { Borrowed } from './borrowed.ts';
 
 /**
  * A call queues in the gateway if its expected wait is within `expected`. A call that has waited for `longest` is
@@ -13,11 +13,11 @@ import type { BorrowedProcess } from './borrowed-process.ts';
 export const WAIT_MS = { expected: 5, longest: 25 };
 /** After the daemon refuses to lend a process or takes a process back, the route borrows no process for this long. */
 export const BORROW_BACKOFF_MS = 250;
-
-export type Borrowed = Pick<BorrowedProcess, 'freeSlots' | 'slots' | 'isReturned' | 'usedAtMs' | 'execute'>;
+/** A longer call counts as this long in the mean duration, so that a stream does not distort it for many calls. */
+const LONGEST_COUNTED_MS = 250;
 
 interface RouteDependencies {
-  /** Borrows a process from the daemon. `onChange` is called when that process stops taking calls. */
+  /** Borrows a process, or one more slot of a web server. `onChange` is called when that process loses slots. */
   readonly borrow: (onChange: () => void) => Promise<Borrowed | null>;
   /** Called when the route has no processes and no calls left. The route must not be used again. */
   readonly onUnused: () => void;
@@ -83,7 +83,9 @@ export class LocalRoute {
       const waiting = best && this.#queue.shift();
       if (!best || !waiting) return;
       void best.execute(waiting.call, waiting.sinceMs).then((result) => {
-        if (result !== null) this.#meanDurationMs += (result.durationMs - this.#meanDurationMs) / 16;
+        if (result !== null)
+          this.#meanDurationMs +=
+            (Math.min(LONGEST_COUNTED_MS, result.durationMs) - this.#meanDurationMs) / 16;
         this.#pump();
         waiting.resolve(result);
       });
@@ -95,8 +97,9 @@ export class LocalRoute {
     const process = await this.#deps.borrow(() => this.#backOff());
     this.#isBorrowing = false;
     if (process === null) return this.#backOff();
-    this.#processes.push(process);
+    if (!this.#processes.includes(process)) this.#processes.push(process);
     this.#pump();
+    if (this.#queue.length > 0 && this.#deps.clock.monotonicMs() >= this.#borrowAtMs) void this.#borrow();
   }
 
   #backOff(): void {

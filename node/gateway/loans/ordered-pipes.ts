@@ -9,10 +9,13 @@ import type { Clock } from '../../lib/ports.ts';
 import type { ResidentPipes } from '../../worker/exec/resident/pipes.ts';
 import type { ProcessListener } from '../../worker/handlers/process-port.ts';
 
-export type LentPipes = Pick<ResidentPipes, 'send' | 'drainOutput' | 'close'>;
+export type LentPipes = Pick<ResidentPipes, 'send' | 'drainOutput' | 'hasUnwritten' | 'detach' | 'close'> & {
+  /** Delivers the responses that are held. */
+  flush(): void;
+};
 
 export function orderPipes(
-  open: (listener: ProcessListener) => Pick<ResidentPipes, 'send' | 'drainThrottledOutput' | 'close'>,
+  open: (listener: ProcessListener) => Omit<ResidentPipes, 'lend' | 'takeBack'>,
   listener: ProcessListener,
   clock: Pick<Clock, 'soon'>,
 ): LentPipes {
@@ -31,6 +34,12 @@ export function orderPipes(
   });
   return {
     send: pipes.send,
+    hasUnwritten: pipes.hasUnwritten,
+    detach: pipes.detach,
+    flush(): void {
+      pipes.drainOutput();
+      while (held.length > 0) deliverOne();
+    },
     drainOutput: pipes.drainThrottledOutput,
     close(): number {
       const unreadBytes = pipes.close();

@@ -123,10 +123,15 @@ export class CacheClasses implements Functions, MemberHost {
   }
 
   onStart(member: Member): void {
-    const key = guaranteeKey(member.request);
-    const { active, claims } = this.#callsOn(member.request.domain);
-    const sharers = (claims.get(key ?? '')?.started.processes ?? 1) - 1;
-    for (const each of active) if (each.home === member.home) each.refresh(sharers);
+    const sharers = this.sharersOf(member);
+    for (const each of this.#callsOn(member.request.domain).active)
+      if (each.home === member.home) each.refresh(sharers);
+  }
+
+  sharersOf({ request }: Member): number {
+    return (
+      (this.#callsOn(request.domain).claims.get(guaranteeKey(request) ?? '')?.started.processes ?? 1) - 1
+    );
   }
 
   cacheOf(member: Member): CallCache {

@@ -2,6 +2,7 @@
  * One function version in its cache class: its processes, its calls in progress, and the cache that those calls get.
  */
 import type { CallCache, CallEnforcement, FinishedCache } from '../../../protocols/schema/invocation.ts';
+import type { Cancel } from '../../lib/ports.ts';
 import type { Claim } from './claim.ts';
 import type { ClassGroup } from './class-groups.ts';
 import { classOf, guaranteeKey, IDLE_MS } from './plan.ts';
@@ -29,6 +30,8 @@ export interface MemberHost {
   ): { readonly claim: Claim; readonly written: Promise<void> | null };
   /** Updates the calls of the function's class, after a guaranteed call has started. */
   onStart(member: Member): void;
+  /** How many other processes have a call in the function's guaranteed class, if the function has one. */
+  sharersOf(member: Member): number;
   cacheOf(member: Member): CallCache;
   roomOf(member: Member): GuaranteeRoom | null;
   /** Resolves when `work` has finished or the maximum delay of a call has passed, whichever is first. */
@@ -52,6 +55,17 @@ export function least(a: CallCache, b: CallCache): CallCache {
   const other = fewer === a ? b : a;
   return { ...fewer, enforcement, class: fewer.class === 'guaranteed' ? other.class : fewer.class };
 }
+
+export const isSameCache = (a: FinishedCache, b: FinishedCache): boolean =>
+  a.class === b.class &&
+  a.ways === b.ways &&
+  a.mask === b.mask &&
+  a.enforcement === b.enforcement &&
+  a.sharers === b.sharers;
+
+/** Only a guaranteed call reports its sharers. */
+export const withSharers = (cache: CallCache, sharers: number): FinishedCache =>
+  cache.class === 'guaranteed' && sharers > 0 ? { ...cache, sharers } : cache;
 
 /** The allocation of a call whose need does not count in its class, and which therefore has no guarantee. */
 const unclaimed = (cache: CallCache): CallCache =>
@@ -79,6 +93,7 @@ export class Member implements ClassMember {
   isClosed = false;
   readonly #host: MemberHost;
   readonly #calls = new Set<{ cache: CallCache; sharers: number }>();
+  readonly #watchers = new Set<() => void>();
   /** The cache allocation of an active best-effort function, which changes only with the masks. */
   #cache: CallCache | null = null;
   #pending: Promise<void> | null = null;
@@ -97,6 +112,18 @@ export class Member implements ClassMember {
     if (!this.isActive || this.request.guarantee !== null) return this.#host.cacheOf(this);
     this.#cache ??= this.#host.cacheOf(this);
     return this.#cache;
+  }
+
+  get current(): FinishedCache {
+    const { cache } = this;
+    return this.request.guarantee === null
+      ? unclaimed(cache)
+      : withSharers(cache, this.#host.sharersOf(this));
+  }
+
+  watch(listener: () => void): Cancel {
+    this.#watchers.add(listener);
+    return () => void this.#watchers.delete(listener);
   }
 
   get room(): GuaranteeRoom | null {
@@ -159,6 +186,7 @@ export class Member implements ClassMember {
         call.cache = least(call.cache, cache);
       call.sharers = Math.max(call.sharers, sharers);
     }
+    for (const watcher of this.#watchers) watcher();
   }
 
   /** Marks the member as idle after `IDLE_MS` without a call. Call this once per maintenance round. */
@@ -189,8 +217,7 @@ export class Member implements ClassMember {
       end: (): FinishedCache => {
         this.#calls.delete(call);
         onEnd?.();
-        const { cache: had, sharers } = call;
-        return had.class === 'guaranteed' && sharers > 0 ? { ...had, sharers } : had;
+        return withSharers(call.cache, call.sharers);
       },
     };
     this.#calls.add(call);

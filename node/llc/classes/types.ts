@@ -3,6 +3,7 @@
  * class once, and a change of allocation only rewrites the class's mask.
  */
 import type { CallCache, FinishedCache } from '../../../protocols/schema/invocation.ts';
+import type { Cancel } from '../../lib/ports.ts';
 import type { Slowdowns } from '../allocation/spare.ts';
 import type { BestEffortRequest } from '../partitions/types.ts';
 
@@ -48,6 +49,10 @@ export interface ClassMember {
   leave(pid: number): void;
   /** The cache allocation that the function's processes have now. */
   readonly cache: CallCache;
+  /** The same, as a call in progress would report it if it had had no other. Precondition: there is such a call. */
+  readonly current: FinishedCache;
+  /** Calls the listener whenever `current` may have become worse. */
+  watch(listener: () => void): Cancel;
   /** Null if the function has no guarantee, or if the domain cannot partition its cache. */
   readonly room: GuaranteeRoom | null;
   /**

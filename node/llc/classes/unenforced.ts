@@ -16,6 +16,8 @@ export function unenforcedMember(request: ClassRequest, topology: Pick<Topology,
   return {
     enter: null,
     cache,
+    current: cache,
+    watch: () => () => undefined,
     room: null,
     leave: () => undefined,
     beginCall: () => span,

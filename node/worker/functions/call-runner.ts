@@ -13,7 +13,7 @@ import { DirectCall } from './direct-call.ts';
 import { ServerCall } from './server-call.ts';
 import type { SiteDomains } from './site-domains.ts';
 import type { SiteProcesses } from './site-processes.ts';
-import type { Budget, SiteListener } from './types.ts';
+import type { Budget, MeasuredCall, SiteListener } from './types.ts';
 
 /** The minimum time between sampled calls. Sampling delays a call by a few reads of /proc. */
 const SAMPLE_INTERVAL_MS = 200;
@@ -48,7 +48,7 @@ export class CallRunner {
     order: Dispatch,
     budget: Budget,
   ): Promise<CallResult> {
-    const { domains, processes, onLog, sizeOf, clock } = this.#deps;
+    const { domains, processes, onLog, clock } = this.#deps;
     const [{ timeLimitMs }, { domain }] = [order, process.order];
     const vacate = this.occupy(1, domain);
     const context = {
@@ -65,20 +65,16 @@ export class CallRunner {
           context,
         )
       : new DirectCall(call, process, context);
+    const endLog = processes.serverLogOf(process)?.begin();
     const { span: begun, leave } = domains.enter(domains.at(domain), process);
     const span = begun instanceof Promise ? await begun : begun;
-    const before = this.#isSampled(process, order, budget) ? process.resident?.sample() : null;
+    const before = this.claimSample(process, order, budget.concurrency) ? process.resident?.sample() : null;
     const result = await direct.start();
     const cache = span.end();
     leave();
+    endLog?.(result.type === 'error' ? call.requestId : null);
     const after = before && result.type === 'value' ? process.resident?.sample() : null;
-    if (before && after && after.cpuMs > before.cpuMs && this.#samples.length < MAX_CALL_SAMPLES)
-      this.#samples.push({
-        inputSize: sizeOf(call.event),
-        cpuMs: after.cpuMs - before.cpuMs,
-        cache,
-        wasAlone: cache.class === 'guaranteed' && cache.sharers === undefined,
-      });
+    if (before && after) this.addSample({ event: call.event, cpuMs: after.cpuMs - before.cpuMs, cache });
     vacate();
     return result.type === 'not-started' ? result : { ...result, cache };
   }
@@ -98,18 +94,24 @@ export class CallRunner {
     };
   }
 
+  addSample({ event, cpuMs, cache }: MeasuredCall): void {
+    if (cpuMs <= 0 || this.#samples.length >= MAX_CALL_SAMPLES) return;
+    const wasAlone = cache.class === 'guaranteed' && cache.sharers === undefined;
+    this.#samples.push({ inputSize: this.#deps.sizeOf(event), cpuMs, cache, wasAlone });
+  }
+
   takeSamples(): CallSample[] {
     return this.#samples.splice(0);
   }
 
   /**
-   * Whether to measure this call. A measurement is useful only for a warm call that has its process to itself, and
+   * Whether to measure the process's next call. A measurement is useful only for a warm call that has its process to itself, and
    * only if the function has a predicted slowdown curve or guaranteed cache ways.
    */
-  #isSampled(
+  claimSample(
     { session }: HandlerProcess,
     { slowdowns, guaranteedWays }: Dispatch,
-    { concurrency }: Budget,
+    concurrency: number,
   ): boolean {
     if (concurrency > 1 || session.served === 0 || (slowdowns ?? guaranteedWays) === undefined) return false;
     const nowMs = this.#deps.clock.monotonicMs();

@@ -66,8 +66,14 @@ export function initFaultOf({ startupMs, launchFailure, fault, end }: HandlerPro
  * Whether the call is a cold start. Check this before the call reserves the process. Until a process is first used,
  * `usedAtMs` is the time when it became ready.
  */
-export const isColdStart = ({ session, uses, usedAtMs }: CallProcess, { queuedAtMs }: CallContext): boolean =>
-  session.served === 0 && uses.call === 0 && usedAtMs >= queuedAtMs;
+export const isColdStart = (
+  {
+    session,
+    uses,
+    usedAtMs,
+  }: Pick<CallProcess, 'uses' | 'usedAtMs'> & { readonly session: { readonly served: number } },
+  { queuedAtMs }: CallContext,
+): boolean => session.served === 0 && uses.call === 0 && usedAtMs >= queuedAtMs;
 
 export class DirectCall implements Exchange {
   readonly id: string;

@@ -19,7 +19,7 @@ import type { HandlerProcess } from '../handlers/handler-process.ts';
 import { isInterchangeable, type ProcessPool, scalingOf } from '../handlers/process-pool.ts';
 import { CallRunner } from './call-runner.ts';
 import { type SiteDomain, SiteDomains, type SiteDomainsDependencies } from './site-domains.ts';
-import { mayLend, SiteLoans } from './site-loans.ts';
+import { SiteLoans } from './site-loans.ts';
 import { LOADING, preloadStep } from './site-preload.ts';
 import { SiteProcesses, type StartFailure } from './site-processes.ts';
 import { SiteScaler } from './site-scaler.ts';
@@ -122,10 +122,10 @@ export class FunctionSite implements Site {
 
   get capacity(): number {
     const { busy, concurrency } = this.#budget;
-    const useful = Math.min(busy, this.#running?.scaler.useful ?? 1);
-    // Processes that are lent to a gateway reduce the capacity, but never below one process, because the site can take
-    // a lent process back.
-    return Math.min(useful, Math.max(1, useful - (this.#running?.loans.count ?? 0))) * concurrency;
+    const useful = Math.min(busy, this.#running?.scaler.useful ?? 1) * concurrency;
+    // Slots that are lent to a gateway reduce the capacity, but never below one process, because the site can take
+    // them back.
+    return Math.min(useful, Math.max(concurrency, useful - (this.#running?.loans.slots ?? 0)));
   }
 
   get processesInUse(): number {
@@ -151,7 +151,10 @@ export class FunctionSite implements Site {
       const isOutdated = !isInterchangeable(running.order, order);
       if (isOutdated) running.processes.shrinkTo(0);
       this.#needsPreload ||= isOutdated;
-      const hasNewTerms = order.timeLimitMs !== running.order.timeLimitMs || !mayLend(order, this.#budget);
+      const hasNewTerms =
+        order.timeLimitMs !== running.order.timeLimitMs ||
+        order.guaranteedWays !== running.order.guaranteedWays ||
+        (order.slowdowns === undefined) !== (running.order.slowdowns === undefined);
       if (hasNewTerms) running.loans.recallAll();
       running.order = order;
       running.domains.update(order);
@@ -168,7 +171,8 @@ export class FunctionSite implements Site {
     if (budget.processes < before.processes) this.#running?.processes.shrinkTo(budget.processes);
     const { processes, busy } = this.excess;
     this.#isShrinking = processes > 0 || busy > 0;
-    if (busy > 0 || budget.concurrency !== before.concurrency) this.recallLoans();
+    const hasNewTerms = budget.concurrency !== before.concurrency || budget.mostWays !== before.mostWays;
+    if (busy > 0 || hasNewTerms) this.recallLoans();
     this.#pump();
     this.#loadMinimum();
   }
@@ -343,10 +347,10 @@ export class FunctionSite implements Site {
     }
     const waitingSinceMs = this.#queue.first?.sinceMs;
     if ((waitingSinceMs ?? running?.loans.waitingSinceMs) === undefined) return;
-    if (running !== null && waitingSinceMs !== undefined && running.loans.count > 0) {
-      const areAllLent = this.#executing <= running.loans.count * concurrency;
-      if (areAllLent || this.#deps.clock.monotonicMs() - waitingSinceMs >= SCALE_MS)
-        running.loans.recallOne();
+    if (running !== null && waitingSinceMs !== undefined) {
+      const waitedMs = this.#deps.clock.monotonicMs() - waitingSinceMs;
+      if (waitedMs >= SCALE_MS || this.#executing <= running.loans.slots)
+        running.loans.recallFor(this.#queue.length, waitedMs);
     }
     // Under a steady backlog, scaling runs on a timer. If no call is executing, scale at once.
     if (this.#cancelScale === null || this.#executing === 0) this.#scale();

@@ -87,6 +87,10 @@ export class FunctionHost implements HostedProcesses {
     return (hosted && leastBusy(hosted)?.site.lend(borrower)) ?? null;
   }
 
+  recallLoans(taskId: string): void {
+    for (const { site } of this.#functions.get(taskId)?.sites.values() ?? []) site.recallLoans();
+  }
+
   /**
    * Preloads the processes of a function and returns the progress.
    * @param sinceMs when the master first requested this preload

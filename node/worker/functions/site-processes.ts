@@ -20,6 +20,7 @@ import type { ProcessPool } from '../handlers/process-pool.ts';
 import { CallLog, MAX_LOG_BYTES } from './call-log.ts';
 import { initFaultOf } from './direct-call.ts';
 import { RestartPolicy } from './restart-policy.ts';
+import { ServerLog } from './server-log.ts';
 import type { SiteDomain, SiteDomains, Stay } from './site-domains.ts';
 import type { LogChunk } from './types.ts';
 
@@ -59,6 +60,7 @@ interface Held {
   /** The last part of the output that the process wrote before its first call. */
   initOutput: Uint8Array | null;
   background: CallLog | null;
+  serverLog: ServerLog | null;
   cancelInitLimit: Cancel | null;
   /** Loading counts as a call, because it uses the CPU and the cache like one. */
   loading: Stay | null;
@@ -121,6 +123,11 @@ export class SiteProcesses implements Owner {
     const output = held?.initOutput ?? NO_OUTPUT;
     if (held !== undefined) Object.assign(held, { initOutput: null, background: null });
     return output;
+  }
+
+  /** Returns the log of a web server's process, or null for any other process. */
+  serverLogOf(process: HandlerProcess): ServerLog | null {
+    return this.#held.get(process)?.serverLog ?? null;
   }
 
   /**
@@ -186,13 +193,14 @@ export class SiteProcesses implements Owner {
 
   onOutput(process: HandlerProcess, stream: OutputStream, bytes: Buffer): void {
     const held = this.#held.get(process);
-    const isLogged = process.startupMs === null || process.takesWork || process.isStopping;
+    const isLogged =
+      process.startupMs === null || process.takesWork || process.isStopping || !process.isUnused;
     if (held === undefined || !isLogged) return;
     if (held.initOutput !== null)
       held.initOutput = Buffer.concat([held.initOutput, bytes.subarray(-LOG_TAIL_BYTES)]).subarray(
         -LOG_TAIL_BYTES,
       );
-    held.background ??= new CallLog(null, this.#deps.onLog);
+    held.background ??= new CallLog(null, held.serverLog?.write ?? this.#deps.onLog);
     if (held.background.write(stream, bytes)) return;
     if (process.startupMs === null) process.kill(logFlood(MAX_LOG_BYTES));
     else process.retire();
@@ -226,6 +234,7 @@ export class SiteProcesses implements Owner {
 
   #hold(process: HandlerProcess, held: Held): Held {
     process.assign(this);
+    if (isServer(process.order)) held.serverLog = new ServerLog(this.#deps.onLog, this.#deps.clock);
     this.#held.set(process, held);
     return held;
   }
@@ -274,6 +283,7 @@ const newHeld = (domain: SiteDomain): Held => ({
   isMoving: false,
   initOutput: NO_OUTPUT,
   background: null,
+  serverLog: null,
   cancelInitLimit: null,
   loading: null,
 });

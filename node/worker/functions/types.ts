@@ -2,39 +2,78 @@
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
 import type { FunctionUse } from '../../../protocols/schema/instance.ts';
-import type { Call, CallCache, CallResult } from '../../../protocols/schema/invocation.ts';
+import type { Call, CallCache, CallResult, FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import type { Frame } from '../../runtimes/protocol.ts';
 import type { Fault } from '../handlers/faults.ts';
-import type { Activity, Borrower } from '../handlers/handler-process.ts';
-import type { PipeReference } from '../handlers/process-port.ts';
+import type { Activity, ProcessBorrower } from '../handlers/handler-process.ts';
+import type { PipeReference, ServerAddress } from '../handlers/process-port.ts';
 
-export type { Borrower, LoanEnd } from '../handlers/handler-process.ts';
+export type { LoanEnd } from '../handlers/handler-process.ts';
 
 /** `requestId` is null for output that was written during initialization or between calls. */
 export type LogChunk = Pick<LogEntry, 'requestId' | 'stream' | 'text'>;
 
+/** A web server's request that has failed. The times are wall-clock times. */
+export interface FailedRequest {
+  readonly requestId: string;
+  readonly sentAtMs: number;
+  readonly endedAtMs: number;
+}
+
+/** The CPU time of one call that had its process to itself. */
+export interface MeasuredCall {
+  readonly event: Uint8Array;
+  readonly cpuMs: number;
+  readonly cache: FinishedCache;
+}
+
+/** `pipes`: a whole process, for events. `slot`: one of the simultaneous HTTP requests of a web server. */
+export type LoanKind = 'pipes' | 'slot';
+export type LoanAccess = { readonly pipes: readonly PipeReference[] } | { readonly server: ServerAddress };
+
+export interface Borrower extends ProcessBorrower {
+  readonly kind: LoanKind;
+  /** Called when the cache allocation of the borrower's calls has changed. */
+  onCache(cache: FinishedCache): void;
+  /** Asks the borrower to measure the CPU time of its next call. */
+  onSampleDue(pid: number): void;
+}
+
 /** What a gateway needs in order to call a process itself. */
-export interface LoanTerms {
-  readonly pipes: readonly PipeReference[];
-  /** How many calls the process may serve at the same time. */
+export type LoanTerms = LoanAccess & {
+  /** How many calls the borrower may send at the same time. */
   readonly slots: number;
   readonly timeLimitMs: number;
-  readonly cache: CallCache;
-}
+  readonly cache: FinishedCache;
+};
 
 /** The activity and logs of a lent process since the borrower's previous report. */
 export interface LoanUse extends Activity {
   readonly logs: readonly LogChunk[];
+  readonly failures: readonly FailedRequest[];
+  readonly sample: MeasuredCall | null;
 }
 
-/** A process that is lent to a gateway. The daemon does not use the process's pipes until `close` is called. */
+/** A loan to a gateway. The daemon does not use lent pipes until `handOver` or `close` is called. */
 export interface Loan {
   readonly terms: LoanTerms;
+  /** Whether the process was killed or has ended. */
+  readonly isStopped: boolean;
   report(use: LoanUse): void;
+  /**
+   * Takes the pipes back while the process still executes some of the borrower's calls. Call `shrink` next.
+   * @param onFrame receives the frames of those calls. A frame's body is valid only during the callback.
+   */
+  handOver(callIds: readonly string[], onFrame: (frame: Frame) => void): void;
+  /** After `handOver`, writes a frame of the borrower to the process. */
+  send(frame: Buffer): void;
+  /** After `handOver`, frees all but this many slots. */
+  shrink(slots: number, state: 'usable' | 'unusable'): void;
   kill(fault: Fault): void;
-  /** Ends the loan. Call this once, after the borrower has closed the pipes. An `unusable` process is stopped. */
+  /** Ends the loan. Call this once, after the borrower has closed the pipes. An `unusable` process is retired. */
   close(state: 'usable' | 'unusable'): void;
 }
 
@@ -105,7 +144,7 @@ export interface Site {
    * Executes a call. Never rejects, and always settles: the queue, initialization and the call each have a time limit.
    */
   call(call: Call): Promise<CallResult>;
-  /** Lends a process to a gateway. Resolves with null if no process can be spared soon. */
+  /** Lends a process or a slot to a gateway. Resolves with null if none can be spared soon. */
   lend(borrower: Borrower): Promise<Loan | null>;
   recallLoans(): void;
   /** How many processes have had a call in the last few seconds. */

@@ -1,15 +1,19 @@
-/** Manages one resident process: starts it, freezes it while unused, and stops it once it is retired and idle. */
+/**
+ * Manages one resident process: starts it, freezes it while unused, and stops it once it is retired and idle. The file
+ * is long because calls, durable runs and loans all depend on the same state.
+ */
 import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.ts';
 import { DEFAULT_GRACE_MS, isServer } from '../../../protocols/schema/function.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
+import type { Frame } from '../../runtimes/protocol.ts';
 import { type Executor, type LaunchFailure, notStarted, type ProcessEnd } from '../exec/executor.ts';
 import type { UidLease } from '../isolation/types.ts';
 import { messageOf } from '../workspace/step.ts';
 import { explainAbort, type Fault } from './faults.ts';
 import type { LoadGate } from './load-gate.ts';
-import type { PipeReference, ResidentProcess } from './process-port.ts';
+import type { PipeReference, ResidentProcess, ServerPort } from './process-port.ts';
 import { LOADING, type ProcessEvent, type ProcessState, transition } from './process-state.ts';
 import { Session } from './session.ts';
 
@@ -43,8 +47,8 @@ export interface LoanEnd {
   readonly end: ProcessEnd | null;
 }
 
-/** A gateway that calls a process through its pipes, in place of the daemon's session. */
-export interface Borrower {
+/** A gateway that calls a process itself. */
+export interface ProcessBorrower {
   /** Asks the borrower to start no further call and to return the process. */
   onRecall(): void;
   /** Called when the process has ended. The borrower must still return the process. */
@@ -91,7 +95,8 @@ export class HandlerProcess {
   readonly #time = { busyMs: 0, callMs: 0, atMs: 0 };
   #state: ProcessState = LOADING;
   #owner: Owner | null = null;
-  #borrower: Borrower | null = null;
+  readonly #borrowers = new Set<ProcessBorrower>();
+  #arePipesLent = false;
   #usedAtMs: number;
   #launchedAtMs: number | null = null;
   #executing = 0;
@@ -120,7 +125,8 @@ export class HandlerProcess {
         this.#settle();
       },
       onRetire: () => this.retire(),
-      onExecuting: (change) => this.countExecuting(change),
+      onExecuting: (change) => this.#countExecuting(change),
+      hasOtherWork: () => isServer(order) && this.#uses.call > 1,
       onFault: (fault) => this.kill(fault),
       onOutput: (stream, bytes) => this.#owner?.onOutput(this, stream, bytes),
     });
@@ -162,8 +168,9 @@ export class HandlerProcess {
     return this.#uses;
   }
 
+  /** Whether a gateway has the pipes, and with them all slots. */
   get isLent(): boolean {
-    return this.#borrower !== null;
+    return this.#arePipesLent;
   }
 
   get runs(): number {
@@ -198,6 +205,15 @@ export class HandlerProcess {
     return this.#resident;
   }
 
+  /** The port of a web server. Null for any other process, and once the process is stopped. */
+  get server(): ServerPort | null {
+    return this.isStopped() ? null : (this.#resident?.server ?? null);
+  }
+
+  isStopped(): boolean {
+    return this.state === 'killed' || this.state === 'ended';
+  }
+
   get activity(): Activity {
     this.#account();
     return { busyMs: this.#time.busyMs, callMs: this.#time.callMs, calls: this.session.served };
@@ -211,13 +227,15 @@ export class HandlerProcess {
     this.#owner = owner;
   }
 
-  /**
-   * Updates the number of executing calls. The session does this for its own calls, but a request to a web server
-   * bypasses the session and must call this method.
-   */
-  countExecuting(change: 1 | -1): void {
-    this.#account();
-    this.#executing += change;
+  /** Counts a request to a web server, which bypasses the session, until the returned function is called. */
+  beginRequest(): Cancel {
+    const endPriority = this.#resident?.priority?.begin('call');
+    this.#countExecuting(1);
+    return () => {
+      this.#countExecuting(-1);
+      this.session.served += 1;
+      endPriority?.();
+    };
   }
 
   acquire(use: Use): void {
@@ -236,15 +254,19 @@ export class HandlerProcess {
     this.#settle();
   }
 
+  /** Tells the borrower when the process changes its state, until the returned function is called. */
+  addBorrower(borrower: ProcessBorrower): Cancel {
+    this.#borrowers.add(borrower);
+    return () => void this.#borrowers.delete(borrower);
+  }
+
   /**
-   * Lends the process's pipes to a gateway, or returns null if that is not possible now. The loan counts as one call
-   * until `takeBack`. Precondition: the process is unused and serving.
+   * Stops using the pipes, so that a gateway can open them. Returns null if that is not possible now. Precondition: the
+   * process is unused and serving.
    */
-  lend(borrower: Borrower): readonly PipeReference[] | null {
+  lendPipes(): readonly PipeReference[] | null {
     const pipes = this.session.isInsideFrame ? null : (this.#resident?.lendPipes() ?? null);
-    if (pipes === null) return null;
-    this.acquire('call');
-    this.#borrower = borrower;
+    this.#arePipesLent = pipes !== null;
     return pipes;
   }
 
@@ -255,10 +277,14 @@ export class HandlerProcess {
     this.session.served += calls;
   }
 
-  takeBack(): void {
-    this.#borrower = null;
-    if (this.state === 'serving') this.#resident?.takePipesBack();
-    this.release('call');
+  /** @param unfinished the gateway's calls that the process still executes */
+  takePipesBack(
+    unfinished: { readonly callIds: readonly string[]; readonly onFrame: (frame: Frame) => void } | null,
+  ): void {
+    if (!this.#arePipesLent) return;
+    this.#arePipesLent = false;
+    if (unfinished !== null) for (const id of unfinished.callIds) this.session.adopt(id, unfinished.onFrame);
+    if (this.state === 'serving' || unfinished !== null) this.#resident?.takePipesBack();
   }
 
   /** Moves the process and its descendants into a cache partition. Returns the reason for a failure, or null. */
@@ -296,7 +322,7 @@ export class HandlerProcess {
 
   /** A planned end. A running web server gets SIGTERM and its grace period; any other process is killed at once. */
   stop(fault: Fault | null = null): void {
-    if (this.state === 'killed' || this.state === 'ended') return;
+    if (this.isStopped()) return;
     const [{ order }, resident] = [this, this.#resident];
     const { graceMs = DEFAULT_GRACE_MS } = order;
     const isGraceful = isServer(order) && hasBehaviour(order, 'gracefulStop') && this.startupMs !== null;
@@ -316,7 +342,12 @@ export class HandlerProcess {
 
   #apply(event: ProcessEvent): void {
     this.#state = transition(this.#state, event);
-    this.#borrower?.onRecall();
+    for (const borrower of this.#borrowers) borrower.onRecall();
+  }
+
+  #countExecuting(change: 1 | -1): void {
+    this.#account();
+    this.#executing += change;
   }
 
   /** Adds the time since the last update to the activity totals. */
@@ -373,7 +404,7 @@ export class HandlerProcess {
     gate.leave(this);
     this.#cancelFreeze?.();
     this.#cancelGrace?.();
-    this.#borrower?.onEnd({ fault: this.fault, end: this.end });
+    for (const borrower of this.#borrowers) borrower.onEnd({ fault: this.fault, end: this.end });
     this.#owner?.onEnd(this);
     this.session.close();
     const user = await this.user;

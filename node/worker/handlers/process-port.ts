@@ -1,7 +1,7 @@
 /** What `Executor.launchResident` provides. Everything else in this directory is deterministic, given a clock. */
-import type { Agent } from 'node:http';
-import type { Socket } from 'node:net';
+import type { Readable } from 'node:stream';
 import type { OutputStream } from '../../../protocols/schema/attempt.ts';
+import type { RequestHead, ResponseHead } from '../../../protocols/schema/call-stream.ts';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 import type { Collected, LaunchedProcess } from '../exec/executor.ts';
 
@@ -25,20 +25,49 @@ export interface ProcessSample {
   readonly isRunnable: boolean;
 }
 
+/** The Unix socket of a web server's bridge, and the user that must own it. */
+export interface ServerAddress {
+  readonly path: string;
+  readonly uid: number;
+}
+
+export interface ResponseListener {
+  /** After the status 101, the data is that of the upgraded connection. */
+  onHead(head: ResponseHead): void;
+  onData(chunk: Buffer): void;
+  /** @param isByClose whether only the end of the connection marked the end of the response */
+  onEnd(isByClose: boolean): void;
+  /** Called when the connection has failed or closed, also after `onEnd`. No other event follows. */
+  onError(cause: string): void;
+}
+
+export interface ServerConnection {
+  /** Whether the connection has carried an earlier request. */
+  readonly isReused: boolean;
+  /** Whether the request is complete, with its body. */
+  readonly isRequestSent: boolean;
+  /** Sends the head of a request. @throws if the head is not valid HTTP */
+  send(head: RequestHead, traceparent: string | undefined, listener: ResponseListener): void;
+  /** Sends the request's body, or the client's data after an upgrade. */
+  pipe(input: Readable): void;
+  /** Tells the server that the rest of the body will not come. The response is still read. */
+  breakOffRequest(): void;
+  pause(): void;
+  resume(): void;
+  /** Ends the events. The connection is reused after a whole request and a whole response, and otherwise closed. */
+  release(): void;
+}
+
 /**
  * Connects to a function's web server. The server's process must be ready and marked as in use, because an unused
  * process may be frozen.
  */
 export interface ServerPort {
-  /**
-   * Opens a new connection to the server's port, with half-close allowed. A failure appears as an `error` event, or as
-   * an end without data.
-   */
-  connect(): Socket;
-  /**
-   * The HTTP agent, which reuses connections for as long as that is safe. It is destroyed when the process has ended.
-   */
-  readonly agent: Agent;
+  readonly address: ServerAddress;
+  /** Returns an idle connection, or opens one. */
+  take(): ServerConnection;
+  /** Closes the idle connections beyond `count`. A single-threaded server serves no other while one is open. */
+  keepIdle(count: number): void;
 }
 
 /** One of the daemon's descriptors. The inode shows that the descriptor number has not been reused. */

@@ -41,6 +41,8 @@ interface SessionEvents {
   onExecuting?(change: 1 | -1): void;
   /** Called on a fault for which the process must be killed. */
   onFault(fault: Fault): void;
+  /** Whether the process has requests that bypass the session, and may cause its output. */
+  hasOtherWork?(): boolean;
   /** Output that belongs to no particular call. */
   onOutput(stream: OutputStream, bytes: Buffer): void;
 }
@@ -68,6 +70,8 @@ export class Session implements ProcessListener {
    * the data sent to the process.
    */
   readonly #offsets = new Map<string, number>();
+  /** The calls that a gateway sent before it gave the pipes back, each with the receiver of its frames. */
+  readonly #adopted = new Map<string, (frame: Frame) => void>();
   #process: Connection | null = null;
   #state: 'loading' | 'ready' | 'broken';
   #isClosed = false;
@@ -84,8 +88,18 @@ export class Session implements ProcessListener {
     return this.#reader.isInsideFrame;
   }
 
+  /** The ids of the calls that the process may be executing, including abandoned calls. */
+  get executingIds(): string[] {
+    return [...this.#offsets.keys()];
+  }
+
   has(id: string): boolean {
-    return this.#calls.has(id);
+    return this.#calls.has(id) || this.#adopted.has(id);
+  }
+
+  /** Passes the frames of a call that another session has sent to `onFrame`, up to the call's response. */
+  adopt(id: string, onFrame: (frame: Frame) => void): void {
+    this.#adopted.set(id, onFrame);
   }
 
   connect(process: Connection): void {
@@ -100,7 +114,10 @@ export class Session implements ProcessListener {
   }
 
   signal(call: Exchange, signal: StreamSignal): void {
-    const frame = encodeSignal(call.id, signal);
+    this.write(encodeSignal(call.id, signal));
+  }
+
+  write(frame: Buffer): void {
     this.#sentBytes += frame.length;
     this.#process?.send(frame);
   }
@@ -123,13 +140,22 @@ export class Session implements ProcessListener {
 
   onOutput(stream: OutputStream, bytes: Buffer): void {
     if (stream === 'stderr' && bytes.includes('JavaScript heap out of memory')) this.hasFullHeap = true;
-    const isOwn = this.#offsets.size === 1 && this.#calls.size === 1;
+    const isOnly = this.#offsets.size + this.#adopted.size === 1 && !this.#events.hasOtherWork?.();
+    if (isOnly)
+      for (const [id, onFrame] of this.#adopted) return void onFrame({ id, kind: stream, body: bytes });
+    const isOwn = isOnly && this.#calls.size === 1;
     if (!isOwn) this.#events.onOutput(stream, bytes);
     for (const call of this.#calls.values()) call.onOutput(stream, bytes, isOwn);
   }
 
   onResponse(bytes: Buffer): void {
     const handled = this.#handleAll(bytes);
+    if (!handled.ok) this.#break('protocol', protocolError(handled.error));
+  }
+
+  /** Handles a frame that the session which adopted its call has read. */
+  onFrame(frame: Frame): void {
+    const handled = this.#state === 'ready' ? this.#handle(frame) : OK;
     if (!handled.ok) this.#break('protocol', protocolError(handled.error));
   }
 
@@ -160,9 +186,15 @@ export class Session implements ProcessListener {
   }
 
   #handle({ id, kind, body }: Frame): Outcome<void, string> {
-    const call = this.#calls.get(id);
+    const [call, onFrame] = [this.#calls.get(id), this.#adopted.get(id)];
     if (kind === 'retire') this.#events.onRetire();
-    else if (kind === 'stdout' || kind === 'stderr') {
+    else if (onFrame !== undefined) {
+      if (kind === 'value' || kind === 'exception') {
+        this.#process?.drainOutput();
+        this.#adopted.delete(id);
+      }
+      onFrame({ id, kind, body });
+    } else if (kind === 'stdout' || kind === 'stderr') {
       if (call === undefined) this.#events.onOutput(kind, body);
       else call.onOutput(kind, body, true);
     } else if (kind === 'head' || kind === 'data' || kind === 'end') {

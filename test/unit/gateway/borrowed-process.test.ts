@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BorrowedProcess, MAX_LOG_CHARS, REPORT_MS } from '../../../node/gateway/loans/borrowed-process.ts';
+import { MAX_LOG_CHARS, REPORT_MS } from '../../../node/gateway/loans/borrowed.ts';
+import { BorrowedProcess, HANDOVER_MS } from '../../../node/gateway/loans/borrowed-process.ts';
 import { Borrower, BUSY } from '../../../node/gateway/loans/borrower.ts';
 import { BORROW_BACKOFF_MS, LocalRoute, WAIT_MS } from '../../../node/gateway/loans/local-route.ts';
 import type { ToLender } from '../../../node/gateway/loans/messages.ts';
@@ -11,11 +12,18 @@ import { FakeClock, settled } from '../../support/fake-clock.ts';
 
 const cache = { class: 'shared', ways: 16, mask: null, enforcement: 'unenforced' } as const;
 const EXITED = { exitStatus: 3, signal: null, outOfMemoryAtBytes: null, overDisk: null } as ProcessEnd;
+const RECALL = { type: 'recalled', loan: 7 } as const;
 const callOf = (requestId: string) => ({ requestId, event: Buffer.from('1') });
 
 function borrow({ clock = new FakeClock(), slots = 1, onChange = () => {} } = {}) {
   const notices: ToLender[] = [];
-  const pipes = { listener: null as ProcessListener | null, sent: [] as string[], unread: 0, backlog: 0 };
+  const pipes = {
+    listener: null as ProcessListener | null,
+    sent: [] as string[],
+    unread: 0,
+    backlog: 0,
+    isFull: false,
+  };
   const process = BorrowedProcess.open(
     7,
     { pipes: [], slots, timeLimitMs: 1000, cache },
@@ -23,10 +31,18 @@ function borrow({ clock = new FakeClock(), slots = 1, onChange = () => {} } = {}
       ...{ clock, onChange, onReturned() {}, unsentBatches: () => pipes.backlog },
       send: (notice) => notices.push(notice),
       ports: {
+        ...{ openServer: () => assert.fail(), cpuMsOf: () => null },
         openPipes(_references, listener) {
           pipes.listener = listener;
           const send = (frame: Buffer) => void pipes.sent.push(frame.toString().split(' ')[0] ?? '');
-          return { send, drainOutput() {}, close: () => pipes.unread };
+          return {
+            send,
+            drainOutput() {},
+            flush() {},
+            detach() {},
+            hasUnwritten: () => pipes.isFull,
+            close: () => pipes.unread,
+          };
         },
       },
     },
@@ -54,7 +70,7 @@ test('a gateway reports calls, their times and their logs, and returns an unused
   pipes.listener?.onOutput('stderr', Buffer.from('later'));
   clock.advance(2 * REPORT_MS);
   const [{ groups, use } = assert.fail()] = reports();
-  assert.deepEqual(groups, [{ isError: false, count: 2, latencyMs: 4, durationMs: 4 }]);
+  assert.deepEqual(groups, [{ isError: false, cache, count: 2, latencyMs: 4, durationMs: 4 }]);
   assert.deepEqual([use.calls, use.busyMs, use.callMs], [2, 8, 8]);
   assert.deepEqual(logs(), [
     ['a', 'stdout'],
@@ -67,12 +83,29 @@ test('a gateway reports calls, their times and their logs, and returns an unused
 test('a borrowed process that the daemon recalls finishes its current call and takes no new call', async () => {
   const { process, call, respond, returned } = borrow({ slots: 2 });
   const result = call('a');
-  process.recall(null);
+  process.receive(RECALL);
   await settled();
   assert.deepEqual([process.freeSlots > 0, returned()], [false, []]);
   respond('a');
   assert.equal((await result)?.type, 'value');
   assert.deepEqual(returned(), ['usable']);
+});
+
+test('a gateway hands pipes over only between frames, and with all its calls written', () => {
+  const { clock, process, pipes, call, write, notices } = borrow({ slots: 2 });
+  const isHandedOver = () => {
+    clock.advance(HANDOVER_MS);
+    return notices.some(({ type }) => type === 'handover');
+  };
+  void call('a');
+  process.receive(RECALL);
+  write('a stdout 2\nx');
+  assert.equal(isHandedOver(), false);
+  write('y');
+  pipes.isFull = true;
+  assert.equal(isHandedOver(), false);
+  pipes.isFull = false;
+  assert.equal(isHandedOver(), true);
 });
 
 test('a call that exceeds its time limit fails, is logged, and makes the process unusable', async () => {
@@ -88,7 +121,7 @@ test('when a borrowed process ends, calls that it has read fail, and unread call
   const { process, pipes, call, returned } = borrow({ slots: 2 });
   const results = Promise.all([call('a'), call('b')]);
   pipes.unread = 1;
-  process.recall({ fault: null, end: EXITED });
+  process.receive({ type: 'ended', loan: 7, end: { fault: null, end: EXITED } });
   const [read, unread] = await results;
   assert.deepEqual(
     [read?.type === 'error' && read.failure, unread, returned()],
@@ -102,7 +135,7 @@ test("a gateway reports a handler's protocol error to the daemon, which kills th
   write('garbage\n');
   const [notice] = notices;
   assert.ok(notice?.type === 'fault');
-  process.recall({ fault: notice.fault, end: EXITED });
+  process.receive({ type: 'ended', loan: 7, end: { fault: notice.fault, end: EXITED } });
   const result = await pending;
   assert.equal(result?.type === 'error' && result.failure, 'protocol');
 });
@@ -110,7 +143,7 @@ test("a gateway reports a handler's protocol error to the daemon, which kills th
 test('a borrowed process that has sent only part of a frame is not used again', async () => {
   const { process, write, returned } = borrow();
   write('- std');
-  process.recall(null);
+  process.receive(RECALL);
   await settled();
   assert.deepEqual(returned(), ['unusable']);
 });
@@ -137,7 +170,14 @@ test("a gateway delays a response until the handler's log output is read or its 
   let own: ProcessListener | undefined;
   const open = (listener: ProcessListener) => {
     own = listener;
-    return { send() {}, drainThrottledOutput() {}, close: () => 0 };
+    return {
+      send() {},
+      drainOutput() {},
+      drainThrottledOutput() {},
+      detach() {},
+      hasUnwritten: () => false,
+      close: () => 0,
+    };
   };
   const record = {
     onResponse: (bytes: Buffer) => events.push(`${bytes}`),
@@ -249,7 +289,7 @@ test('calls of a slow function do not queue in the gateway', async () => {
 test('a gateway forwards its queued calls when the daemon takes back the last borrowed process', async () => {
   const { call, grant, outcomes } = route();
   await call('a', 'b');
-  (await grant()).process.recall(null);
+  (await grant()).process.receive(RECALL);
   await settled();
   assert.deepEqual(outcomes(), { b: 'forward' });
 });

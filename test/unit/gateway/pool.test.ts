@@ -65,7 +65,7 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1) {
   const sayOfLoan = (message: ToLender) =>
     processes[0]?.say({ type: 'listener', listener: 'urls', message: { type: 'loan', message } });
   const borrow = async () => {
-    sayOfLoan({ type: 'borrow', loan: 1, taskId: 'main' });
+    sayOfLoan({ type: 'borrow', loan: 1, taskId: 'main', kind: 'pipes' });
     await settled();
     await settled();
     const last = processes[0]?.inbox.findLast((message) => message.type === 'listener')?.message;

@@ -7,6 +7,8 @@ import { handlerTask } from '../../builders/handler-task.ts';
 import { NODE_A, NODE_B } from '../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 
+const BORROWER = { kind: 'pipes', onCache() {}, onSampleDue() {}, onEnd() {} } as const;
+
 async function warm(scaling = {}) {
   const task = handlerTask('compute', scaling);
   const world = cluster([task], { ids: [NODE_A] });
@@ -15,12 +17,13 @@ async function warm(scaling = {}) {
   const lend = async (waitMs = 5) => {
     const seen = { recalls: 0, end: null as LoanEnd | null };
     const borrower = {
+      ...BORROWER,
       onRecall: () => void seen.recalls++,
       onEnd: (end: LoanEnd) => Object.assign(seen, { end }),
     };
     const lent = await world.within(waitMs, node.lend(task.id, borrower));
     assert.ok(lent !== 'pending');
-    return lent && { ...lent.loan, seen };
+    return lent && Object.assign(lent.loan, { seen });
   };
   return { ...world, task, node, lend, process: world.launched[0]?.process ?? assert.fail() };
 }
@@ -132,10 +135,10 @@ test('lent processes count as work, and are recalled and refused while another n
   const node = nodes[0] ?? assert.fail();
   await pass(1000);
   let recalls = 0;
-  const lend = () => within(5, node.lend(task.id, { onRecall: () => void recalls++, onEnd: () => {} }));
+  const lend = () => within(5, node.lend(task.id, { ...BORROWER, onRecall: () => void recalls++ }));
   const lent = await lend();
   assert.ok(lent !== null && lent !== 'pending');
-  const report = () => lent.loan.report({ calls: 0, busyMs: 0, callMs: 0, logs: [] });
+  const report = () => node.recordLent(task, [], 0);
   report();
   assert.equal(recalls, 0);
   const answer = succeed({ type: 'value', durationMs: 20 } as const);

@@ -222,6 +222,24 @@ describe('a guaranteed class', () => {
     assert.equal(spans[0]?.end().sharers, 2);
   });
 
+  test('tells a watcher at once when a call gets a sharer or loses its guarantee', async () => {
+    await using rig = new Rig();
+    const { member } = await host(rig, await rig.node('node-a', rig.fs), guaranteed(4));
+    await member.beginCall();
+    let seen = member.current;
+    const stop = member.watch(() => {
+      seen = member.current;
+    });
+    const second = await member.beginCall();
+    assert.deepEqual(seen, { ...own(0x3ff), sharers: 1 });
+    const third = await member.beginCall();
+    assert.deepEqual(seen, shared(0x3ff));
+    stop();
+    for (const span of [second, third]) span.end();
+    (await member.beginCall()).end();
+    assert.deepEqual([seen, member.current], [shared(0x3ff), own(0x3ff)]);
+  });
+
   test("tenants that take turns get their need from each other's recent peak", async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);

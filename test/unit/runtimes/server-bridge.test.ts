@@ -17,7 +17,7 @@ import {
   type HandlerResponse,
   RESPONSES_DESCRIPTOR,
 } from '../../../node/runtimes/protocol.ts';
-import { openServerPort } from '../../../node/worker/exec/resident/server-port.ts';
+import { dial } from '../../../node/worker/exec/resident/server-port.ts';
 import { Session } from '../../../node/worker/handlers/session.ts';
 import type { HandlerException } from '../../../protocols/schema/function.ts';
 
@@ -38,6 +38,9 @@ const server = require('node:http').createServer(async (request, response) => {
 }).listen(process.env.PORT, '127.0.0.1');
 `;
 const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
+
+const connectTo = (directory: string) =>
+  dial({ path: join(directory, SOCKET_NAME), uid: process.getuid?.() ?? 0 });
 
 function start(source = SERVER, program = process.execPath, env = {}) {
   const directory = mkdtempSync(join(tmpdir(), `fsched-${'long'.repeat(30)}-`));
@@ -67,12 +70,12 @@ function start(source = SERVER, program = process.execPath, env = {}) {
   session.connect({ send: (frame) => calls.write(frame), drainOutput() {}, unreadBytes: () => 0 });
   child.stdio.at(RESPONSES_DESCRIPTOR)?.on('data', (bytes) => session.onResponse(bytes));
   const closed = once(child, 'close').finally(() => session.close());
-  const port = openServerPort(directory, process.getuid?.() ?? 0);
+  const connect = () => connectTo(directory);
   let count = 0;
   return {
     ...{
       directory,
-      port,
+      connect,
       closed,
       stdout: child.stdout as Duplex,
       started: started.promise,
@@ -92,7 +95,6 @@ function start(source = SERVER, program = process.execPath, env = {}) {
         : response.exception.type;
     },
     async [Symbol.asyncDispose]() {
-      port.agent.destroy();
       if (child.pid && child.exitCode === null) process.kill(-child.pid, 'SIGKILL');
       await closed;
       rmSync(directory, { recursive: true });
@@ -145,13 +147,13 @@ test('the bridge delivers events and relays connections to a web server', async 
 
   await t.test('a relayed body that exceeds all buffers comes back unchanged', async () => {
     const body = randomBytes(8 * 1024 ** 2);
-    const sent = request({ agent: server.port.agent, method: 'PUT', path: '/echo' }).end(body);
+    const sent = request({ createConnection: server.connect, method: 'PUT', path: '/echo' }).end(body);
     const [response] = (await once(sent, 'response')) as [IncomingMessage];
     assert.ok(body.equals(await buffer(response)));
   });
 
   await t.test('the server sees the end of a relayed connection', async () => {
-    const socket = server.port.connect();
+    const socket = server.connect();
     socket.write('GET /forever HTTP/1.1\r\nHost: a\r\n\r\n');
     assert.match(String(await once(socket, 'data')), /first/);
     socket.destroy();
@@ -177,7 +179,7 @@ test("the bridge sends no traffic to another process that takes the server's por
   }).listen(port, '127.0.0.1');
   await once(other, 'listening');
   assert.equal(await server.call({}), 'Server.ConnectionError');
-  assert.equal(await text(server.port.connect().end()), '');
+  assert.equal(await text(server.connect().end()), '');
   assert.equal(connections, 0);
   await server.retired;
 });
@@ -194,10 +196,7 @@ test("the daemon does not follow a symbolic link that replaces the bridge's sock
   await using other = createServer((socket) => socket.destroy()).listen(join(directory, 'other'));
   await once(other, 'listening');
   symlinkSync('other', join(directory, SOCKET_NAME));
-  await assert.rejects(
-    once(openServerPort(directory, process.getuid?.() ?? 0).connect(), 'connect'),
-    /replaced/,
-  );
+  await assert.rejects(once(connectTo(directory), 'connect'), /replaced/);
   rmSync(directory, { recursive: true });
 });
 

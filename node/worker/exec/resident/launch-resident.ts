@@ -1,8 +1,10 @@
 /** Starts a resident process through the same workspace, driver and supervisor as a run. */
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { isServer } from '../../../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { readProcess } from '../../../os/procfs.ts';
+import { SOCKET_NAME } from '../../../runtimes/http/runtime.ts';
 import type { ProcessListener, ResidentProcess } from '../../handlers/process-port.ts';
 import { readTreeMemory } from '../../isolation/memory-usage.ts';
 import { findMembers } from '../../quota/run-usage.ts';
@@ -15,7 +17,7 @@ import { type LaunchFailure, type LaunchSpec, notStarted, type ResidentHooks } f
 import { Freezer } from './freezer.ts';
 import { openPipes, type ResidentPipes } from './pipes.ts';
 import { sampleTree } from './sample.ts';
-import { openServerPort } from './server-port.ts';
+import { PooledServerPort } from './server-port.ts';
 import { readUsage } from './usage.ts';
 
 interface Connection {
@@ -67,9 +69,8 @@ export async function launchResident(
   void exited?.then(() => {
     state.pid = null;
   });
-  const server = isServer(order)
-    ? openServerPort(workDirectoryOf(isolator.root, order.runId, order.attempt), order.user.user.uid)
-    : null;
+  const path = join(workDirectoryOf(isolator.root, order.runId, order.attempt), SOCKET_NAME);
+  const server = isServer(order) ? new PooledServerPort({ path, uid: order.user.user.uid }, clock) : null;
   return succeed({
     ...launched.value,
     server,
@@ -91,7 +92,7 @@ export async function launchResident(
       })),
     ended: ended.finally(() => {
       freezer.forget();
-      server?.agent.destroy();
+      server?.keepIdle(0);
       state.unreadBytes = pipes.close();
     }),
   });

@@ -127,7 +127,9 @@ export function openPipes(paths: readonly string[], listener: ProcessListener, c
     stdout.drain();
     stderr.drain();
   };
+  const hasUnwritten = (): boolean => calls.writableLength > 0;
   return {
+    hasUnwritten,
     send: (frame: Buffer): void => void calls.write(frame),
     drainOutput,
     /** Reads only the pipes that the event loop is not polling. */
@@ -136,14 +138,15 @@ export function openPipes(paths: readonly string[], listener: ProcessListener, c
       if (stderr.isThrottled()) stderr.drain();
     },
     lend(): PipeReference[] | null {
-      if (calls.destroyed || calls.writableLength > 0 || readers.some(({ socket }) => socket.destroyed))
-        return null;
+      if (calls.destroyed || hasUnwritten() || readers.some(({ socket }) => socket.destroyed)) return null;
       setLent(true);
       return [unread, ...readers.map((reader) => reader.fd)].map((each) => ({
         fd: each,
         inode: inodeOf(each),
       }));
     },
+    /** Closes these ends of the pipes, and leaves all data in them for the daemon. */
+    detach: (): void => opened.dispose(),
     takeBack: (): void => setLent(false),
     /**
      * Closes the pipes; call it only once. Delivers the remaining data, and returns the number of bytes that the

@@ -1,0 +1,191 @@
+/**
+ * What a gateway does for any process that it has borrowed: it counts and logs the calls, tracks their cache, measures
+ * the calls that the daemon asks for, and reports all this. The daemon still owns the process, so the daemon kills the
+ * process and reports its exit.
+ */
+import type { Call, CallResult, ExecutedCall, FinishedCache } from '../../../protocols/schema/invocation.ts';
+import type { Cancel, Clock } from '../../lib/ports.ts';
+import { isSameCache, least, withSharers } from '../../llc/classes/member.ts';
+import { errorChunk } from '../../worker/functions/call-log.ts';
+import type { CallContext } from '../../worker/functions/direct-call.ts';
+import type { LoanEnd, LoanTerms, LogChunk } from '../../worker/functions/types.ts';
+import { LoanTally } from './loan-tally.ts';
+import type { LoanEvent, ToLender } from './messages.ts';
+import type { LoanPorts } from './ports.ts';
+
+export const REPORT_MS = 50;
+/** A borrowed process is returned to the daemon after this long without a call. */
+const UNUSED_MS = 50;
+/**
+ * A process that logs more characters than this between two activity reports is returned to the daemon, which has the
+ * rules for dropping logs.
+ */
+export const MAX_LOG_CHARS = 1024 ** 2;
+const MAX_UNSENT_BATCHES = 16;
+const NO_OUTPUT = new Uint8Array();
+
+export interface GatewayParts {
+  readonly ports: LoanPorts;
+  readonly send: (message: ToLender) => void;
+  /** Returns the number of message batches that the daemon has not read yet. */
+  readonly unsentBatches: () => number;
+  readonly clock: Clock;
+}
+
+export interface BorrowedDependencies extends GatewayParts {
+  /** Called when the process loses slots for any reason other than a lack of calls. */
+  readonly onChange: () => void;
+  readonly onReturned: (loan: number) => void;
+}
+
+/** One cache allocation in a list that leads to the present, so that a call can find those that it has had. */
+interface CachePeriod {
+  readonly cache: FinishedCache;
+  next: CachePeriod | null;
+}
+
+function leastSince({ cache, next }: CachePeriod): FinishedCache {
+  if (next === null) return cache;
+  let { sharers = 0, ...had } = cache;
+  for (let period: CachePeriod | null = next; period !== null; period = period.next) {
+    const { sharers: others = 0, ...later } = period.cache;
+    [had, sharers] = [least(had, later), Math.max(sharers, others)];
+  }
+  return withSharers(had, sharers);
+}
+
+export abstract class Borrowed {
+  readonly uses = { call: 0 };
+  readonly startupMs = null;
+  usedAtMs: number;
+  isReturned = false;
+  protected terms: LoanTerms;
+  protected readonly deps: BorrowedDependencies;
+  protected readonly tally: LoanTally;
+  /** The number of calls whose result is not in the tally yet. This count decreases later than `uses`. */
+  protected pending = 0;
+  protected state: 'usable' | 'unusable' = 'usable';
+  protected ended: LoanEnd | null = null;
+  #cache: CachePeriod;
+  #sampledPid: number | null = null;
+  #cancelReports: Cancel | undefined;
+
+  constructor(terms: LoanTerms, dependencies: BorrowedDependencies) {
+    this.terms = terms;
+    this.deps = dependencies;
+    this.usedAtMs = dependencies.clock.monotonicMs();
+    this.tally = new LoanTally(this.usedAtMs);
+    this.#cache = { cache: terms.cache, next: null };
+  }
+
+  /** How many calls the process may have now. */
+  abstract get slots(): number;
+  /** The loan under which the process reports. */
+  protected abstract get loan(): number;
+  protected abstract start(call: Call, context: CallContext): Promise<CallResult>;
+  /** Stops taking calls, and returns all loans once the calls in progress have finished. */
+  protected abstract giveUp(): void;
+  /** Returns the loans that are due. */
+  protected abstract settle(): void;
+
+  get freeSlots(): number {
+    return this.slots - this.uses.call;
+  }
+
+  get end(): LoanEnd['end'] {
+    return this.ended?.end ?? null;
+  }
+
+  /** Executes a call. Resolves with null if the process has certainly not seen the call. */
+  async execute(call: Call, queuedAtMs: number): Promise<ExecutedCall | null> {
+    const { clock, ports } = this.deps;
+    const [{ timeLimitMs }, period, pid] = [this.terms, this.#cache, this.#sampledPid];
+    this.#sampledPid = null;
+    this.pending += 1;
+    const beforeMs = pid === null ? null : ports.cpuMsOf(pid);
+    const context = { clock, timeLimitMs, queuedAtMs, onLog: this.onLog, initOutput: NO_OUTPUT };
+    const result = await this.start(call, context);
+    const executed =
+      result.type === 'not-started' ? null : Object.assign(result, { cache: leastSince(period) });
+    if (executed !== null)
+      this.tally.addCall(executed, (call.stream?.beganAtMs ?? this.usedAtMs) - queuedAtMs);
+    if (executed?.type === 'error') this.onError(call.requestId, executed);
+    else if (executed !== null && pid !== null && beforeMs !== null) {
+      const cpuMs = (ports.cpuMsOf(pid) ?? 0) - beforeMs;
+      this.tally.sample = { event: Buffer.from(call.event), cpuMs, cache: executed.cache };
+    }
+    this.pending -= 1;
+    this.settle();
+    return executed;
+  }
+
+  receive(event: LoanEvent): void {
+    if (event.type === 'cache') this.setCache(event.cache);
+    else if (event.type === 'sample') this.#sampledPid = event.pid;
+  }
+
+  acquire(): void {
+    this.tally.account(this.uses.call++, this.deps.clock.monotonicMs());
+  }
+
+  release(): void {
+    this.usedAtMs = this.deps.clock.monotonicMs();
+    this.tally.account(this.uses.call--, this.usedAtMs);
+  }
+
+  retire(): void {
+    this.state = 'unusable';
+    this.recall();
+  }
+
+  protected recall(): void {
+    if (this.isReturned) return;
+    this.giveUp();
+    this.deps.onChange();
+    // This method may run during a read of the pipes, and the pipes must not be closed mid-read.
+    queueMicrotask(() => this.settle());
+  }
+
+  protected setCache(cache: FinishedCache): void {
+    if (isSameCache(cache, this.#cache.cache)) return;
+    this.#cache.next = { cache, next: null };
+    this.#cache = this.#cache.next;
+  }
+
+  protected onError(requestId: string, { error }: Extract<ExecutedCall, { type: 'error' }>): void {
+    this.onLog(errorChunk(requestId, error));
+  }
+
+  protected readonly onLog = (chunk: LogChunk): void => {
+    if (this.tally.addLog(chunk) > MAX_LOG_CHARS && this.slots > 0) this.recall();
+  };
+
+  protected startReports(): void {
+    this.#cancelReports = this.deps.clock.every(REPORT_MS, () => this.review());
+  }
+
+  protected review(): void {
+    const { clock, unsentBatches } = this.deps;
+    this.#report();
+    if (this.slots > 0 && unsentBatches() > MAX_UNSENT_BATCHES) this.recall();
+    else if (this.pending === 0 && clock.monotonicMs() - this.usedAtMs >= UNUSED_MS) this.giveUp();
+    this.settle();
+  }
+
+  /** Sends the final report. Call this before the last loan is returned. */
+  protected finish(): void {
+    this.isReturned = true;
+    this.#cancelReports?.();
+    this.#report();
+  }
+
+  protected giveBack(loan: number): void {
+    this.deps.send({ type: 'returned', loan, state: this.state });
+    this.deps.onReturned(loan);
+  }
+
+  #report(): void {
+    this.tally.account(this.uses.call, this.deps.clock.monotonicMs());
+    this.deps.send({ type: 'report', loan: this.loan, report: this.tally.take() });
+  }
+}
