@@ -22,7 +22,7 @@ const RULES: readonly (readonly [pattern: string, suite: string | null])[] = [
 /** The slowest files start first; otherwise one of them finishes alone while the other cores idle. */
 const START_FIRST = [
   'long/cli',
-  'cluster/{lambda,examples,membership,model,join-tokens,api-tokens,triggers}',
+  'cluster/{conformance,lambda,examples,membership,model,join-tokens,api-tokens,triggers}',
   'cluster/{failover,recover,arrays,clients,full-disk,sick-node}',
   '{hostile,ui}/*',
   'unit/{mesh,rest,worker,predictor,isolation,without-launcher}',

@@ -1,0 +1,150 @@
+/**
+ * One cell of the table: a behaviour, checked for some entries in one place. The cell proves with the gateway's counters
+ * that its calls were served in that place.
+ *
+ * A gateway borrows a process only for a busy function, and forwards a call that would have to wait. A cell therefore
+ * sends untagged calls just before its own, and repeats its check until one of its own calls was borrowed. Every
+ * repetition must pass.
+ */
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { type CallOptions, Client } from './client.ts';
+import type { Connection } from './connection.ts';
+import { ENTRIES, type Entry } from './entries.ts';
+import { PATIENCE_MS, settled } from './patience.ts';
+import type { Place, Site } from './site.ts';
+
+export interface Behaviour {
+  readonly name: string;
+  /** Returns the reason why the behaviour does not apply, or false if it does. */
+  readonly except?: (entry: Entry, place: Place) => string | false;
+  /** Entries with the same key are checked together, because the check is costly or concerns what they share. */
+  readonly groupBy?: (entry: Entry) => string;
+  check(cell: Cell): Promise<unknown>;
+}
+
+const CLIENTS_PER_ENTRY = 4;
+/** More simultaneous calls than a gateway needs to find a function busy. */
+const BURST = 24;
+const CALLS = 'fsched_gateway_calls_total';
+
+export class Cell {
+  readonly site: Site;
+  readonly entries: readonly Entry[];
+  /** The first of the entries, which is the only one unless the behaviour groups them. */
+  readonly entry: Entry;
+  /** The untagged calls that this cell has made. */
+  untagged = 0;
+  #tags: string[] = [];
+  #connections: Connection[] = [];
+  #before = { served: 0, untagged: 0, forwarded: 0 };
+  #wasInPlace: boolean | null = null;
+
+  constructor(site: Site, entries: readonly Entry[]) {
+    this.site = site;
+    this.entries = entries;
+    this.entry = entries[0] ?? assert.fail();
+  }
+
+  /** Runs a check until its calls were served in the cell's place. */
+  async inPlace(check: () => Promise<unknown>): Promise<void> {
+    for (const untilMs = performance.now() + PATIENCE_MS; ; ) {
+      const served = this.site.place.path === 'daemon' ? 0 : (await this.site.metrics())(CALLS);
+      this.#before = { served, untagged: this.untagged, forwarded: 0 };
+      [this.#tags, this.#wasInPlace] = [[], null];
+      try {
+        await check();
+        if (await this.prove()) return;
+      } finally {
+        this.site.witness.releaseAll();
+        for (const connection of this.#connections.splice(0)) connection.destroy();
+      }
+      assert.ok(performance.now() < untilMs, 'the gateway forwards all of these calls');
+    }
+  }
+
+  /** Asserts that a gateway has served the tagged calls so far, and returns whether it took the place's path. */
+  async prove(): Promise<boolean> {
+    const { path } = this.site.place;
+    if (path === 'daemon' || this.#wasInPlace !== null) return this.#wasInPlace ?? true;
+    const own = this.#tags.reduce((sum, tag) => sum + this.runsOf(tag), 0);
+    assert.ok(own > 0, 'no call of this cell has run');
+    const made = own + this.untagged - this.#before.untagged;
+    const metrics = await settled(
+      () => this.site.metrics(),
+      (read) => read(CALLS) - this.#before.served >= made,
+    );
+    const served = metrics(CALLS) - this.#before.served;
+    assert.ok(served >= made, `the gateway has served only ${served} of ${made} calls`);
+    if (path === 'forwarded') assert.equal(metrics(CALLS, { path: 'borrowed' }), 0);
+    this.#wasInPlace =
+      path === 'forwarded' || metrics(CALLS, { path: 'forwarded' }) - this.#before.forwarded < own;
+    return this.#wasInPlace;
+  }
+
+  /** Returns a tag for a call that must be served in the cell's place. */
+  tag(): string {
+    const tag = randomUUID();
+    this.#tags.push(tag);
+    return tag;
+  }
+
+  /** Returns a tag for a call that waits in its function until the witness releases it. */
+  heldTag(): string {
+    const tag = this.tag();
+    this.site.witness.hold(tag);
+    return tag;
+  }
+
+  runsOf(tag: string): number {
+    return this.site.witness.count('ran', tag);
+  }
+
+  async until(event: 'ran' | 'closed', tag: string): Promise<void> {
+    assert.equal(
+      await settled(() => this.site.witness.count(event, tag), Boolean),
+      1,
+      `times that the call ${event}`,
+    );
+  }
+
+  /** Opens a new connection. */
+  async client(entry = this.entry, defaults: CallOptions = {}): Promise<Client> {
+    const connection = await this.site.connect(entry.listener);
+    this.#connections.push(connection);
+    return new Client(entry, connection, { token: this.site.token, ...defaults });
+  }
+
+  /** Returns the client if its connection can take another call, and otherwise a new client. */
+  async again(client: Client, defaults: CallOptions = {}): Promise<Client> {
+    return client.connection.isUsable ? client : this.client(client.entry, defaults);
+  }
+
+  /** Runs `use` for several new clients of each entry at once, right after making their functions busy. */
+  async each<T>(
+    use: (client: Client, index: number) => Promise<T>,
+    { entries = this.entries, ...defaults }: CallOptions & { readonly entries?: readonly Entry[] } = {},
+  ): Promise<T[]> {
+    const repeated = entries.flatMap((entry) => Array<Entry>(CLIENTS_PER_ENTRY).fill(entry));
+    const clients = await Promise.all(repeated.map((entry) => this.client(entry, defaults)));
+    if (this.site.place.path === 'borrowed') {
+      await this.#burst(entries, defaults);
+      const [metrics] = await Promise.all([this.site.metrics(), this.#burst(entries, defaults)]);
+      this.#before.forwarded ||= metrics(CALLS, { path: 'forwarded' });
+    }
+    return Promise.all(clients.map(use));
+  }
+
+  async #burst(entries: readonly Entry[], { variant = 'main' }: CallOptions): Promise<void> {
+    // A WebSocket's connection cannot be used again, so its server gets plain requests.
+    const plain = entries.map((entry) =>
+      entry.response === 'websocket' ? (ENTRIES.find(({ program }) => program === 'server') ?? entry) : entry,
+    );
+    const call = (entry: Entry): Promise<unknown> =>
+      this.site.withSpare(entry.listener, (spare) =>
+        new Client(entry, spare, {}).ok({ token: this.site.token, variant }),
+      );
+    await Promise.all(plain.flatMap((entry) => Array.from({ length: BURST }, () => call(entry))));
+    this.untagged += plain.length * BURST;
+  }
+}
