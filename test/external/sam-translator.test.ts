@@ -191,7 +191,9 @@ test("each route has the same authorizer and scopes in a template and in SAM's t
       (text) => planOf(text).http,
     );
     assert.equal(direct?.authorizers?.length, 3);
-    assert.deepEqual([direct?.routes, direct?.authorizers], [plain?.routes, plain?.authorizers]);
+    // The translator reorders the paths.
+    assert.deepEqual(new Set(direct?.routes), new Set(plain?.routes));
+    assert.deepEqual(new Set(direct?.authorizers), new Set(plain?.authorizers));
   }
 });
 
