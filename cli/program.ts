@@ -34,6 +34,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Regi
   },
   'Triggers and notifications': {
     routes: async () => (await import('./commands/routes.ts')).registerRoutes,
+    domains: async () => (await import('./commands/domains.ts')).registerDomains,
     schedule: async () => (await import('./commands/schedule.ts')).registerSchedule,
     trigger: async () => (await import('./commands/trigger.ts')).registerTrigger,
     webhook: async () => (await import('./commands/webhook.ts')).registerWebhook,

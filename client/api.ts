@@ -477,6 +477,31 @@ export type Cluster = {
   running: number;
 };
 
+export type CustomDomain = {
+  /** Host name. It is stored in lower-case ASCII (Punycode), without a final dot. */
+  name: string;
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
+  tenant: string;
+  /** FUNCTION, FUNCTION@ALIAS, or routes:NAME for the routes of a project or a route set. */
+  target: string;
+  /** Only an `active` domain is served. `no_url`: the target has lost its URL. `target_deleted`: the domain must be added again. `reserved`: the responding node uses the name for its API or its function URLs. */
+  status: "active" | "no_url" | "target_deleted" | "reserved";
+  target_url: string | null;
+  /** The values that the Domain attribute of a cookie may have. */
+  cookie_domains: Array<string>;
+  updated_at: string;
+};
+
+export type CustomDomainList = {
+  domains: Array<CustomDomain>;
+  grants: Array<DomainGrant>;
+};
+
+export type CustomDomainRequest = {
+  /** FUNCTION, FUNCTION@ALIAS, or routes:NAME for the routes of a project or a route set. */
+  target: string;
+};
+
 export type DeletedAlias = {
   /** Name of the alias, as used in NAME@ALIAS. */
   name: string;
@@ -845,6 +870,24 @@ export type Domain = {
     /** True for a best-effort run that shares allocated ways and counts for none itself. */
     overcommitted?: boolean | undefined;
   }>;
+};
+
+export type DomainGrant = {
+  /** A host name, or `*.SUFFIX` for all names below SUFFIX. */
+  pattern: string;
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
+  tenant: string;
+  created_at: string;
+};
+
+export type DomainGrantRequest = {
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
+  tenant: string;
+};
+
+export type DomainWithdrawal = {
+  grant: DomainGrant;
+  removed_domains: Array<string>;
 };
 
 export type DrainRequest = {
@@ -5154,6 +5197,119 @@ export type Paths = {
         200: {
           content: {
             "application/json": RouteSet;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/domains": {
+    /** List custom domains, and the names that tenants may use. */
+    get: {
+      parameters: {};
+      responses: {
+        200: {
+          content: {
+            "application/json": CustomDomainList;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/domains/{name}": {
+    /** Add a custom domain or change its target. The tenant needs a grant for the name. The target's URL or routes decide who may call the domain. */
+    put: {
+      parameters: {
+        path: {
+          /** Host name. It is stored in lower-case ASCII (Punycode), without a final dot. */
+          name: string;
+        };
+      };
+      requestBody: {
+        content: {
+          "application/json": CustomDomainRequest;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": CustomDomain;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+    /** Remove a custom domain. Its target remains. */
+    delete: {
+      parameters: {
+        path: {
+          /** Host name. It is stored in lower-case ASCII (Punycode), without a final dot. */
+          name: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": CustomDomain;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/domain-grants/{pattern}": {
+    /** Allow a tenant to use host names. The grants of two tenants may not match the same name. */
+    put: {
+      parameters: {
+        path: {
+          /** A host name, or `*.SUFFIX` for all names below SUFFIX. */
+          pattern: string;
+        };
+      };
+      requestBody: {
+        content: {
+          "application/json": DomainGrantRequest;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": DomainGrant;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+    /** Withdraw a grant. Without `force`, the request is refused while a domain needs the grant. */
+    delete: {
+      parameters: {
+        path: {
+          /** A host name, or `*.SUFFIX` for all names below SUFFIX. */
+          pattern: string;
+        };
+        query?: {
+          /** Also delete the domains that need the grant. */
+          force?: boolean | undefined;
+        } | undefined;
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": DomainWithdrawal;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/tls-check": {
+    /** Check whether a host name is served. Succeeds for an active custom domain, and for this node's function URLs and route sets. Use it as the `ask` endpoint of Caddy's on-demand TLS. */
+    get: {
+      parameters: {
+        query: {
+          /** Host name, in ASCII. */
+          domain: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": Probe;
           };
         };
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;

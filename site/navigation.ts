@@ -69,6 +69,7 @@ export const NAVIGATION: readonly Group[] = [
     Streaming: 'docs/streaming.md',
     'HTTP routes': 'docs/http-routes.md',
     Authorizers: 'docs/authorizers.md',
+    'Custom domains': 'docs/domains.md',
     'Durable runs': 'docs/runs.md',
     Arrays: 'docs/arrays.md',
     'Cron schedules': 'docs/schedules.md',

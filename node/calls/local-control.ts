@@ -48,7 +48,7 @@ export function createLocalControl(
   const lookups: Lookups = {
     signingKeys: (issuer, kid) => keys.find(issuer, kid),
     function: (reference, tenant) => backend.invoker.resolve(reference, tenant),
-    host: (hostName) => describeHost(backend, options.functionUrls?.domain ?? '', hostName),
+    host: (hostName) => describeHost(backend, options, hostName),
   };
   const holding = new WeakSet<Exchange>();
   const takeShare: LocalControl['takeShare'] = (task, { address }, mayClose) => {

@@ -46,6 +46,7 @@ import { OutputIntake, type OutputIntakeDependencies } from './files/output-inta
 import { AliasService } from './functions/alias-service.ts';
 import type { BuildServiceOptions } from './functions/build-service.ts';
 import { type DeletedTask, deleteTask, requireNoAlias } from './functions/delete-task.ts';
+import { DomainService } from './functions/domain-service.ts';
 import { ImageKeeper } from './functions/image-keeper.ts';
 import { createFunctions, type Functions } from './functions/index.ts';
 import { RouteService } from './functions/route-service.ts';
@@ -133,6 +134,7 @@ export class Master {
   readonly aliases: AliasService;
   readonly lambda: LambdaService;
   readonly routes: RouteService;
+  readonly domains: DomainService;
   readonly logins: RegistryLoginService;
   readonly files: FileService;
   readonly blobs: Blobs;
@@ -192,6 +194,7 @@ export class Master {
       awaitsBuild: (spec) => this.functions.awaitsBuild(spec),
     });
     this.tasks = new TaskService(options, { ...dependencies, blobStore, replicate, propose, secretService });
+    this.domains = new DomainService({ ...dependencies, propose });
     this.routes = new RouteService({ ...dependencies, propose });
     const load = (taskId: string, how: LoadOptions) => this.#instances.load(taskId, how, call);
     this.aliases = new AliasService({ ...dependencies, propose, load });

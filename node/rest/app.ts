@@ -37,6 +37,7 @@ import { clusterRoutes } from './routes/cluster.ts';
 import type { App, RouteContext } from './routes/context.ts';
 import { dashboardRoutes } from './routes/dashboard.ts';
 import { deploymentRoutes } from './routes/deployments.ts';
+import { domainRoutes } from './routes/domains.ts';
 import { eventRoutes } from './routes/events.ts';
 import { execRoutes } from './routes/exec.ts';
 import { executionRoutes } from './routes/execution.ts';
@@ -53,6 +54,7 @@ import { scheduleRoutes } from './routes/schedules.ts';
 import { serviceRoutes } from './routes/service.ts';
 import { taskRoutes } from './routes/tasks.ts';
 import { tenantRoutes } from './routes/tenants.ts';
+import { tlsCheckRoutes } from './routes/tls-check.ts';
 import { tokenRoutes } from './routes/tokens.ts';
 import { triggerRoutes } from './routes/triggers.ts';
 import { webhookRoutes } from './routes/webhooks.ts';
@@ -148,6 +150,8 @@ export function buildApp(context: AppContext): App {
       webhookRoutes,
       triggerRoutes,
       routeSetRoutes,
+      domainRoutes,
+      tlsCheckRoutes,
       registryRoutes,
       failedDeployRoutes,
       blobStoreRoutes,

@@ -8,6 +8,7 @@ import type { Duplex, Readable } from 'node:stream';
 import type { WayChoice } from '../../predictor/choose-ways.ts';
 import type { CacheGeometry, MeasuredCurve, Prediction, PredictorInfo } from '../../predictor/types.ts';
 import type { BlobStorage } from '../../protocols/schema/blob-storage.ts';
+import type { DomainGrant } from '../../protocols/schema/domain.ts';
 import type { ClusterEvent, EventFilter, EventId } from '../../protocols/schema/event.ts';
 import type { LogLevel, NodeId } from '../../protocols/schema/fields.ts';
 import type { StoredFile } from '../../protocols/schema/files.ts';
@@ -32,6 +33,8 @@ import type { ArrayService } from '../master/arrays/service.ts';
 import type { MigrationProgress } from '../master/files/blob-migration.ts';
 import type { AliasService, AliasView } from '../master/functions/alias-service.ts';
 import type { DeletedTask } from '../master/functions/delete-task.ts';
+import type { DomainService } from '../master/functions/domain-service.ts';
+import type { DomainView } from '../master/functions/domain-targets.ts';
 import type { FailedDeploy } from '../master/functions/failed-deploys.ts';
 import type { Functions } from '../master/functions/index.ts';
 import type { RouteService } from '../master/functions/route-service.ts';
@@ -377,6 +380,11 @@ export interface RestBackend {
   routeSet(name: QualifiedName): RouteSet | undefined;
   /** Applies a change to route sets. On success, resolves once all reachable nodes have applied the change. */
   changeRoutes<T>(change: (service: RouteService) => Promise<Answer<T>>): Promise<Answer<T>>;
+  domains(): { readonly domains: readonly DomainView[]; readonly grants: readonly DomainGrant[] };
+  /** Looks up a custom domain by its normalised name, in this node's own copy of the state. */
+  domain(name: string): DomainView | undefined;
+  /** Applies a change to domains or grants. On success, resolves once all reachable nodes have applied the change. */
+  changeDomains<T>(change: (service: DomainService) => Promise<Answer<T>>): Promise<Answer<T>>;
   registryLogins(): readonly RegistryLogin[];
   changeLogins<T>(change: (service: RegistryLoginService) => Promise<Answer<T>>): Promise<Answer<T>>;
 

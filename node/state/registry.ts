@@ -6,6 +6,7 @@ import { ArrayTable } from './arrays.ts';
 import { AuditTrail } from './audit-trail.ts';
 import { BlobStorageTable } from './blob-storage.ts';
 import { ClusterKeyTable } from './cluster-keys.ts';
+import { DomainTable } from './domains.ts';
 import { FileTable } from './files.ts';
 import { InstanceTable } from './instances.ts';
 import { LambdaResourceTable } from './lambda-resources.ts';
@@ -54,6 +55,7 @@ export function createState(retention: RunRetention) {
     projects: new ProjectTable(),
     registryLogins: new RegistryLoginTable(),
     blobStorage: new BlobStorageTable(),
+    domains: new DomainTable(),
   } satisfies Record<string, Table>;
 }
 

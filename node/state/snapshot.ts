@@ -11,6 +11,7 @@ import { ArrayChunk, ArrayHeader, ArrayId, ItemBytes } from '../../protocols/sch
 import { BlobStorage } from '../../protocols/schema/blob-storage.ts';
 import { TableVersions } from '../../protocols/schema/capacity.ts';
 import { Change } from '../../protocols/schema/change.ts';
+import { Domain, DomainGrant } from '../../protocols/schema/domain.ts';
 import { FeatureLevel } from '../../protocols/schema/features.ts';
 import {
   Command,
@@ -102,6 +103,8 @@ export const Row = Type.Union([
   row('trigger', { trigger: Trigger }),
   row('alias', { alias: Alias }),
   row('route-set', { routeSet: RouteSet }),
+  row('domain', { domain: Domain }),
+  row('domain-grant', { grant: DomainGrant }),
   row('registry-login', { login: RegistryLogin }),
   row('lambda-resource', { resource: LambdaResource }),
   row('project', { project: Project }),

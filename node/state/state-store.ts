@@ -262,6 +262,9 @@ export class StateStore implements StateMachine<ApplyResult> {
   get routeSets(): Pick<State['routeSets'], 'all' | 'named'> {
     return this.#state.routeSets;
   }
+  get domains(): Omit<State['domains'], keyof Table | `put${string}` | `delete${string}`> {
+    return this.#state.domains;
+  }
   get triggers(): Pick<State['triggers'], 'get' | 'all' | 'named'> {
     return this.#state.triggers;
   }
@@ -283,6 +286,7 @@ export class StateStore implements StateMachine<ApplyResult> {
       isUnused &&
       this.registryLogins.all().length === 0 &&
       this.#state.routeSets.isEmpty &&
+      this.domains.grants().length === 0 &&
       tokens.hasOnlyFounding &&
       members.all().length <= 1
     );

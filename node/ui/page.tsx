@@ -6,6 +6,7 @@ import { knownToken } from './api.ts';
 import { ArrayView } from './array-view.tsx';
 import { ArraysView } from './arrays-view.tsx';
 import { ClusterView } from './cluster-view.tsx';
+import { DomainsView } from './domains-view.tsx';
 import { FunctionsView } from './functions-view.tsx';
 import { useKeys } from './keys.tsx';
 import { signOut } from './live.ts';
@@ -26,6 +27,7 @@ const VIEWS = [
   { part: 'arrays', title: 'Arrays', key: '4' },
   { part: 'nodes', title: 'Nodes', key: '5' },
   { part: 'tenants', title: 'Tenants', key: '6' },
+  { part: 'domains', title: 'Domains', key: '7' },
 ] as const;
 
 function currentView(): ComponentChildren {
@@ -36,6 +38,7 @@ function currentView(): ComponentChildren {
   if (view === 'arrays') return id === undefined ? <ArraysView /> : <ArrayView key={id} id={id} />;
   if (view === 'nodes') return id === undefined ? <NodesView /> : <NodeView wanted={id} />;
   if (view === 'tenants') return <TenantsView />;
+  if (view === 'domains') return <DomainsView />;
   return <ClusterView />;
 }
 

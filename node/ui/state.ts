@@ -42,6 +42,7 @@ export const maySubmit = may('submit');
 export const mayManage = may('operate');
 /** A caller that is restricted to a tenant cannot operate nodes. */
 export const mayOperate = computed(() => mayManage.value && caller.value?.tenant == null);
+export const mayAdminister = computed(() => mayOperate.value && caller.value?.scope === 'admin');
 
 const names = computed(
   () => new Map((cluster.value?.members ?? []).map((member) => [member.id as string, member.name as string])),

@@ -8,6 +8,7 @@ import { ArchiveChange, MAX_SEGMENT_RUNS } from './archive.ts';
 import { ARRAY_COMMANDS } from './array.ts';
 import { BLOB_STORAGE_COMMANDS } from './blob-storage.ts';
 import { CallTimes, MAX_CALL_SERIES } from './call-times.ts';
+import { DOMAIN_COMMANDS } from './domain.ts';
 import { FeatureLevel } from './features.ts';
 import {
   Attempt,
@@ -240,6 +241,7 @@ export const Command = Type.Union([
   ...ALIAS_COMMANDS,
   ...LAMBDA_COMMANDS,
   ...BLOB_STORAGE_COMMANDS,
+  ...DOMAIN_COMMANDS,
   /**
    * Creates or updates a function instance. Fails with `STALE` unless `instance` has the next generation number. This
    * command and the next two need the feature `instances`.

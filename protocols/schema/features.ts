@@ -54,6 +54,7 @@ export const FEATURES = {
   projectUrls: { level: 5, title: 'URLs that follow an alias, and stage variables' },
   conditionalChanges: { level: 5, title: 'conditional changes of functions' },
   authorizers: { level: 5, title: 'authorizers' },
+  domains: { level: 5, title: 'custom domains' },
   oneOffCommands: { level: 5, title: 'release commands and one-off commands' },
 } as const;
 export type Feature = keyof typeof FEATURES;

@@ -37,6 +37,15 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: ['node/rest/{trusted-proxies,client}.ts'],
     tests: ['rest/trusted-proxies'],
   },
+  hosts: {
+    sources: [
+      'node/state/{,apply/}domains.ts',
+      'node/master/functions/domain-*.ts',
+      'node/rest/routes/{domains,tls-check}.ts',
+      'node/calls/urls/cookies.ts',
+    ],
+    tests: ['state/domains', 'rest/{domains,domain-hosts}'],
+  },
   bucket: {
     sources: ['node/lib/semaphore.ts', 'node/store/blobs/bucket.ts'],
     tests: ['store/{semaphore,s3-*,blob-migration}'],

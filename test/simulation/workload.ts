@@ -203,6 +203,7 @@ function drawAlias(random: Prng, atMs: number): Command {
     drawLambda(random, task, atMs),
     drawProject(random, atMs),
     drawRoutes(random, task, atMs),
+    drawDomain(random, task, atMs),
   ]);
 }
 
@@ -229,6 +230,19 @@ function drawImage(random: Prng, atMs: number): Command {
   // No variant has the last architecture, which makes the command's bytes unique.
   const architectures = [random.pick(['amd64', 'arm64']), `other${atMs}`];
   return { type: 'task-image-stored', taskId: dice < 0.9 ? id : 'task1', architectures };
+}
+
+/** Draws a command for a domain or its grant. Other commands create and delete the targets. */
+function drawDomain(random: Prng, task: Task, atMs: number): Command {
+  const [name, pattern, tenant] = ['shop.example.com', '*.example.com', 'default'];
+  const target = random.chance(0.5)
+    ? ({ type: 'function', name: task.name, alias: random.chance(0.5) ? 'live' : null } as const)
+    : ({ type: 'routes', name: random.pick(['routes', 'project']) } as const);
+  const dice = random.next();
+  if (dice < 0.3) return { type: 'domain-grant-put', grant: { pattern, tenant, createdAtMs: atMs } };
+  if (dice < 0.8) return { type: 'domain-put', domain: { name, tenant, target, updatedAtMs: atMs } };
+  if (dice < 0.9) return { type: 'domain-delete', tenant, name };
+  return { type: 'domain-grant-delete', pattern, force: random.chance(0.5) };
 }
 
 /** Draws a route set command. Some names deliberately collide with the project's name and with a configured URL. */

@@ -74,7 +74,7 @@ const API_KEYS: Table = {
   DefinitionUri: S3_LOCATION,
   Auth: AUTH,
   ...all(NO_EFFECT, 'Name Description FailOnWarnings PropagateTags'),
-  Domain: listed("the project's host name is under --function-domain"),
+  Domain: listed('add the name with "fsched domains add NAME routes:PROJECT"'),
   Tags: TAGS,
 };
 

@@ -22,7 +22,7 @@ export function destinationOf(host: Host, { method, url, headers }: HttpHead): D
   const asked = preflightMethodOf(method, headers);
   if (host.type !== 'routes')
     return host.cors && asked !== null ? { type: 'preflight', cors: host.cors } : host;
-  const { set, tenant, urlId } = host;
+  const { set, tenant, urlId, domain } = host;
   const { routes, cors } = set;
   const [path = ''] = url.split('?', 1);
   const match = matchRoute(routes, method, path);
@@ -35,5 +35,5 @@ export function destinationOf(host: Host, { method, url, headers }: HttpHead): D
     const message = `no route matches this method and path; "fsched routes" lists them`;
     return { type: 'refused', cors, failure: { code: 'NOT_FOUND', message } };
   }
-  return { type: 'route', tenant, urlId, access: match.route.access, cors, match: { ...match, set } };
+  return { type: 'route', tenant, urlId, domain, access: match.route.access, cors, match: { ...match, set } };
 }

@@ -17,6 +17,7 @@ import type { Control } from '../control.ts';
 import type { Exchange } from '../exchange.ts';
 import type { CallInput, Entry, OpenEntry } from '../serve.ts';
 import { ClientStream } from './client-stream.ts';
+import { withCookieDomains } from './cookies.ts';
 import { withCors } from './cors.ts';
 import { type Destination, destinationOf, type Endpoint, type RouteEndpoint } from './destination.ts';
 import { encodeEvent } from './event.ts';
@@ -154,6 +155,7 @@ class UrlEntry implements Entry {
     const endpoint = this.#endpoint;
     const event = encodeEvent(describeRequest(this.#exchange, this.#principal), {
       urlId: endpoint.urlId,
+      domain: endpoint.domain?.name,
       match: endpoint.type === 'route' ? endpoint.match : null,
       payload: this.#payloadOf(task),
       requestId: this.#requestId,
@@ -175,10 +177,13 @@ class UrlEntry implements Entry {
     return response.ok ? response.value : invalidResponse(response.error);
   }
 
-  /** Adds the listener's own headers to a response's headers. */
+  /** Limits the cookies of a response, and adds the listener's own headers. Every response passes through here. */
   #decorate(headers: readonly Header[]): Header[] {
-    const [cors, { head }] = [this.#destination?.cors, this.#exchange];
-    const all = cors === undefined ? [...headers] : withCors(headers, cors, head.method, head.headers);
+    const [destination, { head }] = [this.#destination, this.#exchange];
+    const domain = destination && 'domain' in destination ? destination.domain : undefined;
+    const own = withCookieDomains(headers, domain?.cookieDomains ?? []);
+    const all =
+      destination?.cors === undefined ? own : withCors(own, destination.cors, head.method, head.headers);
     all.push(['x-amzn-requestid', this.#requestId]);
     return all;
   }

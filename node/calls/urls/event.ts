@@ -20,6 +20,8 @@ interface EventFacts {
   readonly payload: PayloadFormat;
   /** The matching route, or null for a function URL. */
   readonly match: RouteEndpoint['match'] | null;
+  /** The custom domain at which the request arrived. */
+  readonly domain?: string | undefined;
   readonly requestId: string;
   readonly nowMs: number;
   readonly body: Buffer;
@@ -33,7 +35,7 @@ export const eventOf = (request: HttpRequest, facts: EventFacts): object =>
 export const encodeEvent = (request: HttpRequest, facts: EventFacts): Buffer =>
   Buffer.from(JSON.stringify(eventOf(request, facts)));
 
-function eventV2(request: HttpRequest, { requestId, urlId, nowMs, body, match, grant }: EventFacts): object {
+function eventV2(request: HttpRequest, { requestId, urlId, domain, nowMs, body, match, grant }: EventFacts): object {
   const { method, rawQuery, principal, protocol, sourceIp } = request;
   const headers = mapValues(request.headers, ({ values }, name) =>
     values.join(name === 'cookie' ? '; ' : ','),
@@ -60,8 +62,8 @@ function eventV2(request: HttpRequest, { requestId, urlId, nowMs, body, match, g
       apiId: urlId,
       ...(principal !== null && { authorizer: { iam: callerOf(principal) } }),
       ...(grant !== null && { authorizer: authorizerContextOf(grant, '2.0') }),
-      domainName: request.hostName,
-      domainPrefix: urlId,
+      domainName: domain ?? request.hostName,
+      domainPrefix: domain?.split('.')[0] ?? urlId,
       http: { method, path, protocol, sourceIp, userAgent: headers['user-agent'] ?? '' },
       requestId,
       routeKey,
@@ -74,7 +76,7 @@ function eventV2(request: HttpRequest, { requestId, urlId, nowMs, body, match, g
   };
 }
 
-function eventV1(request: HttpRequest, { requestId, urlId, nowMs, body, match, grant }: EventFacts): object {
+function eventV1(request: HttpRequest, { requestId, urlId, domain, nowMs, body, match, grant }: EventFacts): object {
   const { method, rawPath: path, principal } = request;
   const lastOf = (name: string): string | null => request.headers.get(name)?.values.at(-1) ?? null;
   const headers = new Map([...request.headers.values()].map(({ spelling, values }) => [spelling, values]));
@@ -100,8 +102,8 @@ function eventV1(request: HttpRequest, { requestId, urlId, nowMs, body, match, g
       accountId: ACCOUNT,
       apiId: urlId,
       ...(grant !== null && { authorizer: authorizerContextOf(grant, '1.0') }),
-      domainName: request.hostName,
-      domainPrefix: urlId,
+      domainName: domain ?? request.hostName,
+      domainPrefix: domain?.split('.')[0] ?? urlId,
       extendedRequestId: requestId,
       httpMethod: method,
       identity: {

@@ -1,13 +1,16 @@
 /**
  * Finds what a host name serves. If a route set has the name, its routes serve the requests. Otherwise the function or
- * alias with that name does. This runs in the daemon, and the result is plain data that gateways cache.
+ * alias with that name does. A custom domain serves the same as its target's host name. This runs in the daemon, and
+ * the result is plain data that gateways cache.
  */
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { functionOfHost, hostPrefixOf } from '../../../protocols/schema/function-url.ts';
 import { type Answer, type ApiFailure, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Route, RouteSet } from '../../../protocols/schema/route-set.ts';
+import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import type { ResolvedTask } from '../../invoke/types.ts';
 import type { QualifiedName } from '../../master/names.ts';
+import { cookieDomainsAt, type OwnNames, reservedBy } from '../../net/domain-names.ts';
 import type { RestBackend } from '../../rest/backend.ts';
 import { resolveAliasHost } from './alias-url.ts';
 import { configuredHost, referenceOfResource } from './configured-url.ts';
@@ -16,6 +19,8 @@ interface Named {
   readonly tenant: string;
   /** The part of the host name before the listener's domain. */
   readonly urlId: string;
+  /** Present if the host name is a custom domain, with the values that a cookie's Domain attribute may have. */
+  readonly domain?: { readonly name: string; readonly cookieDomains: readonly string[] } | undefined;
 }
 
 export interface FunctionHost extends Named {
@@ -31,18 +36,39 @@ export type Host =
   | (Named & { readonly type: 'routes'; readonly set: RouteSet })
   | { readonly type: 'refused'; readonly cors: Cors | undefined; readonly failure: ApiFailure };
 
-type Backend = Pick<RestBackend, 'invoker' | 'aliases' | 'routeSet' | 'configuredUrl'>;
+type Backend = Pick<RestBackend, 'invoker' | 'aliases' | 'routeSet' | 'configuredUrl' | 'domain'>;
 
-/** Fails with UNAVAILABLE if this node is cut off from the cluster. */
-export async function describeHost(
-  backend: Backend,
-  domain: string,
-  hostName: string,
-): Promise<Answer<Host>> {
-  const message = `no function has a URL at this host name; deploy it with --url, and use NAME.${domain} or NAME.TENANT.${domain}`;
-  const unknown: Host = { type: 'refused', cors: undefined, failure: { code: 'NOT_FOUND', message } };
-  const wanted = functionOfHost(hostName, domain);
-  if (wanted === null) return succeed(unknown);
+/**
+ * Fails with UNAVAILABLE if this node is cut off from the cluster.
+ * @param hostName as `hostNameOf` returns it
+ */
+export async function describeHost(backend: Backend, own: OwnNames, hostName: string): Promise<Answer<Host>> {
+  const domain = own.functionUrls?.domain;
+  const wanted = domain === undefined ? null : functionOfHost(hostName, domain);
+  const found = await (wanted ? findLabel(backend, wanted) : findDomain(backend, own, hostName));
+  if (!found.ok) return found;
+  if (found.value !== null) return succeed(found.value);
+  const message = `no function has a URL at this host name; deploy it with --url, and use NAME.${domain}, NAME.TENANT.${domain} or a name from "fsched domains"`;
+  return succeed({ type: 'refused', cors: undefined, failure: { code: 'NOT_FOUND', message } });
+}
+
+async function findDomain(backend: Backend, own: OwnNames, name: string): Promise<Answer<Host | null>> {
+  // The master could check only its own reserved names.
+  if (reservedBy(name, own) !== null) return succeed(null);
+  // Resolving any name waits until this node's state is current.
+  const current = await backend.invoker.resolve('', DEFAULT_TENANT);
+  if (!current.ok && current.error.code === 'UNAVAILABLE') return current;
+  const view = backend.domain(name);
+  if (!view?.host) return succeed(null);
+  const found = await findLabel(backend, view.host);
+  if (!found.ok || found.value === null || found.value.type === 'refused') return found;
+  return succeed({
+    ...found.value,
+    domain: { name, cookieDomains: cookieDomainsAt(view.cookieDomains, own) },
+  });
+}
+
+async function findLabel(backend: Backend, wanted: QualifiedName): Promise<Answer<Host | null>> {
   // Resolve the name even if it belongs to a route set, because that waits until this node's state is current.
   const named = await backend.invoker.resolve(wanted.name, wanted.tenant);
   if (!named.ok && named.error.code === 'UNAVAILABLE') return named;
@@ -50,7 +76,7 @@ export async function describeHost(
   if (set)
     return succeed({ type: 'routes', tenant: set.tenant, urlId: hostPrefixOf(set.name, set.tenant), set });
   const configured = await findConfiguredUrl(backend, wanted);
-  return succeed(configured ?? (await findUrl(backend, wanted, taskOf(named))) ?? unknown);
+  return succeed(configured ?? (await findUrl(backend, wanted, taskOf(named))));
 }
 
 async function findConfiguredUrl(backend: Backend, label: QualifiedName): Promise<Host | null> {

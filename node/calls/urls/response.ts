@@ -88,17 +88,11 @@ function headOf(field: (name: string) => string): Outcome<{ status: number; head
   return headers.ok ? succeed({ status, headers: headers.value }) : headers;
 }
 
-/**
- * Returns the headers that a function may send. A cookie must not have a Domain attribute, because browsers would also
- * send that cookie to other functions.
- */
+/** Returns the headers that a function may send. */
 export const permittedHeaders = (headers: readonly Header[]): Header[] =>
-  headers
-    .filter(([name, value]) => !RESERVED.test(name) && HEADER_NAME.test(name) && HEADER_VALUE.test(value))
-    .map(([name, value]) => [
-      name,
-      name === 'set-cookie' ? value.replace(/;\s*domain\s*=[^;]*/gi, '') : value,
-    ]);
+  headers.filter(
+    ([name, value]) => !RESERVED.test(name) && HEADER_NAME.test(name) && HEADER_VALUE.test(value),
+  );
 
 const isLength = ([name, value]: Header): boolean => name === 'content-length' && /^\d{1,15}$/.test(value);
 
@@ -164,7 +158,7 @@ function headersOf(pairs: readonly Pair[]): Outcome<Header[], string> {
   }
   // Check the total size of the names, because `multiValueHeaders` gives a name once but it is sent with every value.
   const nameBytes = headers.reduce((sum, [name]) => sum + name.length, 0);
-  return nameBytes > MAX_HEADER_BYTES ? fail(HEADERS_TOO_LARGE) : succeed(permittedHeaders(headers));
+  return nameBytes > MAX_HEADER_BYTES ? fail(HEADERS_TOO_LARGE) : succeed(headers);
 }
 
 function bodyOf(source: string, isBase64: string): Outcome<Buffer, string> {

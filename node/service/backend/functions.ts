@@ -5,6 +5,7 @@ import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { viewAlias } from '../../master/functions/alias-service.ts';
+import { viewDomain } from '../../master/functions/domain-targets.ts';
 import { type QualifiedName, resolveFunction } from '../../master/names.ts';
 import { viewProject } from '../../master/projects/project-service.ts';
 import type { Upload } from '../../master/requests.ts';
@@ -38,6 +39,9 @@ type FunctionsBackend = Pick<
   | 'routeSets'
   | 'routeSet'
   | 'changeRoutes'
+  | 'domains'
+  | 'domain'
+  | 'changeDomains'
   | 'registryLogins'
   | 'changeLogins'
 >;
@@ -118,6 +122,15 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
     routeSets: () => deps.stateStore.routeSets.all(),
     routeSet: (name) => deps.stateStore.routeSets.named(name),
     changeRoutes: (change) => access.runAndPropagate((master) => change(master.routes)),
+    domains: () => ({
+      domains: deps.stateStore.domains.all().map((domain) => viewDomain(deps.stateStore, domain)),
+      grants: deps.stateStore.domains.grants(),
+    }),
+    domain(name) {
+      const domain = deps.stateStore.domains.named(name);
+      return domain && viewDomain(deps.stateStore, domain);
+    },
+    changeDomains: (change) => access.runAndPropagate((master) => change(master.domains)),
     registryLogins: () => deps.stateStore.registryLogins.all(),
     changeLogins: (change) => access.run((master) => change(master.logins)),
   };

@@ -28,6 +28,7 @@ export const ACCESS_HANDLERS = {
     tenants.delete(name);
     state.files.deleteWhere(isOwned);
     state.arrays.deleteWhere(isOwned);
+    state.domains.deleteWhere(isOwned);
     state.projects.deleteWhere(isOwned);
     state.registryLogins.deleteWhere(isOwned);
     state.routeSets.deleteWhere(isOwned);

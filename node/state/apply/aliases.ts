@@ -8,6 +8,7 @@ import { isSuperseded } from '../../../protocols/schema/lambda.ts';
 import type { State } from '../registry.ts';
 import { FULL, NOT_FOUND, STALE } from '../results.ts';
 import { keyOfFunction } from '../task-versions.ts';
+import { detachDomains } from './domains.ts';
 import { changed, type Handlers } from './handler.ts';
 import { beforeAliasPut, resourceOfAlias } from './lambda.ts';
 
@@ -27,6 +28,7 @@ export const ALIAS_HANDLERS = {
     if (alias.revision !== revision) return STALE;
     state.aliases.delete(key);
     state.lambdaResources.delete(resourceOfAlias(key));
+    detachDomains(state);
     return changed(state, 'tasks');
   },
 } satisfies Partial<Handlers>;

@@ -7,6 +7,7 @@ import { ACCESS_HANDLERS } from './access.ts';
 import { ALIAS_HANDLERS } from './aliases.ts';
 import { ARRAY_HANDLERS } from './arrays.ts';
 import { BLOB_STORAGE_HANDLERS } from './blob-storage.ts';
+import { DOMAIN_HANDLERS } from './domains.ts';
 import type { CommandOf, Handlers } from './handler.ts';
 import { HISTORY_HANDLERS } from './history.ts';
 import { INSTANCE_HANDLERS } from './instances.ts';
@@ -27,6 +28,7 @@ const HANDLERS: Handlers = {
   ...ALIAS_HANDLERS,
   ...ARRAY_HANDLERS,
   ...BLOB_STORAGE_HANDLERS,
+  ...DOMAIN_HANDLERS,
   ...HISTORY_HANDLERS,
   ...INSTANCE_HANDLERS,
   ...LAMBDA_HANDLERS,

@@ -4,6 +4,7 @@ import type { State } from '../registry.ts';
 import { EXISTS, FULL, NOT_FOUND, STALE } from '../results.ts';
 import type { ApplyResult } from '../types.ts';
 import { hasRoomForAlias } from './aliases.ts';
+import { detachDomains } from './domains.ts';
 import { type CommandOf, changed, type Handlers } from './handler.ts';
 import { addVersion, beforeAliasPut } from './lambda.ts';
 import { routeSetRefusal } from './route-sets.ts';
@@ -28,6 +29,7 @@ export const PROJECT_HANDLERS = {
     if (routeSet !== null) state.routeSets.put(routeSet);
     else if (previous?.hasRoutes) state.routeSets.delete(project);
     state.projects.put(project);
+    detachDomains(state);
     return changed(state, 'tasks');
   },
   'project-delete': (state, name) => {
@@ -36,6 +38,7 @@ export const PROJECT_HANDLERS = {
     for (const { id } of project.schedules) state.schedules.delete(id);
     if (project.hasRoutes) state.routeSets.delete(project);
     state.projects.delete(project);
+    detachDomains(state);
     return changed(state, 'tasks');
   },
 } satisfies Partial<Handlers>;

@@ -4,6 +4,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import type { State } from '../registry.ts';
 import { EXISTS, FULL, NOT_FOUND, STALE } from '../results.ts';
 import type { ApplyResult } from '../types.ts';
+import { detachDomains } from './domains.ts';
 import { changed, type Handlers } from './handler.ts';
 
 export const ROUTE_HANDLERS = {
@@ -13,7 +14,11 @@ export const ROUTE_HANDLERS = {
     state.routeSets.put(routeSet);
     return changed(state, 'tasks');
   },
-  'routes-delete': (state, name) => (state.routeSets.delete(name) ? changed(state, 'tasks') : NOT_FOUND),
+  'routes-delete': (state, name) => {
+    if (!state.routeSets.delete(name)) return NOT_FOUND;
+    detachDomains(state);
+    return changed(state, 'tasks');
+  },
 } satisfies Partial<Handlers>;
 
 export const hasRoomForRouteSet = (

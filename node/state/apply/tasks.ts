@@ -8,6 +8,7 @@ import type { State } from '../registry.ts';
 import { EXISTS, IN_USE, NOT_FOUND, STALE } from '../results.ts';
 import { keyOfFunction, withEnvironment } from '../task-versions.ts';
 import type { ApplyResult } from '../types.ts';
+import { detachDomains } from './domains.ts';
 import { changed, type Handlers } from './handler.ts';
 import { addVersion, afterTaskDelete, hasNewest } from './lambda.ts';
 
@@ -42,6 +43,7 @@ export const TASK_HANDLERS = {
     }
     state.tasks.delete(task);
     afterTaskDelete(state, task);
+    detachDomains(state);
     if (state.profiles.drop(taskId)) changed(state, 'profiles');
     if (state.runTimes.drop(taskId)) changed(state, 'observations');
     return changed(state, 'tasks');

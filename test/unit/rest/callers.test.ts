@@ -38,7 +38,8 @@ describe('tokens', () => {
     await using rest = await startUntrusting();
     for (const { route, method, path, isOpen } of ROUTES) {
       const reply = await rest.call(method, path, method === 'POST' ? SUBMIT : undefined);
-      assert.equal(reply.status, isOpen ? 200 : 401, route);
+      // /tls-check is open too, but needs a host name.
+      assert.equal(reply.status, path === '/tls-check' ? 400 : isOpen ? 200 : 401, route);
       if (isOpen) continue;
       assert.equal(reply.headers['www-authenticate'], 'Bearer realm="fsched"');
       if (method === 'HEAD') continue;

@@ -414,6 +414,9 @@ export class FakeBackend implements RestBackend {
   deleteProject = async (): Promise<Answer<never>> => fail({ code: 'NOT_FOUND', message: 'no project' });
   registryLogins = () => [];
   changeLogins = async (): Promise<Answer<never>> => fail({ code: 'NOT_FOUND', message: 'no tenant' });
+  domains: RestBackend['domains'] = () => ({ domains: [], grants: [] });
+  domain: RestBackend['domain'] = () => undefined;
+  changeDomains: RestBackend['changeDomains'] = async () => fail({ code: 'NOT_FOUND', message: 'no domain' });
   routeSets = () => [];
   routeSet: RestBackend['routeSet'] = () => undefined;
   changeRoutes = async (): Promise<Answer<never>> => fail({ code: 'NOT_FOUND', message: 'no function' });

@@ -18,11 +18,13 @@ test("a tenant's token reaches exactly the operate and admin routes that are sco
     if (status !== 403) reached.push(route);
   }
   assert.deepEqual(reached, [
+    'DELETE /domains/{name}',
     'DELETE /functions/{name}/aliases/{alias}',
     'DELETE /instances/{instance_id}',
     'DELETE /registries/{registry}',
     'DELETE /tasks/{task_id}',
     'POST /functions/{name}/exec',
+    'PUT /domains/{name}',
     'PUT /functions/{name}/aliases/{alias}',
     'PUT /registries/{registry}',
     'PUT /tasks/{task_id}/limits',

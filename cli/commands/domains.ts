@@ -1,0 +1,105 @@
+import type { Command } from 'commander';
+import type { CustomDomain, DomainGrant } from '../../client/index.ts';
+import { DOMAIN_STATUS } from '../../node/ui/shared/domain-text.ts';
+import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
+import { show } from '../output.ts';
+import { type Column, formatTable, wrap } from '../table.ts';
+
+const TARGETS = `
+The target is FUNCTION, FUNCTION@ALIAS, or routes:NAME for the routes of a
+project. Its URL or routes decide who may call the domain. An admin must first
+allow the tenant to use the name.
+
+Example:
+  fsched domains allow '*.example.com' default
+  fsched domains add shop.example.com routes:shop`;
+
+const PATTERNS = `
+The pattern is a host name, or *.SUFFIX for all names below SUFFIX. The grants
+of two tenants may not overlap.
+
+Example:
+  fsched domains allow '*.example.com' acme`;
+
+export function registerDomains(program: Command): void {
+  const domains = withStaleOption(withApiOptions(program.command('domains')))
+    .description('serve functions and routes at your own host names')
+    .action((flags: ApiFlags) => list(flags));
+  withStaleOption(withApiOptions(domains.command('list')))
+    .description('list the domains, and the names that tenants may use')
+    .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
+  withApiOptions(domains.command('add <name> <target>'))
+    .description('serve a target at a host name, in place of any earlier target')
+    .addHelpText('after', TARGETS)
+    .action((name: string, target: string, _own: unknown, command: Command) =>
+      add(name, target, command.optsWithGlobals()),
+    );
+  withApiOptions(domains.command('remove <name>'))
+    .description('stop serving a host name; its target remains')
+    .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
+  withApiOptions(domains.command('allow <pattern> <tenant>'))
+    .description('grant a tenant the use of host names (admin)')
+    .addHelpText('after', PATTERNS)
+    .action((pattern: string, tenant: string, _own: unknown, command: Command) =>
+      allow(pattern, tenant, command.optsWithGlobals()),
+    );
+  withApiOptions(domains.command('withdraw <pattern>'))
+    .description('withdraw a grant (admin)')
+    .option('--force', 'also remove the domains that need it')
+    .action((pattern: string, _own: unknown, command: Command) =>
+      withdraw(pattern, command.optsWithGlobals()),
+    );
+}
+
+const DOMAIN_COLUMNS: readonly Column<CustomDomain>[] = [
+  { title: 'DOMAIN', value: ({ name }) => name, cut: 'end' },
+  { title: 'TENANT', value: ({ tenant }) => tenant, cut: 'end' },
+  { title: 'TARGET', value: ({ target }) => target, cut: 'end' },
+  { title: 'STATUS', value: ({ status }) => DOMAIN_STATUS[status] },
+];
+const GRANT_COLUMNS: readonly Column<DomainGrant>[] = [
+  { title: 'ALLOWED NAMES', value: ({ pattern }) => pattern, cut: 'end' },
+  { title: 'TENANT', value: ({ tenant }) => tenant, cut: 'end' },
+];
+
+async function list(flags: ApiFlags): Promise<void> {
+  show(flags, await makeClient(flags).get('/domains'), ({ domains, grants }) => [
+    ...(domains.length === 0
+      ? ['no domains; run: fsched domains add NAME TARGET']
+      : formatTable(domains, DOMAIN_COLUMNS)),
+    '',
+    ...(grants.length === 0
+      ? ['no names are allowed; an admin can run: fsched domains allow PATTERN TENANT']
+      : formatTable(grants, GRANT_COLUMNS)),
+  ]);
+}
+
+async function add(name: string, target: string, flags: ApiFlags): Promise<void> {
+  const added = await makeClient(flags).put('/domains/{name}', { path: { name }, body: { target } });
+  show(flags, added, ({ target_url: url }) => [
+    ...wrap(`${added.name} serves ${added.target}${url === null ? '' : `, with the access rules of ${url}`}`),
+    'point its DNS record at nodes started with --function-urls, or at their proxy',
+  ]);
+}
+
+async function remove(name: string, flags: ApiFlags): Promise<void> {
+  const removed = await makeClient(flags).delete('/domains/{name}', { path: { name } });
+  show(flags, removed, () => wrap(`${removed.name} was removed`));
+}
+
+async function allow(pattern: string, tenant: string, flags: ApiFlags): Promise<void> {
+  const grant = await makeClient(flags).put('/domain-grants/{pattern}', {
+    path: { pattern },
+    body: { tenant },
+  });
+  show(flags, grant, () => wrap(`tenant ${grant.tenant} may use ${grant.pattern}`));
+}
+
+async function withdraw(pattern: string, flags: ApiFlags & { readonly force?: true }): Promise<void> {
+  const request = { path: { pattern }, query: { force: flags.force === true } };
+  const answer = await makeClient(flags).delete('/domain-grants/{pattern}', request);
+  show(flags, answer, ({ grant, removed_domains: removed }) => [
+    ...wrap(`the grant ${grant.pattern} of tenant ${grant.tenant} was withdrawn`),
+    ...removed.flatMap((name) => wrap(`${name} was removed`)),
+  ]);
+}
