@@ -18,7 +18,7 @@ import { noIdentity } from './refusals.ts';
 const MAX_ARN_LENGTH = 1600;
 const NO_BODY = Buffer.alloc(0);
 
-export interface GuardedRequest extends Pick<RouteEndpoint, 'urlId' | 'match'> {
+export interface GuardedRequest extends Pick<RouteEndpoint, 'urlId' | 'match' | 'domain'> {
   readonly authorizer: Authorizer;
   readonly http: HttpRequest;
   readonly requestId: string;
@@ -30,7 +30,7 @@ const stageOf = ({ authorizer, match }: GuardedRequest): string =>
 const CONTEXT: Readonly<Record<ContextVariable, (request: GuardedRequest) => string | undefined>> = {
   accountId: () => ACCOUNT,
   apiId: ({ urlId }) => urlId,
-  domainName: ({ http }) => http.hostName,
+  domainName: ({ http, domain }) => domain?.name ?? http.hostName,
   httpMethod: ({ http }) => http.method,
   'identity.sourceIp': ({ http }) => http.sourceIp,
   'identity.userAgent': ({ http }) => http.headers.get('user-agent')?.values.join(','),
@@ -108,7 +108,16 @@ export function authorizerEventOf(
   const { authorizer, http, match, urlId, requestId } = request;
   if (authorizer.type === 'token') return { type: 'TOKEN', authorizationToken: identity[0], methodArn: arn };
   const payload = eventFormatOf(authorizer);
-  const facts = { urlId, payload, match, requestId, nowMs, body: NO_BODY, grant: null };
+  const facts = {
+    urlId,
+    domain: request.domain?.name,
+    payload,
+    match,
+    requestId,
+    nowMs,
+    body: NO_BODY,
+    grant: null,
+  };
   const { body: _, isBase64Encoded: __, ...event } = eventOf(http, facts) as Record<string, unknown>;
   if (payload === '2.0') return { ...event, type: 'REQUEST', routeArn: arn, identitySource: identity };
   const maps = [

@@ -124,13 +124,13 @@ class UrlEntry implements Entry {
       : authenticateBearer(authorization, this.#control.authenticator, countAnonymous);
   }
 
-  #authorize({ urlId, match }: RouteEndpoint, countAnonymous: () => Promise<void>): Promise<Grant> {
+  #authorize({ urlId, match, domain }: RouteEndpoint, countAnonymous: () => Promise<void>): Promise<Grant> {
     const [exchange, control] = [this.#exchange, this.#control];
     const authorizer = match.set.authorizers?.find(({ name }) => name === match.route.authorizer);
     if (authorizer === undefined) throw new Error('a stored route names an authorizer that its set lacks');
     const http = describeRequest(exchange, null);
     return control.authorizers.admit(
-      { authorizer, urlId, match, http, requestId: this.#requestId },
+      { authorizer, urlId, match, domain, http, requestId: this.#requestId },
       {
         lookUp: (name, ...query) => control.lookUp(name, ...query),
         invoke: (task, call) => control.invoke(task, call, exchange),

@@ -35,7 +35,10 @@ export const eventOf = (request: HttpRequest, facts: EventFacts): object =>
 export const encodeEvent = (request: HttpRequest, facts: EventFacts): Buffer =>
   Buffer.from(JSON.stringify(eventOf(request, facts)));
 
-function eventV2(request: HttpRequest, { requestId, urlId, domain, nowMs, body, match, grant }: EventFacts): object {
+function eventV2(
+  request: HttpRequest,
+  { requestId, urlId, domain, nowMs, body, match, grant }: EventFacts,
+): object {
   const { method, rawQuery, principal, protocol, sourceIp } = request;
   const headers = mapValues(request.headers, ({ values }, name) =>
     values.join(name === 'cookie' ? '; ' : ','),
@@ -76,7 +79,10 @@ function eventV2(request: HttpRequest, { requestId, urlId, domain, nowMs, body, 
   };
 }
 
-function eventV1(request: HttpRequest, { requestId, urlId, domain, nowMs, body, match, grant }: EventFacts): object {
+function eventV1(
+  request: HttpRequest,
+  { requestId, urlId, domain, nowMs, body, match, grant }: EventFacts,
+): object {
   const { method, rawPath: path, principal } = request;
   const lastOf = (name: string): string | null => request.headers.get(name)?.values.at(-1) ?? null;
   const headers = new Map([...request.headers.values()].map(({ spelling, values }) => [spelling, values]));

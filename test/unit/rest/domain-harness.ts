@@ -30,7 +30,15 @@ export async function startDomains(level = 5, options: Partial<RestOptions> = {}
   const resolve: Invoker['resolve'] = async (reference, tenant) =>
     new Resolver({ stateStore }).resolve(reference, tenant);
   const invoke: Invoker['invoke'] = async (task, { event }) => {
-    const { headers, requestContext } = JSON.parse(String(event));
+    const { type, headers, requestContext, identitySource } = JSON.parse(String(event));
+    // As an authorizer, the function admits everyone, and reports the names that it was given.
+    const context = { names: [requestContext.domainName, identitySource?.[0]].join() };
+    if (type === 'REQUEST')
+      return succeed({
+        type: 'value',
+        value: Buffer.from(JSON.stringify({ isAuthorized: true, context })),
+        durationMs: 1,
+      });
     const body = JSON.stringify({ ...requestContext, task: task.id });
     const response = { statusCode: 200, headers: { 'set-cookie': headers['x-cookie'] }, body };
     return succeed({ type: 'value', value: Buffer.from(JSON.stringify(response)), durationMs: 1 });

@@ -5,7 +5,7 @@ import { withCookieDomains } from '../../../node/calls/urls/cookies.ts';
 import type { RestOptions } from '../../../node/rest/options.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
 import { aliasOf } from '../../builders/entities.ts';
-import { aRoute } from '../../builders/routes.ts';
+import { aRoute, aRouteSet } from '../../builders/routes.ts';
 import { requestUrl } from '../../support/lambda/url-request.ts';
 import { startDomains } from './domain-harness.ts';
 
@@ -33,6 +33,28 @@ test('events name the domain, however the client spelled it', async () => {
     const { domainName, domainPrefix, apiId } = (await rest.get(host, path)).json();
     assert.deepEqual([domainName, domainPrefix, apiId], expected);
   }
+});
+
+test("a route's authorizer guards its domain, and is given the domain's name", async () => {
+  await using rest = await start();
+  const routeSet = aRouteSet({
+    name: 'api',
+    routes: [aRoute('GET /', { functionName: 'web', access: 'token', authorizer: 'guard' })],
+    authorizers: [
+      {
+        name: 'guard',
+        type: 'request',
+        functionName: 'web',
+        simpleResponses: true,
+        identitySources: ['$context.domainName', '$request.header.key'],
+      },
+    ],
+  });
+  rest.run({ type: 'routes-put', routeSet });
+  rest.add('api.shop.test', 'routes:api');
+  assert.deepEqual(await rest.statuses('api.shop.test'), [401, 200]);
+  const { authorizer } = (await rest.get('API.shop.test.', '/', { key: 'k' })).json();
+  assert.deepEqual(authorizer, { lambda: { names: 'api.shop.test,api.shop.test' } });
 });
 
 test("a domain has the current access of its target's URL or routes", async () => {
