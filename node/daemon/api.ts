@@ -1,6 +1,7 @@
 /** Builds authentication, the REST server and the backend behind it. */
 
 import type { NodeConfig } from '../config/config.ts';
+import type { GatewayPool } from '../gateway/gateway-pool.ts';
 import { VERSION } from '../lib/version.ts';
 import { LocalCallers, trustedUsers } from '../rest/local-callers.ts';
 import { createRestServer } from '../rest/server.ts';
@@ -73,6 +74,8 @@ export function createApi(
   const trusted = (): ReadonlySet<number> =>
     trustedUsers(process.geteuid?.() ?? -1, executor.connectsAsDaemon);
   const callers = new LocalCallers({ trusted }, { owners: loopback });
+  const createGateways = gatewayFactory(context, parts);
+  let gateways: GatewayPool | undefined;
   const rest = createRestServer(
     {
       ...config.rest,
@@ -89,11 +92,11 @@ export function createApi(
     {
       ...{ ...ports, ...traces, backend, logger: log('rest') },
       localUser: (socket) => callers.trusted(socket),
-      createGateways: gatewayFactory(context, parts),
+      createGateways: createGateways && ((listeners) => (gateways = createGateways(listeners))),
     },
   );
   health.add(() => rest.certificateWarning());
-  return { backend, authenticator, rest };
+  return { backend, authenticator, rest, gateways };
 }
 
 const tlsFilesOf = ({ tlsCert, tlsKey }: NodeConfig): TlsFiles | null =>

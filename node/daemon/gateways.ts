@@ -2,7 +2,7 @@
 import { availableParallelism } from 'node:os';
 import { GatewayPool } from '../gateway/gateway-pool.ts';
 import { spawnGateway } from '../gateway/spawn-gateway.ts';
-import type { RestDependencies } from '../rest/server.ts';
+import type { CallListeners } from '../rest/handoff.ts';
 import { type ClusterParts, otlpResource } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { InvocationParts } from './invocations.ts';
@@ -17,14 +17,14 @@ const UNRELATED = /^(runs?|array|instance|call|files?|schedule|webhook|model|pro
 export function gatewayFactory(
   { config, ports, log }: Context,
   { stateStore, mesh, invocations }: ClusterParts & InvocationParts,
-): RestDependencies['createGateways'] {
+): ((listeners: CallListeners) => GatewayPool) | undefined {
   const { gateways, otlpEndpoint: endpoint } = config;
   if (gateways === 0) return undefined;
   const tracing = endpoint === null ? null : { endpoint, resource: otlpResource(config.name, mesh.id) };
   const options = { gateways, tracing, cpus: availableParallelism(), directory: config.dataDir };
   return (listeners) =>
     new GatewayPool(options, listeners, {
-      ...{ ...ports, invocations, spawn: spawnGateway, logger: log('gateway') },
+      ...{ ...ports, mesh, invocations, spawn: spawnGateway, logger: log('gateway') },
       featureLevel: () => stateStore.featureLevel,
       expiryOf: (id) => stateStore.tokens.api(id)?.expiresAtMs ?? null,
       onChange(notify) {

@@ -89,6 +89,7 @@ export function createPeerServices(
     ...common,
     ...{ master, worker, keys: keySync, log: options.logger, onDuplicateReport },
     invocations: parts.invocations,
+    issueLinkPass: (member, kind) => parts.gateways?.issuePass(member, kind) ?? null,
   });
   const pushGate = new PushIntake({ maxBytes }, { blobSync, isMaster: (id) => control.isMaster(id), clock });
   stateStore.onApplied((command, { ok }) => ok && pushGate.committed(resultBlobs(command)));
@@ -101,7 +102,7 @@ export async function startMesh(
   const { store } = parts;
   const { statusCache, mesh, consensus, levels, digests } = parts;
   const { membership } = parts;
-  const { rest } = parts;
+  const { rest, gateways } = parts;
   const { self, control, pushGate } = parts;
 
   // This node is not listening yet, so anything that responds with this node's key at its last address is a second
@@ -116,6 +117,7 @@ export async function startMesh(
     },
     onControl: (from, request) => control.answer(from, request),
     onInvoke: (taskId, call) => parts.invocations.serve(taskId, call),
+    onCallLink: gateways && ((ticket, socket) => gateways.takeLink(ticket, socket)),
     onHttp: (from, stream) => rest.acceptForwarded(stream, from),
     onCapacity: (notice) => statusCache.receive(levels.screen(notice)),
     onDigest: (digest) => digests.receive(digest),
@@ -123,7 +125,9 @@ export async function startMesh(
     onInspect: () => self.inspection(),
     // A reconnection needs no action, because the next heartbeat reveals which log entries the member lacks.
     onPeerChange: (id, connected) => {
-      if (!connected) consensus.peerLost(id);
+      if (connected) return;
+      consensus.peerLost(id);
+      gateways?.dropLinks(id);
     },
     onDuplicate: (id) => statusCache.forget(id),
   });

@@ -1,6 +1,7 @@
 /** Routes incoming RPCs to this node's components, and sends the worker's reports to the current master. */
 
 import type { AttemptReport, Fence, StartedNotice } from '../../protocols/schema/attempt.ts';
+import type { LinkKind, LinkPass } from '../../protocols/schema/call-link.ts';
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
 import { decodeCheckpoint, encodeCheckpoint } from '../consensus/codec.ts';
@@ -24,6 +25,7 @@ export interface RpcRouterDependencies {
   readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'onChange' | 'snapshotChunk'>;
   readonly worker: Pick<Worker, 'dispatch' | 'cancel' | 'held' | 'output'>;
   readonly invocations: Pick<Invocations, 'report' | 'preload'>;
+  readonly issueLinkPass?: (member: NodeId, kind: LinkKind) => LinkPass | null;
   readonly keys: Pick<KeySync, 'keep' | 'handleRequest'>;
   readonly log: Pick<DaemonLog, 'level'>;
   /** Checks whether another process with this node's identity runs at these addresses. */
@@ -106,6 +108,11 @@ export class RpcRouter {
       case 'await-applied':
         await awaitApplied(request.index, this.#deps);
         return OK;
+      case 'call-link': {
+        const pass = this.#deps.issueLinkPass?.(from, request.kind);
+        const message = 'this node runs no gateway that can take the link';
+        return pass ? { type: 'call-link', ...pass } : { type: 'refused', code: 'NO_GATEWAY', message };
+      }
       case 'twin':
         this.#deps.onDuplicateReport(request.addresses);
         return OK;

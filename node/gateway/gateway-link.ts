@@ -1,10 +1,11 @@
 /** The daemon's link to one gateway process. Tracks the gateway's health and its connections. */
 import type { Socket } from 'node:net';
+import type { NodeId } from '../../protocols/schema/fields.ts';
 import type { Clock } from '../lib/ports.ts';
-import type { CallListeners, HandedConnection, ListenerName } from '../rest/handoff.ts';
+import type { CallListeners, HandedConnection } from '../rest/handoff.ts';
 import { GatewayService, type NodeDependencies, type ServiceDependencies } from './gateway-service.ts';
 import { MessageBatch } from './message-batch.ts';
-import type { FromGateway, GatewaySettings, RequestGroup, ToGateway } from './messages.ts';
+import type { ChannelName, FromGateway, GatewaySettings, RequestGroup, ToGateway } from './messages.ts';
 
 /**
  * A gateway that sends nothing for this many health checks is killed. If the daemon itself stalls, the whole stall
@@ -41,7 +42,7 @@ export class GatewayLink {
   readonly #process: GatewayProcess;
   readonly #batch: MessageBatch<ToGateway>;
   readonly #connections = new Map<string, HandedConnection>();
-  readonly #services: Readonly<Record<ListenerName, GatewayService>>;
+  readonly #services: Readonly<Record<ChannelName, GatewayService>>;
   #state: 'starting' | 'open' | 'draining' | 'ended' = 'starting';
   #silentChecks = 0;
 
@@ -49,7 +50,11 @@ export class GatewayLink {
     this.#deps = dependencies;
     this.#process = dependencies.spawn((message) => this.#receive(message));
     this.#batch = new MessageBatch((messages) => this.#process.send(messages), dependencies.clock);
-    this.#services = { api: this.#openService('api'), urls: this.#openService('urls') };
+    this.#services = {
+      api: this.#openService('api'),
+      urls: this.#openService('urls'),
+      peers: this.#openService('peers'),
+    };
     this.exited = this.#process.exited.then((cause) => {
       const isExpected = this.#state === 'ended';
       this.#state = 'ended';
@@ -76,14 +81,15 @@ export class GatewayLink {
     this.#batch.add({ type: 'settings', settings });
   }
 
-  take(id: string, listener: ListenerName, connection: HandedConnection): void {
+  take(message: Extract<ToGateway, { type: 'connection' | 'link' }>, connection: HandedConnection): void {
+    const id = message.connection;
     this.#connections.set(id, connection);
     connection.raw.once('close', () => {
       if (this.#connections.delete(id)) this.#batch.add({ type: 'close', connection: id });
       this.#endIfDrained();
     });
     this.#batch.flush();
-    this.#process.send([{ type: 'connection', connection: id, listener }], connection.raw);
+    this.#process.send([message], connection.raw);
   }
 
   acceptTunnel(id: string, tunnel: Socket): boolean {
@@ -98,6 +104,10 @@ export class GatewayLink {
   invalidate(): void {
     this.#batch.add({ type: 'invalidate' });
     this.#batch.flush();
+  }
+
+  dropLinksTo(node: NodeId): void {
+    this.#batch.add({ type: 'peer-lost', node });
   }
 
   /** Starts to drain the gateway, which exits once it has no connections or borrowed processes left. */
@@ -120,18 +130,19 @@ export class GatewayLink {
     else this.#batch.add({ type: 'ping' });
   }
 
-  #openService(listener: ListenerName): GatewayService {
+  #openService(channel: ChannelName): GatewayService {
     return new GatewayService({
       ...this.#deps,
-      control: this.#deps.controls[listener],
-      send: (message) => this.#batch.add({ type: 'listener', listener, message }),
+      control: this.#deps.controls[channel === 'peers' ? 'api' : channel],
+      isForPeers: channel === 'peers',
+      send: (message) => this.#batch.add({ type: 'channel', channel, message }),
       socketOf: (id) => this.#connections.get(id)?.raw,
     });
   }
 
   #endIfDrained(): void {
-    const { api, urls } = this.#services;
-    if (this.#state !== 'draining' || this.#connections.size + api.loans + urls.loans > 0) return;
+    if (this.#state !== 'draining' || this.#connections.size > 0) return;
+    if (Object.values(this.#services).some(({ loans }) => loans > 0)) return;
     this.#state = 'ended';
     this.#batch.add({ type: 'exit' });
   }
@@ -139,8 +150,8 @@ export class GatewayLink {
   #receive(message: FromGateway): void {
     this.#silentChecks = 0;
     switch (message.type) {
-      case 'listener':
-        this.#services[message.listener].receive(message.message);
+      case 'channel':
+        this.#services[message.channel].receive(message.message);
         break;
       case 'alive':
         if (this.#state === 'starting') this.#state = 'open';

@@ -1,13 +1,16 @@
 /** Manages a node's gateway processes: starts them under load, assigns connections, and replaces failed gateways. */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
+import type { LinkKind, LinkPass } from '../../protocols/schema/call-link.ts';
 import { supports } from '../../protocols/schema/features.ts';
+import type { NodeId } from '../../protocols/schema/fields.ts';
 import type { Cancel, Clock, Random } from '../lib/ports.ts';
 import type { CallGateways, CallListeners, HandedConnection, ListenerName } from '../rest/handoff.ts';
-import { GatewayDemand } from './demand.ts';
+import { GatewayDemand, START_CALLS_PER_SECOND } from './demand.ts';
 import { GatewayLink, type SpawnGateway } from './gateway-link.ts';
 import type { NodeDependencies } from './gateway-service.ts';
 import type { GatewaySettings } from './messages.ts';
+import { LinkPasses } from './peers/link-passes.ts';
 import { readHead } from './simple-request.ts';
 import { openTunnels, type Tunnels } from './tunnels.ts';
 
@@ -40,7 +43,10 @@ export class GatewayPool implements CallGateways {
   readonly #options: GatewayPoolOptions;
   readonly #deps: GatewayPoolDependencies;
   readonly #listeners: CallListeners;
-  readonly #calls = { borrowed: 0, forwarded: 0 };
+  readonly #calls = { borrowed: 0, forwarded: 0, sent: 0, received: 0 };
+  readonly #passes: LinkPasses;
+  /** The call links from other nodes, each with its node. */
+  readonly #callLinks = new Map<Socket, NodeId>();
   readonly #demand: GatewayDemand;
   readonly #links = new Set<GatewayLink>();
   /** For each connection that the daemon serves, the number of its calls. */
@@ -54,6 +60,7 @@ export class GatewayPool implements CallGateways {
     this.#options = options;
     this.#deps = dependencies;
     this.#listeners = listeners;
+    this.#passes = new LinkPasses(dependencies.clock);
     this.#demand = new GatewayDemand(options.gateways, options.cpus);
   }
 
@@ -90,11 +97,33 @@ export class GatewayPool implements CallGateways {
   take(listener: ListenerName, connection: HandedConnection): boolean {
     // Until all members support instances, the daemon executes every call as a durable run.
     if (!supports(this.#deps.featureLevel(), 'instances')) return false;
-    let best: GatewayLink | undefined;
-    for (const link of this.#links)
-      if (link.isOpen && (best === undefined || link.connections < best.connections)) best = link;
-    best?.take(this.#deps.random.id(), listener, connection);
+    const best = this.#leastBusy();
+    best?.take({ type: 'connection', connection: this.#deps.random.id(), listener }, connection);
     return best !== undefined;
+  }
+
+  /** Returns null while no gateway can take the link. The request starts gateways, so that a later one succeeds. */
+  issuePass(member: NodeId, kind: LinkKind): LinkPass | null {
+    this.#demand.count(START_CALLS_PER_SECOND);
+    return this.#leastBusy() === undefined ? null : this.#passes.issue(member, kind);
+  }
+
+  /** Hands a call link to a gateway, or closes it. */
+  takeLink(ticket: string, raw: Socket): void {
+    const [pass, best] = [this.#passes.redeem(ticket), this.#leastBusy()];
+    if (pass === null || best === undefined) return void raw.destroy();
+    this.#callLinks.set(raw, pass.member);
+    raw.once('close', () => this.#callLinks.delete(raw));
+    const never = (): void => undefined;
+    const message = { type: 'link', connection: this.#deps.random.id(), pass } as const;
+    best.take(message, { raw, setIdle: never, resume: never, resumeThrough: never });
+  }
+
+  /** Closes the call links to and from a node, because the mesh has lost it or it is no longer a member. */
+  dropLinks(node: NodeId): void {
+    this.#passes.revoke(node);
+    for (const [raw, member] of this.#callLinks) if (member === node) raw.destroy();
+    for (const link of this.#links) link.dropLinksTo(node);
   }
 
   /** Calls are usually alike, so only one in every CALLS_BEFORE_MOVING is checked: of the node, and of a connection. */
@@ -113,6 +142,13 @@ export class GatewayPool implements CallGateways {
     for (const link of this.#links) link.configure(this.#settings());
   }
 
+  #leastBusy(): GatewayLink | undefined {
+    let best: GatewayLink | undefined;
+    for (const link of this.#links)
+      if (link.isOpen && (best === undefined || link.connections < best.connections)) best = link;
+    return best;
+  }
+
   #settings(): GatewaySettings {
     const [pair, tunnels] = [this.#listeners.tls(), this.#tunnels];
     const tls = pair && tunnels && { secureContext: pair.secureContext, tunnelPath: tunnels.path };
@@ -120,6 +156,7 @@ export class GatewayPool implements CallGateways {
   }
 
   #tick(): void {
+    if (this.#callLinks.size > 0) this.#demand.count(START_CALLS_PER_SECOND);
     this.#demand.tick();
     this.#failures.ticksAgo += 1;
     for (const link of this.#links) link.checkHealth();

@@ -1,18 +1,22 @@
 /**
- * Answers one gateway for one listener, from the same `Control` that the daemon's own calls use. Every limit therefore
+ * Answers one channel of one gateway, from the same `Control` that the daemon's own calls use. Every limit therefore
  * counts each call once, whichever process serves the call.
  */
 import type { Socket } from 'node:net';
-import type { ExecutedCall } from '../../protocols/schema/invocation.ts';
+import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
 import { type Answer, fail } from '../../protocols/schema/outcome.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
 import { RemoteClient } from '../../protocols/stream/handler.ts';
 import type { LocalControl } from '../calls/local-control.ts';
 import type { Invocations } from '../invoke/invocations.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
+import type { Mesh } from '../mesh/types.ts';
 import { ApiError, INTERNAL_ERROR } from '../rest/errors.ts';
+import type { CallPath } from '../rest/handoff.ts';
 import { Lender, type LenderDependencies } from './loans/lender.ts';
-import type { Forward, ListenerMessage, ListenerReply, Queries, Query } from './messages.ts';
+import type { ChannelMessage, ChannelReply, Forward, PassedCall, Queries, Query } from './messages.ts';
+import { obtainPass } from './peers/link-passes.ts';
+import { type PlacementDependencies, Placements } from './peers/placements.ts';
 
 /**
  * How long a gateway may use its cached answers without hearing from the daemon. State changes are pushed to gateways,
@@ -21,8 +25,10 @@ import type { Forward, ListenerMessage, ListenerReply, Queries, Query } from './
 export const LEASE_MS = 1000;
 
 export interface NodeDependencies {
-  readonly invocations: Pick<Invocations, 'resolveId' | 'invoke' | 'leaseMs'> &
-    LenderDependencies['invocations'];
+  readonly invocations: Pick<Invocations, 'invoke' | 'leaseMs' | 'serve' | 'describeHosted' | 'forPeers'> &
+    LenderDependencies['invocations'] &
+    PlacementDependencies['invocations'];
+  readonly mesh: Pick<Mesh, 'call' | 'peers'>;
   readonly featureLevel: () => number;
   /** Returns the wall-clock time at which a token expires, or null if it never expires. */
   readonly expiryOf: (token: TokenId) => number | null;
@@ -35,10 +41,11 @@ export interface ServiceDependencies extends NodeDependencies {
     LocalControl,
     'authenticator' | 'lookUp' | 'retries' | 'rates' | 'shares' | 'takeShare'
   >;
-  readonly send: (message: ListenerReply) => void;
+  readonly isForPeers: boolean;
+  readonly send: (message: ChannelReply) => void;
   /** Returns the daemon's socket of a connection, or undefined once the connection has closed. */
   readonly socketOf: (connection: string) => Socket | undefined;
-  readonly onCalls: (path: 'borrowed' | 'forwarded', count: number) => void;
+  readonly onCalls: (path: CallPath, count: number) => void;
 }
 
 const WOULD_WAIT = new Error('the credential has not replicated yet');
@@ -46,19 +53,27 @@ const WOULD_WAIT = new Error('the credential has not replicated yet');
 export class GatewayService {
   readonly #deps: ServiceDependencies;
   readonly #lender: Lender;
+  readonly #placements: Placements;
   readonly #streams = new Map<number, RemoteClient>();
   /** The keys that the gateway has claimed from the retry guard. */
   readonly #claims = new Set<string>();
   #isClosed = false;
 
   constructor(dependencies: ServiceDependencies) {
-    const { send, control, onCalls } = dependencies;
+    const { send, control, invocations, isForPeers, onCalls } = dependencies;
     this.#deps = dependencies;
     this.#lender = new Lender({
       ...dependencies,
-      shares: control.shares,
+      // The entry node holds the connections of calls from other nodes.
+      shares: isForPeers ? { take: () => () => {} } : control.shares,
+      invocations: isForPeers ? invocations.forPeers : invocations,
       send: (message) => send({ type: 'loan', message }),
-      onCalls: (count) => onCalls('borrowed', count),
+      onCalls: (count) => onCalls(isForPeers ? 'received' : 'borrowed', count),
+    });
+    this.#placements = new Placements({
+      invocations,
+      shares: control.shares,
+      onCalls: (count) => onCalls('sent', count),
     });
   }
 
@@ -66,7 +81,7 @@ export class GatewayService {
     return this.#lender.count;
   }
 
-  receive(message: ListenerMessage): void {
+  receive(message: ChannelMessage): void {
     if (message.type === 'loan') this.#lender.receive(message.message);
     else if (message.type === 'stream') this.#streams.get(message.part.id)?.receive(message.part);
     else if (message.type !== 'settle') void this.#reply(message);
@@ -77,6 +92,7 @@ export class GatewayService {
   close(): void {
     this.#isClosed = true;
     this.#lender.close();
+    this.#placements.close();
     for (const [id, stream] of this.#streams) stream.receive({ id, type: 'cancel' });
     for (const key of this.#claims)
       this.#deps.control.retries.settle(key, { type: 'abandoned', response: null });
@@ -96,7 +112,7 @@ export class GatewayService {
   }
 
   #answer({ type, query }: Query): unknown {
-    const { control, invocations, featureLevel, socketOf } = this.#deps;
+    const { control, invocations, mesh, featureLevel, socketOf, onCalls } = this.#deps;
     switch (type) {
       case 'lease':
         return { validMs: Math.min(LEASE_MS, invocations.leaseMs), featureLevel: featureLevel() };
@@ -114,6 +130,15 @@ export class GatewayService {
         return this.#claim(query);
       case 'forward':
         return this.#forward(query);
+      case 'placement':
+        return this.#placements.review(query);
+      case 'linkPass':
+        return obtainPass(mesh, query.node, query.kind);
+      case 'hosted':
+        return invocations.describeHosted(query.taskId);
+      case 'serve':
+        onCalls('received', 1);
+        return this.#execute(query, (call) => invocations.serve(query.taskId, call));
     }
   }
 
@@ -142,31 +167,25 @@ export class GatewayService {
   /** Uses the version that the gateway drew. A second draw would favour the version that has no borrowed process. */
   async #forward(forward: Forward): Promise<Answer<ExecutedCall>> {
     const { control, invocations, socketOf, onCalls } = this.#deps;
-    const { connection, taskId, tenant, call } = forward;
+    const { connection, taskId, tenant } = forward;
     const task = invocations.resolveId(taskId, tenant);
     if (!task.ok) return task;
     onCalls('forwarded', 1);
     const release = control.takeShare(task.value, forward, true);
-    const stream = forward.stream === null ? undefined : this.#openStream(forward.stream);
-    try {
-      return await invocations.invoke(
-        task.value,
-        { ...call, stream },
-        () => socketOf(connection)?.destroyed !== false,
-      );
-    } finally {
-      release();
-      if (forward.stream !== null) this.#streams.delete(forward.stream.id);
-    }
+    const isAbandoned = (): boolean => socketOf(connection)?.destroyed !== false;
+    return this.#execute(forward, (call) => invocations.invoke(task.value, call, isAbandoned)).finally(
+      release,
+    );
   }
 
-  #openStream({ id, request }: NonNullable<Forward['stream']>): RemoteClient {
-    const { send, clock } = this.#deps;
+  async #execute<Result>(passed: PassedCall, run: (call: Call) => Promise<Result>): Promise<Result> {
+    if (passed.stream === null) return run(passed.call);
+    const [{ send, clock }, { id, request }] = [this.#deps, passed.stream];
     const stream = new RemoteClient(id, request, (part) => {
       if (part.type === 'head') stream.beganAtMs = clock.monotonicMs();
       send({ type: 'stream', part });
     });
     this.#streams.set(id, stream);
-    return stream;
+    return run({ ...passed.call, stream }).finally(() => this.#streams.delete(id));
   }
 }

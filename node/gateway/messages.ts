@@ -1,6 +1,9 @@
 /** The messages between the daemon and one gateway process. Design decision 14 explains the division of work. */
+
+import type { LinkKind } from '../../protocols/schema/call-link.ts';
 import type { RequestHead } from '../../protocols/schema/call-stream.ts';
-import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
+import type { NodeId } from '../../protocols/schema/fields.ts';
+import type { Call, CallResult, ExecutedCall } from '../../protocols/schema/invocation.ts';
 import type { Answer } from '../../protocols/schema/outcome.ts';
 import type { CallerPart, HostPart } from '../../protocols/stream/index.ts';
 import type { Lookups } from '../calls/control.ts';
@@ -15,6 +18,9 @@ import type { Credits, RateCounter } from '../rest/rate-limits.ts';
 import type { TlsPair } from '../rest/tls.ts';
 import type { OtlpOptions } from '../tracing/otlp-tracing.ts';
 import type { ToBorrower, ToLender } from './loans/messages.ts';
+import type { IssuedPass, LinkOffer } from './peers/link-passes.ts';
+import type { Hosted } from './peers/peer-host.ts';
+import type { PeerReport, Placement } from './peers/placements.ts';
 
 export interface GatewaySettings {
   readonly options: RestOptions;
@@ -37,15 +43,22 @@ export interface Lease {
 
 export type CredentialKind = 'bearer' | 'accessKey';
 
-/** A call that the daemon routes, because the gateway has no process for it. */
-export interface Forward {
-  readonly connection: string;
-  readonly address: string;
+/** A gateway has one channel to the daemon for each listener, and one for the calls from other nodes. */
+export type ChannelName = ListenerName | 'peers';
+
+/** A call that a gateway passes to the daemon. */
+export interface PassedCall {
   readonly taskId: string;
-  readonly tenant: string;
   readonly call: Omit<Call, 'stream'>;
   /** Identifies the call's `stream` messages. Null for a call without a stream. */
   readonly stream: { readonly id: number; readonly request: RequestHead | null } | null;
+}
+
+/** A call that the daemon routes, because the gateway has no process for it. */
+export interface Forward extends PassedCall {
+  readonly connection: string;
+  readonly address: string;
+  readonly tenant: string;
 }
 
 /** The queries that a gateway sends to the daemon, each with its reply. */
@@ -64,6 +77,11 @@ export interface Queries {
   credits: { query: { readonly counter: RateCounter; readonly wanted: number }; reply: Credits };
   claim: { query: Attempt; reply: InvokeResult | null };
   forward: { query: Forward; reply: Answer<ExecutedCall> };
+  placement: { query: PeerReport; reply: Placement | null };
+  linkPass: { query: { readonly node: NodeId; readonly kind: LinkKind }; reply: LinkOffer | null };
+  hosted: { query: { readonly taskId: string }; reply: Hosted | null };
+  /** Executes a call from another node on this node. */
+  serve: { query: PassedCall; reply: CallResult };
 }
 
 /** @throws ApiError if the daemon refuses or fails */
@@ -80,14 +98,14 @@ export type Query = {
   };
 }[keyof Queries];
 
-/** A message that concerns one listener's limits, calls or loans. */
-export type ListenerMessage =
+/** A message about the limits, calls or loans of one channel. */
+export type ChannelMessage =
   | Query
   | { readonly type: 'settle'; readonly key: string; readonly end: AttemptEnd }
   | { readonly type: 'stream'; readonly part: CallerPart }
   | { readonly type: 'loan'; readonly message: ToLender };
 
-export type ListenerReply =
+export type ChannelReply =
   | { readonly type: 'reply'; readonly id: number; readonly value: unknown }
   | {
       readonly type: 'refusal';
@@ -123,7 +141,7 @@ export type Notice =
 
 export type FromGateway =
   | Notice
-  | { readonly type: 'listener'; readonly listener: ListenerName; readonly message: ListenerMessage };
+  | { readonly type: 'channel'; readonly channel: ChannelName; readonly message: ChannelMessage };
 
 export type ToGateway =
   /** The first message. It is sent again when the certificate changes. */
@@ -131,9 +149,13 @@ export type ToGateway =
   | { readonly type: 'ping' }
   /** Hands a connection to the gateway. The socket is attached to the message. */
   | { readonly type: 'connection'; readonly connection: string; readonly listener: ListenerName }
+  /** Hands a call link to the gateway, like a connection. */
+  | { readonly type: 'link'; readonly connection: string; readonly pass: IssuedPass }
+  /** The mesh has lost its connection to the node. */
+  | { readonly type: 'peer-lost'; readonly node: NodeId }
   /** The daemon has evicted the connection, or the connection has ended on the daemon's side. */
   | { readonly type: 'close'; readonly connection: string }
-  | { readonly type: 'listener'; readonly listener: ListenerName; readonly message: ListenerReply }
+  | { readonly type: 'channel'; readonly channel: ChannelName; readonly message: ChannelReply }
   /** The cluster state has changed, so all cached answers are stale. */
   | { readonly type: 'invalidate' }
   /**

@@ -54,9 +54,12 @@ export class HostedWork {
 
   /** Ends a call, and returns the load to report with its result. */
   end(taskId: string): HostLoad {
-    const hosted = this.#functionOf(taskId);
-    this.#count(hosted, -1);
-    const { cpuShare, processes, concurrency, calls } = hosted;
+    this.#count(this.#functionOf(taskId), -1);
+    return this.loadFor(taskId);
+  }
+
+  loadFor(taskId: string): HostLoad {
+    const { cpuShare, processes, concurrency, calls } = this.#functionOf(taskId);
     return {
       work: Math.min(MAX_WORK, this.current),
       cpus: this.cpus,

@@ -3,7 +3,7 @@
  */
 import { supports } from '../../protocols/schema/features.ts';
 import type { Instance } from '../../protocols/schema/instance.ts';
-import type { Call, CallResult, ExecutedCall } from '../../protocols/schema/invocation.ts';
+import type { Call, CallResult, ExecutedCall, HostLoad } from '../../protocols/schema/invocation.ts';
 import type { ControlResponse } from '../../protocols/schema/messages.ts';
 import { type Answer, type ApiFailure, fail } from '../../protocols/schema/outcome.ts';
 import type { PreloadRequest } from '../../protocols/schema/preload.ts';
@@ -24,7 +24,7 @@ import { ClusterActivity } from './activity.ts';
 import { CallStats } from './call-stats.ts';
 import { HostedWork } from './hosted-work.ts';
 import { type ActivityRequest, answerWithHistory, type LogRequest } from './node-activity.ts';
-import { callFor, policyOf, TICK_MS } from './policy.ts';
+import { callFor, type Policy, policyOf, TICK_MS } from './policy.ts';
 import { Resolver } from './resolver.ts';
 import { Router, type RouterDependencies } from './router.ts';
 import type { CallHistory, DirectInvocations, DroppedLogs, FinishedCall, ResolvedTask } from './types.ts';
@@ -37,6 +37,8 @@ export const LEASE_MS = 30_000;
 /** How long a node that has just started or is stopping waits for a state update from the master. */
 const NEWS_WAIT_MS = 2_000;
 const POLL_MS = 20;
+/** Each node to which a gateway sends calls needs a link, and a gateway of its own. */
+const MAX_LINKED_NODES = 16;
 const PRELOAD = { waitMs: 1_000, pollMs: 5 };
 
 const CUT_OFF: ApiFailure = {
@@ -226,6 +228,51 @@ export class Invocations implements DirectInvocations {
     this.#work.addLent(task.id, callMs);
     this.#router.countLent(task, { calls: count, callMs, demandMs: Math.max(callMs, latencySumMs) });
     if (this.#router.isBetterElsewhere(task)) this.#host.recallLoans(task.id);
+  }
+
+  /**
+   * Returns a function's instance records if a gateway may send its calls to their nodes. That is so while this node
+   * has none, since only this node's router can weigh them against its own.
+   */
+  remotePlacement(task: Task): { readonly records: readonly Instance[]; readonly policy: Policy } | null {
+    const { stateStore, mesh } = this.#deps;
+    const [records, policy] = [stateStore.instances.ofTask(task.id), policyOf(stateStore, task)];
+    const nodes = new Set(records.map(({ assignment }) => assignment.node));
+    const isAllowed = supports(stateStore.featureLevel, 'callLinks') && policy.maxQueued >= MAX_QUEUED_CALLS;
+    return isAllowed && nodes.size > 0 && nodes.size <= MAX_LINKED_NODES && !nodes.has(mesh.id)
+      ? { records, policy }
+      : null;
+  }
+
+  /** Records the calls that a gateway sent to other nodes. */
+  recordSent(
+    task: Task,
+    calls: readonly FinishedCall[],
+    use: { readonly wayMs: number; readonly demandMs: number },
+  ): void {
+    let [count, callMs] = [0, 0];
+    for (const finished of calls) {
+      count += finished.count ?? 1;
+      callMs += (finished.count ?? 1) * (finished.answer.ok ? finished.answer.value.durationMs : 0);
+      this.#record(finished);
+    }
+    this.#router.countLent(task, { ...use, calls: count, callMs });
+  }
+
+  /** The loans for calls that gateways of other nodes have sent. Their entry nodes keep the statistics. */
+  readonly forPeers: Pick<Invocations, 'lend' | 'recordLent'> = {
+    lend: async (taskId, borrower) => {
+      const task = this.#deps.stateStore.task(taskId);
+      const loan = task ? await this.#host.lend(taskId, borrower) : null;
+      return task && loan ? { task, loan } : null;
+    },
+    recordLent: (task, _calls, callMs) => this.#work.addLent(task.id, callMs),
+  };
+
+  /** Returns what `serve` adds to a call's span and result, or null if this node may not serve the version. */
+  describeHosted(taskId: string): { readonly name: string; readonly load: HostLoad } | null {
+    const task = this.#hasLease() ? this.#deps.stateStore.task(taskId) : undefined;
+    return task ? { name: task.name, load: this.#work.loadFor(taskId) } : null;
   }
 
   async invoke(task: ResolvedTask, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {

@@ -33,12 +33,14 @@ export interface RouteDependencies extends BalancerDependencies {
   readonly clock: Clock;
 }
 
-/** The work that a gateway has done with a handler process that it borrowed from this node. */
+/** The work that a gateway has done without this route: on a borrowed process, or on another node. */
 export interface LentWork {
   readonly calls: number;
   readonly callMs: number;
   /** The total time of the calls, including the time that they waited in the gateway. */
   readonly demandMs: number;
+  /** The charge for calls on other nodes. By default the calls are charged as on this node. */
+  readonly wayMs?: number;
 }
 
 interface Period {
@@ -115,10 +117,9 @@ export class Route {
     });
   }
 
-  countLent({ calls, callMs, demandMs }: LentWork): void {
+  countLent({ calls, callMs, demandMs, wayMs = callMs * this.#balancer.localChargedWays }: LentWork): void {
     this.#period.lentMs += demandMs;
     if (calls > 0) this.#deps.recent.addDuration(callMs / calls);
-    const wayMs = callMs * this.#balancer.localChargedWays;
     this.#deps.onUsage({ tenant: tenantOf(this.#task), calls, callMs, wayMs });
   }
 

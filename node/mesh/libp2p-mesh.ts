@@ -158,7 +158,10 @@ export class Libp2pMesh implements Mesh {
       duplicates: this.#duplicates,
     };
     const userAgent = writeStart(this.#start);
-    const { host, registrar } = await createGatedHost({ ...this.#options, userAgent }, parts);
+    const { host, registrar } = await createGatedHost(
+      { ...this.#options, userAgent, onCallLink: handlers.onCallLink },
+      parts,
+    );
     host.addEventListener('connection:open', ({ detail }) => this.#onOpen(detail));
     host.addEventListener('connection:close', ({ detail }) => this.#onClose(detail));
     const onAuthenticated = (connection: Connection) => this.#beginJoining(connection);

@@ -12,6 +12,7 @@ import { tcp } from '@libp2p/tcp';
 import { createLibp2p } from 'libp2p';
 import { corked } from './corked.ts';
 import { paced } from './paced.ts';
+import { type OnCallLink, sharingPort } from './shared-port.ts';
 
 /** A non-member's connection is closed after this time, unless the peer is joining. */
 export const UNAUTHENTICATED_TIMEOUT_MS = 10_000;
@@ -175,6 +176,7 @@ export interface HostOptions {
   /** Multiaddrs to advertise instead of the listen addresses, if not empty. @default [] */
   readonly announce?: readonly string[];
   readonly gater: ConnectionGater;
+  readonly onCallLink?: OnCallLink | undefined;
   /** The start time and nonce that identify this daemon process (see `process-start.ts`). */
   readonly userAgent: string;
 }
@@ -224,7 +226,12 @@ function common(options: HostOptions) {
     nodeInfo: { name: 'fsched', userAgent: options.userAgent },
     addresses: { listen: [...options.listen], announce: [...(options.announce ?? [])] },
     // Peers are pinged every 5 s, so a socket that is silent for 30 s is dead. The default is 120 s.
-    transports: [tcp({ inboundSocketInactivityTimeout: 30_000, outboundSocketInactivityTimeout: 30_000 })],
+    transports: [
+      sharingPort(
+        tcp({ inboundSocketInactivityTimeout: 30_000, outboundSocketInactivityTimeout: 30_000 }),
+        options.onCallLink,
+      ),
+    ],
     connectionEncrypters: [corked(noise())],
     streamMuxers: [paced(muxer)],
     connectionGater: options.gater,

@@ -23,6 +23,7 @@ import type { TokenId } from '../../protocols/schema/token.ts';
 import type { Inspection, PeerView } from '../../protocols/schema/views.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { DuplicatePeer } from './duplicate-peer-detector.ts';
+import type { OnCallLink } from './shared-port.ts';
 
 /** Why a request to a peer failed. */
 export interface MeshFailure {
@@ -60,6 +61,8 @@ export interface MeshHandlers {
   onRaftFrame(from: NodeId, frame: Uint8Array): void;
   onControl(from: NodeId, request: ControlRequest): Promise<ControlResponse>;
   onInvoke(taskId: string, call: Call): Promise<CallResult>;
+  /** Absent if this node runs no gateways. */
+  readonly onCallLink?: OnCallLink | undefined;
   /** Handles a byte stream on which a member sends HTTP requests to this node's REST server. */
   onHttp(from: NodeId, stream: Duplex): void;
   /**

@@ -39,11 +39,17 @@ export interface CallListeners {
   readonly tls: () => TlsPair | null;
 }
 
+/**
+ * How a gateway executed a call: on a process of its node, through its daemon, or on another node. A `received` call
+ * came from a gateway of another node.
+ */
+export type CallPath = 'borrowed' | 'forwarded' | 'sent' | 'received';
+
 export interface CallGateways {
   readonly status: {
     readonly running: number;
     readonly failures: number;
-    readonly calls: Readonly<Record<'borrowed' | 'forwarded', number>>;
+    readonly calls: Readonly<Record<CallPath, number>>;
   };
   start(): Promise<void>;
   stop(): Promise<void>;

@@ -80,7 +80,7 @@ export class RestMetrics {
     });
     new Counter({
       name: 'fsched_gateway_calls_total',
-      help: 'Direct calls that gateways executed on a borrowed process, or forwarded to the daemon.',
+      help: 'Direct calls that gateways executed on a borrowed process, forwarded to the daemon, sent to another node or received from one.',
       labelNames: ['path'],
       registers,
       collect() {

@@ -50,6 +50,7 @@ export const FEATURES = {
   runtimeRevisions: { level: 5, title: 'runtime revisions' },
   buildCommands: { level: 5, title: 'build commands and retained builds' },
   clientAddresses: { level: 5, title: "clients' addresses in the audit log" },
+  callLinks: { level: 5, title: 'calls between the gateways of different nodes' },
   layers: { level: 5, title: 'layers at /opt' },
   projectUrls: { level: 5, title: 'URLs that follow an alias, and stage variables' },
   conditionalChanges: { level: 5, title: 'conditional changes of functions' },

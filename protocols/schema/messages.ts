@@ -2,6 +2,7 @@
 
 import Type from 'typebox';
 import { AttemptReport, Dispatch, Fence, HeldAttempt, OutputStream, StartedNotice } from './attempt.ts';
+import { LinkKind, LinkPass } from './call-link.ts';
 import { NodeOverview } from './call-overview.ts';
 import { FeatureLevel } from './features.ts';
 import {
@@ -163,6 +164,8 @@ export const ControlRequest = Type.Union([
   message('process-stop', { id: ProcessId, ...ofTenant }),
   /** To any member: respond once this log entry is applied. */
   message('await-applied', { index: whole() }),
+  /** To any member: admit one call link from a gateway of the sender. */
+  message('call-link', { kind: LinkKind }),
 ]);
 export type ControlRequest = Value<typeof ControlRequest>;
 
@@ -172,6 +175,7 @@ export const ControlResponse = Type.Union([
   /** An expected refusal. The module that handles the request defines the possible codes. */
   Refused,
   message('cluster-key', { key: ClusterKey }),
+  message('call-link', LinkPass.properties),
   /** `at` is the snapshot's log position, from `encodeCheckpoint`. `bytes` is the total size of all chunks. */
   message('image', {
     at: bytes(MAX_CHECKPOINT_BYTES),

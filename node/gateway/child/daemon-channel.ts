@@ -1,17 +1,17 @@
-/** A gateway's queries to the daemon about one listener, including the calls that it forwards with their streams. */
-import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
+/** A gateway's queries to the daemon on one channel, including the calls that it forwards with their streams. */
+import type { Call, CallResult, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import { RemoteCall } from '../../../protocols/stream/client.ts';
 import { ApiError } from '../../rest/errors.ts';
-import type { Ask, Forward, ListenerMessage, ListenerReply } from '../messages.ts';
+import type { Ask, ChannelMessage, ChannelReply, Forward, PassedCall } from '../messages.ts';
 
 export class DaemonChannel {
-  readonly send: (message: ListenerMessage) => void;
+  readonly send: (message: ChannelMessage) => void;
   readonly #pending = new Map<number, { resolve(value: never): void; reject(error: ApiError): void }>();
   readonly #streams = new Map<number, RemoteCall>();
   #nextId = 0;
 
-  constructor(send: (message: ListenerMessage) => void) {
+  constructor(send: (message: ChannelMessage) => void) {
     this.send = send;
   }
 
@@ -19,18 +19,27 @@ export class DaemonChannel {
     new Promise((resolve, reject) => {
       const id = this.#nextId++;
       this.#pending.set(id, { resolve, reject });
-      this.send({ type, id, query } as ListenerMessage);
+      this.send({ type, id, query } as ChannelMessage);
     });
 
   /** @throws ApiError */
-  async forward(
-    target: Omit<Forward, 'call' | 'stream'>,
+  forward(target: Omit<Forward, 'call' | 'stream'>, call: Call): Promise<Answer<ExecutedCall>> {
+    return this.#pass(call, (passed) => this.ask('forward', { ...target, ...passed }));
+  }
+
+  /** @throws ApiError */
+  serve(taskId: string, call: Call): Promise<CallResult> {
+    return this.#pass(call, (passed) => this.ask('serve', { taskId, ...passed }));
+  }
+
+  async #pass<Reply>(
     { stream, ...call }: Call,
-  ): Promise<Answer<ExecutedCall>> {
-    if (stream === undefined) return this.ask('forward', { ...target, call, stream: null });
+    ask: (passed: Omit<PassedCall, 'taskId'>) => Promise<Reply>,
+  ): Promise<Reply> {
+    if (stream === undefined) return ask({ call, stream: null });
     const id = this.#nextId++;
     // Ask first, because a client that has already gone cancels the stream at once.
-    const answer = this.ask('forward', { ...target, call, stream: { id, request: stream.request } });
+    const answer = ask({ call, stream: { id, request: stream.request } });
     const remote = new RemoteCall(id, stream, (part) => this.send({ type: 'stream', part }));
     this.#streams.set(id, remote);
     try {
@@ -41,7 +50,7 @@ export class DaemonChannel {
     }
   }
 
-  receive(message: Exclude<ListenerReply, { type: 'loan' }>): void {
+  receive(message: Exclude<ChannelReply, { type: 'loan' }>): void {
     if (message.type === 'stream') return void this.#streams.get(message.part.id)?.receive(message.part);
     const pending = this.#pending.get(message.id);
     this.#pending.delete(message.id);

@@ -1,11 +1,19 @@
 /** One gateway process: the client connections that the daemon has handed to it, and a call path for each listener. */
 import type { Socket } from 'node:net';
+import { availableParallelism } from 'node:os';
 import type { Control } from '../../calls/control.ts';
 import { serve } from '../../calls/serve.ts';
+import { NodeLoads } from '../../invoke/node-loads.ts';
+import type { Logger } from '../../lib/ports.ts';
 import type { ListenerName } from '../../rest/handoff.ts';
 import { SlowClientGuard } from '../../rest/pace.ts';
 import { Borrower, type BorrowerDependencies } from '../loans/borrower.ts';
-import type { FromGateway, GatewaySettings, ToGateway } from '../messages.ts';
+import type { ChannelName, FromGateway, GatewaySettings, ToGateway } from '../messages.ts';
+import type { IssuedPass } from '../peers/link-passes.ts';
+import { PeerHost } from '../peers/peer-host.ts';
+import { PeerLinks } from '../peers/peer-links.ts';
+import { PeerRouter } from '../peers/peer-router.ts';
+import type { PeerReport } from '../peers/placements.ts';
 import { AnswerCache } from './answer-cache.ts';
 import { ClientConnection } from './client-connection.ts';
 import { DaemonChannel } from './daemon-channel.ts';
@@ -18,20 +26,30 @@ const REPORT_MS = 50;
 
 export interface GatewayDependencies
   extends Omit<BorrowerDependencies, 'send'>,
-    Pick<Control, 'tracing' | 'random' | 'logger'> {
+    Pick<Control, 'tracing' | 'random'> {
+  readonly logger: Logger;
   readonly send: (message: FromGateway) => void;
 }
 
-interface Listener {
+interface Channel {
   readonly channel: DaemonChannel;
   readonly borrower: Borrower;
+}
+
+interface Listener {
   readonly control: Control;
+  readonly peers: PeerRouter;
 }
 
 export class Gateway {
   readonly #settings: GatewaySettings;
   readonly #deps: GatewayDependencies;
   readonly #answers: AnswerCache;
+  readonly #channels: Readonly<Record<ChannelName, Channel>>;
+  readonly #links: PeerLinks;
+  readonly #host: PeerHost;
+  /** The call links from other nodes. */
+  readonly #linkSockets = new Map<string, Socket>();
   readonly #listeners: Readonly<Record<ListenerName, Listener>>;
   readonly #connections = new Map<string, ClientConnection>();
   readonly #ids = new WeakMap<Socket, string>();
@@ -45,11 +63,24 @@ export class Gateway {
     const { options, tls } = settings;
     this.#settings = settings;
     this.#deps = dependencies;
-    this.#answers = new AnswerCache({
-      clock,
-      askLease: () => this.#listeners.api.channel.ask('lease', null),
+    this.#channels = {
+      api: this.#openChannel('api'),
+      urls: this.#openChannel('urls'),
+      peers: this.#openChannel('peers'),
+    };
+    const { ask } = this.#channels.peers.channel;
+    this.#answers = new AnswerCache({ clock, askLease: () => ask('lease', null) });
+    this.#links = new PeerLinks({
+      ...dependencies,
+      obtainPass: (node, kind) => ask('linkPass', { node, kind }),
     });
-    this.#listeners = { api: this.#openListener('api'), urls: this.#openListener('urls') };
+    this.#host = new PeerHost({ ...dependencies, ...this.#channels.peers, answers: this.#answers });
+    // A gateway weighs only other nodes, so it knows no load of its own.
+    const nodeLoads = new NodeLoads('', { current: 0, mean: 0, cpus: availableParallelism() });
+    this.#listeners = {
+      api: this.#openListener('api', nodeLoads),
+      urls: this.#openListener('urls', nodeLoads),
+    };
     this.#tls = tls && new TlsHandshakes(tls.secureContext, options.headersTimeoutMs);
     this.#slowClients = new SlowClientGuard(options, {
       clock,
@@ -63,14 +94,16 @@ export class Gateway {
     clock.every(REPORT_MS, () => this.report());
     clock.every(SWEEP_MS, () => {
       void this.#answers.renew();
+      this.#links.sweep();
       for (const connection of this.#connections.values()) connection.checkTimeouts();
     });
     await this.#answers.renew();
     send({ type: 'alive' });
   }
 
-  /** Sends the metrics of the requests since the last report. */
-  report(): void {
+  /** Reports the requests since the last report. @param isLast whether the gateway is about to exit */
+  report(isLast = false): void {
+    for (const { peers } of Object.values(this.#listeners)) peers.report(isLast);
     const groups = this.#tally.take();
     if (groups.length > 0) this.#deps.send({ type: 'served', groups });
   }
@@ -86,11 +119,18 @@ export class Gateway {
       case 'connection':
         if (socket !== undefined) this.#accept(message.connection, message.listener, socket);
         break;
+      case 'link':
+        if (socket !== undefined) this.#acceptLink(message.connection, message.pass, socket);
+        break;
+      case 'peer-lost':
+        this.#links.drop(message.node);
+        break;
       case 'close':
+        this.#linkSockets.get(message.connection)?.destroy();
         this.#connections.get(message.connection)?.closeAfterCall();
         break;
-      case 'listener': {
-        const { borrower, channel } = this.#listeners[message.listener];
+      case 'channel': {
+        const { borrower, channel } = this.#channels[message.channel];
         if (message.message.type === 'loan') borrower.receive(message.message.message);
         else channel.receive(message.message);
         break;
@@ -100,28 +140,47 @@ export class Gateway {
         break;
       case 'drain':
         this.#drain = message.isStopping ? 'stopping' : 'draining';
+        this.#host.isDraining = true;
         for (const connection of this.#connections.values()) this.#applyDrain(connection);
     }
   }
 
-  #openListener(listener: ListenerName): Listener {
-    const channel = new DaemonChannel((message) => this.#deps.send({ type: 'listener', listener, message }));
+  #openChannel(name: ChannelName): Channel {
+    const channel = new DaemonChannel((message) =>
+      this.#deps.send({ type: 'channel', channel: name, message }),
+    );
     const borrower = new Borrower({
       ...this.#deps,
       send: (message) => channel.send({ type: 'loan', message }),
     });
+    return { channel, borrower };
+  }
+
+  #openListener(name: ListenerName, nodeLoads: NodeLoads): Listener {
+    const { channel, borrower } = this.#channels[name];
+    const review = (report: PeerReport) => channel.ask('placement', report);
+    const peers = new PeerRouter({ links: this.#links, nodeLoads, review, clock: this.#deps.clock });
     const control = createRemoteControl({
-      ...{ ...this.#deps, channel, borrower, answers: this.#answers, options: this.#settings.options },
+      ...{ ...this.#deps, channel, borrower, peers, answers: this.#answers, options: this.#settings.options },
       connectionOf: (socket) => this.#ids.get(socket) ?? '',
       observe: ({ head }, served) => this.#tally.add(head.method, served),
     });
-    return { channel, borrower, control };
+    return { control, peers };
   }
 
   #accept(id: string, listener: ListenerName, socket: Socket): void {
     if (this.#tls === null) return void this.#serve(id, listener, socket);
     socket.once('close', () => this.#deps.send({ type: 'closed', connection: id }));
     this.#tls.begin(socket, (secure) => this.#serve(id, listener, secure));
+  }
+
+  #acceptLink(id: string, pass: IssuedPass, socket: Socket): void {
+    this.#linkSockets.set(id, socket);
+    socket.once('close', () => {
+      this.#linkSockets.delete(id);
+      this.#deps.send({ type: 'closed', connection: id });
+    });
+    void this.#host.serve(socket, pass);
   }
 
   #serve(id: string, listener: ListenerName, socket: Socket): void {

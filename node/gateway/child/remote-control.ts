@@ -1,6 +1,6 @@
 /**
  * A gateway's side of the call path. It answers from cached decisions of the daemon. A call runs on a borrowed process
- * if possible, and is otherwise forwarded to the daemon.
+ * or on another node if possible, and is otherwise forwarded to the daemon.
  */
 import type { Socket } from 'node:net';
 import { succeed } from '../../../protocols/schema/outcome.ts';
@@ -13,6 +13,7 @@ import type { Authenticator } from '../../rest/auth.ts';
 import { tracedCall } from '../../tracing/tracing.ts';
 import type { Borrower } from '../loans/borrower.ts';
 import type { CredentialKind, Queries } from '../messages.ts';
+import type { PeerRouter } from '../peers/peer-router.ts';
 import type { AnswerCache } from './answer-cache.ts';
 import type { DaemonChannel } from './daemon-channel.ts';
 import { RateCredits } from './rate-credits.ts';
@@ -27,12 +28,24 @@ export interface RemoteControlDependencies
   readonly channel: Pick<DaemonChannel, 'ask' | 'send' | 'forward'>;
   readonly answers: AnswerCache;
   readonly borrower: Pick<Borrower, 'invoke'>;
+  readonly peers: Pick<PeerRouter, 'invoke'>;
   readonly connectionOf: (socket: Socket) => string;
 }
 
 export function createRemoteControl(dependencies: RemoteControlDependencies): Control {
-  const { channel, answers, borrower, connectionOf, options, observe, tracing, clock, random, logger } =
-    dependencies;
+  const {
+    channel,
+    answers,
+    borrower,
+    peers,
+    connectionOf,
+    options,
+    observe,
+    tracing,
+    clock,
+    random,
+    logger,
+  } = dependencies;
   const credits = new RateCredits({
     clock,
     reserve: (counter, wanted) => channel.ask('credits', { counter, wanted }),
@@ -54,9 +67,9 @@ export function createRemoteControl(dependencies: RemoteControlDependencies): Co
       const { featureLevel } = answers;
       if (featureLevel !== null) {
         const sent = callFor(task, call, { featureLevel });
-        const result = await tracedCall(dependencies, task.name, sent, (child) =>
-          borrower.invoke(task, child),
-        );
+        const result =
+          (await tracedCall(dependencies, task.name, sent, (child) => borrower.invoke(task, child))) ??
+          (await peers.invoke(task, sent));
         if (result !== null) return succeed(result);
       }
       const { address, socket } = client;

@@ -35,6 +35,7 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1) {
     {
       ...{ clock, logger, random: { id: () => `c${++ids}` }, onChange: () => () => {} },
       expiryOf: () => null,
+      mesh: {} as never,
       featureLevel: () => world.featureLevel,
       invocations: {
         recordLent() {},
@@ -63,12 +64,12 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1) {
     return pool.take('api', { raw, setIdle() {}, resume() {}, resumeThrough() {} }) ? raw : null;
   };
   const sayOfLoan = (message: ToLender) =>
-    processes[0]?.say({ type: 'listener', listener: 'urls', message: { type: 'loan', message } });
+    processes[0]?.say({ type: 'channel', channel: 'urls', message: { type: 'loan', message } });
   const borrow = async () => {
     sayOfLoan({ type: 'borrow', loan: 1, taskId: 'main', kind: 'pipes' });
     await settled();
     await settled();
-    const last = processes[0]?.inbox.findLast((message) => message.type === 'listener')?.message;
+    const last = processes[0]?.inbox.findLast((message) => message.type === 'channel')?.message;
     return last?.type === 'loan' ? last.message : null;
   };
   const seconds = async (count: number, isResponding = true) => {
