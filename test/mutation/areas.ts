@@ -18,7 +18,7 @@ export interface Area {
 
 export const AREAS: Readonly<Record<string, Area>> = {
   sigv4: {
-    sources: ['node/rest/lambda/**/*.ts', 'node/master/lambda/conditions.ts'],
+    sources: ['node/{rest,calls}/lambda/**/*.ts', 'node/master/lambda/conditions.ts'],
     tests: ['rest/{sigv4,lambda*,stream-framing,http-routes}'],
   },
   authorizers: {
@@ -28,6 +28,17 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'cli/projects/**/authorizers.ts',
     ],
     tests: ['rest/{authorizer-*,signing-keys}', 'projects/authorizers'],
+  },
+  calls: {
+    sources: ['node/calls/{*,invoke/*,urls/*}.ts', 'node/rest/{request-target,json-body,rate-limits}.ts'],
+    tests: [
+      'gateway/{same-path,cached-state}',
+      'rest/{lambda*,stream-framing,http-routes,request-target,rate-limits,body-*,authorizer-*}',
+    ],
+  },
+  gateways: {
+    sources: ['node/gateway/{gateway-*,demand,simple-request,peers/*}.ts', 'node/gateway/child/!(gateway-worker).ts'],
+    tests: ['gateway/*'],
   },
   requests: {
     sources: ['node/rest/{unknown-keys,tolerant-routes,body-limits}.ts'],

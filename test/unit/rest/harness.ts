@@ -9,7 +9,7 @@ import { SocketOwners } from '../../../node/os/socket-owners.ts';
 import type { Authority } from '../../../node/rest/backend.ts';
 import { LocalCallers, trustedUsers } from '../../../node/rest/local-callers.ts';
 import type { RestOptions } from '../../../node/rest/options.ts';
-import { createRestServer, type RestServer } from '../../../node/rest/server.ts';
+import { createRestServer, type RestDependencies, type RestServer } from '../../../node/rest/server.ts';
 import { eventually } from '../../support/eventually.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { FakeBackend } from './fake-backend.ts';
@@ -24,6 +24,7 @@ export interface Reply {
 
 interface RestParts {
   readonly clock?: Clock;
+  readonly createGateways?: RestDependencies['createGateways'];
   readonly trusts?: ReturnType<typeof localUser>;
 }
 
@@ -49,11 +50,11 @@ export const nobodyTrusted = async (): Promise<null> => null;
 export async function startRest(
   options: Partial<RestOptions> = {},
   backend = new FakeBackend(),
-  { clock = systemClock, trusts = localUser() }: RestParts = {},
+  { clock = systemClock, trusts = localUser(), createGateways }: RestParts = {},
 ): Promise<Rest> {
   const server = createRestServer(
     { port: 0, masterRetryMs: 5, electionGraceMs: 0, stopTimeoutMs: 200, lingerMs: 500, ...options },
-    { backend, logger: silentLogger, clock, random: systemRandom, localUser: trusts },
+    { backend, logger: silentLogger, clock, random: systemRandom, localUser: trusts, createGateways },
   );
   const { port } = await server.start();
   const send = (method: string, path: string, body: string | undefined, headers: Record<string, string>) =>
