@@ -37,7 +37,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
   },
   gateways: {
-    sources: ['node/gateway/{gateway-*,demand,simple-request,peers/*}.ts', 'node/gateway/child/!(gateway-worker).ts'],
+    sources: [
+      'node/gateway/{gateway-*,demand,simple-request,peers/*}.ts',
+      'node/gateway/child/!(gateway-worker).ts',
+    ],
     tests: ['gateway/*'],
   },
   requests: {

@@ -2,7 +2,7 @@
  * Direct invocations during a storm (a simulation with random faults): simulated handler processes, callers at every
  * node, and checks of their invariants.
  */
-import { invokeByName } from '../../../node/invoke/invoke-by-name.ts';
+
 import type { Cancel, Clock } from '../../../node/lib/ports.ts';
 import type { Executor } from '../../../node/worker/exec/executor.ts';
 import { sumProcesses } from '../../../node/worker/functions/budget.ts';
@@ -15,6 +15,7 @@ import { NO_LIMITS, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { profileOf } from '../../builders/entities.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
 import { FakeResident } from '../../support/fake-resident.ts';
+import { invokeByName } from '../../support/invoke-by-name.ts';
 import { Violation } from '../checker.ts';
 import type { Prng } from '../prng.ts';
 import type { WholeNode } from './node.ts';

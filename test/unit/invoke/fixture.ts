@@ -4,7 +4,6 @@
  * the call, and one that starts with "mixed" for a quarter of it. Any other function only waits.
  */
 import { Invocations } from '../../../node/invoke/invocations.ts';
-import { invokeByName } from '../../../node/invoke/invoke-by-name.ts';
 import { pause } from '../../../node/lib/pause.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import { InstanceService } from '../../../node/master/instances/instance-service.ts';
@@ -20,6 +19,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { NO_LIMITS, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { dispatchOf } from '../../builders/entities.ts';
 import { FakeResident } from '../../support/fake-resident.ts';
+import { invokeByName } from '../../support/invoke-by-name.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
 import { NODE_A, NODE_B, notice, setUp } from '../master/runs/scheduling-fixture.ts';
 import { spec } from '../state/fixtures.ts';

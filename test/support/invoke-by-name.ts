@@ -1,13 +1,13 @@
+import { drawVersion } from '../../node/invoke/resolver.ts';
+import type { Invoker } from '../../node/invoke/types.ts';
+import type { Random } from '../../node/lib/ports.ts';
 import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
 import { type Answer, succeed } from '../../protocols/schema/outcome.ts';
 import type { Task } from '../../protocols/schema/task.ts';
-import type { Random } from '../lib/ports.ts';
-import { drawVersion } from './resolver.ts';
-import type { Invoker } from './types.ts';
 
 /**
- * Invokes a function for a caller inside the node, which needs no authorization. If the version is deleted while the
- * call is queued, the name is resolved again, so that a rollback fails no call.
+ * Invokes a function as the call path does, but without HTTP. If the version is deleted while the call is queued, the
+ * name is resolved again.
  */
 export async function invokeByName(
   invoker: Invoker,
