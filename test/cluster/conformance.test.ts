@@ -18,7 +18,8 @@ import { TRANSPORT } from './conformance/transport.ts';
 import { VERSIONS } from './conformance/versions.ts';
 
 const BEHAVIOURS: readonly Behaviour[] = [...RECORDS, ...TRANSPORT, ...VERSIONS, ...ACCESS, ...RETRIES];
-const PLACES: readonly Place[] = [{ path: 'daemon', hasTls: false }];
+const PATHS: readonly Place['path'][] = ['daemon', 'forwarded', 'borrowed'];
+const PLACES = PATHS.flatMap((path) => [false, true].map((hasTls): Place => ({ path, hasTls })));
 
 const reasonToSkip = ({ except }: Behaviour, entry: Entry, place: Place): string | false =>
   except?.(entry, place) ||

@@ -1,3 +1,4 @@
+/** Failures and the life cycle of gateways. conformance.test.ts checks how they serve calls. */
 import assert from 'node:assert/strict';
 import { copyFileSync, existsSync } from 'node:fs';
 import http from 'node:http';
@@ -14,7 +15,6 @@ import { gatewaysOf, isGateway } from '../support/gateways.ts';
 
 const HANDLER = `import os, time
 def handler(event, context):
-    if "log" in event: print("from", context.aws_request_id)
     if "exit" in event: os._exit(3)
     if "raise" in event: raise ValueError("no")
     time.sleep(event.get("sleep", 0))
@@ -85,27 +85,6 @@ describe('a node with a gateway', { timeout: 600_000 }, () => {
   });
   after(() => world.disposeAsync());
 
-  test("a call through a gateway is counted once, is logged, and gets the daemon's usual headers", async () => {
-    const { node } = world;
-    using client = clientOf(node);
-    const replies = await untilBorrowed(node, client, { log: 1 });
-    const own = await client.send('POST', '/functions/f/invoke?durable=false', '{}');
-    for (const { headers } of replies) {
-      assert.deepEqual(Object.keys(headers).sort(), Object.keys(own.headers).sort());
-      for (const name of ['fsched-cache', 'fsched-version', 'content-type', 'keep-alive'])
-        assert.equal(headers[name], own.headers[name]);
-    }
-    const counted =
-      'fsched_invocation_duration_seconds_count{tenant="default",function="f",outcome="success"}';
-    await eventually('all reports', async () => (await metric(node, counted)) > replies.length);
-    assert.equal(await metric(node, counted), replies.length + 1);
-    for (const { headers } of replies.slice(-BURST)) {
-      const id = headers['fsched-request-id'];
-      const { entries } = (await node.get(`/functions/f/logs?request_id=${id}`)).json;
-      assert.equal(entries.map((entry: { text: string }) => entry.text).join(''), `from ${id}\n`);
-    }
-  });
-
   test('with a gateway, an exception, a crash and a timeout each fail only their own call', async () => {
     const { node } = world;
     using client = clientOf(node);
@@ -138,35 +117,13 @@ describe('a node with a gateway', { timeout: 600_000 }, () => {
     assert.deepEqual(seen, ['200', '1', '200', '2', '200', '3', '200', '4', '200']);
   });
 
-  test('a gateway refuses the very next call after its token is revoked or its function is deleted', async () => {
+  test('a gateway refuses the very next call after its function is deleted', async () => {
     const { node, user } = world;
     await user.ok('deploy', 'f.py', '--name', 'g');
-    const { token, id } = (await node.post('/tokens', { kind: 'api', scope: 'submit' })).json;
-    using client = clientOf(node, token);
     using operator = clientOf(node);
-    await untilBorrowed(node, client);
-    assert.equal((await node.request(`/tokens/${id}`, { method: 'DELETE' })).status, 200);
-    assert.equal((await client.call({})).status, 401);
     await untilBorrowed(node, operator, {}, 'g');
     await user.ok('task', 'delete', 'g');
     assert.equal((await operator.call({}, 'g')).status, 404);
-  });
-
-  test('with a gateway, no call fails during a deploy, and later calls reach the new version', async () => {
-    const { node, user } = world;
-    using client = clientOf(node);
-    await untilBorrowed(node, client);
-    user.write({ 'f.py': `${HANDLER}# changed\n` });
-    let isDeployed = false;
-    const deployed = user.ok('deploy', 'f.py').finally(() => {
-      isDeployed = true;
-    });
-    while (!isDeployed) await client.burst();
-    await deployed;
-    assert.deepEqual(
-      new Set((await client.burst()).map(({ headers }) => headers['fsched-version'])),
-      new Set(['2']),
-    );
   });
 
   test('a killed gateway is replaced, and the gateway exits when its node stops', async () => {

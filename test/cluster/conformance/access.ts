@@ -176,22 +176,32 @@ export const ACCESS: readonly Behaviour[] = [
     async check(cell) {
       const byProgram = [...Map.groupBy(cell.entries, ({ program }) => program).values()];
       const [clients, refused] = [[] as Client[], [] as string[]];
-      for (let count = 0; count < SHARE.attempts; count++) {
-        const entries = byProgram[count % byProgram.length] ?? assert.fail();
-        const client = await cell.client(entries[Math.floor(count / byProgram.length) % entries.length]);
+      const send = async (entry: Entry | undefined): Promise<void> => {
+        const client = await cell.client(entry);
         clients.push(client);
         client.send({ variant: 'solo', tag: cell.heldTag() });
         void client.read().then(
           ({ status, body }) => status === 429 && body.includes('share') && refused.push(client.entry.name),
           () => {},
         );
+      };
+      for (let count = 0; count < SHARE.attempts; count++) {
+        const entries = byProgram[count % byProgram.length] ?? assert.fail();
+        await send(entries[Math.floor(count / byProgram.length) % entries.length]);
       }
       const admitted = await settled(
         () => SHARE.attempts - refused.length,
         (count) => count <= SHARE.most,
       );
       assert.ok(admitted >= SHARE.fewest && admitted <= SHARE.most, `${admitted} calls were admitted`);
-      assert.deepEqual(new Set(refused), new Set(cell.entries.map(({ name }) => name)));
+      // Some entries reach the share sooner than others, and may have had no refusal yet.
+      for (const entry of cell.entries) for (let count = 0; count < 20; count++) await send(entry);
+      const expected = new Set(cell.entries.map(({ name }) => name));
+      await settled(
+        () => new Set(refused),
+        ({ size }) => size === expected.size,
+      );
+      assert.deepEqual(new Set(refused), expected);
       await cell.each((client) => client.ok({ tag: cell.tag() }));
       for (const { connection } of clients) connection.destroy();
       cell.site.witness.releaseAll();

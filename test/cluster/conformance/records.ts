@@ -69,7 +69,6 @@ export const RECORDS: readonly Behaviour[] = [
   },
   {
     name: 'the request id of a failed call finds what the function printed',
-    except: ({ program }) => program === 'server' && "a server's output does not name its request",
     async check(cell) {
       await cell.each(async (client, index) => {
         if (index > 0) return;
