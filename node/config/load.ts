@@ -193,16 +193,12 @@ function unknownKeys({ path, entries }: ConfigFile): readonly ConfigError[] {
 
 /** Checks the constraints that involve several options. */
 function conflicts(config: NodeConfig): readonly ConfigError[] {
-  const { tlsCert, tlsKey, electionTimeoutMs, heartbeatMs, gateways, otlpEndpoint } = config;
+  const { tlsCert, tlsKey, electionTimeoutMs, heartbeatMs } = config;
   const found: ConfigError[] = [];
   if ((tlsCert === null) !== (tlsKey === null)) {
     const [given, missing] = tlsKey === null ? ['--tls-cert', '--tls-key'] : ['--tls-key', '--tls-cert'];
     const message = `${given} requires ${missing}: TLS needs both a certificate and its key`;
     found.push(new ConfigError('CONFLICT', ['tlsCert', 'tlsKey'], message));
-  }
-  if (gateways !== 'auto' && gateways > 0 && otlpEndpoint !== null) {
-    const message = 'gateways record no spans, so --otlp-endpoint requires --gateways auto or 0';
-    found.push(new ConfigError('CONFLICT', ['gateways', 'otlpEndpoint'], message));
   }
   if (electionTimeoutMs < 3 * heartbeatMs) {
     const advice = `use at least three heartbeat intervals (${3 * heartbeatMs} ms)`;
