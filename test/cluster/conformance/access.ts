@@ -5,14 +5,12 @@ import type { Behaviour, Cell } from './cell.ts';
 import type { CallOptions, Client } from './client.ts';
 import type { Head } from './connection.ts';
 import type { Entry, Token } from './entries.ts';
-import { PATIENCE_MS, settled, within } from './patience.ts';
+import { PATIENCE_MS, within } from './patience.ts';
 
 /** A stream must end "within a few seconds". The rest of this time is for a loaded machine. */
 const STREAM_END_MS = Math.min(PATIENCE_MS, 30_000);
 /** With `--rate-limit 1`, a token may make this many calls in a window of 5 s. A slow clock stretches that. */
 const RATE = { calls: 500, clockSpeed: 0.025, windowMs: 200_000 };
-/** Of a listener's 2,048 connections, one function may hold 1,024, and three may hold 1,152 together. */
-const SHARE = { attempts: 1400, fewest: 900, most: 1200 };
 
 const unauthorized = ({ credentials }: Entry): number => (credentials === 'signature' ? 403 : 401);
 const hasNoToken = ({ credentials }: Entry): string | false =>
@@ -165,50 +163,6 @@ export const ACCESS: readonly Behaviour[] = [
       }
       // A gateway reserves 1 % of the limit at a time, and its own clock may end a reservation early.
       assert.ok(admitted >= 0.9 * RATE.calls, `only ${admitted} calls were admitted`);
-    },
-  },
-  {
-    name: "waiting calls get only a share of a listener's connections, and return it",
-    except: (_entry, { path, hasTls }) =>
-      (path === 'borrowed' && 'calls wait in the daemon') ||
-      (hasTls && 'thousands of handshakes take too long'),
-    groupBy: ({ listener }) => listener,
-    async check(cell) {
-      const byProgram = [...Map.groupBy(cell.entries, ({ program }) => program).values()];
-      const [clients, refused] = [[] as Client[], [] as string[]];
-      const send = async (entry: Entry | undefined): Promise<void> => {
-        const client = await cell.client(entry);
-        clients.push(client);
-        client.send({ variant: 'solo', tag: cell.heldTag() });
-        void client.read().then(
-          ({ status, body }) => status === 429 && body.includes('share') && refused.push(client.entry.name),
-          () => {},
-        );
-      };
-      for (let count = 0; count < SHARE.attempts; count++) {
-        const entries = byProgram[count % byProgram.length] ?? assert.fail();
-        await send(entries[Math.floor(count / byProgram.length) % entries.length]);
-      }
-      const admitted = await settled(
-        () => SHARE.attempts - refused.length,
-        (count) => count <= SHARE.most,
-      );
-      assert.ok(admitted >= SHARE.fewest && admitted <= SHARE.most, `${admitted} calls were admitted`);
-      // Some entries reach the share sooner than others, and may have had no refusal yet.
-      for (const entry of cell.entries) for (let count = 0; count < 20; count++) await send(entry);
-      const expected = new Set(cell.entries.map(({ name }) => name));
-      await settled(
-        () => new Set(refused),
-        ({ size }) => size === expected.size,
-      );
-      assert.deepEqual(new Set(refused), expected);
-      await cell.each((client) => client.ok({ tag: cell.tag() }));
-      for (const { connection } of clients) connection.destroy();
-      cell.site.witness.releaseAll();
-      for (const entry of cell.entries) {
-        const call = async () => (await cell.client(entry)).call({ variant: 'solo' });
-        assert.ok((await settled(call, ({ status }) => status !== 429)).report);
-      }
     },
   },
 ];

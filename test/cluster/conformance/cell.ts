@@ -2,9 +2,9 @@
  * One cell of the table: a behaviour, checked for some entries in one place. The cell proves with the gateway's counters
  * that its calls were served in that place.
  *
- * A gateway borrows a process only for a busy function, and forwards a call that would have to wait. A cell therefore
- * sends untagged calls just before its own, and repeats its check until one of its own calls was borrowed. Every
- * repetition must pass.
+ * A gateway forwards a call if no process is loaded, or if the daemon has just taken one back. A cell therefore sends
+ * untagged calls just before its own, and repeats its check until one of its own calls was borrowed. Every repetition
+ * must pass.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -24,8 +24,8 @@ export interface Behaviour {
 }
 
 const CLIENTS_PER_ENTRY = 4;
-/** More simultaneous calls than a gateway needs to find a function busy. */
-const BURST = 24;
+/** Enough simultaneous calls that a gateway borrows a slot for each client. */
+const BURST = CLIENTS_PER_ENTRY;
 const CALLS = 'fsched_gateway_calls_total';
 
 export class Cell {

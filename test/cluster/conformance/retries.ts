@@ -44,16 +44,24 @@ async function assertRetriesDoNotRun(cell: Cell, attempts: readonly Attempt[]): 
   }
 }
 
-/** Waits until a gateway takes new connections. */
+/** Waits until a gateway takes new connections, and has reported the calls that showed this. */
 export async function untilGatewayServes(cell: Cell): Promise<void> {
   const served = async (): Promise<number> => (await cell.site.metrics())('fsched_gateway_calls_total');
+  const reported = async (): Promise<number> => {
+    const metrics = await cell.site.metrics();
+    const requests = metrics('fsched_http_request_duration_seconds_count', { route: cell.entry.route });
+    return requests + metrics('fsched_invocation_duration_seconds_count');
+  };
   const before = await served();
+  let expected = await reported();
   const probe = async (): Promise<boolean> => {
+    expected += 2;
     const client = await cell.client();
     await client.ok({}).finally(() => client.connection.destroy());
     return (await served()) > before;
   };
   assert.ok(await settled(probe, Boolean), 'no gateway serves calls');
+  await settled(reported, (count) => count >= expected);
 }
 
 export const RETRIES: readonly Behaviour[] = [

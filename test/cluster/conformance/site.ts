@@ -51,7 +51,8 @@ export class Site implements AsyncDisposable {
       this.collector = this.#stack.use(await TraceCollector.start());
       flags.push('--tls-cert', certFile, '--tls-key', keyFile, '--otlp-endpoint', this.collector.url);
     }
-    const preload = `NODE_OPTIONS=--import=${import.meta.resolve('./clocks.mjs')}`;
+    const modules = ['./clocks.mjs', ...(this.place.path === 'borrowed' ? ['./eager.mjs'] : [])];
+    const preload = `NODE_OPTIONS=${modules.map((each) => `--import=${import.meta.resolve(each)}`).join(' ')}`;
     this.node = await cluster.add(flags, undefined, ['env', preload, `CLOCKS_FILE=${this.#files}.clock`]);
     await this.#deploy(await this.#stack.use(this.witness).listen());
     return this;

@@ -183,6 +183,37 @@ for (const place of ['daemon', 'gateway'] as const) {
     await until(() => other.socket.closed);
   });
 
+  test(`in the ${place}, waiting calls get only a share of their own listener's connections, and return it`, async () => {
+    const gate = Promise.withResolvers<void>();
+    let waiting = 0;
+    const held: Invoker['invoke'] = async (task, call) => {
+      waiting += 1;
+      await gate.promise;
+      return echo(task, call);
+    };
+    await using node = await startNode(place, held, { maxConnections: 16 });
+    const principal = { scope: 'submit', tokenId: 'id', who: '', trusted: false, tenant: null } as const;
+    node.backend.accessKey = async () => succeed({ principal, secret: SECRET });
+    const signed = (path: string) => async () =>
+      (await node.call('POST', path, '1', signedHeaders(path, '1'))).status;
+    const url = async () =>
+      Number((await sendRaw(node.urlPort, request('GET /', ['Host: open.fn.test', CLOSE]))).slice(9, 12));
+    const direct = async () => (await node.call('POST', '/functions/open/invoke', {})).status;
+    const lambda = signed('/2015-03-31/functions/open/invocations');
+    const entries = [
+      url,
+      direct,
+      lambda,
+      signed('/2021-11-15/functions/open/response-streaming-invocations'),
+    ];
+    const statuses = () => Promise.all(entries.map((call) => call()));
+    const first = [url, url, direct, lambda].flatMap((call) => Array.from({ length: 4 }, call));
+    await until(() => waiting === 16);
+    assert.deepEqual(await statuses(), [429, 429, 429, 429]);
+    gate.resolve();
+    assert.deepEqual(new Set([...(await Promise.all(first)), ...(await statuses())]), new Set([200]));
+  });
+
   test(`in the ${place}, a slow reader holds a stream back, and a disconnect cancels it`, async () => {
     const seen = { writes: 0, isBlocked: false, isCancelled: false };
     await using node = await startNode(place, async (_task, { stream = assert.fail() }) => {
