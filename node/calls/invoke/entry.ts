@@ -66,11 +66,11 @@ export class InvokeEntry implements Entry {
     checkEncoding(head);
     checkJsonType(head.headers);
     const event = eventOf(await this.#exchange.readBody());
-    refuseUnknownKeys(InvokeQuery, query);
-    validated(InvokeParams, { name }, 'path');
-    this.#input = { event, wantsLogTail: validated(InvokeQuery, query, 'query').logs === true };
+    this.#input = { event, wantsLogTail: Object.keys(query).length > 0 && wantsLogs(query) };
     const tenant = tenantAccessOf({ headers: head.headers, principal }).own;
-    return unwrap(await this.#control.lookUp('function', name, tenant));
+    const found = await this.#control.lookUp('function', name, tenant);
+    if (!found.ok) validated(InvokeParams, { name }, 'path');
+    return unwrap(found);
   }
 
   prepare(): CallInput {
@@ -101,6 +101,12 @@ export class InvokeEntry implements Entry {
     const body = Buffer.from(JSON.stringify(error));
     sendBody(this.#exchange, error.statusCode, { ...headers, ...error.headers }, body);
   }
+}
+
+/** @throws ApiError if the query is invalid */
+function wantsLogs(query: Query): boolean {
+  refuseUnknownKeys(InvokeQuery, query);
+  return validated(InvokeQuery, query, 'query').logs === true;
 }
 
 /** The body stays in bytes unless it must be converted from another encoding. @throws ApiError */

@@ -7,6 +7,7 @@ import type { Exchange } from '../../calls/exchange.ts';
 import type { OpenEntry } from '../../calls/serve.ts';
 import type { Clock } from '../../lib/ports.ts';
 import { clientOf } from '../../rest/client.ts';
+import { ApiError, respondAndClose } from '../../rest/errors.ts';
 import type { ListenerName } from '../../rest/handoff.ts';
 import type { GatewaySettings, Notice } from '../messages.ts';
 import { MAX_HEAD_BYTES, RequestReader } from '../simple-request.ts';
@@ -30,17 +31,18 @@ interface ConnectionDependencies {
 }
 
 /**
- * A `waiting` connection becomes `idle` when the gateway reports it as idle to the daemon. A `relaying` connection is
- * served by the daemon through a tunnel.
+ * A `new` connection has sent nothing yet, as in a client's pool. A `waiting` connection becomes `idle` when the
+ * gateway reports it as idle to the daemon. A `relaying` connection is served by the daemon through a tunnel.
  */
-type State = 'arriving' | 'serving' | 'waiting' | 'idle' | 'relaying' | 'gone';
+type State = 'new' | 'arriving' | 'serving' | 'waiting' | 'idle' | 'relaying' | 'gone';
+const AT_REST: ReadonlySet<State> = new Set(['new', 'waiting', 'idle']);
 
 export class ClientConnection implements ExchangeOwner {
   readonly #options: ConnectionOptions;
   readonly #socket: Socket;
   readonly #deps: ConnectionDependencies;
   readonly #reader: RequestReader;
-  #state: State = 'arriving';
+  #state: State = 'new';
   #sinceMs: number;
   #unserved = EMPTY;
   #exchange: SocketExchange | null = null;
@@ -71,7 +73,7 @@ export class ClientConnection implements ExchangeOwner {
    */
   stop(): void {
     this.disableKeepAlive();
-    if (this.#state === 'waiting' || this.#state === 'idle') this.#socket.destroy();
+    if (AT_REST.has(this.#state)) this.#socket.destroy();
   }
 
   /**
@@ -84,11 +86,15 @@ export class ClientConnection implements ExchangeOwner {
   }
 
   checkTimeouts(): void {
-    const { keepAliveMs, keepAliveGraceMs } = this.#options.options;
+    const { headersTimeoutMs, keepAliveMs, keepAliveGraceMs } = this.#options.options;
     const elapsedMs = this.#deps.clock.monotonicMs() - this.#sinceMs;
     const state = this.#state;
     if (state === 'arriving' && elapsedMs >= ARRIVAL_MS) this.#returnToDaemon();
-    else if (state === 'idle' && elapsedMs >= keepAliveMs + keepAliveGraceMs) this.#socket.destroy();
+    else if (state === 'new' && elapsedMs >= headersTimeoutMs) {
+      this.#socket.off('data', this.#onData);
+      this.#enter('waiting');
+      respondAndClose(this.#socket, new ApiError('REQUEST_TIMEOUT', 'the request took too long to arrive'));
+    } else if (state === 'idle' && elapsedMs >= keepAliveMs + keepAliveGraceMs) this.#socket.destroy();
     else if (state === 'waiting' && elapsedMs >= IDLE_MS) {
       this.#state = 'idle';
       this.#deps.send({ type: 'idle', connection: this.#options.id, isIdle: true });
@@ -123,7 +129,7 @@ export class ClientConnection implements ExchangeOwner {
     this.#unserved = this.#unserved.length === 0 ? bytes : Buffer.concat([this.#unserved, bytes]);
     if (this.#state === 'idle')
       this.#deps.send({ type: 'idle', connection: this.#options.id, isIdle: false });
-    if (this.#state === 'idle' || this.#state === 'waiting') this.#enter('arriving');
+    if (AT_REST.has(this.#state)) this.#enter('arriving');
     // Read the request later, so that a token revocation received in the same event loop turn takes effect first.
     if (this.#state === 'arriving') this.#deps.clock.soon(this.#readRequest);
     // A client could otherwise fill the gateway's memory with pipelined requests.

@@ -3,7 +3,6 @@ import { STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import type { Header } from '../../../protocols/schema/call-stream.ts';
-import { chunksOf } from '../../../protocols/stream/flow.ts';
 import type { Exchange, HttpHead } from '../../calls/exchange.ts';
 import type { Client } from '../../rest/client.ts';
 import { isWebSocketHandshake, WEBSOCKET_KEEP_ALIVE_MS } from '../../rest/upgrades.ts';
@@ -54,9 +53,15 @@ export class SocketExchange implements Exchange {
   }
 
   openInput(): Readable {
-    if (!isWebSocketHandshake(this.head)) return Readable.from(chunksOf(this.#body));
-    this.#owner.releaseSocket();
-    return this.#socket;
+    if (isWebSocketHandshake(this.head)) {
+      this.#owner.releaseSocket();
+      return this.#socket;
+    }
+    // `Readable.from` would take several promises per chunk.
+    const input = new Readable();
+    input.push(this.#body);
+    input.push(null);
+    return input;
   }
 
   send(status: number, headers: readonly Header[], body: Uint8Array): void {

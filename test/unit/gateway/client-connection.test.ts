@@ -108,3 +108,12 @@ test('a gateway refuses to send a header that would split the response', async (
   assert.throws(() => exchanges[0]?.begin(200, [['a', 'b\r\nc: d']]), TypeError);
   assert.equal(exchanges[0]?.status, null);
 });
+
+test('a connection that is opened in advance stays in the gateway, until the time limit for headers', async () => {
+  const [used, silent] = [open(), open()];
+  for (const each of [used, silent]) await each.pass(options.headersTimeoutMs - 1);
+  await used.receive(GET);
+  assert.deepEqual([used.exchanges.length, used.notices, silent.written], [1, [], []]);
+  await silent.pass(1);
+  assert.deepEqual([silent.written[0]?.slice(0, 12), silent.socket.destroyed], ['HTTP/1.1 408', true]);
+});
