@@ -5,6 +5,7 @@ import type { Authorizer } from '../../../protocols/schema/authorizer.ts';
 import { check } from '../../../protocols/schema/check.ts';
 import { listOf, nullable } from '../../../protocols/schema/fields.ts';
 import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import { parseExactly, textOf } from './exact-json.ts';
 import type { Fields } from './grant.ts';
 import { policyProblem, Statement } from './policy.ts';
 import { authorizerFailed, invalidToken } from './refusals.ts';
@@ -44,18 +45,17 @@ export function decisionOf(
   if (result.value.length > MAX_RESULT_BYTES) throw invalid(`it is larger than ${MAX_RESULT_BYTES} bytes`);
   const json = readJson(result.value);
   if (!json.ok) throw invalid('it is not JSON');
-  const { value } = json.value;
+  const { value, text } = json.value;
   if (Object(value).errorMessage === UNAUTHORIZED) throw refusal();
   const read = <S extends Type.TSchema>(schema: S, part: unknown) => {
     const checked = check(schema, part);
     if (checked.ok) return checked.value;
     throw invalid(checked.error);
   };
-  if (simpleResponses) {
-    const { isAuthorized, context = null } = read(SimpleResponse, value);
-    return { verdict: isAuthorized, principalId: undefined, context };
-  }
-  const { principalId, policyDocument, context = null } = read(PolicyResponse, value);
+  const { principalId, context = null } = Object(parseExactly(text));
+  if (simpleResponses)
+    return { verdict: read(SimpleResponse, value).isAuthorized, principalId: undefined, context };
+  const { policyDocument } = read(PolicyResponse, value);
   // Typed languages write an absent field as null.
   const statements = [policyDocument.Statement]
     .flat()
@@ -63,5 +63,5 @@ export function decisionOf(
   const verdict = read(Statements, statements);
   const problem = policyProblem(verdict);
   if (problem !== null) throw invalid(problem);
-  return { verdict, principalId: principalId?.toString(), context };
+  return { verdict, principalId: principalId == null ? undefined : textOf(principalId), context };
 }

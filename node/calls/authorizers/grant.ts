@@ -1,5 +1,6 @@
 /** What an authorizer knows about a caller that it admitted, and the forms in which functions receive it. Pure. */
 import type { PayloadFormat } from '../../../protocols/schema/function-url.ts';
+import { textOf } from './exact-json.ts';
 
 /** Web servers get the grant in this header. */
 export const GRANT_HEADER = 'X-Fsched-Authorizer';
@@ -52,8 +53,6 @@ const asTexts = (fields: Fields, format: (value: unknown, name: string) => strin
   Object.fromEntries(
     Object.entries(fields).flatMap(([name, value]) => (value === null ? [] : [[name, format(value, name)]])),
   );
-
-const textOf = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value));
 
 const httpApiClaim = (value: unknown): string =>
   Array.isArray(value) ? `[${value.map(textOf).join(' ')}]` : textOf(value);

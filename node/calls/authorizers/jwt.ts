@@ -5,7 +5,8 @@ import { type Authorizer, RSA_ALGORITHMS } from '../../../protocols/schema/autho
 import { linearPattern } from '../../../protocols/schema/linear-pattern.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import { ApiError, unwrap } from '../../rest/errors.ts';
-import type { Grant } from './grant.ts';
+import { parseExactly } from './exact-json.ts';
+import type { Fields, Grant } from './grant.ts';
 import { invalidToken, lacksScope } from './refusals.ts';
 import type { SigningKey } from './signing-keys.ts';
 
@@ -64,7 +65,8 @@ export class JwtVerifier {
         PROBLEMS[code] ?? (claim ? `its claim "${claim}" is invalid` : 'it is not a valid JWT'),
       );
     });
-    return grantOf(payload, check);
+    const json = new TextDecoder().decode(jose.base64url.decode(token.split('.')[1] ?? ''));
+    return { ...admissionOf(payload, check), claims: parseExactly(json) as Fields };
   }
 }
 
@@ -76,7 +78,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 };
 
 /** Checks the claims of a JWT whose signature and issuer are verified. */
-function grantOf(claims: JWTPayload, { authorizer, scopes, nowMs }: JwtCheck): Grant {
+function admissionOf(claims: JWTPayload, { authorizer, scopes, nowMs }: JwtCheck) {
   const { exp = 0, iat = 0 } = claims;
   if (exp * 1000 <= nowMs) throw invalidToken(EXPIRED);
   if ((iat - CLOCK_SKEW_SECONDS) * 1000 > nowMs) throw invalidToken('it was issued in the future');
@@ -89,9 +91,9 @@ function grantOf(claims: JWTPayload, { authorizer, scopes, nowMs }: JwtCheck): G
   const type = authorizer.type === 'cognito' ? 'cognito' : 'jwt';
   const use = scopes ? 'access' : 'id';
   if (type === 'cognito' && claims.token_use !== use) throw invalidToken(`this route needs an ${use} token`);
-  if (scopes === undefined) return { type, claims, scopes: null };
+  if (scopes === undefined) return { type, scopes: null } as const;
   const held = textsIn(claims.scope ?? claims.scp).flatMap((each) => each.split(' '));
-  if (scopes.some((scope) => held.includes(scope))) return { type, claims, scopes: held };
+  if (scopes.some((scope) => held.includes(scope))) return { type, scopes: held } as const;
   throw lacksScope(type === 'cognito' ? 'UNAUTHORIZED' : 'FORBIDDEN', scopes);
 }
 

@@ -51,7 +51,7 @@ async function start(settings: Partial<Authorizer>, options: Partial<RestOptions
       return state.decide(event.methodArn);
     }
     state.served++;
-    return returned({ statusCode: 200, body: JSON.stringify(event) });
+    return returned({ statusCode: 200, body: String(call.event) });
   };
   const [backend, clock] = [new FakeBackend(), new FakeClock()];
   Object.assign(backend.invoker, { resolve, invoke });
@@ -229,4 +229,14 @@ test("refusals and calls of the function count against the client's address, but
   for (const authorization of 'abcd') statuses.push(await rest.statusOf('/1/a', { authorization }));
   assert.deepEqual([statuses, rest.events.length], [[200, 401, 403, 403, 403, 429], 4]);
   assert.equal(await rest.statusOf('/1/a'), 200);
+});
+
+test('a large integer in the principal or the context keeps its digits', async () => {
+  await using rest = await start({});
+  const id = '1234567890123456789';
+  const json = `{"principalId":${id},"context":{"id":-${id}},"policyDocument":${JSON.stringify({ Statement: ALLOW })}}`;
+  rest.state.decide = () => succeed({ type: 'value', value: Buffer.from(json), durationMs: 1 });
+  const { authorizer } = (await rest.ask('/1/a')).json().requestContext;
+  assert.deepEqual([authorizer.principalId, authorizer.id], [id, `-${id}`]);
+  assert.ok(String((await rest.ask('/2/a')).bytes).includes(`"lambda":{"id":-${id}}`));
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { test } from 'node:test';
-import { SignJWT, UnsecuredJWT } from 'jose';
+import { CompactSign, SignJWT, UnsecuredJWT } from 'jose';
 import { authorizerContextOf, grantHeaderOf, isGrantHeader } from '../../../node/calls/authorizers/grant.ts';
 import { JwtVerifier } from '../../../node/calls/authorizers/jwt.ts';
 import type { ApiError } from '../../../node/rest/errors.ts';
@@ -124,4 +124,14 @@ test("handlers get claims as API Gateway's texts, and servers with their types",
   assert.deepEqual(JSON.parse(grantHeaderOf(grant)), { claims: { ...CLAIMS, ...own } });
   const names = ['x-fsched-authorizer', 'X_Fsched-Authorizer', 'x.fsched.authorizer', 'x-fsched-authorizers'];
   assert.deepEqual(names.map(isGrantHeader), [true, true, true, false]);
+});
+
+test('a large integer in a claim keeps its digits', async () => {
+  const json = JSON.stringify({ ...CLAIMS, uid: 0, orgs: [0] }).replace(/\b0\b/g, '9007199254740993');
+  const signer = new CompactSign(Buffer.from(json)).setProtectedHeader({ alg: 'RS256', kid: 'rsa' });
+  const grant = await verify(signer.sign(RSA.privateKey));
+  assert.partialDeepStrictEqual(authorizerContextOf(grant, '1.0'), {
+    claims: { uid: '9007199254740993', orgs: '[9007199254740993]' },
+  });
+  assert.equal(grantHeaderOf(grant), `{"claims":${json}}`);
 });

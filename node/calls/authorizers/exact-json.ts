@@ -1,0 +1,12 @@
+/** Keeps all digits of large integers, because rounding a 64-bit user id would name another user. Pure. */
+const { rawJSON } = JSON as JSON & { rawJSON(text: string): unknown };
+
+/** Parses valid JSON. An integer that a number cannot hold becomes a value that `JSON.stringify` writes unchanged. */
+export function parseExactly(text: string): unknown {
+  if (!/\d{16}/.test(text)) return JSON.parse(text);
+  return JSON.parse(text, (_key, value, { source = '' }: { readonly source?: string } = {}) =>
+    /^-?\d+$/.test(source) && !Number.isSafeInteger(value) ? rawJSON(source) : value,
+  );
+}
+
+export const textOf = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value));
