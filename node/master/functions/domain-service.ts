@@ -115,9 +115,7 @@ export class DomainService {
     if (target.type === 'routes') return unknownName('route set', { tenant, name: target.name });
     const reference = formatTarget(target);
     if (stateStore.routeSets.named({ tenant, name: reference }))
-      return conflict(
-        `${reference} is no function with a URL; for the routes of that name, use routes:${reference}`,
-      );
+      return conflict(`${reference} is a route set, not a function with a URL; use routes:${reference}`);
     const task = resolveFunction(stateStore, { tenant, name: reference });
     if (!task.ok) return task;
     const remedy = target.alias === null ? 'deploy it' : 'set the alias';
