@@ -77,7 +77,9 @@ export class Authorizers {
       throw authorizerFailed('was deleted or is not a handler; deploy it, or change the routes');
     const task = drawVersion(unwrap(found), ports.random);
     // A change of the routes or a new version of the function makes earlier results unreachable.
-    const key = hash('sha256', JSON.stringify([urlId, match.set.updatedAtMs, authorizer, task.id, identity]));
+    // The method ARN lacks the custom domain, so a policy could not limit itself to the one that the function saw.
+    const site = [urlId, request.domain?.name];
+    const key = hash('sha256', JSON.stringify([site, match.set.updatedAtMs, authorizer, task.id, identity]));
     const cached = this.#decisions.get(key);
     if (cached !== undefined && clock.monotonicMs() < cached.expiresAtMs) return { ...cached, latencyMs: 0 };
     await ports.countAnonymous();
