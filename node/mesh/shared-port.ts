@@ -21,7 +21,9 @@ export function divertCallLinks(server: Server, onCallLink: OnCallLink): void {
     const passOn = (): void => {
       clearTimeout(timer);
       socket.off('data', onData);
-      if (!socket.destroyed) for (const listener of listeners) listener.call(server, socket);
+      // libp2p throws at a connection that it gets after it has stopped listening.
+      if (socket.destroyed || !server.listening) return void socket.destroy();
+      for (const listener of listeners) listener.call(server, socket);
       socket.resume();
     };
     const onData = (bytes: Buffer): void => {
