@@ -83,6 +83,9 @@ export class Invocations implements DirectInvocations {
   #leaseEndsAtMs = Number.NEGATIVE_INFINITY;
   /** What the log entries since the last update have changed. Null if no update is due. */
   #changed: Changes | null = null;
+  #isDraining = false;
+  /** The number of open `beginSending` calls. */
+  #senders = 0;
 
   constructor(dependencies: InvocationsDependencies) {
     const { stateStore, mesh, leader } = dependencies;
@@ -161,6 +164,7 @@ export class Invocations implements DirectInvocations {
   /** Resolves when the calls in progress have finished, and routers no longer send calls to this node. */
   async drain(signal: AbortSignal): Promise<void> {
     const { stateStore, mesh, clock, leader } = this.#deps;
+    this.#isDraining = true;
     this.#host.leave();
     const untilMs = clock.monotonicMs() + NEWS_WAIT_MS;
     const isListed = (): boolean =>
@@ -168,7 +172,7 @@ export class Invocations implements DirectInvocations {
     while (!signal.aborted && (this.#host.isBusy || isListed())) await pause(clock, POLL_MS, signal);
     // Clients may keep this node busy forever, so wait only for the calls that are already in progress.
     const earlier = this.#router.inProgress();
-    while (!signal.aborted && earlier()) await pause(clock, POLL_MS, signal);
+    while (!signal.aborted && (earlier() || this.#senders > 0)) await pause(clock, POLL_MS, signal);
   }
 
   async stop(): Promise<void> {
@@ -232,9 +236,10 @@ export class Invocations implements DirectInvocations {
 
   /**
    * Returns a function's instance records if a gateway may send its calls to their nodes. That is so while this node
-   * has none, since only this node's router can weigh them against its own.
+   * has none, since only this node's router can weigh them against its own, and until this node drains.
    */
   remotePlacement(task: Task): { readonly records: readonly Instance[]; readonly policy: Policy } | null {
+    if (this.#isDraining) return null;
     const { stateStore, mesh } = this.#deps;
     const [records, policy] = [stateStore.instances.ofTask(task.id), policyOf(stateStore, task)];
     const nodes = new Set(records.map(({ assignment }) => assignment.node));
@@ -242,6 +247,12 @@ export class Invocations implements DirectInvocations {
     return isAllowed && nodes.size > 0 && nodes.size <= MAX_LINKED_NODES && !nodes.has(mesh.id)
       ? { records, policy }
       : null;
+  }
+
+  /** Makes `drain` wait until the returned function is called, because a gateway may have calls on other nodes. */
+  beginSending(): Cancel {
+    this.#senders += 1;
+    return () => void this.#senders--;
   }
 
   /** Records the calls that a gateway sent to other nodes. */

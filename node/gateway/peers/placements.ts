@@ -39,18 +39,27 @@ export interface Placement {
 }
 
 export interface PlacementDependencies {
-  readonly invocations: Pick<Invocations, 'resolveId' | 'remotePlacement' | 'recordSent'>;
+  readonly invocations: Pick<Invocations, 'resolveId' | 'remotePlacement' | 'beginSending' | 'recordSent'>;
   readonly shares: Pick<ConnectionShares, 'take'>;
   readonly onCalls: (count: number) => void;
+}
+
+interface OpenPlacement {
+  readonly task: Parameters<typeof holderOf>[0];
+  readonly shares: Cancel[];
+  /** Set while the gateway has calls on other nodes, or may send some. */
+  endSending?: Cancel | undefined;
+}
+
+function endSending(open: OpenPlacement): void {
+  open.endSending?.();
+  open.endSending = undefined;
 }
 
 export class Placements {
   readonly #deps: PlacementDependencies;
   /** By task id. Each call that the gateway may send counts against the function's share of the connections. */
-  readonly #open = new Map<
-    string,
-    { readonly task: Parameters<typeof holderOf>[0]; readonly shares: Cancel[] }
-  >();
+  readonly #open = new Map<string, OpenPlacement>();
 
   constructor(dependencies: PlacementDependencies) {
     this.#deps = dependencies;
@@ -60,7 +69,8 @@ export class Placements {
   review({ taskId, tenant, groups, wayMs, demandMs, calls, wanted }: PeerReport): Placement | null {
     const { invocations, shares, onCalls } = this.#deps;
     const found = invocations.resolveId(taskId, tenant);
-    const open = this.#open.get(taskId) ?? (found.ok ? { task: found.value, shares: [] } : undefined);
+    const open: OpenPlacement | undefined =
+      this.#open.get(taskId) ?? (found.ok ? { task: found.value, shares: [] } : undefined);
     if (open === undefined) return null;
     const { task } = open;
     const finished = groups.map(({ count, latencyMs, ...result }) => ({
@@ -79,13 +89,18 @@ export class Placements {
       if (release === null) break;
       open.shares.push(release);
     }
+    if (needed > 0) open.endSending ??= invocations.beginSending();
+    else endSending(open);
     if (calls + wanted === 0) this.#open.delete(taskId);
     else this.#open.set(taskId, open);
     return placement && { ...placement, maxCalls: open.shares.length };
   }
 
   close(): void {
-    for (const { shares } of this.#open.values()) for (const release of shares) release();
+    for (const open of this.#open.values()) {
+      for (const release of open.shares) release();
+      endSending(open);
+    }
     this.#open.clear();
   }
 }
