@@ -62,6 +62,14 @@ test('a connection returns to the daemon with its unserved bytes at an unusual r
   assert.deepEqual(slow.notices, [{ type: 'returned', connection: 'c', bytes: Buffer.from('GET /') }]);
 });
 
+test('a connection returns to the daemon also with the bytes that came while it was paused', async () => {
+  const { notices, receive, respond } = open();
+  const parts = [`GET /${'a'.repeat(MAX_HEAD_BYTES)}`, ' HTTP/1.1\r\n', 'Host: n\r\n\r\n'];
+  for (const part of [GET, ...parts]) await receive(part);
+  await respond();
+  assert.deepEqual(notices, [{ type: 'returned', connection: 'c', bytes: Buffer.from(parts.join('')) }]);
+});
+
 test('a connection is reported as idle between requests, and closes after the keep-alive time and its margin', async () => {
   const { socket, notices, pass, receive, respond } = open();
   await receive(GET);

@@ -65,7 +65,7 @@ async function linked() {
     warnings: 0,
     meshBytes: '',
     hang: false,
-    hung: 0,
+    hung: [] as (() => void)[],
   };
   const sockets = new Set<Socket>();
   const host = new PeerHost({
@@ -74,7 +74,7 @@ async function linked() {
     channel: { ask: (async () => ({ name: 'f', load: LOAD })) as never, serve: async () => served(7) },
     borrower: {
       async invoke(_task, { stream }) {
-        if (world.hang) await new Promise(() => void world.hung++);
+        if (world.hang) await new Promise<void>((resolve) => world.hung.push(resolve));
         stream?.begin({ status: 200, headers: [] });
         return world.isLent ? (served() as never) : null;
       },
@@ -126,6 +126,20 @@ test('a link carries calls with and without a stream, and shares its port with t
   assert.equal(world.world.meshBytes, '\x13/multistream');
 });
 
+test('a connection that is still silent when the mesh stops listening is closed, and not given to libp2p', async () => {
+  let given = 0;
+  const server = createServer((socket) => {
+    given += 1;
+    socket.destroy();
+  });
+  divertCallLinks(server, () => assert.fail());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const client = connect((server.address() as AddressInfo).port, '127.0.0.1').resume();
+  await once(server, 'connection');
+  await Promise.all([once(server.close(), 'close'), once(client, 'close')]);
+  assert.equal(given, 0);
+});
+
 test('a link is not opened without the key, and is asked for again only after a delay', async () => {
   using pair = await linked();
   const { world, links, clock } = pair;
@@ -154,12 +168,14 @@ test('a link closes when it is unused or its host drains, and its calls fail onl
   await until(() => sockets.size === 0);
   await pair.open();
   world.hang = true;
-  const running = links.call('n', 'f', CALL);
-  await until(() => world.hung === 1);
+  const [finishing, running] = [links.call('n', 'f', CALL), links.call('n', 'f', CALL)];
+  await until(() => world.hung.length === 2);
   host.isDraining = true;
   assert.deepEqual(await links.call('n', 'f', CALL), notStarted(LINK_CLOSING));
   links.sweep();
   assert.match(JSON.stringify(await links.call('n', 'f', CALL)), /link to its node is closed/);
+  world.hung[0]?.();
+  assert.equal((await finishing).type, 'value');
   links.drop('n');
   assert.deepEqual(await running, NODE_LOST);
 });
@@ -167,7 +183,15 @@ test('a link closes when it is unused or its host drains, and its calls fail onl
 /** A gateway's router, and its daemon, for a function with one process on each of `nodes`. */
 function routed(nodes = ['a', 'b']) {
   const clock = new FakeClock();
-  const world = { isPlaced: true, unlinked: '', shares: 0, freeShares: 1000, wayMs: 0, demandMs: 0 };
+  const world = {
+    isPlaced: true,
+    unlinked: '',
+    shares: 0,
+    freeShares: 1000,
+    senders: 0,
+    wayMs: 0,
+    demandMs: 0,
+  };
   const [sent, recorded]: [{ node: string; finish(result: CallResult): void }[], FinishedCall[]] = [[], []];
   const records = nodes.map((node) => ({
     assignment: assignment({ node, ways: 3 }),
@@ -183,6 +207,10 @@ function routed(nodes = ['a', 'b']) {
     invocations: {
       resolveId: () => succeed(TASK),
       remotePlacement: () => (world.isPlaced ? ({ records, policy } as never) : null),
+      beginSending() {
+        world.senders += 1;
+        return () => void world.senders--;
+      },
       recordSent(_task, calls, { wayMs, demandMs }) {
         recorded.push(...calls);
         Object.assign(world, { wayMs: world.wayMs + wayMs, demandMs: world.demandMs + demandMs });
@@ -207,7 +235,7 @@ function routed(nodes = ['a', 'b']) {
     for (let call = 0; call < calls; call++) assert.equal(invoke(), null);
     return report();
   };
-  return { clock, world, sent, recorded, placements, invoke, report, warm };
+  return { clock, world, sent, recorded, placements, router, invoke, report, warm };
 }
 
 test('a gateway sends calls to other nodes only for a busy function that is placed there, with all links open', async () => {
@@ -241,6 +269,25 @@ test('the entry node records the calls that its gateway sent, but not one that n
     { task: TASK, answer: succeed({ type: 'value', durationMs: 3 }), latencyMs: 10, count: 2 },
   ]);
   assert.deepEqual([world.wayMs, world.demandMs], [18, 30]);
+});
+
+test('a call that has failed on another node, or may have run there, is not sent to the daemon', async () => {
+  const { sent, invoke, warm } = routed();
+  await warm();
+  const call = invoke();
+  sent[0]?.finish(NODE_LOST);
+  assert.deepEqual(await call, NODE_LOST);
+});
+
+test('a gateway that exits reports its last calls', async () => {
+  const { clock, world, sent, recorded, router, invoke, warm } = routed();
+  await warm();
+  const call = invoke();
+  clock.advance(1);
+  sent[0]?.finish(served());
+  await call;
+  router.report(true);
+  assert.deepEqual([recorded.length, world.shares], [1, 0]);
 });
 
 test('a short call waits in the gateway for a slot, but only for a moment', async () => {
@@ -281,4 +328,22 @@ test("calls on other nodes count against the function's share of the connections
   assert.equal(placements.review(greedy)?.maxCalls, MAX_PEER_CALLS);
   placements.close();
   assert.equal(world.shares, 0);
+});
+
+test('a draining node is held until the calls that its gateway has sent have ended, or the gateway has', async () => {
+  for (const end of ['result', 'exit']) {
+    const { world, sent, placements, invoke, report, warm } = routed();
+    await warm();
+    const running = invoke();
+    world.isPlaced = false;
+    await report();
+    assert.deepEqual([world.senders, invoke()], [1, null]);
+    if (end === 'exit') placements.close();
+    else {
+      sent[0]?.finish(served());
+      await running;
+      await report();
+    }
+    assert.equal(world.senders, 0, end);
+  }
 });

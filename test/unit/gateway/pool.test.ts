@@ -5,10 +5,12 @@ import { test } from 'node:test';
 import { GatewayDemand, QUIET_SECONDS, START_CALLS_PER_SECOND } from '../../../node/gateway/demand.ts';
 import { MAX_SILENT_CHECKS } from '../../../node/gateway/gateway-link.ts';
 import { CALLS_BEFORE_MOVING, GatewayPool } from '../../../node/gateway/gateway-pool.ts';
-import type { ToLender } from '../../../node/gateway/loans/messages.ts';
+import { Lender } from '../../../node/gateway/loans/lender.ts';
+import type { ToBorrower, ToLender } from '../../../node/gateway/loans/messages.ts';
 import type { FromGateway, ToGateway } from '../../../node/gateway/messages.ts';
 import { ConnectionShares } from '../../../node/rest/connection-shares.ts';
 import { restDefaults } from '../../../node/rest/options.ts';
+import type { Borrower } from '../../../node/worker/functions/types.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
@@ -184,4 +186,80 @@ test("the daemon lends no process that takes more calls than the function's shar
   const { borrow, closedLoans, shares } = await setUp(1, 12);
   assert.deepEqual([await borrow(), closedLoans], [{ type: 'lent', loan: 1, terms: null }, ['usable']]);
   assert.notEqual(shares.take({ tenant: 'default', subject: 'function main' }, ''), null);
+});
+
+test('a request for a call link starts gateways, and an open link keeps them running', async () => {
+  const { pool, processes, seconds } = await setUp('auto');
+  assert.equal(pool.issuePass('a', 'buffered'), null);
+  await seconds(1);
+  const raw = new Socket();
+  pool.takeLink(pool.issuePass('a', 'buffered')?.ticket ?? assert.fail(), raw);
+  for (let second = 0; second <= QUIET_SECONDS + 1; second++) {
+    await seconds(1);
+    for (const { say } of processes) say({ type: 'alive' });
+  }
+  assert.deepEqual([raw.destroyed, pool.status.running, processes.length], [false, 2, 2]);
+});
+
+test('a ticket opens one call link, and the links and tickets of a lost node end', async () => {
+  const { pool, processes } = await setUp();
+  const issue = (member: string) => pool.issuePass(member, 'streamed')?.ticket ?? assert.fail();
+  const link = (ticket: string) => {
+    const raw = new Socket();
+    pool.takeLink(ticket, raw);
+    return raw;
+  };
+  const [used, unused] = [issue('a'), issue('a')];
+  const [lost, repeated, other] = [link(used), link(used), link(issue('b'))];
+  assert.deepEqual([lost.destroyed, repeated.destroyed], [false, true]);
+  pool.dropLinks('a');
+  await settled();
+  assert.deepEqual([lost.destroyed, link(unused).destroyed, other.destroyed], [true, true, false]);
+  assert.partialDeepStrictEqual(processes[0]?.inbox, [
+    { type: 'link', pass: { member: 'a', kind: 'streamed' } },
+    { type: 'link', pass: { member: 'b' } },
+    { type: 'peer-lost', node: 'a' },
+  ]);
+});
+
+/** A lender whose one request for a process is still open. */
+function lending() {
+  const [sent, closed]: [ToBorrower[], string[]] = [[], []];
+  const { promise, resolve } = Promise.withResolvers<never>();
+  const asked: Borrower[] = [];
+  const lender = new Lender({
+    ...{ logger, onCalls() {}, shares: { take: () => () => {} } },
+    send: (message) => void sent.push(message),
+    invocations: {
+      recordLent() {},
+      lend(_taskId, borrower) {
+        asked.push(borrower);
+        return promise;
+      },
+    },
+  });
+  lender.receive({ type: 'borrow', loan: 1, taskId: 'main', kind: 'pipes' });
+  const grant = () => {
+    const loan = { terms: { slots: 1 }, close: (state: string) => closed.push(state) };
+    resolve({ task: handlerTask('main'), loan } as never);
+    return settled();
+  };
+  return { lender, borrower: asked[0] ?? assert.fail(), sent, closed, grant };
+}
+
+test('a process that is granted after its gateway has ended goes back unharmed', async () => {
+  const { lender, closed, grant } = lending();
+  lender.close();
+  await grant();
+  assert.deepEqual([closed, lender.count], [['usable'], 0]);
+});
+
+test('a gateway learns of a recall that came before its loan was ready, after it learns of the loan', async () => {
+  const { borrower, sent, grant } = lending();
+  borrower.onRecall();
+  await grant();
+  assert.deepEqual(
+    sent.map(({ type }) => type),
+    ['lent', 'recalled'],
+  );
 });

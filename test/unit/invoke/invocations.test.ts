@@ -7,6 +7,7 @@ import { test } from 'node:test';
 import { Invocations, LEASE_MS } from '../../../node/invoke/invocations.ts';
 import type { FinishedCall } from '../../../node/invoke/types.ts';
 import type { Call } from '../../../protocols/schema/invocation.ts';
+import { succeed } from '../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
@@ -151,6 +152,61 @@ test('a draining node waits for its calls, and up to two seconds for the master 
     if (waitMs > 0) assert.equal(await within(waitMs - 50, draining), 'pending');
     assert.deepEqual([await within(100, draining), await running], [undefined, 'value']);
   }
+});
+
+test('a draining node lets its gateways send no more calls to other nodes, and waits for those in progress', async () => {
+  const { call, within, nodes } = cluster([f]);
+  await within(100, call(f));
+  const entry = nodes[1] ?? assert.fail();
+  assert.notEqual(entry.remotePlacement(f), null);
+  const endSending = entry.beginSending();
+  const draining = entry.drain(new AbortController().signal);
+  assert.deepEqual([entry.remotePlacement(f), await within(100, draining)], [null, 'pending']);
+  endSending();
+  assert.equal(await within(100, draining), undefined);
+});
+
+test('gateways send calls only to a function that runs elsewhere, and whose tenant has no queue quota', async () => {
+  const { call, within, nodes, tenant, stateStore } = cluster([f]);
+  const [host = assert.fail(), entry = assert.fail()] = nodes;
+  assert.equal(entry.remotePlacement(f), null);
+  await within(100, call(f));
+  assert.deepEqual(
+    [host.remotePlacement(f), entry.remotePlacement(f)?.records],
+    [null, stateStore.instances.all()],
+  );
+  tenant('default', { queued: 4 });
+  assert.equal(entry.remotePlacement(f), null);
+});
+
+test('gateways send no calls to other nodes while a member lacks call links', async () => {
+  const { call, within, nodes } = cluster([f], { level: 4 });
+  assert.equal(await within(100, call(f)), 'value');
+  assert.equal(nodes[1]?.remotePlacement(f), null);
+});
+
+test('calls between gateways are counted and charged by their entry node, and not by their host', async () => {
+  const { call, within, nodes, pass, stateStore } = cluster([f]);
+  const [host = assert.fail(), entry = assert.fail()] = nodes;
+  await within(100, call(f));
+  const counted: [string, number | undefined][] = [];
+  host.onCall(({ count }) => void counted.push(['host', count]));
+  entry.onCall(({ count }) => void counted.push(['entry', count]));
+  const calls = [
+    { task: f, answer: succeed({ type: 'value', durationMs: 2 } as const), latencyMs: 3, count: 50 },
+  ];
+  host.forPeers.recordLent(f, calls, 100);
+  entry.recordSent(f, calls, { wayMs: 200, demandMs: 150 });
+  await pass(6000);
+  assert.deepEqual([counted, stateStore.tenants.account('default')?.calls], [[['entry', 50]], 51]);
+});
+
+test('a node describes a version to its gateways only while it may serve that version', () => {
+  const { node, clock, world } = entryNode(LEASE_MS - 100);
+  assert.deepEqual([node.describeHosted('f')?.name, node.describeHosted('unknown')], ['f', null]);
+  world.staleMs = null;
+  clock.advance(100);
+  assert.equal(node.describeHosted('f'), null);
 });
 
 test('a node reports the calls that it received, and ends its processes when it stops', async () => {

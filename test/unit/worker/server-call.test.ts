@@ -105,6 +105,23 @@ test('a connection with data beyond its response is not reused', async () => {
   await until(() => call.outcome === 'value' && socket.closed);
 });
 
+test('a connection is not reused if the response came before the whole request', async () => {
+  using rig = await lendingSite();
+  const early = rig.call('a', {
+    method: 'PUT',
+    input: 'body',
+    headers: [
+      ['Host', 'f'],
+      ['Content-Length', '999'],
+    ],
+  });
+  early.stream.input.write('part');
+  (await rig.arrived(0)).response.end();
+  await until(() => early.outcome === 'value');
+  rig.call('b', { target: '/next' });
+  assert.equal((await rig.arrived(1)).request.url, '/next');
+});
+
 test('a slow client pauses the response', async () => {
   using rig = await lendingSite();
   const { stream } = rig.call('a');
