@@ -273,6 +273,21 @@ test("a forwarded call uses the version that the gateway drew, and counts agains
   assert.deepEqual([(await call()).status, new Set(ids)], [200, new Set(['canary live'])]);
 });
 
+test('a call whose version is deleted before it starts goes to the version that its name then has', async () => {
+  for (const place of ['daemon', 'gateway'] as const) {
+    const ids: string[] = [];
+    await using node = await startNode(place, async (task, call) => {
+      ids.push(task.id);
+      if (task.id !== 'f') return echo(task, call);
+      const { resolve } = node.backend.invoker;
+      node.backend.invoker.resolve = (_name, tenant) => resolve('older', tenant);
+      return fail({ code: 'NOT_FOUND', message: 'deleted' } as const);
+    });
+    const { status } = await node.call('POST', '/functions/f/invoke', {});
+    assert.deepEqual([status, ids], [200, ['f', 'older']], place);
+  }
+});
+
 test("an SDK's retry does not repeat a call that was in a gateway when it crashed", async () => {
   let calls = 0;
   await using node = await startNode('gateway', () => new Promise(() => void calls++));
