@@ -118,7 +118,8 @@ test('a connection is not reused if the response came before the whole request',
   early.stream.input.write('part');
   (await rig.arrived(0)).response.end();
   await until(() => early.outcome === 'value');
-  rig.call('b', { target: '/next' });
+  // A reused connection would make this request part of the first one's body. A GET would then be sent again.
+  rig.call('b', { method: 'POST', target: '/next' });
   assert.equal((await rig.arrived(1)).request.url, '/next');
 });
 
