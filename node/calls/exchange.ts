@@ -59,7 +59,8 @@ export function sendBody(
   headers: Readonly<Record<string, string>>,
   body: Uint8Array,
 ): void {
-  const pairs: Header[] = Object.entries(headers);
+  const pairs: Header[] = [];
+  for (const name in headers) pairs.push([name, headers[name] as string]);
   pairs.push(['content-length', String(body.length)]);
   exchange.send(status, pairs, body);
 }

@@ -65,7 +65,8 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
       const call: Call =
         traceparent === null ? { requestId, ...input } : { requestId, traceparent, ...input };
       const unwatch = call.stream && principal?.tokenId ? watchCredentials(exchange, task, control) : null;
-      const answer = await control.invoke(task, call, exchange).finally(unwatch);
+      const invoked = control.invoke(task, call, exchange);
+      const answer = await (unwatch === null ? invoked : invoked.finally(unwatch));
       if (!answer.ok && answer.error.code === 'NOT_FOUND') continue;
       entry.respond(task, unwrap(answer));
       break;

@@ -39,11 +39,11 @@ loopback.addAddress('::1', 'ipv6');
 
 /** Whether only programs on this machine can reach `host`: 127.0.0.0/8, ::1 (with or without brackets), localhost. */
 export function isLoopback(host: string): boolean {
+  // A `BlockList` is slow, and this runs for every call.
+  if (isIP(host) === 4) return host.startsWith('127.');
   const bare = unbracket(host).toLowerCase();
   const version = isIP(bare);
-  // A `BlockList` is slow, and this runs for every call.
-  if (version === 4) return bare.startsWith('127.');
-  return version === 0 ? bare === 'localhost' : loopback.check(bare, 'ipv6');
+  return version === 0 ? bare === 'localhost' : loopback.check(bare, version === 4 ? 'ipv4' : 'ipv6');
 }
 
 /** An IPv6 host often controls a whole /64, which is the first four of the eight groups. */

@@ -24,6 +24,7 @@ import { lambdaErrorOf, STS_PATH } from './lambda/errors.ts';
 import type { RawBodies } from './lambda/raw-body.ts';
 import { drainRest } from './linger.ts';
 import { registerOpenApi } from './openapi.ts';
+import type { Principal } from './principal.ts';
 import { anonymousCounter, callerCounter, type RateCounter, type RateLimits } from './rate-limits.ts';
 import { traceIdOfRequest, traceRequest } from './request-trace.ts';
 import { aliasRoutes } from './routes/aliases.ts';
@@ -214,10 +215,11 @@ function admission(context: AppContext, lambda: LambdaApi): Admission {
     let counted: Promise<void> | null = null;
     const countUnauthenticated = () => (counted ??= count(anonymousCounter(client)));
     if (request.routeOptions.config.isPublic) return countUnauthenticated();
-    const identified = isLambdaRequest(request)
-      ? lambda.identify(reply, countUnauthenticated)
-      : identify(request.headers, client, context, countUnauthenticated);
-    request.principal = await identified.catch(async (error: unknown) => {
+    const identified = async (): Promise<Principal | null> =>
+      isLambdaRequest(request)
+        ? lambda.identify(reply, countUnauthenticated)
+        : identify(request.headers, client, context, countUnauthenticated);
+    request.principal = await identified().catch(async (error: unknown) => {
       await countUnauthenticated();
       throw error;
     });

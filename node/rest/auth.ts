@@ -53,9 +53,9 @@ const FAULTS: Readonly<Record<Exclude<TokenRejection, 'UNDECIDED'>, string>> = {
 /**
  * Returns the caller's principal, or null if the caller is anonymous.
  * @param mayWait called before waiting for an unknown token to replicate; throws if the caller is rate-limited
- * @throws ApiError for an invalid token or a request from a foreign web page
+ * @throws ApiError for a request from a foreign web page, and rejects with one for an invalid token
  */
-export async function identify(
+export function identify(
   headers: IncomingHttpHeaders,
   client: Client,
   { authenticator, options }: AuthDependencies,
@@ -65,7 +65,7 @@ export async function identify(
     return authenticateBearer(headers.authorization, authenticator, mayWait);
   if (client.member === null) {
     checkNotBrowserAttack(headers, client, options);
-    if (cameThroughProxy(headers, options)) return null;
+    if (cameThroughProxy(headers, options)) return Promise.resolve(null);
   }
   return authenticator.vouchFor(client);
 }

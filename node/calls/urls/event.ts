@@ -161,15 +161,23 @@ export function queryOf(rawQuery: string): Map<string, string[]> {
   return query;
 }
 
-const mapValues = <T, U>(
-  map: ReadonlyMap<string, T>,
-  change: (value: T, key: string) => U,
-): Record<string, U> => Object.fromEntries([...map].map(([key, value]) => [key, change(value, key)]));
+function mapValues<T, U>(map: ReadonlyMap<string, T>, change: (value: T, key: string) => U): Record<string, U> {
+  // Assigning to `__proto__` would set no property.
+  if (map.has('__proto__')) return Object.fromEntries(map.entries().map(([key, value]) => [key, change(value, key)]));
+  const record: Record<string, U> = {};
+  for (const [key, value] of map) record[key] = change(value, key);
+  return record;
+}
+
+let logged = { second: Number.NaN, text: '' };
 
 /** The Common Log Format, in UTC. */
 function logTime(nowMs: number): string {
+  const second = Math.floor(nowMs / 1000);
+  if (second === logged.second) return logged.text;
   const [, day, month, year, time] = new Date(nowMs).toUTCString().split(' ');
-  return `${day}/${month}/${year}:${time} +0000`;
+  logged = { second, text: `${day}/${month}/${year}:${time} +0000` };
+  return logged.text;
 }
 
 const callerOf = ({ tokenId, who }: Principal) => ({

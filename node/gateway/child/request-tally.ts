@@ -5,18 +5,22 @@ import type { RequestGroup } from '../messages.ts';
 /** Requests whose durations differ by less than about 9 % form one group. */
 const STEPS_PER_DOUBLING = 8;
 
+type Sums = { -readonly [Key in keyof RequestGroup]: RequestGroup[Key] };
+
 export class RequestTally {
-  readonly #groups = new Map<string, { -readonly [Key in keyof RequestGroup]: RequestGroup[Key] }>();
+  /** By status and duration. A number is a much cheaper key than a new string, and few groups share one. */
+  readonly #groups = new Map<number, Sums[]>();
 
   add(method: string, { route, status, seconds }: Served): void {
-    const key = `${Math.round(STEPS_PER_DOUBLING * Math.log2(seconds + 1e-6))} ${status} ${method} ${route}`;
-    const group = this.#groups.get(key);
-    if (group === undefined) this.#groups.set(key, { method, route, status, seconds, count: 1 });
-    else group.seconds += (seconds - group.seconds) / ++group.count;
+    const key = 1000 * Math.round(STEPS_PER_DOUBLING * Math.log2(seconds + 1e-6)) + status;
+    const alike = this.#groups.get(key) ?? [];
+    const group = alike.find((each) => each.route === route && each.method === method);
+    if (group !== undefined) group.seconds += (seconds - group.seconds) / ++group.count;
+    else if (alike.push({ method, route, status, seconds, count: 1 }) === 1) this.#groups.set(key, alike);
   }
 
   take(): RequestGroup[] {
-    const groups = [...this.#groups.values()];
+    const groups = [...this.#groups.values()].flat();
     this.#groups.clear();
     return groups;
   }

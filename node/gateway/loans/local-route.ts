@@ -10,7 +10,16 @@ import type { Borrowed } from './borrowed.ts';
  * A call queues in the gateway if its expected wait is within `expected`. A call that has waited for `longest` is
  * forwarded to the daemon.
  */
-export const WAIT_MS = { expected: 5, longest: 25 };
+export const WAIT_MS = { expected: 5, longest: 50 };
+/**
+ * Calls up to this duration may queue for `longest`. The daemon would spend about as much CPU time on relaying one as
+ * its function does, and would recall a process for it, so forwarding only lengthens the queue.
+ */
+const SHORT_CALL_MS = 2;
+
+export const mayQueue = (queued: number, meanDurationMs: number, slots: number): boolean =>
+  (queued * meanDurationMs) / slots <= (meanDurationMs <= SHORT_CALL_MS ? WAIT_MS.longest : WAIT_MS.expected);
+
 /** After the daemon refuses to lend a process or takes a process back, the route borrows no process for this long. */
 export const BORROW_BACKOFF_MS = 250;
 /** A longer call counts as this long in the mean duration, so that a stream does not distort it for many calls. */
@@ -58,7 +67,7 @@ export class LocalRoute {
       const mayWait =
         slots === 0
           ? this.#isBorrowing
-          : (this.#queue.length * this.#meanDurationMs) / slots <= WAIT_MS.expected;
+          : mayQueue(this.#queue.length, this.#meanDurationMs, slots);
       if (!mayWait) this.#queue.pop()?.resolve(null);
     });
   }

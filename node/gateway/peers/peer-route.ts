@@ -8,7 +8,7 @@ import { Balancer, type Target } from '../../invoke/balancer.ts';
 import type { NodeLoads } from '../../invoke/node-loads.ts';
 import { RecentCalls } from '../../invoke/recent-calls.ts';
 import type { Clock } from '../../lib/ports.ts';
-import { WAIT_MS } from '../loans/local-route.ts';
+import { mayQueue, WAIT_MS } from '../loans/local-route.ts';
 import { linkKindOf, type PeerLinks } from './peer-links.ts';
 import type { PeerCallGroup, PeerReport, Placement } from './placements.ts';
 
@@ -70,8 +70,8 @@ export class PeerRoute {
       this.#account();
       this.#queue.push({ call, sinceMs: clock.monotonicMs(), resolve });
       this.#pump();
-      const waitMs = (this.#queue.length * this.#recent.durationMs) / Math.max(1, this.#balancer.slots);
-      if (waitMs > WAIT_MS.expected) this.#queue.pop()?.resolve(null);
+      const slots = Math.max(1, this.#balancer.slots);
+      if (!mayQueue(this.#queue.length, this.#recent.durationMs, slots)) this.#queue.pop()?.resolve(null);
     });
   }
 
