@@ -61,9 +61,9 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
       if (selected === null) break;
       const task = drawVersion(selected, control.random);
       control.hold(exchange, task);
-      const input = await entry.prepare(task);
-      const call: Call =
-        traceparent === null ? { requestId, ...input } : { requestId, traceparent, ...input };
+      const { event, stream, wantsLogTail = false } = await entry.prepare(task);
+      const plain: Call = { requestId, event, wantsLogTail, stream };
+      const call = traceparent === null ? plain : { ...plain, traceparent };
       const unwatch = call.stream && principal?.tokenId ? watchCredentials(exchange, task, control) : null;
       const invoked = control.invoke(task, call, exchange);
       const answer = await (unwatch === null ? invoked : invoked.finally(unwatch));

@@ -38,7 +38,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   gateways: {
     sources: [
-      'node/gateway/{gateway-*,demand,simple-request,peers/*}.ts',
+      'node/gateway/{gateway-*,demand,simple-request}.ts',
+      'node/gateway/peers/{peer-host,peer-route,peer-router,placements}.ts',
       'node/gateway/child/!(gateway-worker).ts',
     ],
     tests: ['gateway/*'],

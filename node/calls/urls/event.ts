@@ -161,9 +161,13 @@ export function queryOf(rawQuery: string): Map<string, string[]> {
   return query;
 }
 
-function mapValues<T, U>(map: ReadonlyMap<string, T>, change: (value: T, key: string) => U): Record<string, U> {
+function mapValues<T, U>(
+  map: ReadonlyMap<string, T>,
+  change: (value: T, key: string) => U,
+): Record<string, U> {
   // Assigning to `__proto__` would set no property.
-  if (map.has('__proto__')) return Object.fromEntries(map.entries().map(([key, value]) => [key, change(value, key)]));
+  if (map.has('__proto__'))
+    return Object.fromEntries(map.entries().map(([key, value]) => [key, change(value, key)]));
   const record: Record<string, U> = {};
   for (const [key, value] of map) record[key] = change(value, key);
   return record;

@@ -65,9 +65,7 @@ export class LocalRoute {
       // Calls wait in the gateway until the first process has been borrowed. Forwarded calls would queue at the
       // daemon, which would then immediately take the lent process back.
       const mayWait =
-        slots === 0
-          ? this.#isBorrowing
-          : mayQueue(this.#queue.length, this.#meanDurationMs, slots);
+        slots === 0 ? this.#isBorrowing : mayQueue(this.#queue.length, this.#meanDurationMs, slots);
       if (!mayWait) this.#queue.pop()?.resolve(null);
     });
   }

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { MAX_LOG_CHARS, REPORT_MS } from '../../../node/gateway/loans/borrowed.ts';
 import { BorrowedProcess, HANDOVER_MS } from '../../../node/gateway/loans/borrowed-process.ts';
 import { Borrower, BUSY } from '../../../node/gateway/loans/borrower.ts';
-import { BORROW_BACKOFF_MS, LocalRoute, WAIT_MS } from '../../../node/gateway/loans/local-route.ts';
+import { BORROW_BACKOFF_MS, LocalRoute, mayQueue, WAIT_MS } from '../../../node/gateway/loans/local-route.ts';
 import type { ToLender } from '../../../node/gateway/loans/messages.ts';
 import { orderPipes } from '../../../node/gateway/loans/ordered-pipes.ts';
 import type { ProcessEnd } from '../../../node/worker/exec/executor.ts';
@@ -292,4 +292,9 @@ test('a gateway forwards its queued calls when the daemon takes back the last bo
   (await grant()).process.receive(RECALL);
   await settled();
   assert.deepEqual(outcomes(), { b: 'forward' });
+});
+
+test('short calls may queue in a gateway for longer than calls that another process or node would serve sooner', () => {
+  assert.deepEqual([mayQueue(50, 2, 2), mayQueue(51, 2, 2)], [true, false]);
+  assert.deepEqual([mayQueue(4, 2.5, 2), mayQueue(5, 2.5, 2)], [true, false]);
 });
