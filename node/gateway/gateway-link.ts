@@ -12,6 +12,8 @@ import type { ChannelName, FromGateway, GatewaySettings, RequestGroup, ToGateway
  * counts as a single check.
  */
 export const MAX_SILENT_CHECKS = 10;
+/** Loading takes seconds of CPU time, and gateways start exactly when the CPUs are busy. */
+export const MAX_STARTING_CHECKS = 120;
 
 export interface GatewayProcess {
   /** Resolves with a description of how the process ended. */
@@ -45,6 +47,7 @@ export class GatewayLink {
   readonly #services: Readonly<Record<ChannelName, GatewayService>>;
   #state: 'starting' | 'open' | 'draining' | 'ended' = 'starting';
   #silentChecks = 0;
+  #maxSilentChecks = MAX_STARTING_CHECKS;
 
   constructor(dependencies: LinkDependencies) {
     this.#deps = dependencies;
@@ -61,7 +64,7 @@ export class GatewayLink {
       for (const { raw } of this.#connections.values()) raw.destroy();
       for (const service of Object.values(this.#services)) service.close();
       if (isExpected) return null;
-      return this.#silentChecks > MAX_SILENT_CHECKS ? 'it stopped responding' : cause;
+      return this.#silentChecks > this.#maxSilentChecks ? 'it stopped responding' : cause;
     });
   }
 
@@ -126,7 +129,7 @@ export class GatewayLink {
   /** Kills the gateway if it has been unresponsive for too long. Call this about once a second. */
   checkHealth(): void {
     this.#silentChecks += 1;
-    if (this.#silentChecks > MAX_SILENT_CHECKS) this.#process.kill();
+    if (this.#silentChecks > this.#maxSilentChecks) this.#process.kill();
     else this.#batch.add({ type: 'ping' });
   }
 
@@ -154,6 +157,7 @@ export class GatewayLink {
         this.#services[message.channel].receive(message.message);
         break;
       case 'alive':
+        this.#maxSilentChecks = MAX_SILENT_CHECKS;
         if (this.#state === 'starting') this.#state = 'open';
         break;
       case 'idle':

@@ -6,9 +6,11 @@
  * the two thresholds, and starts the gateway from its sources.
  */
 import childProcess from 'node:child_process';
-import { syncBuiltinESMExports } from 'node:module';
+import { enableCompileCache, flushCompileCache, syncBuiltinESMExports } from 'node:module';
 
 if (process.argv[1] === import.meta.filename) {
+  // A gateway inherits no environment, and so no compile cache.
+  enableCompileCache(`${import.meta.dirname}/../../../node_modules/.cache/tests`);
   // The daemon's first messages arrive before the gateway listens.
   const early = [];
   const hold = (messages) => early.push(messages);
@@ -18,6 +20,7 @@ if (process.argv[1] === import.meta.filename) {
   BUSY.calls = 1;
   Object.assign(WAIT_MS, { expected: 1000, longest: 1000 });
   await import('../../../node/gateway/child/gateway-worker.ts');
+  flushCompileCache();
   process.off('message', hold);
   for (const messages of early) process.emit('message', messages);
 } else {

@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import { test } from 'node:test';
 import { GatewayDemand, QUIET_SECONDS, START_CALLS_PER_SECOND } from '../../../node/gateway/demand.ts';
-import { MAX_SILENT_CHECKS } from '../../../node/gateway/gateway-link.ts';
+import { MAX_SILENT_CHECKS, MAX_STARTING_CHECKS } from '../../../node/gateway/gateway-link.ts';
 import { CALLS_BEFORE_MOVING, GatewayPool } from '../../../node/gateway/gateway-pool.ts';
 import { Lender } from '../../../node/gateway/loans/lender.ts';
 import type { ToBorrower, ToLender } from '../../../node/gateway/loans/messages.ts';
@@ -15,7 +15,7 @@ import { handlerTask } from '../../builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
 
-async function setUp(gateways: number | 'auto' = 1, slots = 1) {
+async function setUp(gateways: number | 'auto' = 1, slots = 1, doesLoad = true) {
   const clock = new FakeClock();
   const processes: {
     inbox: ToGateway[];
@@ -50,7 +50,7 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1) {
         const { promise: exited, resolve } = Promise.withResolvers<string>();
         const own = { inbox: [] as ToGateway[], say, exit: () => resolve('status 1'), isKilled: false };
         processes.push(own);
-        queueMicrotask(() => say({ type: 'alive' }));
+        if (doesLoad) queueMicrotask(() => say({ type: 'alive' }));
         const kill = () => Object.assign(own, { isKilled: true }).exit();
         const send = (messages: readonly ToGateway[]) => {
           own.inbox.push(...messages);
@@ -147,6 +147,14 @@ test('a gateway that stops responding is killed', async () => {
   assert.equal(processes[0]?.isKilled, false);
   await seconds(1, false);
   assert.deepEqual([processes[0]?.isKilled, pool.status.failures], [true, 1]);
+});
+
+test('a gateway that is still loading gets much longer to respond', async () => {
+  const { processes, seconds } = await setUp(1, 1, false);
+  await seconds(MAX_STARTING_CHECKS, false);
+  assert.equal(processes[0]?.isKilled, false);
+  await seconds(1, false);
+  assert.equal(processes[0]?.isKilled, true);
 });
 
 test('a gateway is told to exit once all its connections and borrowed processes are done', async () => {
