@@ -52,7 +52,7 @@ async function start(settings: GatewaySettings): Promise<void> {
   const gateway = new Gateway(settings, dependencies);
   const exit = async (): Promise<void> => {
     await tracing?.[Symbol.asyncDispose]();
-    gateway.report(true);
+    gateway.finish();
     batch.flush();
     process.send?.([], () => process.exit());
   };

@@ -91,8 +91,9 @@ export class Gateway {
   async start(): Promise<void> {
     const { clock, send } = this.#deps;
     this.#slowClients.start();
-    clock.every(REPORT_MS, () => this.report());
+    clock.every(REPORT_MS, () => this.#reportSentCalls(false));
     clock.every(SWEEP_MS, () => {
+      this.#reportRequests();
       void this.#answers.renew();
       this.#links.sweep();
       for (const connection of this.#connections.values()) connection.checkTimeouts();
@@ -101,11 +102,10 @@ export class Gateway {
     send({ type: 'alive' });
   }
 
-  /** Reports the requests since the last report. @param isLast whether the gateway is about to exit */
-  report(isLast = false): void {
-    for (const { peers } of Object.values(this.#listeners)) peers.report(isLast);
-    const groups = this.#tally.take();
-    if (groups.length > 0) this.#deps.send({ type: 'served', groups });
+  /** Reports what is left. Call this just before the gateway exits. */
+  finish(): void {
+    this.#reportSentCalls(true);
+    this.#reportRequests();
   }
 
   receive(message: Exclude<ToGateway, { type: 'exit' }>, socket: Socket | undefined): void {
@@ -143,6 +143,15 @@ export class Gateway {
         this.#host.isDraining = true;
         for (const connection of this.#connections.values()) this.#applyDrain(connection);
     }
+  }
+
+  #reportSentCalls(isLast: boolean): void {
+    for (const { peers } of Object.values(this.#listeners)) peers.report(isLast);
+  }
+
+  #reportRequests(): void {
+    const groups = this.#tally.take();
+    if (groups.length > 0) this.#deps.send({ type: 'served', groups });
   }
 
   #openChannel(name: ChannelName): Channel {

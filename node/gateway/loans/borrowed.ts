@@ -166,7 +166,7 @@ export abstract class Borrowed {
 
   protected review(): void {
     const { clock, unsentBatches } = this.deps;
-    this.#report();
+    if (!this.tally.shouldHold(clock.monotonicMs())) this.#report();
     if (this.slots > 0 && unsentBatches() > MAX_UNSENT_BATCHES) this.recall();
     else if (this.pending === 0 && clock.monotonicMs() - this.usedAtMs >= UNUSED_MS) this.giveUp();
     this.settle();

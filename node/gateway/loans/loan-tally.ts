@@ -8,6 +8,11 @@ import type { LoanReport } from './messages.ts';
 
 /** Calls whose latencies differ by less than about 4 % form one group. */
 const STEPS_PER_DOUBLING = 16;
+/**
+ * A report of at least `calls` calls is held until it covers `periodMs`. In a shorter report, nearly every call would
+ * be a group of its own.
+ */
+export const LONG_REPORT = { calls: 16, periodMs: 200 };
 
 interface Sums {
   readonly isError: boolean;
@@ -24,9 +29,17 @@ export class LoanTally {
   #logChars = 0;
   #use = { calls: 0, busyMs: 0, callMs: 0 };
   #accountedAtMs: number;
+  #takenAtMs: number;
 
   constructor(nowMs: number) {
     this.#accountedAtMs = nowMs;
+    this.#takenAtMs = nowMs;
+  }
+
+  /** Whether the next report should wait. A failure never waits, because the daemon links it to recent output. */
+  shouldHold(nowMs: number): boolean {
+    const isBusy = this.#use.calls >= LONG_REPORT.calls && this.#failures.length === 0;
+    return isBusy && nowMs - this.#takenAtMs < LONG_REPORT.periodMs;
   }
 
   /** Adds the time since this method last ran. `calls` is the number of calls in progress during that time. */
@@ -79,6 +92,7 @@ export class LoanTally {
     );
     const use = { ...this.#use, logs: this.#logs, failures: this.#failures, sample: this.sample };
     this.sample = null;
+    this.#takenAtMs = this.#accountedAtMs;
     this.#failures = [];
     this.#groups.clear();
     this.#logs = [];

@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { REPORT_MS } from '../../../node/gateway/loans/borrowed.ts';
 import { HANDOVER_MS } from '../../../node/gateway/loans/borrowed-process.ts';
+import { BUSY } from '../../../node/gateway/loans/borrower.ts';
+import { LONG_REPORT } from '../../../node/gateway/loans/loan-tally.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { lendingSite, TIME_LIMIT_MS } from '../../support/lending-site.ts';
 
@@ -101,6 +103,32 @@ test('a guaranteed call in a gateway waits for its ways, and reports the worst c
   const classes = rig.recorded.map(({ answer }) => answer.ok && answer.value.cache?.class);
   assert.deepEqual(classes, ['guaranteed', 'guaranteed', 'shared', 'shared', 'guaranteed']);
   assert.deepEqual([rig.cache.spans, rig.cache.watchers.size], [0, 0]);
+});
+
+test('a busy process reports all of its calls, but less often than a quiet one', async () => {
+  using rig = await lendingSite({ runtime: 'node', concurrency: 1 });
+  const { call } = rig.gateway();
+  /** Makes calls at both ends of a period, so that the process stays lent. Returns the calls that were reported. */
+  const period = async (calls: number) => {
+    for (let index = 0; index < calls; index++) {
+      if (index === calls - 1) await rig.clock.pass(REPORT_MS - 1);
+      call('a');
+      await settled();
+      rig.resident.write('a', 'value', '1');
+      await settled();
+    }
+    await rig.clock.pass(1);
+    return rig.recorded.splice(0).reduce((sum, { count = 1 }) => sum + count, 0);
+  };
+  const [quiet, busy, reported] = [LONG_REPORT.calls - 1, BUSY.calls, [] as number[]];
+  for (const calls of [quiet, busy, busy, busy, busy, busy]) reported.push(await period(calls));
+  assert.deepEqual(reported, [quiet, 0, 0, 0, 4 * busy, 0]);
+  await rig.clock.pass(REPORT_MS);
+  assert.equal(
+    rig.recorded.reduce((sum, { count = 1 }) => sum + count, 0),
+    busy,
+    'when it is returned',
+  );
 });
 
 test('a gateway measures the CPU time of a call when the daemon asks, only for a function with a curve', async () => {
