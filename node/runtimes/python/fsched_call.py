@@ -22,19 +22,30 @@ class CurrentCall:
     request_id: Callable[[], str | None] = lambda: CurrentCall.latest_id
 
 
+def read_function_fields() -> dict[str, Any]:
+    """Returns what all contexts have in common. Reading `os.environ` takes longer than many handlers do."""
+    variable = os.environ.get
+    return {
+        "aws_request_id": None,
+        "function_name": variable("AWS_LAMBDA_FUNCTION_NAME"),
+        "function_version": variable("AWS_LAMBDA_FUNCTION_VERSION"),
+        "invoked_function_arn": variable("FSCHED_FUNCTION_ARN", ""),
+        "memory_limit_in_mb": variable("AWS_LAMBDA_FUNCTION_MEMORY_SIZE"),
+        "log_group_name": variable("AWS_LAMBDA_LOG_GROUP_NAME"),
+        "log_stream_name": variable("AWS_LAMBDA_LOG_STREAM_NAME"),
+        "identity": None,
+        "client_context": None,
+        "tenant_id": None,
+    }
+
+
 class LambdaContext:
-    def __init__(self, request_id: str, deadline_ms: int, qualifier: str | None) -> None:
-        variable = os.environ.get
-        has_suffix = qualifier and not fsched_json.IS_LEGACY
+    def __init__(self, fields: dict[str, Any], request_id: str, deadline_ms: int, qualifier: str | None) -> None:
+        self.__dict__ = fields.copy()
         self.aws_request_id = request_id
-        self.function_name = variable("AWS_LAMBDA_FUNCTION_NAME")
-        self.function_version = variable("AWS_LAMBDA_FUNCTION_VERSION")
-        self.invoked_function_arn = variable("FSCHED_FUNCTION_ARN", "") + (f":{qualifier}" if has_suffix else "")
-        self.memory_limit_in_mb = variable("AWS_LAMBDA_FUNCTION_MEMORY_SIZE")
-        self.log_group_name = variable("AWS_LAMBDA_LOG_GROUP_NAME")
-        self.log_stream_name = variable("AWS_LAMBDA_LOG_STREAM_NAME")
+        if qualifier and not fsched_json.IS_LEGACY:
+            self.invoked_function_arn = f"{fields['invoked_function_arn']}:{qualifier}"
         self.identity = fsched_json.Namespace(cognito_identity_id=None, cognito_identity_pool_id=None)
-        self.client_context = self.tenant_id = None
         self._deadline_ms = deadline_ms
 
     def get_remaining_time_in_millis(self) -> int:

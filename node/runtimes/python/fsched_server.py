@@ -9,13 +9,15 @@ from _thread import RLock
 
 import fsched_json
 import fsched_loader
-from fsched_call import CurrentCall, LambdaContext, argument_count, flush
+from fsched_call import CurrentCall, LambdaContext, argument_count, flush, read_function_fields
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
 PROCESS_ID = "-"
+# These are in no context. A durable run may set any other variable.
+PER_CALL_VARIABLES = {"FSCHED_QUALIFIER", "FSCHED_STREAM", "TRACEPARENT"}
 
 
 class Server:
@@ -35,6 +37,7 @@ class Server:
         # Reentrant, because a finalizer or a signal handler may print.
         self._lock = RLock()
         self._variables: dict[str, str] = {}
+        self._function_fields: dict[str, Any] | None = None
         # The calls in progress, each with the alias or version by which its caller named the function.
         self._unanswered: dict[str, str | None] = {}
         self._status = 0
@@ -63,17 +66,19 @@ class Server:
                 scheduler.submit(request_id, int(deadline_ms), event)
             else:
                 CurrentCall.latest_id = request_id
-                self._set_variables(variables, traceparent)
+                if variables or self._variables or traceparent != "-":
+                    self._set_variables(variables, traceparent)
                 self._execute(request_id, int(deadline_ms), event)
         while self._unanswered:
             time.sleep(0.01)
         return self._status
 
     def call(self, request_id: str, deadline_ms: int, event: bytes) -> Any:
-        qualifier = self._unanswered[request_id]
-        context = LambdaContext(request_id, deadline_ms, qualifier) if self._argument_count > 1 else None
-        arguments = fsched_json.decode(event.strip()), context
-        return self.handler(*arguments[: self._argument_count])
+        value = fsched_json.decode(event.strip())
+        if self._argument_count < 2:
+            return self.handler(value) if self._argument_count else self.handler()
+        fields = self._function_fields = self._function_fields or read_function_fields()
+        return self.handler(value, LambdaContext(fields, request_id, deadline_ms, self._unanswered[request_id]))
 
     def resolve(self, request_id: str, value: object) -> None:
         self._respond(request_id, "value", fsched_json.encode_value(value, self._max_value_bytes))
@@ -114,7 +119,7 @@ class Server:
 
     def _evaluate(self, request_id: str, deadline_ms: int, event: bytes) -> bytes:
         value = self.call(request_id, deadline_ms, event)
-        if hasattr(type(value), "__await__"):
+        if type(value) not in fsched_json.PLAIN_TYPES and hasattr(type(value), "__await__"):
             from fsched_support import wait_for
 
             value = wait_for(value)
@@ -123,6 +128,10 @@ class Server:
     def _set_variables(self, variables: dict[str, str], traceparent: str) -> None:
         if traceparent != "-":
             variables["TRACEPARENT"] = traceparent
+        if not PER_CALL_VARIABLES.issuperset((*variables, *self._variables)):
+            self._function_fields = None
+        elif variables == self._variables:
+            return
         for name in self._variables:
             if name not in variables:
                 os.environ.pop(name, None)

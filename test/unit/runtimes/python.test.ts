@@ -48,6 +48,16 @@ async def handler(event, c):
     assert.match(stderr, /^(\[INFO\]\t\S+\tcall-[01]\tshown\n){2}$/);
   });
 
+  test("a context is its call's own, and follows the variables of that call", async () => {
+    const source = `def handler(event, c):
+  seen = [c.function_name, c.identity.cognito_identity_id, hasattr(c, "mark")]
+  c.function_name = c.identity.cognito_identity_id = c.mark = "changed"
+  return seen`;
+    const callVariables = { AWS_LAMBDA_FUNCTION_NAME: 'own' };
+    const { values } = await run({ 'app.py': source }, { events: numbered(3), callVariables });
+    assert.deepEqual(values, ['["own",null,false]', '[null,null,false]', '[null,null,false]']);
+  });
+
   test("the Python runtime gives each concurrent call's thread an event loop, request id and qualifier", async () => {
     const source = `def handler(event, context):
   import asyncio, logging
