@@ -4,7 +4,7 @@
  * 1. Releases before 0.2.0.
  * 2. Release 0.2.0: handlers get Lambda's import order, logging and marshalling, and tsconfig.json applies.
  * 3. Servers and images get a writable layer, a private port and SIGTERM. Python gets a virtual environment. A
- *    Procfile is read.
+ *    Procfile is read. A server never gets a client's x-amzn-request-context.
  */
 import { supports } from './features.ts';
 import { whole } from './fields.ts';
@@ -28,6 +28,7 @@ const SINCE = {
   gracefulStop: 3,
   virtualEnvironment: 3,
   procfile: 3,
+  noAdapterContext: 3,
 } as const;
 type Behaviour = keyof typeof SINCE;
 

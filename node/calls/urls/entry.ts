@@ -86,7 +86,9 @@ class UrlEntry implements Entry {
 
   async prepare(task: ResolvedTask): Promise<CallInput> {
     const [exchange, requestId, { clock }] = [this.#exchange, this.#requestId, this.#control];
-    const request = isServer(task) ? requestHeadOf(exchange, this.#principal, requestId, this.#grant) : null;
+    const request = isServer(task)
+      ? requestHeadOf(exchange, task, { principal: this.#principal, requestId, grant: this.#grant })
+      : null;
     const event = request === null ? await this.#eventOf(task) : NO_EVENT;
     const decorate = (headers: readonly Header[]): Header[] => this.#decorate(headers);
     this.#stream = new ClientStream(exchange, { request, decorate, clock });

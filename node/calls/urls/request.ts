@@ -1,6 +1,8 @@
 /** The parts of an HTTP request that a function may see, independent of the payload format. */
 import { isUtf8 } from 'node:buffer';
 import type { Header, RequestHead } from '../../../protocols/schema/call-stream.ts';
+import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
 import { isLoopback } from '../../net/addresses.ts';
 import { isEndToEnd } from '../../net/hop-by-hop.ts';
 import { hasBody } from '../../rest/http-headers.ts';
@@ -57,12 +59,17 @@ export function describeRequest(request: Incoming, principal: Principal | null):
   };
 }
 
+interface Admission {
+  readonly principal: Principal | null;
+  readonly requestId: string;
+  readonly grant: Grant | null;
+}
+
 /** Returns the request line and headers for a function that is a web server. Header bytes are not re-encoded. */
 export function requestHeadOf(
   request: Incoming,
-  principal: Principal | null,
-  requestId: string,
-  grant: Grant | null,
+  task: Pick<Task, 'deployment'>,
+  { principal, requestId, grant }: Admission,
 ): RequestHead {
   const { head, client } = request;
   const named = headersOf(request, principal, String);
@@ -77,10 +84,9 @@ export function requestHeadOf(
   ] as const)
     if (!named.has(name)) named.set(name, { spelling, values: [value] });
   const headers: Header[] = [];
-  if (grant !== null) {
+  if (grant !== null || hasBehaviour(task, 'noAdapterContext'))
     for (const name of named.keys()) if (ADAPTER_CONTEXT.test(name)) named.delete(name);
-    headers.push([GRANT_HEADER, grantHeaderOf(grant)]);
-  }
+  if (grant !== null) headers.push([GRANT_HEADER, grantHeaderOf(grant)]);
   for (const { spelling, values } of named.values())
     for (const value of values) headers.push([spelling, value]);
   const input = isWebSocketHandshake(head) ? 'websocket' : hasBody(head) ? 'body' : 'none';

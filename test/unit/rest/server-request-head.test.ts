@@ -1,0 +1,21 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { requestHeadOf } from '../../../node/calls/urls/request.ts';
+
+function forgedHeaders(revision: number, grant: object | null) {
+  const rawHeaders = ['Host', 'a', 'X-Amzn-Request-Context', '{}', 'x_amzn_request_context', '{}'];
+  const head = { method: 'GET', url: '/', httpVersion: '1.1', headers: { host: 'a' }, rawHeaders };
+  const request = { head, client: { address: '127.0.0.1' } };
+  const admission = { principal: null, requestId: 'id', grant };
+  const { headers } = requestHeadOf(
+    request as never,
+    { deployment: { revision } } as never,
+    admission as never,
+  );
+  return headers.filter(([name]) => /amzn/i.test(name)).length;
+}
+
+test("a client cannot forge the Lambda Web Adapter's context, except for an old version without an authorizer", () => {
+  const grant = { type: 'jwt', claims: {}, scopes: null };
+  assert.deepEqual([forgedHeaders(3, null), forgedHeaders(2, grant), forgedHeaders(2, null)], [0, 0, 2]);
+});
