@@ -303,6 +303,19 @@ test("an SDK's retry does not repeat a call that was in a gateway when it crashe
   assert.deepEqual([await first, (await attempt()).status, calls], ['reset', 409, 1]);
 });
 
+test('a gateway serves a custom domain with its cookies, and only until the domain is removed', async () => {
+  const response = { statusCode: 200, cookies: ['a=1; Domain=shop.example', 'b=1; Domain=fn.test'] };
+  await using node = await startNode('gateway', async () => returns(Buffer.from(JSON.stringify(response))));
+  const view = { host: { name: 'open', tenant: 'default' }, cookieDomains: ['shop.example'] };
+  node.backend.domain = (name) => (name === 'shop.example' ? (view as never) : undefined);
+  const visit = () => sendRaw(node.urlPort, request('GET /', ['Host: Shop.Example:80', CLOSE]));
+  assert.match(await visit(), /^HTTP\/1.1 200 .*a=1; Domain=shop.example\r\nset-cookie: b=1\r\n/s);
+  await until(() => node.forwarded() === 1);
+  node.backend.domain = () => undefined;
+  node.world.change();
+  assert.match(await visit(), /^HTTP\/1.1 404 /);
+});
+
 const SECRET = 'secret';
 
 function signedHeaders(path: string, body: string) {
