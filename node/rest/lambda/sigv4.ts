@@ -1,7 +1,8 @@
 /** Verifies AWS Signature Version 4 in the Authorization header. AWS's libraries only create signatures. Pure. */
-import { createHmac, hash, timingSafeEqual } from 'node:crypto';
+import { createHmac, createSecretKey, hash, type KeyObject, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { posix } from 'node:path';
+import { LRUCache } from 'lru-cache';
 import { TENANT_HEADER } from '../tenancy.ts';
 import { LambdaError } from './errors.ts';
 
@@ -11,6 +12,8 @@ const AUTHORIZATION =
   /^AWS4-HMAC-SHA256 +Credential=([^/]+)\/(\d{8}\/[^/]*\/[^/]+\/aws4_request), *SignedHeaders=([^\s,]+), *Signature=([0-9a-f]{64})$/;
 /** These headers change what a request does, so they must be signed if present. */
 const SIGNIFICANT = ['host', 'x-amz-invocation-type', 'x-amz-log-type', TENANT_HEADER];
+/** By secret and scope. Deriving a key takes longer than the rest of a call. */
+const signingKeys = new LRUCache<string, KeyObject>({ max: 1024 });
 
 type Headers = IncomingMessage['headersDistinct'];
 
@@ -82,11 +85,18 @@ export function isSignedBy(secret: string, signature: Signature, request: Signed
     request.bodySha256,
   ].join('\n');
   const text = [ALGORITHM, time, scope, hash('sha256', Buffer.from(canonical, 'latin1'))].join('\n');
-  const expected = [...scope.split('/'), text].reduce<Buffer>(
-    (key, part) => createHmac('sha256', key).update(part).digest(),
-    Buffer.from(`AWS4${secret}`),
-  );
+  const expected = createHmac('sha256', signingKeyOf(secret, scope)).update(text).digest();
   return timingSafeEqual(expected, Buffer.from(value, 'hex'));
+}
+
+function signingKeyOf(secret: string, scope: string): KeyObject {
+  const name = `${secret}\n${scope}`;
+  const known = signingKeys.get(name);
+  if (known !== undefined) return known;
+  const step = (key: Buffer, part: string): Buffer => createHmac('sha256', key).update(part).digest();
+  const key = createSecretKey(scope.split('/').reduce(step, Buffer.from(`AWS4${secret}`)));
+  signingKeys.set(name, key);
+  return key;
 }
 
 /**

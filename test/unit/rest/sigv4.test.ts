@@ -45,3 +45,25 @@ test('an AWS signature covers the query parameters sorted by name and then by va
     );
   }
 });
+
+test('a cached signing key is used only for its own secret and scope', () => {
+  const headers = headersWith(SIGNATURES['b=2&a=1']);
+  const signature = parseSignature(headers, SIGNED_AT_MS);
+  const request = {
+    method: 'GET',
+    url: '/2015-03-31/functions?b=2&a=1',
+    headers,
+    bodySha256: hash('sha256', ''),
+  };
+  const elsewhere = { ...signature, scope: signature.scope.replace('us-east-1', 'eu-west-1') };
+  const attempts = [
+    ['other', signature],
+    ['secret', elsewhere],
+    ['secret', signature],
+    ['other', signature],
+  ] as const;
+  assert.deepEqual(
+    attempts.map(([secret, each]) => isSignedBy(secret, each, request)),
+    [false, false, true, false],
+  );
+});
