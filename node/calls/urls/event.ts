@@ -56,7 +56,7 @@ function eventV2(
       .map((cookie) => cookie.trim())
       .filter(Boolean),
     // API Gateway's HTTP APIs pass cookies only in the `cookies` list. Lambda's function URLs also keep the header.
-    headers: match ? { ...headers, cookie: undefined } : headers,
+    headers: match && headers.cookie !== undefined ? { ...headers, cookie: undefined } : headers,
     ...(rawQuery !== '' && { queryStringParameters: mapValues(queryOf(rawQuery), (all) => all.join(',')) }),
     ...(match?.set.stageVariables && { stageVariables: match.set.stageVariables }),
     ...(match?.parameters && { pathParameters: match.parameters }),

@@ -22,24 +22,34 @@ interface Pattern {
   readonly segments: readonly Segment[] | null;
 }
 
+/** A request's path, as the routes of one payload format see it. */
+interface PathView {
+  readonly path: string;
+  readonly parts: readonly string[];
+}
+
 const SEGMENT_RANK = { literal: 0, parameter: 1, greedy: 2 } as const;
 /** Caches the sorted patterns of each route list. This is safe because route sets are replaced and never mutated. */
 const sortedPatterns = new WeakMap<readonly Route[], readonly Pattern[]>();
 
 export function matchRoute(routes: readonly Route[], method: string, rawPath: string): RouteMatch | null {
-  const decoded = decodeLeniently(rawPath).replace(/\/{2,}/g, '/');
-  const views = {
-    '1.0': { path: rawPath, parts: rawPath.split('/').filter(Boolean) },
-    '2.0': { path: decoded, parts: decoded.split('/').slice(1) },
-  };
+  const views: Partial<Record<Route['payload'], PathView>> = {};
   for (const { route, segments } of patternsOf(routes)) {
     if (route.method !== method && route.method !== 'ANY') continue;
-    const { path, parts } = views[route.payload];
+    const view = views[route.payload] ?? viewOf(rawPath, route.payload);
+    views[route.payload] = view;
+    const { path, parts } = view;
     const bound = segments === null ? [] : bind(segments, parts, route.payload === '1.0');
     if (bound !== null)
       return { route, path, parameters: bound.length > 0 ? Object.fromEntries(bound) : null };
   }
   return null;
+}
+
+function viewOf(rawPath: string, payload: Route['payload']): PathView {
+  if (payload === '1.0') return { path: rawPath, parts: rawPath.split('/').filter(Boolean) };
+  const path = (rawPath.includes('%') ? decodeLeniently(rawPath) : rawPath).replace(/\/{2,}/g, '/');
+  return { path, parts: path.split('/').slice(1) };
 }
 
 function patternsOf(routes: readonly Route[]): readonly Pattern[] {
