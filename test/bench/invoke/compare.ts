@@ -5,7 +5,7 @@ import { type Endpoint, wrk } from './wrk.ts';
 
 const ROUNDS = 3;
 const CONNECTIONS = 16;
-const SECONDS = { warmUp: 5, one: 1, many: 2 };
+const SECONDS = { warmUp: 5, one: 1, rampUp: 1, many: 2 };
 /** A daemon stops its gateways after a quiet minute, so it gets some load while it waits for its turn. */
 const MAX_QUIET_MS = 40_000;
 const RATE = 'calls/s';
@@ -23,6 +23,7 @@ type Sample = Readonly<Record<string, number>>;
 async function measure(system: System): Promise<Sample> {
   const { daemons = [] } = system;
   const one = await wrk(system, 1, SECONDS.one);
+  await wrk(system, CONNECTIONS, SECONDS.rampUp);
   const [before, startMs] = [daemons.map(daemonCpu), performance.now()];
   const many = await wrk(system, CONNECTIONS, SECONDS.many);
   const [after, elapsedMs] = [daemons.map(daemonCpu), performance.now() - startMs];

@@ -2,7 +2,7 @@
  * Compares fsched's direct and durable invocations with similar systems. Needs wrk and nginx, and installs Granian and
  * workerd into the user's cache.
  *
- *     npm run bench:invoke -- [warm] [hop] [cold] [large] [server] [durable] [soak] [--calls 1000000] [--baseline CHECKOUT]
+ *     npm run bench:invoke -- [warm] [hop] [cold] [large] [durable] [soak] [--calls 1000000] [--baseline CHECKOUT]
  *     npm run bench:invoke -- --rows python-url,python      # only these rows of `warm`
  */
 
@@ -13,7 +13,6 @@ import { findProgram } from '../peers/tools.ts';
 import { cold, hop, soak } from './direct.ts';
 import { benchDurable } from './durable.ts';
 import { large } from './large.ts';
-import { server } from './server.ts';
 import { warm } from './warm.ts';
 
 const { values, positionals } = parseArgs({
@@ -29,7 +28,6 @@ const parts: Record<string, () => Promise<unknown>> = {
   hop,
   cold,
   large,
-  server,
   durable: () => benchDurable({ baseline: values.baseline }),
   soak: () => soak(Number(values.calls)),
 };

@@ -97,7 +97,7 @@ export function startGranian(stack: AsyncDisposableStack): Promise<Endpoint> {
 }
 
 /** Starts the web server outside fsched. */
-export const startServer = (stack: AsyncDisposableStack): Promise<Endpoint> =>
+const startServer = (stack: AsyncDisposableStack): Promise<Endpoint> =>
   serve(stack, process.execPath, ['--input-type=module', '--eval', SERVER]);
 
 /** Starts the web server behind one nginx worker, which keeps its connections to the server open. */

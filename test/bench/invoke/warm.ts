@@ -66,11 +66,22 @@ const PEERS = { granian: startGranian, workerd: startWorkerd, nginx: startProxie
 const NAMES = [...Object.keys(ROWS), ...Object.keys(PEERS)];
 
 /**
+ * Measures the rows of each setup in a table of their own, beside their peers. Idle daemons of other setups would take
+ * a good part of two CPUs.
  * @param names the rows to measure. A ratio needs the row's peer too.
  * @param baseline a built checkout of another version, which is measured beside each row
  */
 export async function warm(names: readonly string[] = NAMES, baseline?: string): Promise<void> {
   for (const name of names) assert.ok(NAMES.includes(name), `${name} is not one of ${NAMES.join(', ')}`);
+  const rows = names.filter((name) => name in ROWS);
+  for (const [setup, own] of Map.groupBy(rows, (name) => ROWS[name]?.setup ?? 'usual')) {
+    const peers = names.filter((name) => own.some((row) => ROWS[row]?.peer === name));
+    console.log(`\nsetup: ${setup}`);
+    await measure([...own, ...peers], baseline);
+  }
+}
+
+async function measure(names: readonly string[], baseline?: string): Promise<void> {
   await using stack = new AsyncDisposableStack();
   const [ours, theirs] = [new Setups(stack), baseline && new Setups(stack, join(baseline, 'dist/fsched.js'))];
   const systems: Record<string, System> = {};
