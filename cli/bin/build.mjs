@@ -111,6 +111,8 @@ const result = await build({
   platform: 'node',
   target: 'node24',
   // Prefer the ES module builds of packages, because they tree-shake better than CommonJS.
+  // The Kafka client's compression library would otherwise read its WebAssembly from its own directory.
+  alias: { '@platformatic/wasm-utils': join(root, 'node_modules/@platformatic/wasm-utils/dist/bundled.js') },
   mainFields: ['module', 'main'],
   conditions: ['node', 'import'],
   minifyWhitespace: true,

@@ -11,6 +11,7 @@ import type { ConsensusDriver } from '../consensus/driver.ts';
 import { LogStoreError } from '../consensus/log-store.ts';
 import { systemClock } from '../os/adapters.ts';
 import { rebuild } from '../recovery/rebuild.ts';
+import type { SourceAccess } from '../sources/host.ts';
 import type { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
 import { createApi } from './api.ts';
@@ -20,6 +21,7 @@ import { openInvocations } from './invocations.ts';
 import { createMasterRole } from './master.ts';
 import { joinCluster, openMembership } from './membership.ts';
 import { createPeerServices, startMesh } from './peers.ts';
+import { createSourceRunner } from './sources.ts';
 import { openStorage } from './storage.ts';
 import { openSync } from './sync.ts';
 import { openWorker, startWorker } from './worker.ts';
@@ -111,6 +113,7 @@ async function buildParts(context: Context) {
   // admission cannot know this. The result is then false, which is safer because builds then use the proxy.
   const predatesProxy = (): boolean =>
     cluster.stateStore.foundedLevel === undefined && cluster.stateStore.member(cluster.mesh.id) !== undefined;
+  const checkSource = (access: SourceAccess): Promise<string | null> => sources.check(access);
   const revisionOf = (taskId: string): number => cluster.stateStore.revisionOf(taskId);
 
   const storage = await openStorage(context, { ensureBlob, onOutput, predatesProxy, revisionOf });
@@ -118,15 +121,16 @@ async function buildParts(context: Context) {
   const sync = await openSync(context, { ...storage, ...cluster });
   const base = { ...storage, ...cluster, ...sync };
 
-  const masterRole = createMasterRole(context, base);
+  const masterRole = createMasterRole(context, base, checkSource);
   const worker = await openWorker(context, base, announce);
   const membership = await openMembership(context, { ...base, ...worker });
   const invocations = await openInvocations(context, { ...base, ...masterRole, ...worker });
   const node = { ...base, ...masterRole, ...worker, ...membership, ...invocations };
 
+  const sources = createSourceRunner(context, node);
   const api = createApi(context, node);
   const peers = createPeerServices(context, { ...node, ...api });
-  return { ...node, ...api, ...peers };
+  return { ...node, ...api, ...peers, sources };
 }
 
 async function startParts(context: Context, parts: Awaited<ReturnType<typeof buildParts>>): Promise<void> {
@@ -136,7 +140,7 @@ async function startParts(context: Context, parts: Awaited<ReturnType<typeof bui
   stack.defer(() => parts.watch.stop());
   await stack.use(parts.consensus).start();
   startServices(parts.masterLifecycle, parts.blobSync, parts.keySync, parts.modelSync);
-  startServices(parts.heldToken, parts.gossiper, parts.rediscovery, parts.invocations);
+  startServices(parts.heldToken, parts.gossiper, parts.rediscovery, parts.invocations, parts.sources);
   await joinCluster(context, parts);
   await stack.use(parts.rest).start();
   // `giveUp` runs early in the shutdown, so that no component waits for a log write on a full disk.

@@ -1,7 +1,7 @@
 /** Builds the master role, which is active only while this node leads. */
 import { joinKey, tokenId } from '../../protocols/proof/token-keys.ts';
 import type { Output, Run } from '../../protocols/schema/run.ts';
-import { Master } from '../master/master.ts';
+import { Master, type MasterDependencies } from '../master/master.ts';
 import type { ConnectBroker } from '../net/broker.ts';
 import { DialRules } from '../net/dial-rules.ts';
 import { postBy } from '../net/http-post.ts';
@@ -19,7 +19,11 @@ const WEBHOOK_TIMEOUT_MS = 15_000;
 
 export type MasterParts = ReturnType<typeof createMasterRole>;
 
-export function createMasterRole(context: Context, parts: StorageParts & ClusterParts & SyncParts) {
+export function createMasterRole(
+  context: Context,
+  parts: StorageParts & ClusterParts & SyncParts,
+  checkSource: MasterDependencies['checkSource'],
+) {
   const { config, clock, ports, log, health, onChange } = context;
   const { token, blobStore, functions, keys } = parts;
   const { common, stateStore, consensus, watch, traces } = parts;
@@ -42,6 +46,7 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
     watch,
     post: postBy({ timeoutMs: WEBHOOK_TIMEOUT_MS }, dialRules),
     connectBroker,
+    checkSource,
     createBlobService: parts.createBlobService,
     ensureBlob: (sha256: string, size: number) => parts.blobSync.ensure(sha256, size),
     readOutput: (output: Output) => readOutput(output, blobStore, (sha256) => parts.blobSync.ensure(sha256)),
@@ -72,6 +77,7 @@ export function createMasterRole(context: Context, parts: StorageParts & Cluster
   health.add(() => masterLifecycle.master?.archiver.healthWarning);
   health.add(() => masterLifecycle.master?.scheduler.healthWarning);
   health.add(() => masterLifecycle.master?.triggers.healthWarning);
+  health.add(() => masterLifecycle.master?.sources.healthWarning);
   health.add(() => masterLifecycle.master?.blobs.healthWarning);
   return { masterLifecycle, master, loop };
 }

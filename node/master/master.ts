@@ -68,6 +68,7 @@ import { SchedulingLoop, type SchedulingLoopDependencies } from './runs/scheduli
 import { Speculation } from './runs/speculation.ts';
 import { Trainer } from './sizing/trainer.ts';
 import { WayPlanner } from './sizing/way-planner.ts';
+import { SourceService, type SourceServiceDependencies } from './sources/service.ts';
 import { CronRunner } from './triggers/cron-runner.ts';
 import { type TriggerDependencies, TriggerService } from './triggers/queue/service.ts';
 import { ScheduleService } from './triggers/schedule-service.ts';
@@ -89,7 +90,8 @@ export interface MasterOptions
 
 export interface MasterDependencies
   extends Pick<WebhookSenderDependencies, 'post' | 'eventOf'>,
-    Pick<TriggerDependencies, 'connectBroker' | 'readOutput'> {
+    Pick<TriggerDependencies, 'connectBroker' | 'readOutput'>,
+    Pick<SourceServiceDependencies, 'checkSource'> {
   readonly consensus: Consensus<ApplyResult>;
   readonly stateStore: StateStore;
   readonly history: RunHistory;
@@ -154,6 +156,7 @@ export class Master {
   readonly webhookSender: WebhookSender;
   readonly webhooks: WebhookService;
   readonly triggers: TriggerService;
+  readonly sources: SourceService;
 
   constructor(options: MasterOptions, dependencies: MasterDependencies) {
     const { consensus, mesh, blobStore, watch } = dependencies;
@@ -229,8 +232,10 @@ export class Master {
     this.logins = new RegistryLoginService({ ...dependencies, secretService, propose });
     const forImages = { files: this.files, secretService, replicate, propose };
     this.#imageKeeper = new ImageKeeper(options, { ...dependencies, ...forImages });
+    this.sources = new SourceService({ ...dependencies, secretService, propose });
     this.functions = createFunctions(options, {
       ...forBenchmarks,
+      sources: this.sources,
       imageKeeper: this.#imageKeeper,
       files: this.files,
       tasks: this.tasks,
@@ -243,7 +248,7 @@ export class Master {
     });
     this.lambda = new LambdaService({
       ...dependencies,
-      ...{ propose, files: this.files, tasks: this.tasks, aliases: this.aliases },
+      ...{ propose, files: this.files, tasks: this.tasks, aliases: this.aliases, sources: this.sources },
       deploys: this.functions.service,
       deleteTask: (taskId, force) => this.deleteTask(taskId, force),
     });
@@ -369,6 +374,8 @@ export class Master {
       case 'instance-released':
       case 'instance-unfit':
         return this.#instances.handle(from, request);
+      case 'source-sync':
+        return this.sources.coordinator.sync(from, request);
       case 'given-back':
         return this.#reportHandler.givenBack(from, request);
       default:

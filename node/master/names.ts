@@ -62,6 +62,7 @@ export function resolveWebhook(
 
 const REMEDIES = {
   alias: '"fsched alias list" (GET /aliases) lists them',
+  'event source': '"fsched trigger list" (GET /event-sources) lists them',
   function: 'deploy it, or upload its file with POST /controller/task/new first',
   'route set': 'GET /routes lists them',
   project: '"fsched project" (GET /projects) lists them',

@@ -232,7 +232,10 @@ export function summaryOf({ head, stateStore, files, fileBytes }: Backup): Backu
     ...missingImages(tasks, files),
     withSecrets: [
       ...new Set(tasks.filter(({ secrets }) => secrets.length > 0).map((task) => task.name)),
-      ...stateStore.triggers.all().map(({ settings }) => `trigger ${settings.name}`),
+      ...[
+        ...stateStore.triggers.all(),
+        ...stateStore.eventSources.all().filter(({ secrets }) => secrets.length > 0),
+      ].map(({ settings }) => `trigger ${settings.name}`),
     ],
   };
 }

@@ -7,6 +7,7 @@ import { AuditTrail } from './audit-trail.ts';
 import { BlobStorageTable } from './blob-storage.ts';
 import { ClusterKeyTable } from './cluster-keys.ts';
 import { DomainTable } from './domains.ts';
+import { EventSourceTable } from './event-sources.ts';
 import { FileTable } from './files.ts';
 import { InstanceTable } from './instances.ts';
 import { LambdaResourceTable } from './lambda-resources.ts';
@@ -56,6 +57,7 @@ export function createState(retention: RunRetention) {
     registryLogins: new RegistryLoginTable(),
     blobStorage: new BlobStorageTable(),
     domains: new DomainTable(),
+    eventSources: new EventSourceTable(),
   } satisfies Record<string, Table>;
 }
 

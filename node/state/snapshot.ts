@@ -12,6 +12,7 @@ import { BlobStorage } from '../../protocols/schema/blob-storage.ts';
 import { TableVersions } from '../../protocols/schema/capacity.ts';
 import { Change } from '../../protocols/schema/change.ts';
 import { Domain, DomainGrant } from '../../protocols/schema/domain.ts';
+import { EventSource } from '../../protocols/schema/event-source.ts';
 import { FeatureLevel } from '../../protocols/schema/features.ts';
 import {
   Command,
@@ -101,6 +102,7 @@ export const Row = Type.Union([
   row('file', { file: StoredFile }),
   row('schedule', { state: ScheduleState }),
   row('trigger', { trigger: Trigger }),
+  row('event-source', { source: EventSource }),
   row('alias', { alias: Alias }),
   row('route-set', { routeSet: RouteSet }),
   row('domain', { domain: Domain }),

@@ -268,6 +268,9 @@ export class StateStore implements StateMachine<ApplyResult> {
   get triggers(): Pick<State['triggers'], 'get' | 'all' | 'named'> {
     return this.#state.triggers;
   }
+  get eventSources(): Pick<State['eventSources'], 'get' | 'all' | 'named' | 'ofProject' | 'isEmpty'> {
+    return this.#state.eventSources;
+  }
   versions(): TableVersions {
     return { ...this.#state.versions.counters };
   }
@@ -286,6 +289,7 @@ export class StateStore implements StateMachine<ApplyResult> {
       isUnused &&
       this.registryLogins.all().length === 0 &&
       this.#state.routeSets.isEmpty &&
+      this.eventSources.isEmpty &&
       this.domains.grants().length === 0 &&
       tokens.hasOnlyFounding &&
       members.all().length <= 1

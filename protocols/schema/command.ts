@@ -9,6 +9,7 @@ import { ARRAY_COMMANDS } from './array.ts';
 import { BLOB_STORAGE_COMMANDS } from './blob-storage.ts';
 import { CallTimes, MAX_CALL_SERIES } from './call-times.ts';
 import { DOMAIN_COMMANDS } from './domain.ts';
+import { EVENT_SOURCE_COMMANDS } from './event-source.ts';
 import { FeatureLevel } from './features.ts';
 import {
   Attempt,
@@ -242,6 +243,7 @@ export const Command = Type.Union([
   ...LAMBDA_COMMANDS,
   ...BLOB_STORAGE_COMMANDS,
   ...DOMAIN_COMMANDS,
+  ...EVENT_SOURCE_COMMANDS,
   /**
    * Creates or updates a function instance. Fails with `STALE` unless `instance` has the next generation number. This
    * command and the next two need the feature `instances`.

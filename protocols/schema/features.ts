@@ -56,6 +56,7 @@ export const FEATURES = {
   conditionalChanges: { level: 5, title: 'conditional changes of functions' },
   authorizers: { level: 5, title: 'authorizers' },
   domains: { level: 5, title: 'custom domains' },
+  eventSources: { level: 5, title: 'event sources' },
   oneOffCommands: { level: 5, title: 'release commands and one-off commands' },
 } as const;
 export type Feature = keyof typeof FEATURES;

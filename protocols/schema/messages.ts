@@ -4,6 +4,7 @@ import Type from 'typebox';
 import { AttemptReport, Dispatch, Fence, HeldAttempt, OutputStream, StartedNotice } from './attempt.ts';
 import { LinkKind, LinkPass } from './call-link.ts';
 import { NodeOverview } from './call-overview.ts';
+import { ConsumerOrder, ConsumerReport, MAX_EVENT_SOURCES } from './event-source.ts';
 import { FeatureLevel } from './features.ts';
 import {
   Addresses,
@@ -166,6 +167,11 @@ export const ControlRequest = Type.Union([
   message('await-applied', { index: whole() }),
   /** To any member: admit one call link from a gateway of the sender. */
   message('call-link', { kind: LinkKind }),
+  /** To the master: the sender's consumers of event sources. Needs the feature `eventSources`. */
+  message('source-sync', {
+    reports: listOf(ConsumerReport, 2 * MAX_EVENT_SOURCES),
+    isLeaving: Type.Boolean(),
+  }),
 ]);
 export type ControlRequest = Value<typeof ControlRequest>;
 
@@ -176,6 +182,7 @@ export const ControlResponse = Type.Union([
   Refused,
   message('cluster-key', { key: ClusterKey }),
   message('call-link', LinkPass.properties),
+  message('source-sync', { orders: listOf(ConsumerOrder, 2 * MAX_EVENT_SOURCES) }),
   /** `at` is the snapshot's log position, from `encodeCheckpoint`. `bytes` is the total size of all chunks. */
   message('image', {
     at: bytes(MAX_CHECKPOINT_BYTES),

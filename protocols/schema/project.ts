@@ -1,6 +1,8 @@
 /** A project is a set of functions, routes and schedules that are deployed together. Needs the feature `projects`. */
+
 import Type from 'typebox';
 import { Alias } from './alias.ts';
+import { EventSource, MAX_EVENT_SOURCES } from './event-source.ts';
 import { FunctionName, listOf, moment, name, nullable, TaskId, type Value } from './fields.ts';
 import { HostLabel } from './function-url.ts';
 import { RouteSet } from './route-set.ts';
@@ -46,7 +48,9 @@ export const PROJECT_COMMANDS = [
     schedules: listOf(Schedule, MAX_PROJECT_SCHEDULES),
     aliases: listOf(Alias, MAX_PROJECT_FUNCTIONS),
     routeSet: nullable(RouteSet),
+    /** All of the project's event sources. Absent if it has none. */
+    eventSources: Type.Optional(listOf(EventSource, MAX_EVENT_SOURCES)),
   }),
-  /** Deletes a project with its routes and schedules. The project's functions remain. */
+  /** Deletes a project with its routes, schedules and event sources. The project's functions remain. */
   Type.Object({ type: Type.Literal('project-delete'), tenant: TenantName, name: HostLabel }),
 ] as const;

@@ -69,6 +69,15 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: ['node/master/triggers/**/*.ts'],
     tests: ['master/triggers/*'],
   },
+  sources: {
+    sources: [
+      'node/sources/{batch-call,consumer,delivery,host,runner,tally,types,window}.ts',
+      'node/sources/{sqs/*,kafka/{offsets,partition,records}}.ts',
+      'node/master/{sources/*,projects/project-sources}.ts',
+      'protocols/schema/event-{filter,source-fields,source-mapping}.ts',
+    ],
+    tests: ['sources/*', 'projects/{service,event-sources}', 'rest/lambda-mappings'],
+  },
   admission: {
     sources: [
       'node/worker/handlers/{admission,fair-share,families,load-gate,scarce-resource}.ts',

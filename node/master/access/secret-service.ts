@@ -127,6 +127,12 @@ export class SecretService {
           secrets: resealed,
           revision,
         }));
+      for (const source of stateStore.eventSources.all())
+        await this.#reseal(`trigger ${source.id}`, source.secrets, (secrets) => ({
+          type: 'event-source-put',
+          source: { ...source, secrets },
+          replaces: source.revision,
+        }));
       for (const { tenant, registry, secrets, revision } of stateStore.registryLogins.all())
         await this.#reseal(ownerOfLogin({ tenant, registry }), secrets, (resealed) => ({
           type: 'registry-login-secrets',

@@ -2,6 +2,7 @@
  * The master's side of Lambda's management API. Changes to one function run one at a time, and each is committed
  * before its request returns. Versions go through the deploy service, and aliases through the alias service.
  */
+
 import type { ResourceKey } from '../../../protocols/schema/lambda.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -17,6 +18,7 @@ import {
 import { ownerOfUrl, requireFreeHost } from '../functions/host-names.ts';
 import type { TaskService } from '../functions/task-service.ts';
 import { unavailable } from '../propose.ts';
+import type { SourceService } from '../sources/service.ts';
 import { CHANGED, conditions, repeatIfChanged } from './conditions.ts';
 import { type Found, find, findAt, notFound, staleRevision, type Target, versionsOf } from './lookup.ts';
 import type { ResourceChange } from './resources.ts';
@@ -27,6 +29,7 @@ export interface LambdaServiceDependencies
     Pick<ClusterState, 'statusCache'> {
   readonly aliases: Pick<AliasService, 'put' | 'delete'>;
   readonly tasks: Pick<TaskService, 'limit'>;
+  readonly sources: Pick<SourceService, 'list' | 'put' | 'remove' | 'variablesOf'>;
   readonly clock: Clock;
   readonly random: Pick<Random, 'id'>;
 }
@@ -39,6 +42,10 @@ export class LambdaService {
   constructor(dependencies: LambdaServiceDependencies) {
     this.#deps = dependencies;
     this.#versions = new VersionWriter(dependencies);
+  }
+
+  get sources(): LambdaServiceDependencies['sources'] {
+    return this.#deps.sources;
   }
 
   start(): void {

@@ -1,4 +1,5 @@
 /** Validates a project before anything is built. Pure. */
+
 import { hostLabelOf, referenceOf } from '../../../protocols/schema/alias.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { MAX_PROJECTS_PER_TENANT } from '../../../protocols/schema/project.ts';
@@ -9,6 +10,7 @@ import type { StateStore } from '../../state/state-store.ts';
 import { type HostOwner, requireFreeHost } from '../functions/host-names.ts';
 import { tooManyRouteSets } from '../functions/route-service.ts';
 import { checkSchedule, MAX_SCHEDULES } from '../triggers/schedule-service.ts';
+import { sourceConflictOf } from './project-sources.ts';
 import type { ProjectRequest } from './types.ts';
 
 const refuse = (message: string): Answer<never> => fail({ code: 'BAD_REQUEST', message });
@@ -53,12 +55,14 @@ function checkHosts(request: ProjectRequest, stateStore: StateStore): Answer<voi
 }
 
 function inconsistencyOf(
-  { functions, schedules, http }: ProjectRequest,
+  { functions, schedules, http, eventSources = [] }: ProjectRequest,
   nowMs: number,
 ): Answer<never> | null {
+  const sources = eventSources.map(({ settings }) => settings);
   for (const [kind, named] of [
     ['function', functions],
     ['schedule', schedules],
+    ['trigger', sources],
   ] as const) {
     const twice = named.find((each, index) => named.findIndex((other) => other.name === each.name) < index);
     if (twice !== undefined) return refuse(`the project has the ${kind} ${twice.name} twice`);
@@ -66,7 +70,7 @@ function inconsistencyOf(
   const targets = functions.flatMap(({ name, alias }) =>
     alias === null ? [name] : [name, referenceOf({ functionName: name, name: alias })],
   );
-  const callers = [...(http ? calleesOf(http) : []), ...schedules];
+  const callers = [...(http ? calleesOf(http) : []), ...schedules, ...sources];
   const stray = callers.find(({ functionName }) => !targets.includes(functionName));
   if (stray !== undefined)
     return refuse(`${stray.name}: ${stray.functionName} is not a function or alias of the project`);
@@ -111,6 +115,8 @@ function conflictOf(request: ProjectRequest, stateStore: StateStore): Answer<nev
   const others = stateStore.schedules.all().filter(({ schedule }) => !owned.has(schedule.id));
   if (others.length + schedules.length > MAX_SCHEDULES)
     return conflict(`the cluster would exceed the limit of ${MAX_SCHEDULES} schedules; delete some first`);
+  const taken = sourceConflictOf(request, stateStore);
+  if (taken !== null) return conflict(taken);
   if (http === null) return null;
   if (!previous?.hasRoutes && stateStore.routeSets.named(request) !== undefined)
     return conflict(

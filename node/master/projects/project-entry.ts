@@ -2,6 +2,7 @@
  * Builds the single log entry of a project's deployment, from the difference between the project and the current
  * state.
  */
+
 import type { Alias } from '../../../protocols/schema/alias.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import type { Project } from '../../../protocols/schema/project.ts';
@@ -9,10 +10,11 @@ import type { Schedule } from '../../../protocols/schema/schedule.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../state/state-store.ts';
+import { projectSources } from './project-sources.ts';
 import type { ProjectRequest, ProjectSchedule } from './types.ts';
 
 export interface EntryContext {
-  readonly stateStore: Pick<StateStore, 'projects' | 'schedules' | 'aliases'>;
+  readonly stateStore: Pick<StateStore, 'projects' | 'schedules' | 'aliases' | 'eventSources'>;
   readonly nowMs: number;
   readonly newId: () => string;
 }
@@ -66,6 +68,7 @@ export function projectEntry(
     schedules: created,
     aliases: functions.flatMap((version) => movedAlias(request, version, context) ?? []),
     routeSet: http && { ...http, tenant, name, updatedAtMs: nowMs },
+    ...(request.eventSources?.length && { eventSources: projectSources(request, stateStore, context) }),
   };
 }
 

@@ -3,6 +3,7 @@
  * versions, aliases, schedules and routes, so a failure before that entry changes nothing, even if the master itself
  * fails.
  */
+
 import pMap from 'p-map';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Project } from '../../../protocols/schema/project.ts';
@@ -17,6 +18,7 @@ import type { OnProgress, Prepared } from '../functions/deploy-types.ts';
 import { prepareCall } from '../functions/function-call.ts';
 import { type QualifiedName, unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
+import type { SourceService } from '../sources/service.ts';
 import { checkProject } from './check-project.ts';
 import { projectEntry } from './project-entry.ts';
 import type { DeployedProject, ProjectRequest, ProjectView } from './types.ts';
@@ -28,6 +30,7 @@ const MAX_ENTRY_BYTES = 1_000_000;
 export interface ProjectServiceDependencies extends ClusterState {
   readonly stateStore: StateStore;
   readonly deploys: Pick<DeployService, 'prepare' | 'commit'>;
+  readonly sources: Pick<SourceService, 'problemOf'>;
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly random: Pick<Random, 'id'>;
@@ -42,7 +45,8 @@ export class ProjectService {
 
   async deploy(request: ProjectRequest, onProgress?: OnProgress): Promise<Answer<DeployedProject>> {
     const { stateStore, deploys, clock } = this.#deps;
-    const supported = requireFeature(newestFeatureOf(request.http ?? {}) ?? 'projects', this.#deps);
+    const feature = request.eventSources?.length ? 'eventSources' : newestFeatureOf(request.http ?? {});
+    const supported = requireFeature(feature ?? 'projects', this.#deps);
     const valid = supported.ok ? checkProject(request, stateStore, clock.nowMs()) : supported;
     if (!valid.ok) return valid;
     const audited = await request.audit?.();
@@ -62,8 +66,18 @@ export class ProjectService {
     return succeed({
       project,
       functions: committed.value,
-      warnings: leftBehind(previous, request, stateStore),
+      warnings: [...leftBehind(previous, request, stateStore), ...(await this.#checkSources(request))],
     });
+  }
+
+  /** A broker that is down must not stop a deploy, so its problem is only a warning. */
+  async #checkSources(project: QualifiedName): Promise<string[]> {
+    const { stateStore, sources } = this.#deps;
+    const active = stateStore.eventSources.ofProject(project).filter(({ paused }) => !paused);
+    const problems = await Promise.all(active.map((source) => sources.problemOf(source)));
+    return active.flatMap(({ settings }, at) =>
+      problems[at] ? `trigger ${settings.name}: ${problems[at]}` : [],
+    );
   }
 
   async delete({ tenant, name }: QualifiedName): Promise<Answer<ProjectView>> {
@@ -138,17 +152,18 @@ export class ProjectService {
 
 /** Whether each function can take the requests and scheduled events that are routed to it. */
 function checkCalls(
-  { http, schedules }: ProjectRequest,
+  { http, schedules, eventSources = [] }: ProjectRequest,
   prepared: readonly Prepared[],
   stateStore: StateStore,
 ): Answer<void> {
   for (const { task } of prepared) {
     const isOwn = ({ functionName }: { readonly functionName: string }): boolean =>
       functionName === task.name || functionName.startsWith(`${task.name}@`);
-    if (!task.deployment?.handler && http && calleesOf(http).some(isOwn))
+    const callers = [...(http ? calleesOf(http) : []), ...eventSources.map(({ settings }) => settings)];
+    if (!task.deployment?.handler && callers.some(isOwn))
       return fail({
         code: 'BAD_REQUEST',
-        message: `${task.name} is a plain program, but a route needs a handler`,
+        message: `${task.name} is a plain program, but a route or a trigger needs a handler`,
       });
     for (const schedule of schedules.filter(isOwn)) {
       const call = prepareCall(stateStore, task, schedule);

@@ -1,4 +1,5 @@
 /** The request and result of a project's deployment. */
+import type { SourceSettings } from '../../../protocols/schema/event-source.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Project } from '../../../protocols/schema/project.ts';
 import type { RouteSet } from '../../../protocols/schema/route-set.ts';
@@ -21,6 +22,7 @@ export interface ProjectRequest extends Pick<DeployRequest, 'tenant' | 'upgrade'
   readonly name: string;
   readonly functions: readonly ProjectFunction[];
   readonly schedules: readonly ProjectSchedule[];
+  readonly eventSources?: readonly { readonly settings: SourceSettings; readonly paused: boolean }[];
   readonly http: Omit<RouteSet, 'name' | 'tenant' | 'updatedAtMs'> | null;
   /** The caller's display name, which is recorded in the schedules. */
   readonly by: string;

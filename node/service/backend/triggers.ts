@@ -18,6 +18,8 @@ type TriggersBackend = Pick<
   | 'webhooks'
   | 'createWebhook'
   | 'deleteWebhook'
+  | 'eventSources'
+  | 'changeSources'
   | 'triggers'
   | 'createTrigger'
   | 'deleteTrigger'
@@ -44,6 +46,11 @@ export function triggersBackend(deps: BackendDependencies, access: MasterAccess)
     webhooks: () => viewWebhooks(deps.stateStore, deps.master()?.webhookSender ?? null),
     createWebhook: (request, by) => access.run((master) => master.webhooks.create(request, by)),
     deleteWebhook: (name) => access.run((master) => master.webhooks.delete(name)),
+
+    eventSources: () =>
+      deps.master()?.sources.list() ??
+      deps.stateStore.eventSources.all().map((source) => ({ source, status: null })),
+    changeSources: (change) => access.run((master) => change(master.sources)),
 
     triggers: () =>
       deps.stateStore.triggers

@@ -161,6 +161,7 @@ function keysInUse(stateStore: StateStore): Set<KeyId> {
     ...stateStore.webhooks.secrets(),
     ...stateStore.registryLogins.all().flatMap(({ secrets }) => secrets),
     ...stateStore.triggers.all().flatMap(({ secrets }) => secrets),
+    ...stateStore.eventSources.all().flatMap(({ secrets }) => secrets),
     ...stateStore.arrays.all().flatMap(({ header }) => header.spec.secrets),
   ].flatMap((secret) => secret.sealed?.keyId ?? []);
   const { current } = stateStore.clusterKey;

@@ -29,6 +29,7 @@ export const ACCESS_HANDLERS = {
     state.files.deleteWhere(isOwned);
     state.arrays.deleteWhere(isOwned);
     state.domains.deleteWhere(isOwned);
+    state.eventSources.deleteWhere(isOwned);
     state.projects.deleteWhere(isOwned);
     state.registryLogins.deleteWhere(isOwned);
     state.routeSets.deleteWhere(isOwned);

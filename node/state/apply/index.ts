@@ -8,6 +8,7 @@ import { ALIAS_HANDLERS } from './aliases.ts';
 import { ARRAY_HANDLERS } from './arrays.ts';
 import { BLOB_STORAGE_HANDLERS } from './blob-storage.ts';
 import { DOMAIN_HANDLERS } from './domains.ts';
+import { EVENT_SOURCE_HANDLERS } from './event-sources.ts';
 import type { CommandOf, Handlers } from './handler.ts';
 import { HISTORY_HANDLERS } from './history.ts';
 import { INSTANCE_HANDLERS } from './instances.ts';
@@ -29,6 +30,7 @@ const HANDLERS: Handlers = {
   ...ARRAY_HANDLERS,
   ...BLOB_STORAGE_HANDLERS,
   ...DOMAIN_HANDLERS,
+  ...EVENT_SOURCE_HANDLERS,
   ...HISTORY_HANDLERS,
   ...INSTANCE_HANDLERS,
   ...LAMBDA_HANDLERS,

@@ -1,10 +1,12 @@
 /** Commands for projects. Every check precedes the first change, so an entry applies completely or not at all. */
+import type { EventSource } from '../../../protocols/schema/event-source.ts';
 import { MAX_PROJECTS_PER_TENANT, type Project } from '../../../protocols/schema/project.ts';
 import type { State } from '../registry.ts';
 import { EXISTS, FULL, NOT_FOUND, STALE } from '../results.ts';
 import type { ApplyResult } from '../types.ts';
 import { hasRoomForAlias } from './aliases.ts';
 import { detachDomains } from './domains.ts';
+import { isNameTaken } from './event-sources.ts';
 import { type CommandOf, changed, type Handlers } from './handler.ts';
 import { addVersion, beforeAliasPut } from './lambda.ts';
 import { routeSetRefusal } from './route-sets.ts';
@@ -28,6 +30,7 @@ export const PROJECT_HANDLERS = {
         state.schedules.pause({ type: 'schedule-pause', id, paused, atMs: project.deployedAtMs });
     if (routeSet !== null) state.routeSets.put(routeSet);
     else if (previous?.hasRoutes) state.routeSets.delete(project);
+    replaceSources(state, project, command.eventSources ?? []);
     state.projects.put(project);
     detachDomains(state);
     return changed(state, 'tasks');
@@ -37,6 +40,7 @@ export const PROJECT_HANDLERS = {
     if (project === undefined) return NOT_FOUND;
     for (const { id } of project.schedules) state.schedules.delete(id);
     if (project.hasRoutes) state.routeSets.delete(project);
+    replaceSources(state, project, []);
     state.projects.delete(project);
     detachDomains(state);
     return changed(state, 'tasks');
@@ -49,6 +53,12 @@ export const hasRoomForProject = (
 ): boolean =>
   projects.all().filter((each) => each.tenant === tenant && each.name !== name).length <
   MAX_PROJECTS_PER_TENANT;
+
+function replaceSources(state: State, project: Project, sources: readonly EventSource[]): void {
+  for (const { id } of state.eventSources.ofProject(project))
+    if (!sources.some((source) => source.id === id)) state.eventSources.delete(id);
+  for (const source of sources) state.eventSources.put(source);
+}
 
 const droppedSchedules = (previous: Project | undefined, next: Project): string[] =>
   (previous?.schedules ?? [])
@@ -79,6 +89,8 @@ function refusalOf(
     const holder = state.schedules.named(name, tenant);
     if (holder !== undefined && !dropped.includes(holder.schedule.id)) return EXISTS;
   }
+  if (command.eventSources && !state.versions.supports('eventSources')) return STALE;
+  if (command.eventSources?.some((source) => isNameTaken(state, source))) return EXISTS;
   if (routeSet === null) return null;
   if (!previous?.hasRoutes && state.routeSets.named(project) !== undefined) return EXISTS;
   return routeSetRefusal(state, routeSet, tasks);

@@ -9,7 +9,12 @@ export const TRIGGER_HANDLERS = {
     if (!state.versions.supports('triggers') || !state.clusterKeys.accepts(trigger.secrets)) return STALE;
     // A tenant with a function cannot be deleted, so this also proves that the tenant still exists.
     if (!taskNamed(state, settings.functionName, settings.tenant)) return NOT_FOUND;
-    if (state.triggers.get(trigger.id) ?? state.triggers.named(settings)) return EXISTS;
+    if (
+      state.triggers.get(trigger.id) ??
+      state.triggers.named(settings) ??
+      state.eventSources.named(settings)
+    )
+      return EXISTS;
     state.triggers.put(trigger);
     return changed(state, 'tasks');
   },

@@ -115,7 +115,10 @@ export class TriggerService {
     ])
       if (!gate.ok) return gate;
     const existing = stateStore.triggers.named(settings);
-    if (existing && !isDeepStrictEqual(existing.settings, settings))
+    if (
+      stateStore.eventSources.named(settings) ||
+      (existing && !isDeepStrictEqual(existing.settings, settings))
+    )
       return fail({
         code: 'CONFLICT',
         message: `trigger ${settings.name} exists with different settings; remove it first, or choose another name`,

@@ -83,6 +83,7 @@ export function setUp(t: TestContext) {
       { buildTimeLimitMs: 1000 },
       {
         ...common,
+        sources: { problemOf: async () => null },
         tasks: new TaskService(
           { maxUploadBytes: 0 },
           { ...common, replicate: () => assert.fail(), secretService },

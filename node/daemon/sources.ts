@@ -1,0 +1,29 @@
+/** Builds the runner of this node's event source consumers. */
+import { SourceRunner } from '../sources/runner.ts';
+import { hostSpawner } from '../sources/spawn-host.ts';
+import type { ClusterParts } from './cluster.ts';
+import type { Context } from './context.ts';
+import type { InvocationParts } from './invocations.ts';
+import type { WorkerParts } from './worker.ts';
+
+export function createSourceRunner(
+  { config, ports, log }: Context,
+  { stateStore, consensus, mesh, invocations, shutdown }: ClusterParts & WorkerParts & InvocationParts,
+): SourceRunner {
+  const runner = new SourceRunner({
+    ...{
+      ...ports,
+      stateStore,
+      invoker: invocations,
+      spawn: hostSpawner(config.allowDial),
+      logger: log('sources'),
+    },
+    async callMaster(request) {
+      const { leader } = consensus.status();
+      const answer = leader === null ? null : await mesh.call(leader, request, { timeoutMs: 2000 });
+      return answer?.ok ? answer.value : null;
+    },
+  });
+  shutdown.onDrain((signal) => runner.drain(signal));
+  return runner;
+}

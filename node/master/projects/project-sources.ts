@@ -1,0 +1,39 @@
+/** The event sources of a project. They have no credentials of their own, and use those of their functions. Pure. */
+import { isDeepStrictEqual } from 'node:util';
+import { type EventSource, MAX_EVENT_SOURCES } from '../../../protocols/schema/event-source.ts';
+import type { StateStore } from '../../state/state-store.ts';
+import type { ProjectRequest } from './types.ts';
+
+type Tables = Pick<StateStore, 'eventSources' | 'triggers'>;
+
+/** Returns why the project cannot have its sources, or null. */
+export function sourceConflictOf(request: ProjectRequest, { eventSources, triggers }: Tables): string | null {
+  const { eventSources: wanted = [] } = request;
+  const owned = eventSources.ofProject(request);
+  for (const { settings } of wanted) {
+    const holder = triggers.named(settings) ?? eventSources.named(settings);
+    if (holder !== undefined && !owned.some(({ id }) => id === holder.id))
+      return `the trigger ${settings.name} exists outside the project; remove it, or rename the event`;
+  }
+  return eventSources.all().length - owned.length + wanted.length > MAX_EVENT_SOURCES
+    ? `the cluster would exceed the limit of ${MAX_EVENT_SOURCES} event sources; remove some first`
+    : null;
+}
+
+/** An operator's pause lasts until the file changes whether the source is paused. */
+export function projectSources(
+  { name, by, eventSources: wanted = [] }: ProjectRequest,
+  { eventSources }: Pick<Tables, 'eventSources'>,
+  { nowMs, newId }: { readonly nowMs: number; readonly newId: () => string },
+): EventSource[] {
+  return wanted.map(({ settings, paused }) => {
+    const stored = eventSources.named(settings);
+    const isKept = stored?.project?.paused === paused;
+    if (isKept && isDeepStrictEqual(stored.settings, settings)) return stored;
+    return {
+      ...(stored ?? { id: newId(), secrets: [], createdAtMs: nowMs, createdBy: by }),
+      ...{ settings, paused: isKept ? stored.paused : paused, project: { name, paused } },
+      ...{ revision: (stored?.revision ?? 0) + 1, updatedAtMs: nowMs },
+    };
+  });
+}

@@ -1,0 +1,164 @@
+/** Creates, changes and removes event sources. */
+import {
+  CREDENTIALS,
+  type EventSource,
+  kindOf,
+  MAX_EVENT_SOURCES,
+  type SourceSettings,
+} from '../../../protocols/schema/event-source.ts';
+import { describeBroker, toSourceFields } from '../../../protocols/schema/event-source-fields.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Clock, Random } from '../../lib/ports.ts';
+import type { SourceAccess } from '../../sources/host.ts';
+import type { StateStore } from '../../state/state-store.ts';
+import type { SecretService } from '../access/secret-service.ts';
+import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
+import { type QualifiedName, resolveFunction, unknownName } from '../names.ts';
+import { type Propose, unavailable } from '../propose.ts';
+import { SourceCoordinator } from './coordinator.ts';
+import { credentialsOf, toSecrets, type Variables, variablesOf } from './credentials.ts';
+import type { SourceStatus } from './status.ts';
+
+export interface SourceRequest {
+  readonly settings: SourceSettings;
+  /** If absent, an existing source keeps its credentials. If empty, the source uses those of its function. */
+  readonly credentials?: Variables | undefined;
+  readonly paused?: boolean | undefined;
+  readonly by: string;
+}
+
+export interface SourceView {
+  readonly source: EventSource;
+  /** Null on a node that is not the master. */
+  readonly status: SourceStatus | null;
+}
+
+export interface SourceServiceDependencies extends Pick<ClusterState, 'statusCache'> {
+  readonly stateStore: StateStore;
+  readonly secretService: Pick<SecretService, 'seal' | 'open'>;
+  /** Resolves with the reason why the broker cannot be used, or with null. */
+  readonly checkSource: (access: SourceAccess) => Promise<string | null>;
+  readonly propose: Propose;
+  readonly clock: Clock;
+  readonly random: Pick<Random, 'id'>;
+}
+
+const conflict = (message: string): Answer<never> => fail({ code: 'CONFLICT', message });
+const brokerOf = (settings: SourceSettings): string => describeBroker(toSourceFields(settings));
+/** A topic is the same if only its bootstrap brokers differ. */
+const identityOf = (settings: SourceSettings): string => settings.kafka?.topic ?? brokerOf(settings);
+
+export class SourceService {
+  readonly coordinator: SourceCoordinator;
+  readonly #deps: SourceServiceDependencies;
+
+  constructor(dependencies: SourceServiceDependencies) {
+    this.#deps = dependencies;
+    this.coordinator = new SourceCoordinator(dependencies);
+  }
+
+  /** It names no source or broker, because every tenant can read health warnings. */
+  get healthWarning(): string | null {
+    const count = this.list().filter(({ status }) => status?.error).length;
+    if (count === 0) return null;
+    return `${count === 1 ? '1 event source is' : `${count} event sources are`} disconnected or stalled; "fsched trigger list" shows the cause`;
+  }
+
+  list(): readonly SourceView[] {
+    return this.#deps.stateStore.eventSources.all().map((source) => this.#view(source));
+  }
+
+  /** Returns some variables of a function. */
+  variablesOf(name: QualifiedName, names: readonly string[]): Answer<Variables> {
+    const task = resolveFunction(this.#deps.stateStore, name);
+    return task.ok ? succeed(variablesOf(task.value, names, this.#deps) ?? {}) : task;
+  }
+
+  /** Creates a source, or replaces its settings. The broker is tried first, unless an existing source is paused. */
+  async put({ settings, credentials, paused, by }: SourceRequest): Promise<Answer<SourceView>> {
+    const { stateStore, secretService, clock, random } = this.#deps;
+    const stored = stateStore.eventSources.named(settings);
+    const valid = this.#validate(settings, credentials ?? {}, stored);
+    if (!valid.ok) return valid;
+    const [id, nowMs] = [stored?.id ?? random.id(), clock.nowMs()];
+    const sealed = credentials && (await secretService.seal(`trigger ${id}`, toSecrets(credentials)));
+    if (sealed?.ok === false) return sealed;
+    const source: EventSource = {
+      ...{ id, project: null, createdAtMs: nowMs, createdBy: by, ...stored, settings, updatedAtMs: nowMs },
+      paused: paused ?? stored?.paused ?? false,
+      secrets: sealed?.value ?? stored?.secrets ?? [],
+      revision: (stored?.revision ?? 0) + 1,
+    };
+    const problem = stored && source.paused ? null : await this.problemOf(source);
+    return problem === null ? this.#write(source, stored) : fail({ code: 'UNPROCESSABLE', message: problem });
+  }
+
+  /** Connects to the broker, and returns why it cannot be used. */
+  async problemOf(source: EventSource): Promise<string | null> {
+    const { settings, createdAtMs } = source;
+    const credentials = credentialsOf(source, this.#deps);
+    const reason =
+      credentials === null
+        ? 'the credentials cannot be unsealed; give them again'
+        : await this.#deps.checkSource({ settings, credentials, createdAtMs });
+    return reason === null ? null : `the master cannot use ${brokerOf(settings)}: ${reason}`;
+  }
+
+  async pause(name: QualifiedName, paused: boolean): Promise<Answer<SourceView>> {
+    const stored = this.#deps.stateStore.eventSources.named(name);
+    if (stored === undefined) return unknownName('event source', name);
+    if (stored.paused === paused) return succeed(this.#view(stored));
+    const updatedAtMs = this.#deps.clock.nowMs();
+    return this.#write({ ...stored, paused, updatedAtMs, revision: stored.revision + 1 }, stored);
+  }
+
+  async remove(name: QualifiedName): Promise<Answer<SourceView>> {
+    const stored = this.#deps.stateStore.eventSources.named(name);
+    if (stored === undefined) return unknownName('event source', name);
+    const view = this.#view(stored);
+    const outcome = await this.#deps.propose({ type: 'event-source-delete', id: stored.id });
+    return outcome.ok ? succeed(view) : unavailable(outcome.error);
+  }
+
+  #view(source: EventSource): SourceView {
+    return { source, status: this.coordinator.statusOf(source) };
+  }
+
+  #validate(
+    settings: SourceSettings,
+    credentials: Variables,
+    stored: EventSource | undefined,
+  ): Answer<unknown> {
+    const { stateStore } = this.#deps;
+    const { name, tenant, functionName } = settings;
+    const supported = requireFeature('eventSources', this.#deps);
+    if (!supported.ok) return supported;
+    const known: readonly string[] = CREDENTIALS[kindOf(settings)];
+    if (Object.keys(credentials).some((key) => !known.includes(key)))
+      return fail({ code: 'BAD_REQUEST', message: `the credentials of this broker are ${known.join(', ')}` });
+    if (stored?.project)
+      return conflict(
+        `trigger ${name} belongs to the project ${stored.project.name}; change it in the project file`,
+      );
+    if (
+      stateStore.triggers.named(settings) ||
+      (stored && identityOf(stored.settings) !== identityOf(settings))
+    )
+      return conflict(`trigger ${name} consumes something else; remove it first, or choose another name`);
+    if (!stored && stateStore.eventSources.all().length >= MAX_EVENT_SOURCES)
+      return conflict(
+        `the cluster has reached the limit of ${MAX_EVENT_SOURCES} event sources; remove one first`,
+      );
+    const task = resolveFunction(stateStore, { tenant, name: functionName });
+    if (!task.ok || task.value.deployment?.handler) return task;
+    return conflict(`${functionName} is a plain program, but batches need a handler`);
+  }
+
+  async #write(source: EventSource, stored: EventSource | undefined): Promise<Answer<SourceView>> {
+    const replaces = stored?.revision ?? null;
+    const outcome = await this.#deps.propose({ type: 'event-source-put', source, replaces });
+    if (!outcome.ok) return unavailable(outcome.error);
+    if (outcome.value.ok) return succeed(this.#view(source));
+    return conflict(`another request changed trigger ${source.settings.name} or its function; try again`);
+  }
+}

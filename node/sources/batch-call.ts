@@ -1,0 +1,38 @@
+/** Makes the direct call for one batch. */
+import type { SourceSettings } from '../../protocols/schema/event-source.ts';
+import { drawVersion } from '../invoke/resolver.ts';
+import type { Invoker } from '../invoke/types.ts';
+import type { Clock, Random } from '../lib/ports.ts';
+import { reasonOf } from '../net/broker.ts';
+import type { CallOutcome } from './types.ts';
+
+/** A call is delayed if it waits longer than this, and longer than it runs. */
+export const TOLERATED_WAIT_MS = 100;
+
+export interface CallDependencies {
+  readonly invoker: Invoker;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly random: Random;
+}
+
+export async function callWithBatch(
+  { functionName, tenant }: SourceSettings,
+  event: Uint8Array,
+  { invoker, clock, random }: CallDependencies,
+): Promise<CallOutcome> {
+  const [requestId, startedAtMs] = [random.id(), clock.monotonicMs()];
+  const found = await invoker.resolve(functionName, tenant);
+  const answer = found.ok
+    ? await invoker.invoke(drawVersion(found.value, random), { requestId, event })
+    : found;
+  if (!answer.ok) return { type: 'not-started', message: reasonOf(answer.error.message) };
+  const result = answer.value;
+  if (result.type === 'error') {
+    const message = reasonOf(`request ${requestId} failed: ${result.error.type}: ${result.error.message}`);
+    // A handler that does not load is no fault of the messages.
+    return { type: result.failure === 'init' ? 'not-started' : 'error', message };
+  }
+  const { value, durationMs, coldStartMs = 0 } = result;
+  const waitedMs = clock.monotonicMs() - startedAtMs - durationMs - coldStartMs;
+  return { type: 'value', value, isDelayed: waitedMs > Math.max(TOLERATED_WAIT_MS, durationMs) };
+}

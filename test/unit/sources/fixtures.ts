@@ -1,0 +1,40 @@
+import assert from 'node:assert/strict';
+import type { CallOutcome, Message } from '../../../node/sources/types.ts';
+import type { ConsumerReport, EventSource, SourceSettings } from '../../../protocols/schema/event-source.ts';
+import { type SourceFields, toSourceSettings } from '../../../protocols/schema/event-source-fields.ts';
+
+export const SQS = { queue_url: 'https://sqs.eu-west-1.amazonaws.com/111122223333/jobs' };
+export const KAFKA = { brokers: ['broker:9092'], topic: 'jobs' };
+export const TARGET = { name: 'jobs', tenant: 'default', functionName: 'work' };
+
+export function settingsOf(fields: SourceFields = { sqs: SQS }, target = {}): SourceSettings {
+  const settings = toSourceSettings({ ...TARGET, ...target }, fields);
+  return settings.ok ? settings.value : assert.fail(settings.error);
+}
+
+export const aSource = (changes: Partial<EventSource> = {}): EventSource => ({
+  ...{ id: 'jobs', settings: settingsOf(), paused: false, secrets: [], revision: 1, project: null },
+  ...{ createdAtMs: 1, updatedAtMs: 1, createdBy: 'root', ...changes },
+});
+
+export const aReport = (changes: Partial<ConsumerReport> = {}): ConsumerReport => ({
+  ...{
+    id: 'jobs',
+    consumer: 'c1',
+    state: 'consuming',
+    error: null,
+    backlog: null,
+    concurrency: 0,
+    hasCapacity: true,
+  },
+  ...{ inProgress: 0, messagesPerSecond: 0, lastFailure: null, blocked: [] },
+  ...{ counts: { succeeded: 0, failed: 0, filtered: 0, deadLettered: 0 }, ...changes },
+});
+
+export const aMessage = (id: string, changes: Partial<Message> = {}): Message => ({
+  ...{ id, orderKey: null, json: JSON.stringify(id), fields: () => ({ body: id }), ...changes },
+});
+
+export const returns = (value: unknown, isDelayed = false): CallOutcome => ({
+  ...{ type: 'value', value: Buffer.from(JSON.stringify(value)), isDelayed },
+});

@@ -1,0 +1,147 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { toMessage } from '../../../node/sources/sqs/records.ts';
+import { SqsSource } from '../../../node/sources/sqs/source.ts';
+import { FakeClock, settled } from '../../support/fake-clock.ts';
+import { SQS, settingsOf } from './fixtures.ts';
+
+const NEVER = new AbortController().signal;
+
+async function open(count: number, fields = {}) {
+  const [clock, settings] = [new FakeClock(), settingsOf({ sqs: SQS, ...fields })];
+  const waiting = Array.from({ length: count }, (_, at) => ({
+    MessageId: `m${at}`,
+    ReceiptHandle: `${at}`,
+    Body: 'x',
+  }));
+  const world = { log: [] as string[], problems: [] as string[], denied: '', Failed: [] as object[] };
+  // biome-ignore lint/suspicious/noExplicitAny: any command
+  const send = async ({ constructor: { name }, input }: any) => {
+    if (world.denied && name.startsWith(world.denied))
+      throw { name: 'AccessDenied', $metadata: { httpStatusCode: 403 } };
+    if (name.startsWith('Get'))
+      return { Attributes: { VisibilityTimeout: '30', ApproximateNumberOfMessages: `${waiting.length}` } };
+    if (name.startsWith('Receive')) return { Messages: waiting.splice(0, input.MaxNumberOfMessages) };
+    const handles = input.Entries.map(({ ReceiptHandle }: { ReceiptHandle: string }) => ReceiptHandle);
+    world.log.push(
+      `${name.startsWith('Delete') ? 'delete' : `hide ${input.Entries[0].VisibilityTimeout}`}: ${handles}`,
+    );
+    return { Failed: world.Failed };
+  };
+  const context = {
+    settings,
+    credentials: {},
+    createdAtMs: 0,
+    clock,
+    onProblem: (text: string) => world.problems.push(text),
+  };
+  const source = new SqsSource(settings.sqs ?? assert.fail(), context, { send, destroy() {} } as never);
+  assert.deepEqual(await source.backlog(), { messages: count, partitions: null });
+  return { clock, world, source };
+}
+
+test('a batch stays hidden until it is settled, and only its successes are deleted', async () => {
+  for (const [blame, last] of [
+    ['call', []],
+    ['nobody', ['hide 0: 1']],
+  ] as const) {
+    const { clock, world, source } = await open(3);
+    const batch = (await source.next(NEVER)) ?? assert.fail();
+    await clock.pass(10_000);
+    await batch.settle({ ids: new Set(['m1']), cause: '', blame });
+    await clock.pass(60_000);
+    assert.deepEqual(
+      [world.log, batch.isFull, await source.next(NEVER)],
+      [['hide 30: 0,1,2', 'delete: 0,2', ...last], false, null],
+    );
+  }
+});
+
+test('a window collects several receives, up to the batch size or its end', async () => {
+  const { clock, world, source } = await open(27, { batch_size: 25, batch_window_seconds: 1 });
+  const batch = (await source.next(NEVER)) ?? assert.fail();
+  await batch.settle(null);
+  assert.deepEqual(
+    [JSON.parse(source.eventOf(batch.messages)).Records.length, batch.isFull, world.log.length],
+    [25, true, 3],
+  );
+  const rest = source.next(NEVER);
+  await settled();
+  await clock.pass(1000);
+  assert.equal((await rest)?.messages.length, 2);
+});
+
+test('a denied action is named, and a lost message handle is reported without ending the connection', async () => {
+  const { clock, world, source } = await open(2, { batch_size: 1 });
+  world.Failed = [{ Code: 'ReceiptHandleIsInvalid' }];
+  await source.check();
+  const [first, second] = [await source.next(NEVER), await source.next(NEVER)];
+  await first?.settle(null);
+  await clock.pass(10_000);
+  assert.match(
+    world.problems.join('|'),
+    /^messages that succeeded.*ReceiptHandleIsInvalid\|messages in progress[^|]*$/,
+  );
+  for (const action of ['ChangeMessageVisibility', 'GetQueueAttributes', 'DeleteMessage']) {
+    world.denied = action;
+    await assert.rejects(
+      source.check(),
+      new RegExp(`sqs:${action} failed: the credentials lack this permission`),
+    );
+  }
+  await assert.rejects(second?.settle(null) ?? assert.fail(), /DeleteMessage/);
+  world.denied = 'Receive';
+  await assert.rejects(source.next(NEVER), /ReceiveMessage/);
+  assert.equal(await source.next(AbortSignal.abort()), null);
+});
+
+test("a notification is unwrapped into its service's event, and anything else fails", () => {
+  const unwrapped = (unwrap: 's3' | 'sns' | 'eventbridge', body: unknown) => {
+    const Body = typeof body === 'string' ? body : JSON.stringify(body);
+    const { json, problem } = toMessage(
+      { MessageId: 'm', Body },
+      { queueUrl: 'q', region: 'r', unwrap },
+      'arn',
+    );
+    return problem === undefined ? json : 'failed';
+  };
+  const [s3, bridge] = [
+    '{"Records": [{"eventSource": "aws:s3"}]}',
+    '{"detail-type": "a", "n": 12345678901234567890}',
+  ];
+  const sns = {
+    Type: 'Notification',
+    Message: s3,
+    SigningCertURL: 'c',
+    UnsubscribeURL: 'https://a/?SubscriptionArn=s',
+  };
+  assert.deepEqual(
+    [
+      unwrapped('s3', s3),
+      unwrapped('s3', sns),
+      unwrapped('s3', { Event: 's3:TestEvent' }),
+      unwrapped('eventbridge', bridge),
+    ],
+    [s3, s3, null, bridge],
+  );
+  const Sns = {
+    Type: 'Notification',
+    Message: s3,
+    Subject: null,
+    MessageAttributes: {},
+    SigningCertUrl: 'c',
+    UnsubscribeUrl: sns.UnsubscribeURL,
+  };
+  assert.deepEqual(JSON.parse(String(unwrapped('sns', sns))).Records, [
+    { EventSource: 'aws:sns', EventVersion: '1.0', EventSubscriptionArn: 's', Sns },
+  ]);
+  for (const kind of ['s3', 'sns', 'eventbridge'] as const)
+    for (const body of ['text', { Records: [{}] }]) assert.equal(unwrapped(kind, body), 'failed');
+});
+
+test('only the messages of a FIFO queue have an order', () => {
+  const keyIn = (queueUrl: string) =>
+    toMessage({ Attributes: { MessageGroupId: 'g' } }, { queueUrl, region: 'r', unwrap: null }, 'arn')
+      .orderKey;
+  assert.deepEqual([keyIn('q.fifo'), keyIn('q')], ['g', null]);
+});
