@@ -1117,6 +1117,123 @@ export type Event = {
   reason: string;
 };
 
+export type EventSource = {
+  /** Name of the trigger. */
+  name: string;
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
+  tenant: string;
+  /** The function to call: NAME, NAME@VERSION or NAME@ALIAS. */
+  function_name: string;
+  sqs?: {
+    queue_url: string;
+    /** Default: the region in the URL, or us-east-1. */
+    region?: string | undefined;
+    unwrap?: "s3" | "sns" | "eventbridge" | null | undefined;
+  } | undefined;
+  kafka?: {
+    /** Bootstrap brokers, as HOST:PORT. */
+    brokers: Array<string>;
+    topic: string;
+    /** The consumer group. Default: fsched.TENANT.NAME. */
+    group?: string | undefined;
+    /** Where a partition without a committed offset starts. Default: earliest. */
+    start?: "earliest" | "latest" | undefined;
+    tls?: boolean | undefined;
+    sasl?: "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512" | null | undefined;
+    max_retries?: number | null | undefined;
+    dead_letter_topic?: string | null | undefined;
+  } | undefined;
+  rabbitmq?: {
+    /** The broker's URL, without credentials. */
+    url: string;
+    queue: string;
+  } | undefined;
+  /** The most messages in one call. */
+  batch_size?: number | undefined;
+  /** How long a batch may wait to fill. */
+  batch_window_seconds?: number | undefined;
+  /** Whether the return value lists the failed messages in `batchItemFailures`. */
+  report_batch_item_failures?: boolean | undefined;
+  /** Event patterns. A message that matches none of them is dropped. */
+  filters?: Array<{ [key: string]: unknown }> | undefined;
+  max_concurrency?: number | null | undefined;
+  paused?: boolean | undefined;
+  credentials: "own" | "function";
+  project: string | null;
+  created_at: string;
+  created_by: string;
+  status: {
+    state: "connecting" | "consuming" | "stalled" | "disconnected" | "paused";
+    error: string | null;
+    backlog: number | null;
+    in_progress: number;
+    /** Successes in the last five seconds. */
+    messages_per_second: number;
+    succeeded: number;
+    /** Failed deliveries. A message counts once per attempt. */
+    failed: number;
+    filtered: number;
+    dead_lettered: number;
+    last_failure: {
+      message: string;
+      at: string;
+    } | null;
+    blocked_partitions: Array<{
+      partition: number;
+      /** The first record that has failed. */
+      offset: string;
+      attempts: number;
+      error: string;
+    }>;
+    nodes: Array<string>;
+  } | null;
+};
+
+export type EventSourceList = {
+  event_sources: Array<EventSource>;
+};
+
+export type EventSourceRequest = {
+  /** The function to call: NAME, NAME@VERSION or NAME@ALIAS. */
+  function_name: string;
+  sqs?: {
+    queue_url: string;
+    /** Default: the region in the URL, or us-east-1. */
+    region?: string | undefined;
+    unwrap?: "s3" | "sns" | "eventbridge" | null | undefined;
+  } | undefined;
+  kafka?: {
+    /** Bootstrap brokers, as HOST:PORT. */
+    brokers: Array<string>;
+    topic: string;
+    /** The consumer group. Default: fsched.TENANT.NAME. */
+    group?: string | undefined;
+    /** Where a partition without a committed offset starts. Default: earliest. */
+    start?: "earliest" | "latest" | undefined;
+    tls?: boolean | undefined;
+    sasl?: "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512" | null | undefined;
+    max_retries?: number | null | undefined;
+    dead_letter_topic?: string | null | undefined;
+  } | undefined;
+  rabbitmq?: {
+    /** The broker's URL, without credentials. */
+    url: string;
+    queue: string;
+  } | undefined;
+  /** The most messages in one call. */
+  batch_size?: number | undefined;
+  /** How long a batch may wait to fill. */
+  batch_window_seconds?: number | undefined;
+  /** Whether the return value lists the failed messages in `batchItemFailures`. */
+  report_batch_item_failures?: boolean | undefined;
+  /** Event patterns. A message that matches none of them is dropped. */
+  filters?: Array<{ [key: string]: unknown }> | undefined;
+  max_concurrency?: number | null | undefined;
+  paused?: boolean | undefined;
+  /** Sealed, and never returned: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN; KAFKA_USERNAME, KAFKA_PASSWORD and KAFKA_CA_CERTIFICATE; or AMQP_USERNAME and AMQP_PASSWORD. If it is empty, the function's variables of these names are used. If it is absent, an existing source keeps its credentials. */
+  credentials?: { [key: string]: string } | undefined;
+};
+
 export type ExecRequest = {
   /** The program and its arguments. No shell is involved. */
   command: Array<string>;
@@ -1799,6 +1916,10 @@ export type OutputFile = {
   url: string;
 };
 
+export type PauseEventSource = {
+  paused: boolean;
+};
+
 export type Probe = {
   status: "ok";
 };
@@ -2135,6 +2256,46 @@ export type ProjectRequest = {
     timezone?: string | undefined;
     /** The event of each run. Default: EventBridge's scheduled event. */
     event?: unknown | undefined;
+    paused?: boolean | undefined;
+  }> | undefined;
+  event_sources?: Array<{
+    /** Name of the trigger. */
+    name: string;
+    /** A function of the project, as NAME or NAME@ALIAS. */
+    function_name: string;
+    sqs?: {
+      queue_url: string;
+      /** Default: the region in the URL, or us-east-1. */
+      region?: string | undefined;
+      unwrap?: "s3" | "sns" | "eventbridge" | null | undefined;
+    } | undefined;
+    kafka?: {
+      /** Bootstrap brokers, as HOST:PORT. */
+      brokers: Array<string>;
+      topic: string;
+      /** The consumer group. Default: fsched.TENANT.NAME. */
+      group?: string | undefined;
+      /** Where a partition without a committed offset starts. Default: earliest. */
+      start?: "earliest" | "latest" | undefined;
+      tls?: boolean | undefined;
+      sasl?: "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512" | null | undefined;
+      max_retries?: number | null | undefined;
+      dead_letter_topic?: string | null | undefined;
+    } | undefined;
+    rabbitmq?: {
+      /** The broker's URL, without credentials. */
+      url: string;
+      queue: string;
+    } | undefined;
+    /** The most messages in one call. */
+    batch_size?: number | undefined;
+    /** How long a batch may wait to fill. */
+    batch_window_seconds?: number | undefined;
+    /** Whether the return value lists the failed messages in `batchItemFailures`. */
+    report_batch_item_failures?: boolean | undefined;
+    /** Event patterns. A message that matches none of them is dropped. */
+    filters?: Array<{ [key: string]: unknown }> | undefined;
+    max_concurrency?: number | null | undefined;
     paused?: boolean | undefined;
   }> | undefined;
   http?: {
@@ -4066,7 +4227,7 @@ export type Paths = {
         };
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Deploy a project. Builds and loads every function as POST /functions does, then commits all versions, aliases, schedules and routes in one step, or none. Schedules and routes of the previous deployment that the request lacks are removed; functions stay. An alias needs the scope `operate`. It is polled like POST /functions. */
+    /** Deploy a project. Builds and loads every function as POST /functions does, then commits all versions, aliases, schedules, event sources and routes in one step, or none. Schedules, event sources and routes of the previous deployment that the request lacks are removed; functions stay. An alias or an event source needs the scope `operate`. It is polled like POST /functions. */
     put: {
       parameters: {
         path: {
@@ -4096,7 +4257,7 @@ export type Paths = {
         };
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
     };
-    /** Delete a project. Removes its routes and schedules. Its functions and their aliases stay. */
+    /** Delete a project. Removes its routes, schedules and event sources. Its functions and their aliases stay. */
     delete: {
       parameters: {
         path: {
@@ -5132,6 +5293,101 @@ export type Paths = {
           };
         };
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/event-sources": {
+    /** List event sources. */
+    get: {
+      parameters: {};
+      responses: {
+        200: {
+          content: {
+            "application/json": EventSourceList;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/event-sources/{name}": {
+    /** Show an event source and its status. */
+    get: {
+      parameters: {
+        path: {
+          /** Name of the trigger. */
+          name: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": EventSource;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+    /** Call a function with batches from SQS, Kafka or RabbitMQ. Creates the source, or replaces its settings. The master first connects to the broker, and responds with 422 if it cannot use the queue or topic. */
+    put: {
+      parameters: {
+        path: {
+          /** Name of the trigger. */
+          name: string;
+        };
+      };
+      requestBody: {
+        content: {
+          "application/json": EventSourceRequest;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": EventSource;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
+    };
+    /** Remove an event source. Calls in progress finish. Messages and a consumer group's offsets stay in the broker. */
+    delete: {
+      parameters: {
+        path: {
+          /** Name of the trigger. */
+          name: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": EventSource;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/event-sources/{name}/pause": {
+    /** Pause or resume an event source. Calls in progress finish, and messages wait in the broker. */
+    post: {
+      parameters: {
+        path: {
+          /** Name of the trigger. */
+          name: string;
+        };
+        header?: {
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
+          "Idempotency-Key"?: string | undefined;
+        } | undefined;
+      };
+      requestBody: {
+        content: {
+          "application/json": PauseEventSource;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": EventSource;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/routes": {

@@ -39,6 +39,7 @@ import type { App, RouteContext } from './routes/context.ts';
 import { dashboardRoutes } from './routes/dashboard.ts';
 import { deploymentRoutes } from './routes/deployments.ts';
 import { domainRoutes } from './routes/domains.ts';
+import { eventSourceRoutes } from './routes/event-sources.ts';
 import { eventRoutes } from './routes/events.ts';
 import { execRoutes } from './routes/exec.ts';
 import { executionRoutes } from './routes/execution.ts';
@@ -150,6 +151,7 @@ export function buildApp(context: AppContext): App {
       scheduleRoutes,
       webhookRoutes,
       triggerRoutes,
+      eventSourceRoutes,
       routeSetRoutes,
       domainRoutes,
       tlsCheckRoutes,

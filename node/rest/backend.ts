@@ -56,6 +56,7 @@ import type {
 import type { WaitReason } from '../master/runs/scheduling-loop.ts';
 import type { SlowdownEstimate } from '../master/sizing/slowdown-estimate.ts';
 import type { TrainingView } from '../master/sizing/trainer.ts';
+import type { SourceService, SourceView } from '../master/sources/service.ts';
 import type { TriggerRequest, TriggerView } from '../master/triggers/queue/service.ts';
 import type { ScheduleView } from '../master/triggers/schedule-service.ts';
 import type { WebhookView } from '../master/triggers/webhook-service.ts';
@@ -388,6 +389,8 @@ export interface RestBackend {
   registryLogins(): readonly RegistryLogin[];
   changeLogins<T>(change: (service: RegistryLoginService) => Promise<Answer<T>>): Promise<Answer<T>>;
 
+  eventSources(): readonly SourceView[];
+  changeSources<T>(change: (service: SourceService) => Promise<Answer<T>>): Promise<Answer<T>>;
   triggers(): readonly TriggerView[];
   createTrigger(request: TriggerRequest): Promise<Answer<TriggerView>>;
   deleteTrigger(name: QualifiedName): Promise<Answer<TriggerView>>;

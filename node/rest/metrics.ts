@@ -7,6 +7,7 @@ import { blobMetrics } from './blob-metrics.ts';
 import type { CallGateways } from './handoff.ts';
 import { InvocationMetrics } from './invocation-metrics.ts';
 import { countRuns } from './run-metrics.ts';
+import { sourceMetrics } from './source-metrics.ts';
 import { WeightedHistogram } from './weighted-histogram.ts';
 
 export class RestMetrics {
@@ -19,6 +20,7 @@ export class RestMetrics {
   readonly #invocations = new InvocationMetrics();
   readonly #stops: readonly Cancel[];
   readonly #feedBlobs: () => void;
+  readonly #feedSources: () => void;
   #processMetrics = false;
 
   constructor(backend: RestBackend) {
@@ -41,6 +43,7 @@ export class RestMetrics {
     this.#node = nodeGauges(registers);
     this.#cluster = clusterGauges(registers);
     this.#feedBlobs = blobMetrics(registers, backend);
+    this.#feedSources = sourceMetrics([this.#invocations.registry], backend);
     this.#stops = [
       countRuns(registers, backend),
       backend.invoker.onCall((call) => this.#invocations.observe(call)),
@@ -104,6 +107,7 @@ export class RestMetrics {
     this.#feedNode();
     this.#feedCluster();
     this.#feedBlobs();
+    this.#feedSources();
     return (
       (await this.#registry.metrics()) +
       (withFunctions ? `\n${await this.#invocations.registry.metrics()}` : '')

@@ -51,7 +51,7 @@ export function registerOpenApi(app: App, version: string): void {
         { name: 'routes', description: 'HTTP methods and paths that lead to functions.' },
         { name: 'domains', description: 'Custom host names, and the names that tenants may use.' },
         { name: 'schedules', description: 'Cron schedules.' },
-        { name: 'triggers', description: 'Functions that consume RabbitMQ queues.' },
+        { name: 'triggers', description: 'Functions that consume SQS, Kafka and RabbitMQ.' },
         { name: 'webhooks', description: 'Notifications of finished runs.' },
         { name: 'cluster', description: 'Members, capacity and health.' },
         { name: 'predictor', description: 'Prediction of cache needs.' },

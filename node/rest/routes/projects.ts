@@ -1,5 +1,6 @@
 /**
- * Routes for projects. Deploying a project needs the `submit` scope, and `operate` if the deployment moves an alias.
+ * Routes for projects. Deploying a project needs the `submit` scope, and `operate` if the deployment moves an alias
+ * or has event sources.
  */
 import type { FastifyRequest } from 'fastify';
 import type { Project } from '../../../protocols/schema/project.ts';
@@ -31,17 +32,17 @@ export function projectRoutes(app: App, context: RouteContext): void {
   const present = (view: ProjectView) => presentProject(view, urlOf(view.project));
 
   /**
-   * Checks that the caller may move aliases, and returns a function that audits the change. The deployment calls that
+   * Checks that the caller may move aliases and connect brokers, and returns a function that audits the change. The deployment calls that
    * function once, however often the client polls.
    */
-  function authorizeAliases(request: FastifyRequest, name: string) {
+  function authorize(request: FastifyRequest, name: string, parts: string) {
     const { principal } = request;
     if (principal === null || !includes(principal.scope, 'operate'))
       throw new ApiError(
         'FORBIDDEN',
-        `the project ${name} moves aliases, which needs a token with the scope operate`,
+        `the project ${name} has ${parts}, which need a token with the scope operate`,
       );
-    return () => backend.record(auditEventOf(request, principal, `aliases of ${name}`, context));
+    return () => backend.record(auditEventOf(request, principal, `${parts} of ${name}`, context));
   }
 
   app.route({
@@ -103,7 +104,7 @@ export function projectRoutes(app: App, context: RouteContext): void {
       tags,
       summary: 'Deploy a project',
       description:
-        'Builds and loads every function as POST /functions does, then commits all versions, aliases, schedules and routes in one step, or none. Schedules and routes of the previous deployment that the request lacks are removed; functions stay. An alias needs the scope `operate`. It is polled like POST /functions.',
+        'Builds and loads every function as POST /functions does, then commits all versions, aliases, schedules, event sources and routes in one step, or none. Schedules, event sources and routes of the previous deployment that the request lacks are removed; functions stay. An alias or an event source needs the scope `operate`. It is polled like POST /functions.',
       params: ProjectParams,
       body: ProjectBody,
       response: {
@@ -116,8 +117,11 @@ export function projectRoutes(app: App, context: RouteContext): void {
     handler: async (request, reply) => {
       const owner = qualify(request, request.params.name);
       const wanted = toProjectRequest(owner, request.body, request.principal?.who ?? 'unknown');
-      const audit =
-        wanted.functions.some(({ alias }) => alias !== null) && authorizeAliases(request, owner.name);
+      const parts = [
+        ...(wanted.functions.some(({ alias }) => alias !== null) ? ['aliases'] : []),
+        ...(wanted.eventSources?.length ? ['event sources'] : []),
+      ];
+      const audit = parts.length > 0 && authorize(request, owner.name, parts.join(' and '));
       const key = idempotencyKey(request) ?? request.id;
       const preferredMs = preferredWaitMs(request);
       const waitMs = limitWait(request, preferredMs, clock);
@@ -143,7 +147,7 @@ export function projectRoutes(app: App, context: RouteContext): void {
       operationId: 'deleteProject',
       tags,
       summary: 'Delete a project',
-      description: 'Removes its routes and schedules. Its functions and their aliases stay.',
+      description: 'Removes its routes, schedules and event sources. Its functions and their aliases stay.',
       params: ProjectParams,
       response: { 200: ProjectAnswer, ...masterErrors(404) },
     },

@@ -1,6 +1,8 @@
 /** Projects as JSON. */
+
 import Type, { type Static } from 'typebox';
 import { AliasName } from '../../../protocols/schema/alias.ts';
+import { MAX_EVENT_SOURCES } from '../../../protocols/schema/event-source.ts';
 import { FunctionName, nullable } from '../../../protocols/schema/fields.ts';
 import { MAX_PROJECT_FUNCTIONS, MAX_PROJECT_SCHEDULES, Project } from '../../../protocols/schema/project.ts';
 import { Schedule } from '../../../protocols/schema/schedule.ts';
@@ -10,6 +12,7 @@ import { ApiError } from '../errors.ts';
 import { timestamp } from '../json.ts';
 import { DeployBody, toDeployRequest } from './deploy-requests.ts';
 import { DeployAnswer, deploymentExample } from './deployments.ts';
+import { ProjectSourceBody, settingsOf } from './event-sources.ts';
 import { named, Timestamp } from './fields.ts';
 import { RouteSetBody, toRouteSet } from './route-sets.ts';
 
@@ -44,6 +47,7 @@ export const ProjectBody = Type.Object(
   {
     functions: Type.Array(FunctionBody, { minItems: 1, maxItems: MAX_PROJECT_FUNCTIONS }),
     schedules: Type.Optional(Type.Array(ScheduleBody, { maxItems: MAX_PROJECT_SCHEDULES })),
+    event_sources: Type.Optional(Type.Array(ProjectSourceBody, { maxItems: MAX_EVENT_SOURCES })),
     http: Type.Optional(Type.Object(RouteSetBody.properties)),
     upgrade,
     verify,
@@ -126,6 +130,10 @@ export function toProjectRequest(
         ...(event === undefined ? { parameters: null, eventBridge: true } : { parameters: eventText(event) }),
       }),
     ),
+    eventSources: (body.event_sources ?? []).map(({ name, function_name: functionName, ...fields }) => ({
+      settings: settingsOf({ tenant: owner.tenant, name, functionName }, fields),
+      paused: fields.paused ?? false,
+    })),
     http: body.http === undefined ? null : toRouteSet(owner, body.http),
   };
 }

@@ -421,6 +421,8 @@ export class FakeBackend implements RestBackend {
   routeSet: RestBackend['routeSet'] = () => undefined;
   changeRoutes = async (): Promise<Answer<never>> => fail({ code: 'NOT_FOUND', message: 'no function' });
 
+  eventSources: RestBackend['eventSources'] = () => [];
+  changeSources: RestBackend['changeSources'] = async () => fail({ code: 'NOT_FOUND', message: 'no source' });
   triggers = () => [];
   createTrigger = async (): Promise<Answer<never>> => fail({ code: 'UNPROCESSABLE', message: 'no broker' });
   deleteTrigger = async (): Promise<Answer<never>> => fail({ code: 'NOT_FOUND', message: 'no trigger' });

@@ -1,10 +1,12 @@
 /** Lambda's management API over the real service and state. Only uploads and deployments are faked. */
+
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { AliasService } from '../../../node/master/functions/alias-service.ts';
 import { deleteTask } from '../../../node/master/functions/delete-task.ts';
 import { LambdaService, type LambdaServiceDependencies } from '../../../node/master/lambda/service.ts';
+import { SourceService } from '../../../node/master/sources/service.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -67,6 +69,12 @@ export async function startManaged(servesUrls = false, level = SUPPORTED_LEVEL) 
   };
   const service = new LambdaService({
     ...common,
+    sources: new SourceService({
+      ...common,
+      secretService: { seal: async () => succeed([]), open: () => succeed([]) },
+      checkSource: async ({ settings }) =>
+        settings.sqs?.queueUrl.endsWith('missing') ? 'no such queue' : null,
+    }),
     aliases: new AliasService({ ...common, load: async () => undefined }),
     deploys: { deploy, secretsOf: ({ name }) => succeed(secrets.get(name) ?? []) },
     files: {

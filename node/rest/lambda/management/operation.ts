@@ -20,6 +20,8 @@ export interface Call {
   readonly tenant: string;
   /** The region that the client signed for. It appears in ARNs and has no other effect. */
   readonly region: string;
+  /** The caller's display name. */
+  readonly by: string;
   readonly params: Readonly<Record<string, string | undefined>>;
   readonly query: URLSearchParams;
   readonly body: Readonly<Record<string, unknown>>;
@@ -34,7 +36,7 @@ export interface Operation {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
   readonly url: string;
   /** The success status. Default: 200, or 204 if the operation returns no body. */
-  readonly status?: 201;
+  readonly status?: 201 | 202;
   readonly takesCode?: true;
   /** The query keys that `run` reads, besides the `Qualifier` of the function in the path. */
   readonly query?: readonly string[];

@@ -1,4 +1,5 @@
 /** Lambda's management API on the REST listener. Any node verifies the signature, and the master answers. */
+
 import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
@@ -10,6 +11,7 @@ import { tenantAccessOf } from '../../tenancy.ts';
 import type { BodyLimit, RawBodies } from '../raw-body.ts';
 import { ALIAS_OPERATIONS } from './aliases.ts';
 import { FUNCTION_OPERATIONS } from './functions.ts';
+import { MAPPING_OPERATIONS } from './mappings.ts';
 import { type Call, type Operation, queryWith } from './operation.ts';
 import { PERMISSION_OPERATIONS } from './permissions.ts';
 import {
@@ -28,6 +30,7 @@ export const OPERATIONS = [
   ...ALIAS_OPERATIONS,
   ...URL_OPERATIONS,
   ...PERMISSION_OPERATIONS,
+  ...MAPPING_OPERATIONS,
 ];
 
 type Context = RouteContext & { readonly forwarder: Forwarder };
@@ -94,6 +97,7 @@ function callOf({ functionUrlOf }: Context, request: FastifyRequest): Omit<Call,
     ...(request.body as ParsedBody),
     tenant,
     region,
+    by: request.principal?.who ?? 'nobody',
     params: request.params as Call['params'],
     query: queryOf(request),
     urlAt: (label) => functionUrlOf({ name: label, tenant }),
