@@ -83,7 +83,7 @@ function rateLimitWaitMs(response: IncomingMessage, failure: CliError): number |
 }
 
 /** An error response from the API. */
-class ApiFailure extends CliError {
+export class ApiFailure extends CliError {
   /** The API's error code, such as `NO_MASTER` or `NOT_FOUND`. */
   readonly code: unknown;
   constructor(status: number, code: unknown, message: string) {

@@ -1,6 +1,8 @@
 import { type Command, Option } from 'commander';
 import type { Trigger, TriggerRequest } from '../../client/index.ts';
+import { type TriggerRow, triggerRows } from '../../node/ui/shared/trigger-rows.ts';
 import { DEFAULT_PREFETCH } from '../../protocols/schema/trigger.ts';
+import { ApiFailure } from '../api-client.ts';
 import {
   type ApiFlags,
   flagOf,
@@ -14,33 +16,49 @@ import {
   withRecurringOptions,
   withStaleOption,
 } from '../api-command.ts';
+import { CliError, EXIT } from '../exit-codes.ts';
 import { show } from '../output.ts';
 import { type Column, formatPairs, formatTable, withTenantColumn, wrap } from '../table.ts';
+import {
+  SOURCE_FLAGS,
+  type SourceFlags,
+  sourceRequestOf,
+  withSourceOptions,
+} from '../triggers/source-flags.ts';
+import { describeSource } from '../triggers/source-view.ts';
 
 const MORE = `
-Each message body is the JSON event of one run. The result goes to the
-message's reply_to queue. Messages with the same message_id share one run.
-For a broker on loopback or a private network, start the nodes with
---allow-dial. Set AMQP_URL to keep the password off the command line.
+With --sqs, --kafka or --direct, the function gets batches in Lambda's event
+format. Credentials come from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
+AWS_SESSION_TOKEN, or from KAFKA_USERNAME and KAFKA_PASSWORD. Repeat the
+command to change the settings or the credentials.
 
-Example:
+With --amqp alone, each message body is the JSON event of one run. The result
+goes to the message's reply_to queue. Messages with the same message_id share
+one run. Set AMQP_URL to keep the password off the command line.
+
+For a broker on loopback or a private network, start the nodes with
+--allow-dial.
+
+Examples:
+  fsched trigger add orders process --sqs "$QUEUE_URL"
+  fsched trigger add clicks count --kafka broker:9092 --topic clicks
   fsched trigger add orders process --amqp amqps://me:pw@broker --queue orders`;
 
 export function registerTrigger(program: Command): void {
   const trigger = withStaleOption(withApiOptions(program.command('trigger')))
-    .description('run functions from RabbitMQ queues: add, list, show, remove')
+    .description('run functions from SQS, Kafka and RabbitMQ')
     .action((flags: ApiFlags) => list(flags));
   const adding = trigger
     .command('add <name> <function>')
-    .description('run a function for each message in a queue')
-    .addOption(
-      new Option('--amqp <url>', 'amqp[s]://USER:PASSWORD@HOST[:PORT][/VHOST]')
-        .env('AMQP_URL')
-        .makeOptionMandatory(),
-    )
-    .requiredOption('--queue <queue>', 'the queue to consume; it must exist')
+    .description('run a function for the messages of a queue or topic')
+    .addOption(new Option('--amqp <url>', 'amqp[s]://USER:PASSWORD@HOST[:PORT][/VHOST]').env('AMQP_URL'))
+    .option('--queue <queue>', 'RabbitMQ: the queue to consume; it must exist')
     .option('--prefetch <n>', `maximum messages in progress (default: ${DEFAULT_PREFETCH})`)
-    .option('--dead-letter <queue>', 'queue for invalid and failed messages (default: QUEUE.dead-letter)')
+    .option(
+      '--dead-letter <queue>',
+      'queue or topic for failed messages (RabbitMQ default: QUEUE.dead-letter)',
+    )
     .addOption(
       new Option(
         '--reject',
@@ -49,11 +67,36 @@ export function registerTrigger(program: Command): void {
     )
     .addOption(maxSlowdownOption())
     .addOption(raceOption());
-  withApiOptions(withRecurringOptions(adding))
+  const durable = withRecurringOptions(adding).options.map((option) => option.attributeName());
+  const own = [...withSourceOptions(adding).options];
+  withApiOptions(adding)
     .addHelpText('after', MORE)
-    .action((name: string, functionName: string, _own: unknown, command: Command) =>
-      add(name, functionName, command.optsWithGlobals()),
-    );
+    .action((name: string, functionName: string, _own: unknown, command: Command) => {
+      const flags: AddFlags = command.optsWithGlobals();
+      const kind = flags.sqs !== undefined ? 'sqs' : flags.kafka !== undefined ? 'kafka' : 'rabbitmq';
+      if (kind === 'rabbitmq' && (flags.amqp === undefined || flags.queue === undefined))
+        throw new CliError(
+          EXIT.USAGE,
+          'give --sqs URL, --kafka BROKERS with --topic, or --amqp URL with --queue',
+        );
+      const isDurable = kind === 'rabbitmq' && !flags.direct;
+      const isForeign = (key: string): boolean =>
+        command.getOptionValueSource(key) === 'cli' &&
+        !(isDurable ? durable : SOURCE_FLAGS[kind]).includes(key);
+      const foreign = own.find((option) => isForeign(option.attributeName()));
+      const mode = isDurable ? '--amqp without --direct' : kind === 'rabbitmq' ? '--direct' : `--${kind}`;
+      if (foreign !== undefined) throw new CliError(EXIT.USAGE, `${foreign.long} does not apply to ${mode}`);
+      return isDurable ? add(name, functionName, flags) : addSource(name, kind, functionName, flags);
+    });
+  for (const [verb, description] of [
+    ['pause', 'stop calling the function; messages wait in the broker'],
+    ['resume', 'continue after a pause'],
+  ] as const)
+    withApiOptions(trigger.command(`${verb} <name>`))
+      .description(description)
+      .action((name: string, _own: unknown, command: Command) =>
+        pause(name, verb === 'pause', command.optsWithGlobals()),
+      );
   withStaleOption(withApiOptions(trigger.command('list')))
     .description('list triggers and their connection state')
     .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
@@ -65,11 +108,8 @@ export function registerTrigger(program: Command): void {
     .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
 }
 
-interface AddFlags extends ApiFlags, SchedulingFlags {
-  readonly amqp: string;
-  readonly queue: string;
+interface AddFlags extends ApiFlags, SchedulingFlags, SourceFlags {
   readonly prefetch?: string;
-  readonly deadLetter?: string;
   readonly reject?: true;
   readonly maxSlowdown?: number;
   readonly race?: true;
@@ -80,8 +120,8 @@ async function add(name: string, functionName: string, flags: AddFlags): Promise
     ...schedulingFieldsOf(flags),
     name,
     function_name: functionName,
-    url: flags.amqp,
-    queue: flags.queue,
+    url: flags.amqp ?? '',
+    queue: flags.queue ?? '',
     dead_letter_queue: flags.reject ? null : flags.deadLetter,
     prefetch: flagOf('--prefetch', flags.prefetch, wholeNumber),
     max_slowdown: flags.maxSlowdown,
@@ -92,31 +132,72 @@ async function add(name: string, functionName: string, flags: AddFlags): Promise
   ]);
 }
 
-const COLUMNS: readonly Column<Trigger>[] = [
+async function addSource(
+  name: string,
+  kind: keyof typeof SOURCE_FLAGS,
+  functionName: string,
+  flags: AddFlags,
+): Promise<void> {
+  const body = await sourceRequestOf(kind, functionName, flags);
+  show(flags, await makeClient(flags).put('/event-sources/{name}', { path: { name }, body }), (source) => [
+    `trigger ${name} ${source.paused ? 'is paused, and will call' : 'calls'} ${functionName} with batches from ${triggerRows([], [source])[0]?.source}`,
+  ]);
+}
+
+const number = (title: string, key: 'backlog' | 'active' | 'done' | 'failed'): Column<TriggerRow> => ({
+  ...{ title, value: (row) => String(row[key] ?? ''), align: 'right' },
+});
+
+const COLUMNS: readonly Column<TriggerRow>[] = [
   { title: 'TRIGGER', value: ({ name }) => name, cut: 'end' },
-  { title: 'FUNCTION', value: (trigger) => trigger.function_name, cut: 'end' },
-  { title: 'QUEUE', value: ({ queue }) => queue, cut: 'end' },
-  { title: 'STATE', value: ({ status }) => status?.state ?? 'unknown' },
-  { title: 'ACTIVE', value: ({ status }) => String(status?.in_progress ?? ''), align: 'right' },
-  { title: 'DONE', value: ({ status }) => String(status?.succeeded ?? ''), align: 'right' },
-  { title: 'FAILED', value: ({ status }) => String(status?.dead_lettered ?? ''), align: 'right' },
+  { title: 'FUNCTION', value: ({ functionName }) => functionName, cut: 'end' },
+  { title: 'QUEUE', value: ({ source }) => source, cut: 'end' },
+  { title: 'STATE', value: ({ state }) => state },
+  ...[number('ACTIVE', 'active'), number('DONE', 'done'), number('FAILED', 'failed')],
 ];
 
+/** Resolves with null for NOT_FOUND, which is also the answer of a release without event sources. */
+const ifFound = <T>(request: Promise<T>): Promise<T | null> =>
+  request.catch((error: unknown) =>
+    error instanceof ApiFailure && error.code === 'NOT_FOUND' ? null : Promise.reject(error),
+  );
+
 async function list(flags: ApiFlags): Promise<void> {
-  show(flags, await makeClient(flags).get('/triggers'), ({ triggers }) =>
-    triggers.length === 0
-      ? ['no triggers; add one: fsched trigger add NAME FUNCTION --amqp URL --queue Q']
+  const client = makeClient(flags);
+  const all = {
+    ...(await client.get('/triggers')),
+    event_sources: [],
+    ...(await ifFound(client.get('/event-sources'))),
+  };
+  const rows = triggerRows(all.triggers, all.event_sources);
+  const columns = all.event_sources.length > 0 ? [...COLUMNS, number('BACKLOG', 'backlog')] : COLUMNS;
+  show(flags, all, () =>
+    rows.length === 0
+      ? ['no triggers; "fsched trigger add --help" shows how to add one']
       : [
-          ...formatTable(triggers, withTenantColumn(triggers, COLUMNS)),
-          ...triggers.flatMap(({ name, status }) =>
-            status?.error ? wrap(`${name} is ${status.state}: ${status.error}`) : [],
-          ),
+          ...formatTable(rows, withTenantColumn(rows, columns)),
+          ...rows.flatMap(({ name, state, error }) => (error ? wrap(`${name} is ${state}: ${error}`) : [])),
         ],
   );
 }
 
 async function showOne(name: string, flags: ApiFlags): Promise<void> {
-  show(flags, await makeClient(flags).get('/triggers/{name}', { path: { name } }), describe);
+  const [client, path] = [makeClient(flags), { name }];
+  const source = await ifFound(client.get('/event-sources/{name}', { path }));
+  if (source !== null) show(flags, source, describeSource);
+  else show(flags, await client.get('/triggers/{name}', { path }), describe);
+}
+
+async function pause(name: string, paused: boolean, flags: ApiFlags): Promise<void> {
+  const [client, path] = [makeClient(flags), { name }];
+  if (await ifFound(client.get('/triggers/{name}', { path })))
+    throw new CliError(
+      EXIT.USAGE,
+      `trigger ${name} makes a run per message, and cannot be paused; remove it instead`,
+    );
+  show(flags, await client.post('/event-sources/{name}/pause', { path, body: { paused } }), () => [
+    `trigger ${name} is ${paused ? 'paused' : 'resumed'}`,
+  ]);
 }
 
 function describe({ status, ...trigger }: Trigger): readonly string[] {
@@ -144,7 +225,10 @@ function describe({ status, ...trigger }: Trigger): readonly string[] {
 }
 
 async function remove(name: string, flags: ApiFlags): Promise<void> {
-  show(flags, await makeClient(flags).delete('/triggers/{name}', { path: { name } }), () => [
-    `trigger ${name} was removed`,
-  ]);
+  const [client, path] = [makeClient(flags), { name }];
+  const isSource = (await ifFound(client.get('/event-sources/{name}', { path }))) !== null;
+  const removed = isSource
+    ? client.delete('/event-sources/{name}', { path })
+    : client.delete('/triggers/{name}', { path });
+  show(flags, await removed, () => [`trigger ${name} was removed`]);
 }

@@ -72,10 +72,15 @@ async function run(
   const plans = [];
   for (const { alias: _, ...body } of bodies) plans.push(await planFunction(client, body));
   await confirmDrops(plans, { report, asks: asks && !flags.yes });
+  const supported = await withSupportedSources(
+    client,
+    await withSupportedAuthorizers(client, plan, report),
+    report,
+  );
   onStart();
   const body: ProjectRequest = {
     functions: bodies,
-    ...eventFieldsOf(await withSupportedAuthorizers(client, plan, report)),
+    ...eventFieldsOf(supported),
     upgrade,
     verify,
   };
@@ -87,6 +92,7 @@ async function run(
   for (const each of deployed.functions) for (const line of summarize(each)) report(`${each.name}: ${line}`);
   for (const warning of deployed.warnings) report(`warning: ${warning}`);
   if (plan.schedules.length > 0) report(`schedules: ${plan.schedules.map((each) => each.name).join(', ')}`);
+  if (supported.sources) report(`triggers: ${supported.sources.map((each) => each.name).join(', ')}`);
   if (plan.http !== null)
     report(
       `${plural(plan.http.routes.length, 'route')}: ${deployed.url ?? 'served only by nodes started with --function-urls'}`,
@@ -199,6 +205,17 @@ async function withSupportedAuthorizers(client: ApiClient, plan: Plan, report: R
     ...plan,
     http: { ...rest, routes: routes.map(({ authorizer: _, scopes: __, ...route }) => route) },
   };
+}
+
+async function withSupportedSources(client: ApiClient, plan: Plan, report: Report): Promise<Plan> {
+  const { sources, ...rest } = plan;
+  if (sources === undefined) return plan;
+  const { feature_level: level = BASE_LEVEL } = await client.get('/cluster');
+  if (supports(level, 'eventSources')) return plan;
+  report(
+    `warning: until every node is upgraded and the project is deployed again, these triggers are left out: ${sources.map(({ name }) => name).join(', ')}`,
+  );
+  return rest;
 }
 
 async function planFunction(client: ApiClient, body: DeployRequest) {

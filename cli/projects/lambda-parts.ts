@@ -14,8 +14,8 @@ import type { Section } from './section.ts';
 
 export const EFFECTS = {
   role: 'there is no execution role; pass credentials with --secret-env',
-  event: 'nothing calls the function for this event',
-  queue: 'not connected; use "fsched trigger add"',
+  event: 'this event source is not supported, so nothing calls the function for it',
+  queue: 'not connected; for RabbitMQ, use "fsched trigger add" with --amqp and --direct',
   resource: 'not created',
   foreign: 'it refers to no function or alias of this project, so it is left out',
   rollout: 'the alias moves at once; "fsched alias" shifts traffic gradually',
@@ -185,8 +185,10 @@ export function assemble(name: string, units: readonly Unit[], reading: Reading)
     binaryMediaTypes: types.length === 0 ? undefined : types,
     authorizers: authorizers.length === 0 ? undefined : authorizers,
   });
+  const sources = units.flatMap((unit) => unit.sources ?? []);
   return {
     name,
+    ...(sources.length > 0 && { sources }),
     functions: units.map((unit) => unit.planned),
     schedules: units.flatMap((unit) => unit.schedules),
     http: routes.length === 0 ? null : { routes, ...shared },

@@ -8,6 +8,7 @@ import { AliasName } from '../../protocols/schema/alias.ts';
 import { type Authorizer, AuthorizerFields, toAuthorizer } from '../../protocols/schema/authorizer.ts';
 import { explain, isValid } from '../../protocols/schema/check.ts';
 import { CorsFields, toCors } from '../../protocols/schema/cors.ts';
+import { SourceFields, toSourceSettings } from '../../protocols/schema/event-source-fields.ts';
 import type { Value } from '../../protocols/schema/fields.ts';
 import { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { namesArchive } from '../../protocols/schema/oci-image.ts';
@@ -15,7 +16,7 @@ import { Route } from '../../protocols/schema/route-set.ts';
 import { Schedule } from '../../protocols/schema/schedule.ts';
 import { ProjectError } from './document.ts';
 import { assemble, labelOf } from './lambda-parts.ts';
-import { type Api, IN_REGISTRY, type Plan, referenceTo, type Unit } from './plan.ts';
+import { type Api, IN_REGISTRY, type Plan, type PlannedSource, referenceTo, type Unit } from './plan.ts';
 import type { Reading } from './reading.ts';
 
 const { name: _name, ...settings } = FunctionConfig.properties;
@@ -44,6 +45,7 @@ const FunctionEntry = Type.Object({
   alias: Type.Optional(AliasName),
   routes: Type.Optional(Type.Array(Type.Unknown())),
   schedules: Type.Optional(anyByName),
+  triggers: Type.Optional(anyByName),
 });
 const ProjectFile = Type.Object({
   ...FunctionConfig.properties,
@@ -89,7 +91,14 @@ function readAuthorizer(name: string, entry: unknown, units: readonly Unit[]): A
 
 function readFunction(name: string, entry: unknown, shared: FunctionConfig, api: Api): Unit {
   const place = `functions.${name}`;
-  const { path, alias, routes = [], schedules = {}, ...own } = checked(FunctionEntry, entry, place);
+  const {
+    path,
+    alias,
+    routes = [],
+    schedules = {},
+    triggers = {},
+    ...own
+  } = checked(FunctionEntry, entry, place);
   const functionName = referenceTo({ name, alias });
   const { image = shared.image } = own;
   if (image !== undefined && path !== undefined)
@@ -121,7 +130,20 @@ function readFunction(name: string, entry: unknown, shared: FunctionConfig, api:
       name: key,
       functionName,
     })),
+    sources: Object.entries(triggers).map(([key, trigger]) =>
+      readTrigger(key, functionName, trigger, `${place}.triggers.${key}`),
+    ),
   };
+}
+
+function readTrigger(name: string, functionName: string, entry: unknown, place: string): PlannedSource {
+  const fields = checked(SourceFields, entry, place);
+  for (const broker of ['sqs', 'kafka', 'rabbitmq'] as const)
+    if (fields[broker])
+      checked<TObject>(SourceFields.properties[broker] as never, fields[broker], `${place}.${broker}`);
+  const settings = toSourceSettings({ name, functionName, tenant: 'default' }, fields);
+  if (!settings.ok) throw new ProjectError(`${place}: ${settings.error}`);
+  return { ...fields, name, function_name: functionName };
 }
 
 function checked<S extends TObject>(schema: S, value: unknown, place: string): Value<S> {

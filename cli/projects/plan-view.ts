@@ -1,15 +1,17 @@
 /** Formats a plan for `--dry-run`. The values of secret variables are never shown. */
 
+import type { ProjectRequest } from '../../client/index.ts';
 import { describeAccess, describeAuthorizer } from '../../node/ui/shared/routes.ts';
 import { toAuthorizerFields } from '../../protocols/schema/authorizer.ts';
 import { toCorsFields } from '../../protocols/schema/cors.ts';
+import { describeBroker } from '../../protocols/schema/event-source-fields.ts';
 import { routeKeyOf } from '../../protocols/schema/route-set.ts';
 import { formatPairs, type Pair, wrap } from '../table.ts';
 import { defined, type Plan, type PlannedFunction, referenceTo } from './plan.ts';
 import type { Finding } from './reading.ts';
 
-/** Returns the plan's routes and schedules as REST request fields. */
-export function eventFieldsOf({ http, schedules }: Plan) {
+/** Returns the plan's routes, schedules and event sources as REST request fields. */
+export function eventFieldsOf({ http, schedules, sources }: Plan) {
   const routes = http?.routes.map(({ functionName, preflight, scopes, ...route }) => ({
     ...route,
     function_name: functionName,
@@ -24,6 +26,7 @@ export function eventFieldsOf({ http, schedules }: Plan) {
   });
   return {
     ...(routes && { http: { routes, ...shared } }),
+    ...(sources && { event_sources: sources as ProjectRequest['event_sources'] }),
     schedules: schedules.map(({ functionName, ...schedule }) => ({
       ...schedule,
       function_name: functionName,
@@ -58,7 +61,7 @@ export const describePlan = (plan: Plan): readonly string[] => [
   ]),
 ];
 
-function pairsOf(planned: PlannedFunction, { http, schedules }: Plan): Pair[] {
+function pairsOf(planned: PlannedFunction, { http, schedules, sources = [] }: Plan): Pair[] {
   const { code, alias, config, secretEnvironment } = planned;
   const { environment = {}, ...settings } = config;
   const isOwn = ({ functionName }: { readonly functionName: string }) =>
@@ -76,6 +79,14 @@ function pairsOf(planned: PlannedFunction, { http, schedules }: Plan): Pair[] {
       const cors = (route.preflight ?? http?.cors) ? ', CORS' : '';
       return ['route', `${routeKeyOf(route)} (${describeAccess(route)}, payload ${route.payload}${cors})`];
     }),
+    ...sources
+      .filter((source) => source.function_name === referenceTo(planned))
+      .map(
+        (source): Pair => [
+          'trigger',
+          `${source.name}: ${describeBroker(source)}${source.paused ? ', paused' : ''}`,
+        ],
+      ),
     ...schedules
       .filter(isOwn)
       .map(

@@ -1,6 +1,8 @@
 /** The deployment plan: what a project file specifies, independent of the file's format. */
+
 import type { Authorizer } from '../../protocols/schema/authorizer.ts';
 import type { Cors } from '../../protocols/schema/cors.ts';
+import type { SourceFields } from '../../protocols/schema/event-source-fields.ts';
 import type { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import type { Route, RouteSet } from '../../protocols/schema/route-set.ts';
 
@@ -88,6 +90,9 @@ export interface PlannedSchedule {
   readonly paused: boolean;
 }
 
+/** An event source, with the field names of REST. */
+export type PlannedSource = SourceFields & { readonly name: string; readonly function_name: string };
+
 /** The settings that all routes of one API Gateway API share. */
 export interface Api {
   readonly path: string;
@@ -114,6 +119,8 @@ export interface Plan {
   readonly name: string;
   readonly functions: readonly PlannedFunction[];
   readonly schedules: readonly PlannedSchedule[];
+  /** Absent if there are none. */
+  readonly sources?: readonly PlannedSource[];
   readonly http: Omit<RouteSet, 'name' | 'tenant' | 'updatedAtMs'> | null;
 }
 
@@ -122,6 +129,7 @@ export interface Unit {
   readonly planned: PlannedFunction;
   readonly routes: readonly PlannedRoute[];
   readonly schedules: readonly PlannedSchedule[];
+  readonly sources?: readonly PlannedSource[];
 }
 
 /** Returns a copy of the object without its undefined fields. */

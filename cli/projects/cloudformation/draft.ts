@@ -5,6 +5,7 @@ import {
   type PlannedFunction,
   type PlannedRoute,
   type PlannedSchedule,
+  type PlannedSource,
   referenceTo,
   type Unit,
 } from '../plan.ts';
@@ -77,6 +78,10 @@ export class Draft {
 
   addSchedule(schedule: PlannedSchedule): void {
     this.#change(schedule.functionName, (unit) => ({ ...unit, schedules: [...unit.schedules, schedule] }));
+  }
+
+  addSource(source: PlannedSource): void {
+    this.#change(source.function_name, (unit) => ({ ...unit, sources: [...(unit.sources ?? []), source] }));
   }
 
   #change(reference: string, change: (unit: Unit) => Unit): void {

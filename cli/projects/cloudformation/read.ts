@@ -1,4 +1,5 @@
 /** Reads the plain resources of a template: its functions, and what calls them. */
+
 import { explain, isValid } from '../../../protocols/schema/check.ts';
 import { FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import type { Unit } from '../plan.ts';
@@ -6,6 +7,7 @@ import { readAliases, readUrls } from './aliases.ts';
 import { readApis } from './apis.ts';
 import type { Draft } from './draft.ts';
 import { isResourceProvider, readFunction } from './functions.ts';
+import { readMappings } from './mappings.ts';
 import type { Resources } from './resources.ts';
 import { readSchedules } from './schedules.ts';
 import { FUNCTION, type Template } from './template.ts';
@@ -32,7 +34,7 @@ export function readPlainFunctions(template: Template): Unit[] {
 }
 
 /**
- * Adds aliases, URLs, routes and schedules to the functions of `draft`, whichever format defined these.
+ * Adds aliases, URLs, routes, schedules and event sources to the functions of `draft`, whichever format defined these.
  * @param readOwnRoutes adds the format's own routes, which may call an alias, and take precedence over plain ones
  */
 export function readCallers(resources: Resources, draft: Draft, readOwnRoutes?: () => void): void {
@@ -41,4 +43,5 @@ export function readCallers(resources: Resources, draft: Draft, readOwnRoutes?: 
   readUrls(resources, draft);
   readApis(resources, draft);
   readSchedules(resources, draft);
+  readMappings(resources, draft);
 }

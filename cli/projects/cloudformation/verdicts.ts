@@ -140,7 +140,34 @@ export const SCHEDULER_KEYS: Table = {
   ...all(NO_PERIOD, 'StartDate EndDate'),
 };
 
+/** The keys that SAM's events for SQS and Kafka share with an event source mapping. */
+export const MAPPING_KEYS: Table = {
+  ...all(
+    TRANSLATED,
+    `Enabled BatchSize MaximumBatchingWindowInSeconds FilterCriteria FunctionResponseTypes ScalingConfig Topics
+     SourceAccessConfigurations MaximumRetryAttempts DestinationConfig StartingPosition SchemaRegistryConfig`,
+  ),
+  ...all(
+    NO_EFFECT,
+    'KmsKeyArn MetricsConfig LoggingConfig ProvisionedPollerConfig StartingPositionTimestamp',
+  ),
+  BisectBatchOnFunctionError: listed('a failing batch is split exactly if there is a retry limit'),
+  MaximumRecordAgeInSeconds: listed('records are delivered whatever their age'),
+};
+
 export const RESOURCES: Table = {
+  'AWS::Lambda::EventSourceMapping': resource({
+    ...MAPPING_KEYS,
+    ...all(
+      TRANSLATED,
+      'FunctionName EventSourceArn SelfManagedEventSource SelfManagedKafkaEventSourceConfig',
+    ),
+    ...all(
+      listed('it applies only to sources that are not supported'),
+      'AmazonManagedKafkaEventSourceConfig DocumentDBEventSourceConfig ParallelizationFactor Queues TumblingWindowInSeconds',
+    ),
+    Tags: TAGS,
+  }),
   'AWS::Lambda::Function': resource(
     {
       ...FUNCTION_KEYS,
@@ -281,7 +308,6 @@ const UNUSED: Table = {
     NO_EFFECT,
     'AWS::Lambda::Permission AWS::CDK::Metadata AWS::Logs::LogGroup AWS::ApiGateway::Account',
   ),
-  'AWS::Lambda::EventSourceMapping': listed(EFFECTS.event),
   'AWS::Lambda::EventInvokeConfig': NOT_RETRIED,
   ...all(listed(EFFECTS.role), 'AWS::IAM::Role AWS::IAM::Policy'),
   ...all(

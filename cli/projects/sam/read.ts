@@ -1,4 +1,5 @@
 /** Turns a template into a plan. A plain CloudFormation template is a SAM template without SAM's resource types. */
+
 import { readUrl } from '../cloudformation/aliases.ts';
 import { Draft } from '../cloudformation/draft.ts';
 import { readFunction } from '../cloudformation/functions.ts';
@@ -8,10 +9,11 @@ import { readTiming } from '../cloudformation/schedules.ts';
 import { SAM_FUNCTION, Template } from '../cloudformation/template.ts';
 import { type Data, fieldOf } from '../document.ts';
 import { assemble, labelOf } from '../lambda-parts.ts';
-import { type Plan, type PlannedSchedule, referenceTo, type Unit } from '../plan.ts';
+import { type Plan, type PlannedSchedule, type PlannedSource, referenceTo, type Unit } from '../plan.ts';
 import type { Reading } from '../reading.ts';
 import { judge } from '../verdicts.ts';
 import { type ApiEvent, readApiEvent, readSamApis } from './apis.ts';
+import { readSourceEvent } from './event-sources.ts';
 import { applyGlobals, IMPLICIT_APIS } from './globals.ts';
 import { readSamConfig } from './samconfig.ts';
 import { SAM_RESOURCES, SAM_SECTIONS } from './verdicts.ts';
@@ -72,19 +74,20 @@ function readSamFunction(template: Template, id: string): Unit & { readonly apiE
   const functionName = referenceTo(planned);
   const apiEvents: ApiEvent[] = [];
   const schedules: PlannedSchedule[] = [];
+  const sources: PlannedSource[] = [];
   for (const [key, event] of properties.get('Events').entries())
     resources.reading.attempt(() => {
       if (!event.isSet) return;
       const type = event.get('Type').required();
       const settings = event.get('Properties');
+      const name = labelOf(labelOf(template.name, id), key);
       if (type === 'Api' || type === 'HttpApi') {
         const read = readApiEvent(resources, type, settings, functionName);
         if (read !== undefined) apiEvents.push(read);
       } else if (type === 'Schedule' || type === 'ScheduleV2') {
         const expression = settings.get(type === 'Schedule' ? 'Schedule' : 'ScheduleExpression');
-        const name = labelOf(labelOf(template.name, id), key);
         schedules.push({ ...readTiming(settings, expression, settings), name, functionName });
-      }
+      } else sources.push(...readSourceEvent(type, event, { name, planned, functionName }));
     });
-  return { planned, routes: [], schedules, apiEvents };
+  return { planned, routes: [], schedules, sources, apiEvents };
 }

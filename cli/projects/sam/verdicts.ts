@@ -5,6 +5,7 @@ import {
   CORS,
   FUNCTION_KEYS,
   LAYER_KEYS,
+  MAPPING_KEYS,
   NO_CANARY,
   NO_X_RAY,
   NOT_LIMITED,
@@ -61,10 +62,12 @@ const EVENTS = types({
     ...all(NO_EFFECT, 'OmitName RoleArn PermissionsBoundary'),
     ...all(NOT_RETRIED, 'DeadLetterConfig RetryPolicy'),
   }),
+  SQS: event({ ...MAPPING_KEYS, Queue: TRANSLATED }),
+  SelfManagedKafka: event({ ...MAPPING_KEYS, ...all(TRANSLATED, 'KafkaBootstrapServers ConsumerGroupId') }),
   MQ: listed(EFFECTS.queue),
   ...all(
     listed(EFFECTS.event),
-    `SQS MSK SelfManagedKafka S3 SNS Kinesis DynamoDB DocumentDB CloudWatchEvent EventBridgeRule CloudWatchLogs IoTRule
+    `MSK S3 SNS Kinesis DynamoDB DocumentDB CloudWatchEvent EventBridgeRule CloudWatchLogs IoTRule
      AlexaSkill Cognito`,
   ),
 });

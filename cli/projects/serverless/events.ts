@@ -1,9 +1,11 @@
-/** The events of a function in serverless.yml: routes and schedules. */
+/** The events of a function in serverless.yml: routes, schedules and event sources. */
+
 import { parseJson } from '../../../protocols/input/text.ts';
 import { isMapping } from '../document.ts';
 import { EFFECTS, labelOf, readCron, readInput } from '../lambda-parts.ts';
-import type { PlannedRoute, PlannedSchedule, Unit } from '../plan.ts';
+import type { PlannedFunction, PlannedRoute, PlannedSchedule, PlannedSource, Unit } from '../plan.ts';
 import type { Section } from '../section.ts';
+import { readSourceEvent } from './event-sources.ts';
 import type { Generated } from './generated.ts';
 import { readHttpRoute, readRestRoute } from './routes.ts';
 import { PACKAGE_FIRST } from './script.ts';
@@ -11,8 +13,15 @@ import { logicalNameOf, type Service } from './service.ts';
 
 type Timing = Omit<PlannedSchedule, 'name' | 'functionName'>;
 
-export function readEvents(service: Service, key: string, definition: Section): Omit<Unit, 'planned'> {
-  const functionName = service.functionName(key, definition);
+export function readEvents(
+  service: Service,
+  key: string,
+  definition: Section,
+  planned: PlannedFunction,
+): Unit {
+  const [functionName, prefix] = [planned.name, labelOf(service.name, key)];
+  const sources: PlannedSource[] = [];
+  const counts = new Map<string, number>();
   const routes: PlannedRoute[] = [];
   /** A schedule that a condition leaves out is null, so that the others keep their numbers. */
   const timings: (Timing | null)[] = [];
@@ -41,21 +50,23 @@ export function readEvents(service: Service, key: string, definition: Section): 
       if (type === 'httpApi') routes.push({ ...readHttpRoute(service, event, definition), functionName });
       else if (type === 'http') routes.push(...readRestRoute(service, event, functionName));
       else if (type === 'schedule') readSchedules(event);
-      else if (type === 'eventBridge') timings.push(...readEventBridge(service, event));
+      else if (type === 'eventBridge' && event.get('schedule').isSet)
+        timings.push(readEventBridge(service, event));
+      else {
+        // A trigger's name is its default consumer group, so other kinds of events must not renumber it.
+        counts.set(type, (counts.get(type) ?? 0) + 1);
+        const name = labelOf(prefix, type, `${counts.get(type)}`);
+        sources.push(...readSourceEvent(type, event, { name, planned, functionName }));
+      }
     });
   }
-  const prefix = labelOf(service.name, key);
   const schedules = timings.flatMap((timing, index) =>
     timing === null ? [] : { ...timing, name: labelOf(prefix, `${index + 1}`), functionName },
   );
-  return { routes, schedules };
+  return { planned, routes, schedules, sources };
 }
 
-function readEventBridge(service: Service, event: Section): Timing[] {
-  if (!event.get('schedule').isSet) {
-    event.leaveOut(EFFECTS.event);
-    return [];
-  }
+function readEventBridge(service: Service, event: Section): Timing {
   // The id of such a rule can contain a hash, so any change to one of them counts.
   for (const [id, each] of [...service.resources('Resources'), ...service.resources('extensions')])
     if (
@@ -68,7 +79,7 @@ function readEventBridge(service: Service, event: Section): Timing[] {
           .some((key) => !/^(?:Name|Description|RoleArn|Tags)$/.test(key)))
     )
       each.refuse(`a change to the rule of an eventBridge event is not supported; ${PACKAGE_FIRST}`);
-  return [readTiming(event, event.get('schedule'), undefined)];
+  return readTiming(event, event.get('schedule'), undefined);
 }
 
 function readTiming(event: Section, expression: Section, rule: Generated | undefined): Timing {

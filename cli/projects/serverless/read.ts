@@ -89,16 +89,13 @@ function readFunction(
   };
   const { code, entry } = image === undefined ? readSource() : { code: IN_REGISTRY, entry: image };
   const name = service.functionName(key, definition);
-  return {
-    planned: {
-      name,
-      code,
-      hasWebAdapter: code.type !== 'registry' && hasAdapterLayer(service, definition),
-      config: { ...entry, ...settings },
-      secretEnvironment: variables.secretEnvironment,
-    },
-    ...readEvents(service, key, definition),
-  };
+  return readEvents(service, key, definition, {
+    name,
+    code,
+    hasWebAdapter: code.type !== 'registry' && hasAdapterLayer(service, definition),
+    config: { ...entry, ...settings },
+    secretEnvironment: variables.secretEnvironment,
+  });
 }
 
 /**

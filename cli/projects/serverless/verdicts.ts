@@ -61,6 +61,11 @@ const SCHEDULE: Table = {
   ...all(TRANSFORMED, 'inputPath inputTransformer'),
 };
 
+const BATCHING = {
+  ...all(TRANSLATED, 'batchSize enabled maximumBatchingWindow filterPatterns'),
+  provisionedPollers: NO_EFFECT,
+};
+
 const EVENT = keys({
   http: keys({
     ...all(TRANSLATED, 'method path integration async'),
@@ -82,10 +87,16 @@ const EVENT = keys({
     pattern: listed(EFFECTS.event),
     ...all(NOT_RETRIED, 'retryPolicy deadLetterQueueArn'),
   }),
+  sqs: keys({ ...BATCHING, ...all(TRANSLATED, 'arn functionResponseType maximumConcurrency') }),
+  kafka: keys({
+    ...BATCHING,
+    ...all(TRANSLATED, 'accessConfigurations bootstrapServers topic consumerGroupId startingPosition'),
+    startingPositionTimestamp: NO_EFFECT,
+  }),
   rabbitmq: listed(EFFECTS.queue),
   ...all(
     listed(EFFECTS.event),
-    `sqs kafka msk s3 sns stream websocket activemq alb alexaSkill alexaSmartHome iot iotFleetProvisioning
+    `msk s3 sns stream websocket activemq alb alexaSkill alexaSmartHome iot iotFleetProvisioning
       cloudwatchEvent cloudwatchLog cognitoUserPool cloudFront`,
   ),
 });

@@ -1,4 +1,5 @@
 /** Tests the project service with a real state store. Functions are prepared immediately. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Prepared } from '../../../node/master/functions/deploy-types.ts';
@@ -13,6 +14,7 @@ import { aliasOf, scheduleOf } from '../../builders/entities.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
 import { aRoute, aRouteSet } from '../../builders/routes.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
+import { SQS, settingsOf } from '../sources/fixtures.ts';
 import { stateWithTask } from '../state/fixtures.ts';
 
 const OWNER = { tenant: 'default', name: 'shop' };
@@ -55,6 +57,7 @@ function setUp(level = 4) {
   const race: Command[] = [];
   let ids = 0;
   const service = new ProjectService({
+    sources: { problemOf: async () => 'it is down' },
     stateStore,
     clock: new FakeClock(),
     statusCache: { get: () => undefined },
@@ -288,4 +291,38 @@ test('authorizers need feature level 5, and a function that exists', async () =>
   assert.deepEqual(await results(4, 'b'), [false, false, undefined]);
   assert.deepEqual(await results(5, 'absent'), [false, false, undefined]);
   assert.deepEqual(await results(5, 'b'), [true, true, 1]);
+});
+
+test("a project owns its event sources, and an operator's pause outlasts a redeploy", async () => {
+  const { stateStore, apply, deploy, service } = setUp();
+  const wanted = (batch_size: number, paused = false) => ({
+    eventSources: [{ settings: settingsOf({ sqs: SQS, batch_size }, { functionName: 'b' }), paused }],
+  });
+  const stored = () =>
+    stateStore.eventSources
+      .all()
+      .map(({ revision, paused, settings }) => [revision, paused, settings.batchSize]);
+  assert.equal(await deploy('1', wanted(1)), 'CONFLICT');
+  apply({ type: 'feature-level', level: 5, members: [] });
+  const first = await service.deploy(requestOf('1', wanted(1)));
+  assert.deepEqual(first.ok && first.value.warnings, ['trigger jobs: it is down']);
+  const [source = assert.fail()] = stateStore.eventSources.all();
+  apply({ type: 'event-source-put', source: { ...source, paused: true, revision: 2 }, replaces: 1 });
+  const states = [];
+  for (const changes of [wanted(1), wanted(2), wanted(2, true), wanted(2), {}, wanted(1)]) {
+    assert.equal(await deploy('2', changes), 'ok');
+    states.push(stored()[0]);
+  }
+  assert.deepEqual(states, [
+    [2, true, 1],
+    [3, true, 2],
+    [4, true, 2],
+    [5, false, 2],
+    undefined,
+    [1, false, 1],
+  ]);
+  await service.delete(OWNER);
+  assert.deepEqual(stored(), []);
+  apply({ type: 'event-source-put', source: { ...source, project: null }, replaces: null });
+  assert.equal(await deploy('3', wanted(1)), 'CONFLICT');
 });

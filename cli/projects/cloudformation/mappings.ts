@@ -1,0 +1,37 @@
+/** AWS::Lambda::EventSourceMapping. */
+import { connect, kafkaKeys, readSharedKeys } from '../event-sources.ts';
+import { EFFECTS, labelOf } from '../lambda-parts.ts';
+import type { Draft } from './draft.ts';
+import type { Resources } from './resources.ts';
+
+const STREAMS = [
+  'AWS::DynamoDB::Table',
+  'AWS::DynamoDB::GlobalTable',
+  'AWS::Kinesis::Stream',
+  'AWS::MSK::Cluster',
+];
+
+export function readMappings(resources: Resources, draft: Draft): void {
+  resources.each('AWS::Lambda::EventSourceMapping', (id, properties) => {
+    const [arn, kafka] = [properties.get('EventSourceArn'), properties.get('SelfManagedEventSource')];
+    if (resources.idIn(arn.raw, ...STREAMS) !== undefined) return EFFECTS.event;
+    const target = draft.target(properties.get('FunctionName'));
+    if (target === undefined) return EFFECTS.foreign;
+    const connection = {
+      name: labelOf(draft.name, id),
+      planned: target.planned,
+      functionName: target.reference,
+    };
+    const group = (): Parameters<typeof kafkaKeys>[1] =>
+      properties.get('SelfManagedKafkaEventSourceConfig').get('ConsumerGroupId');
+    const source = connect(properties, connection, (queue) => ({
+      ...readSharedKeys(properties),
+      ...(kafka.isSet
+        ? kafkaKeys(kafka.get('Endpoints').get('KafkaBootstrapServers'), group())
+        : { EventSourceArn: queue ?? arn.required() }),
+    }));
+    if (typeof source === 'string') return source;
+    draft.addSource(source);
+    return null;
+  });
+}

@@ -1,0 +1,201 @@
+/** The flags of `fsched trigger add` that describe an event source, and the request that they make. */
+import { type Command, Option } from 'commander';
+import { parse } from 'dotenv';
+import type { EventSourceRequest } from '../../client/index.ts';
+import { readSmallFile } from '../../node/os/small-file.ts';
+import { parseJson } from '../../protocols/input/text.ts';
+import { isRecord } from '../../protocols/schema/event-filter.ts';
+import { type BrokerKind, CREDENTIALS } from '../../protocols/schema/event-source.ts';
+import { collect, durationSeconds, flagOf, wholeNumber } from '../api-command.ts';
+import { CliError, EXIT } from '../exit-codes.ts';
+
+type Kafka = NonNullable<EventSourceRequest['kafka']>;
+
+export interface SourceFlags {
+  readonly sqs?: string;
+  readonly region?: string;
+  readonly unwrap?: 's3' | 'sns' | 'eventbridge';
+  readonly kafka?: string;
+  readonly topic?: string;
+  readonly group?: string;
+  readonly start?: Kafka['start'];
+  readonly tls?: true;
+  readonly brokerCa?: string;
+  readonly sasl?: Kafka['sasl'];
+  readonly maxRetries?: string;
+  readonly deadLetter?: string;
+  readonly amqp?: string;
+  readonly queue?: string;
+  readonly direct?: true;
+  readonly batchSize?: string;
+  readonly batchWindow?: string;
+  readonly reportBatchItemFailures?: true;
+  readonly filter?: readonly string[];
+  readonly maxConcurrency?: string;
+  readonly paused?: true;
+  readonly credentials?: string;
+  readonly functionCredentials?: true;
+}
+
+const BATCHES = ['batchSize', 'batchWindow', 'filter', 'maxConcurrency', 'paused'];
+const LOGIN = ['credentials', 'functionCredentials', 'reportBatchItemFailures'];
+
+/** The flags that apply to each broker. */
+export const SOURCE_FLAGS: Readonly<Record<BrokerKind, readonly string[]>> = {
+  sqs: ['sqs', 'region', 'unwrap', ...BATCHES, ...LOGIN],
+  kafka: [
+    ...'kafka topic group start tls brokerCa sasl maxRetries deadLetter'.split(' '),
+    ...BATCHES,
+    ...LOGIN,
+  ],
+  rabbitmq: ['amqp', 'queue', 'direct', ...BATCHES],
+};
+
+export const withSourceOptions = (command: Command): Command =>
+  command
+    .option('--direct', 'RabbitMQ: call the function with batches, and not with a run per message')
+    .option('--sqs <url>', 'the URL of an SQS queue')
+    .option('--region <region>', "SQS: the region (default: the URL's, or $AWS_REGION)")
+    .addOption(
+      new Option('--unwrap <kind>', 'SQS: pass on the notification in each message').choices([
+        's3',
+        'sns',
+        'eventbridge',
+      ]),
+    )
+    .option('--kafka <brokers>', 'Kafka brokers, as HOST:PORT,HOST:PORT')
+    .option('--topic <topic>', 'Kafka: the topic to consume; it must exist')
+    .option('--group <id>', 'Kafka: the consumer group (default: fsched.TENANT.NAME)')
+    .addOption(
+      new Option('--start <position>', 'Kafka: where a new group starts (default: earliest)').choices([
+        'earliest',
+        'latest',
+      ]),
+    )
+    .option('--tls', 'Kafka: connect with TLS')
+    .option('--broker-ca <file>', 'Kafka: connect with TLS, and trust this CA')
+    .addOption(
+      new Option('--sasl <mechanism>', 'Kafka: log in').choices(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512']),
+    )
+    .option('--max-retries <n>', 'Kafka: retries before a record goes to the topic --dead-letter')
+    .option('--batch-size <n>', 'the most messages in one call (default: 10 for SQS, else 100)')
+    .option('--batch-window <time>', 'how long a batch may wait to fill (default: 0s for SQS, else 500ms)')
+    .option('--report-batch-item-failures', 'retry only the messages that the function returns as failed')
+    .option('--filter <pattern>', 'an event pattern in JSON; repeatable; other messages are dropped', collect)
+    .option('--max-concurrency <n>', 'the most simultaneous calls in the cluster')
+    .option('--paused', 'do not consume until "fsched trigger resume"')
+    .option('--credentials <file>', 'a file of NAME=VALUE lines (default: variables of these names)')
+    .addOption(
+      new Option('--function-credentials', "use the function's variables as credentials").conflicts(
+        'credentials',
+      ),
+    );
+
+const usage = (message: string): CliError => new CliError(EXIT.USAGE, message);
+
+export async function sourceRequestOf(
+  kind: BrokerKind,
+  functionName: string,
+  flags: SourceFlags,
+): Promise<EventSourceRequest> {
+  return {
+    function_name: functionName,
+    ...(await { sqs: queueOf, kafka: topicOf, rabbitmq: rabbitOf }[kind](flags)),
+    batch_size: flagOf('--batch-size', flags.batchSize, wholeNumber),
+    batch_window_seconds: flagOf('--batch-window', flags.batchWindow, durationSeconds),
+    report_batch_item_failures: flags.reportBatchItemFailures,
+    filters: flags.filter?.map(patternOf),
+    max_concurrency: flagOf('--max-concurrency', flags.maxConcurrency, wholeNumber),
+    paused: flags.paused,
+  };
+}
+
+function patternOf(text: string): Record<string, unknown> {
+  const json = parseJson(text);
+  if (json.ok && isRecord(json.value.value)) return json.value.value;
+  throw usage(`--filter needs a JSON object, such as '{"body": {"kind": ["order"]}}'`);
+}
+
+type Broker = Pick<EventSourceRequest, BrokerKind | 'credentials'>;
+
+async function queueOf(flags: SourceFlags): Promise<Broker> {
+  const { sqs: url = '', unwrap } = flags;
+  const { AWS_REGION, AWS_DEFAULT_REGION } = process.env;
+  const region =
+    flags.region ??
+    (/\.amazonaws\.com\b/.test(url) ? undefined : AWS_REGION || AWS_DEFAULT_REGION || undefined);
+  const credentials = await credentialsOf(flags, CREDENTIALS.sqs);
+  return { sqs: { queue_url: url, region, unwrap }, credentials };
+}
+
+async function topicOf(flags: SourceFlags): Promise<Broker> {
+  const { kafka = '', topic, group, start, sasl, brokerCa } = flags;
+  if (topic === undefined) throw usage('--kafka needs --topic');
+  if (flags.credentials !== undefined && sasl === undefined) throw usage('--credentials needs --sasl');
+  if (flags.functionCredentials && brokerCa !== undefined)
+    throw usage(
+      'with --function-credentials, give --tls, and put the CA into its variable KAFKA_CA_CERTIFICATE',
+    );
+  const login = sasl === undefined ? {} : await credentialsOf(flags, ['KAFKA_USERNAME', 'KAFKA_PASSWORD']);
+  const ca = brokerCa === undefined ? undefined : await readFile('--broker-ca', brokerCa);
+  if (ca?.includes('-----BEGIN CERTIFICATE-----') === false)
+    throw usage('--broker-ca needs a certificate in PEM');
+  return {
+    kafka: {
+      ...{ brokers: kafka.split(',').map((broker) => broker.trim()), topic, group, start, sasl },
+      tls: flags.tls ?? ca !== undefined,
+      max_retries: flagOf('--max-retries', flags.maxRetries, wholeNumber),
+      dead_letter_topic: flags.deadLetter,
+    },
+    credentials: { ...login, ...(ca && { KAFKA_CA_CERTIFICATE: ca }) },
+  };
+}
+
+/** Errors never quote the URL, because it contains the password. */
+function rabbitOf({ amqp = '', queue = '' }: SourceFlags): Broker {
+  const url = URL.parse(amqp);
+  const malformed = usage(
+    '--amqp needs amqp[s]://USER:PASSWORD@HOST[:PORT][/VHOST], with special characters percent-encoded',
+  );
+  if (url === null || /[@#]/.test(url.pathname + url.search + url.hash)) throw malformed;
+  const rabbitmq = { url: `${url.protocol}//${url.host}${url.pathname}${url.search}`, queue };
+  if (url.username === '') return { rabbitmq, credentials: {} };
+  try {
+    const [AMQP_USERNAME, AMQP_PASSWORD] = [
+      decodeURIComponent(url.username),
+      decodeURIComponent(url.password),
+    ];
+    return { rabbitmq, credentials: { AMQP_USERNAME, AMQP_PASSWORD } };
+  } catch {
+    throw malformed;
+  }
+}
+
+/** @param names the first two are required */
+async function credentialsOf(flags: SourceFlags, names: readonly string[]): Promise<Record<string, string>> {
+  if (flags.functionCredentials) return {};
+  const file = flags.credentials;
+  const variables = file === undefined ? process.env : readVariables(await readFile('--credentials', file));
+  const required = names.slice(0, 2).join(' and ');
+  if (names.slice(0, 2).some((name) => !variables[name]))
+    throw usage(
+      file === undefined
+        ? `set ${required}, or give --credentials FILE or --function-credentials`
+        : `--credentials: the file must set ${required}, as NAME=VALUE lines`,
+    );
+  return Object.fromEntries(names.flatMap((name) => (variables[name] ? [[name, variables[name]]] : [])));
+}
+
+/** Also reads an AWS credentials file with one profile, whose names are in lower case. */
+function readVariables(text: string): Record<string, string> {
+  if ((text.match(/^\s*\[.*\]\s*$/gm)?.length ?? 0) > 1)
+    throw usage(
+      '--credentials: the file has several profiles; use "aws configure export-credentials --format env"',
+    );
+  return Object.fromEntries(Object.entries(parse(text)).map(([name, value]) => [name.toUpperCase(), value]));
+}
+
+const readFile = (flag: string, path: string): Promise<string> =>
+  readSmallFile(path).catch((cause: unknown) => {
+    throw CliError.because(EXIT.USAGE, `${flag}: cannot read the file`, cause);
+  });

@@ -1,0 +1,171 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { planOf, read, refusal, serverless } from './read.ts';
+import { arn, lambda, ref, resource, samFunction, template } from './templates.ts';
+
+const ARN = 'arn:aws:sqs:eu-west-1:111122223333:jobs';
+const URL = 'https://sqs.eu-west-1.amazonaws.com/111122223333/jobs';
+const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' };
+const QUEUE = { queue_url: URL, region: 'eu-west-1' };
+
+const sam = (Type: string, Properties: object, Variables: object = KEYS) =>
+  template({
+    Jobs: resource('SQS::Queue'),
+    Work: samFunction({
+      AutoPublishAlias: 'live',
+      Environment: { Variables },
+      Events: { In: { Type, Properties } },
+    }),
+  });
+const service = (...events: object[]) =>
+  serverless(
+    [`environment: ${JSON.stringify(KEYS)}`, `events: ${JSON.stringify(events)}`],
+    ['runtime: nodejs20.x'],
+  );
+const effectOf = (...given: Parameters<typeof read>) => {
+  const { plan, findings, questions } = read(...given);
+  assert.deepEqual([plan?.sources, questions], [undefined, []]);
+  return findings
+    .filter(({ path }) => /events|mapping/i.test(path))
+    .map(({ effect }) => effect)
+    .join('|');
+};
+
+test("SAM's SQS event calls the alias, with all of its settings", () => {
+  const properties = {
+    ...{ Queue: arn('Jobs'), BatchSize: 20, MaximumBatchingWindowInSeconds: 2, Enabled: false },
+    ...{ FunctionResponseTypes: ['ReportBatchItemFailures'], ScalingConfig: { MaximumConcurrency: 4 } },
+    FilterCriteria: { Filters: [{ Pattern: '{"body": ["a"]}' }] },
+  };
+  const { plan, findings } = read(sam('SQS', properties), { answers: { 'Jobs.Arn': ARN } });
+  assert.deepEqual(plan?.sources, [
+    {
+      ...{
+        name: 'shop-work-in',
+        function_name: `${plan?.functions[0]?.name}@live`,
+        sqs: QUEUE,
+        batch_size: 20,
+        paused: true,
+      },
+      ...{
+        batch_window_seconds: 2,
+        report_batch_item_failures: true,
+        max_concurrency: 4,
+        filters: [{ body: ['a'] }],
+      },
+    },
+  ]);
+  assert.deepEqual(
+    findings.map(({ path }) => path),
+    ['Jobs'],
+  );
+  const named = planOf(sam('SQS', properties), { answers: { 'queue:shop-work-in': 'http://a/b' } });
+  assert.deepEqual(named.sources?.[0]?.sqs, { queue_url: 'http://a/b' });
+});
+
+test('an event that cannot be connected is listed with the remedy, and the function still deploys', () => {
+  assert.match(
+    effectOf(sam('SQS', { Queue: arn('Jobs') })),
+    /Jobs\.Arn.*--param queue:shop-work-in=QUEUE_URL/,
+  );
+  assert.match(effectOf(sam('SQS', { Queue: ARN }, {})), /AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY/);
+  assert.match(effectOf(sam('SQS', { Queue: ARN, BatchSize: 20 })), /batch window/);
+  assert.match(effectOf(sam('SQS', { Queue: ARN, BatchSize: 0 })), /batch_size/);
+  assert.match(effectOf(sam('SQS', { Queue: ARN, BatchSize: 'many' })), /BatchSize: expected a number/);
+  assert.match(effectOf(sam('S3', { Bucket: 'b' })), /--param queue:shop-work-in=QUEUE_URL/);
+  assert.match(effectOf(sam('Kinesis', { Stream: 's' })), /not supported/);
+  const kafka = { KafkaBootstrapServers: ['b:1'], Topics: ['t'] };
+  assert.match(
+    effectOf(sam('SelfManagedKafka', { ...kafka, SchemaRegistryConfig: { a: 1 } })),
+    /schema registry/,
+  );
+  assert.match(
+    effectOf(sam('SelfManagedKafka', { ...kafka, SourceAccessConfigurations: [{ Type: 'BASIC_AUTH' }] })),
+    /KAFKA_PASSWORD/,
+  );
+});
+
+test('a notification comes from the queue that the user names', () => {
+  const unwrapOf = (text: string, name: string) =>
+    planOf(text, { answers: { [`queue:${name}`]: URL } }).sources?.[0]?.sqs?.unwrap;
+  const events = [
+    ['S3', {}],
+    ['SNS', {}],
+    ['SNS', { SqsSubscription: true }],
+    ['EventBridgeRule', {}],
+  ] as const;
+  assert.deepEqual(
+    events.map(([type, properties]) => unwrapOf(sam(type, properties), 'shop-work-in')),
+    ['s3', 'sns', null, 'eventbridge'],
+  );
+  assert.equal(unwrapOf(service({ s3: 'bucket' }), 'shop-dev-fn-s3-1'), 's3');
+  assert.equal(
+    unwrapOf(service({ eventBridge: { pattern: { source: ['a'] } } }), 'shop-dev-fn-eventbridge-1'),
+    'eventbridge',
+  );
+});
+
+test("the Serverless Framework's events and plain mappings are read alike", () => {
+  const kafka = {
+    topic: 't',
+    bootstrapServers: ['b:1'],
+    startingPosition: 'LATEST',
+    consumerGroupId: 'g',
+    accessConfigurations: { serverRootCaCertificate: 'a' },
+  };
+  const sqs = {
+    arn: ARN,
+    batchSize: 3,
+    functionResponseType: 'ReportBatchItemFailures',
+    filterPatterns: [{ body: ['a'] }],
+  };
+  const { plan, findings } = read(service({ sqs: ARN }, { kafka }, { sqs }));
+  const topic = { brokers: ['b:1'], topic: 't', start: 'latest', group: 'g', tls: true };
+  assert.partialDeepStrictEqual(plan?.sources, [
+    { name: 'shop-dev-fn-sqs-1', sqs: QUEUE, report_batch_item_failures: false },
+    { name: 'shop-dev-fn-kafka-1', kafka: topic },
+    {
+      name: 'shop-dev-fn-sqs-2',
+      sqs: QUEUE,
+      batch_size: 3,
+      report_batch_item_failures: true,
+      filters: [{ body: ['a'] }],
+    },
+  ]);
+  assert.deepEqual(findings, []);
+  const plain = (properties: object) =>
+    template({
+      Table: resource('DynamoDB::Table'),
+      Fn: lambda({ Environment: { Variables: { ...KEYS, AWS_ENDPOINT_URL: 'http://local' } } }),
+      Mapping: resource('Lambda::EventSourceMapping', { FunctionName: ref('Fn'), ...properties }),
+    });
+  assert.equal(
+    planOf(plain({ EventSourceArn: ARN })).sources?.[0]?.sqs?.queue_url,
+    'http://local/111122223333/jobs',
+  );
+  const servers = {
+    SelfManagedEventSource: { Endpoints: { KafkaBootstrapServers: ['b:1'] } },
+    Topics: ['t'],
+    MaximumRetryAttempts: -1,
+  };
+  assert.partialDeepStrictEqual(planOf(plain(servers)).sources, [
+    { name: 'shop-mapping', kafka: { topic: 't', tls: false, max_retries: null } },
+  ]);
+  assert.match(
+    effectOf(plain({ EventSourceArn: { 'Fn::GetAtt': ['Table', 'StreamArn'] } })),
+    /not supported/,
+  );
+});
+
+test('fsched.json refuses a trigger that is wrong', () => {
+  const file = (jobs: object) => JSON.stringify({ functions: { work: { triggers: { jobs } } } });
+  const options = { file: 'fsched.json' };
+  assert.deepEqual(planOf(file({ sqs: QUEUE }), options).sources, [
+    { sqs: QUEUE, name: 'jobs', function_name: 'work' },
+  ]);
+  assert.throws(
+    () => planOf(file({ sqs: { ...QUEUE, unwarp: 's3' } }), options),
+    refusal(/jobs\.sqs has the unknown key "unwarp"/),
+  );
+  assert.throws(() => planOf(file({ batch_size: 1 }), options), refusal(/triggers\.jobs: give exactly one/));
+});
