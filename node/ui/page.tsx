@@ -18,6 +18,7 @@ import { RunsView } from './runs-view.tsx';
 import { caller, cluster, isPaused, link, nodeName, togglePause } from './state.ts';
 import { TenantsView } from './tenants-view.tsx';
 import { ThemeButton } from './theme.tsx';
+import { TriggersView } from './triggers-view.tsx';
 import { WarningBanner } from './warning-banner.tsx';
 
 const VIEWS = [
@@ -28,6 +29,7 @@ const VIEWS = [
   { part: 'nodes', title: 'Nodes', key: '5' },
   { part: 'tenants', title: 'Tenants', key: '6' },
   { part: 'domains', title: 'Domains', key: '7' },
+  { part: 'triggers', title: 'Triggers', key: '8' },
 ] as const;
 
 function currentView(): ComponentChildren {
@@ -39,6 +41,7 @@ function currentView(): ComponentChildren {
   if (view === 'nodes') return id === undefined ? <NodesView /> : <NodeView wanted={id} />;
   if (view === 'tenants') return <TenantsView />;
   if (view === 'domains') return <DomainsView />;
+  if (view === 'triggers') return <TriggersView />;
   return <ClusterView />;
 }
 
