@@ -73,6 +73,7 @@ export const NAVIGATION: readonly Group[] = [
     'Durable runs': 'docs/runs.md',
     Arrays: 'docs/arrays.md',
     'Cron schedules': 'docs/schedules.md',
+    'SQS and Kafka': 'docs/event-sources.md',
     'RabbitMQ triggers': 'docs/triggers.md',
     Webhooks: 'docs/webhooks.md',
     Results: 'docs/results.md',
