@@ -18,6 +18,7 @@ import {
   whole,
 } from './fields.ts';
 import { HostLabel } from './function-url.ts';
+import { TagList } from './lambda.ts';
 import { SealedSecrets, Secret } from './secret.ts';
 import { TenantName } from './tenant.ts';
 
@@ -111,6 +112,8 @@ export const EventSource = Type.Object({
   revision: whole(),
   /** The project that owns the source, and whether its file pauses it. */
   project: nullable(Type.Object({ name: HostLabel, paused: Type.Boolean() })),
+  /** Set through Lambda's API. */
+  tags: Type.Optional(TagList),
   createdAtMs: moment(),
   updatedAtMs: moment(),
   createdBy: name(255),

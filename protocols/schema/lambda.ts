@@ -6,6 +6,11 @@ import { FunctionName, listOf, moment, name, nullable, oneOf, TaskId, type Value
 import { TenantName } from './tenant.ts';
 
 export const MAX_TAGS = 50;
+export const TagList = listOf(
+  Type.Object({ key: name(128), value: Type.String({ maxLength: 256 }) }),
+  MAX_TAGS,
+);
+export type TagList = Value<typeof TagList>;
 export const MAX_STATEMENTS = 20;
 
 export const Description = Type.String({ maxLength: 256 });
@@ -70,7 +75,7 @@ export type ResourceKey = Value<typeof ResourceKey>;
 /** The settings that Lambda does not version. They are deleted with their function or alias. */
 export const LambdaResource = Type.Object({
   ...ResourceKey.properties,
-  tags: listOf(Type.Object({ key: name(128), value: Type.String({ maxLength: 256 }) }), MAX_TAGS),
+  tags: TagList,
   url: nullable(UrlConfig),
   statements: listOf(Statement, MAX_STATEMENTS),
 });

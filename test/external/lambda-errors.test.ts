@@ -25,6 +25,12 @@ const IMPOSSIBLE = [
   / CodeArtifactUser(Deleted|Pending|Failed)$/,
   // A new function can refer to no other Lambda resource, such as a layer.
   /^CreateFunction 404 ResourceNotFound$/,
+  // A missing function is an invalid parameter of a new mapping, and has an empty list of mappings.
+  /^(Create|List)EventSourceMappings? 404 /,
+  // These need a mapping, and so a broker. test/unit/rest/lambda-mappings.test.ts has them.
+  /^(Create|Update)EventSourceMapping 409 /,
+  // A mapping has no transitional state that could delay its deletion.
+  /^DeleteEventSourceMapping 409 /,
 ];
 
 const options = { file: import.meta.filename, prepare: installClients };

@@ -10,6 +10,7 @@ import {
   MAX_STATEMENTS,
   MAX_TAGS,
   type Statement,
+  type TagList,
   type UrlConfig,
 } from '../../../protocols/schema/lambda.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -32,15 +33,25 @@ export interface UrlSettings {
 const titleOf = ({ functionName, alias }: LambdaResource): string =>
   alias === null ? functionName : `${functionName}:${alias}`;
 
+export function changedTags(
+  stored: TagList,
+  added: Readonly<Record<string, string>>,
+  removed: readonly string[],
+): Answer<TagList> {
+  const tags = [
+    ...stored.filter(({ key }) => !removed.includes(key) && !Object.hasOwn(added, key)),
+    ...Object.entries(added).map(([key, value]) => ({ key, value })),
+  ];
+  return tags.length > MAX_TAGS
+    ? invalid(`a resource can have ${MAX_TAGS} Tags; remove some`)
+    : succeed(tags);
+}
+
 export const changeTags =
   (added: Readonly<Record<string, string>>, removed: readonly string[]): ResourceChange =>
   ({ resource }) => {
-    const tags = [
-      ...resource.tags.filter(({ key }) => !removed.includes(key) && !Object.hasOwn(added, key)),
-      ...Object.entries(added).map(([key, value]) => ({ key, value })),
-    ];
-    if (tags.length > MAX_TAGS) return invalid(`a function can have ${MAX_TAGS} Tags; remove some`);
-    return succeed({ ...resource, tags });
+    const tags = changedTags(resource.tags, added, removed);
+    return tags.ok ? succeed({ ...resource, tags: tags.value }) : tags;
   };
 
 export const addStatement =

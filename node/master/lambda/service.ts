@@ -29,7 +29,7 @@ export interface LambdaServiceDependencies
     Pick<ClusterState, 'statusCache'> {
   readonly aliases: Pick<AliasService, 'put' | 'delete'>;
   readonly tasks: Pick<TaskService, 'limit'>;
-  readonly sources: Pick<SourceService, 'list' | 'put' | 'remove' | 'variablesOf'>;
+  readonly sources: Pick<SourceService, 'tag' | 'list' | 'put' | 'remove' | 'variablesOf'>;
   readonly clock: Clock;
   readonly random: Pick<Random, 'id'>;
 }

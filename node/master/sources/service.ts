@@ -7,6 +7,7 @@ import {
   type SourceSettings,
 } from '../../../protocols/schema/event-source.ts';
 import { describeBroker, toSourceFields } from '../../../protocols/schema/event-source-fields.ts';
+import type { TagList } from '../../../protocols/schema/lambda.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import type { SourceAccess } from '../../sources/host.ts';
@@ -24,6 +25,7 @@ export interface SourceRequest {
   /** If absent, an existing source keeps its credentials. If empty, the source uses those of its function. */
   readonly credentials?: Variables | undefined;
   readonly paused?: boolean | undefined;
+  readonly tags?: TagList;
   readonly by: string;
 }
 
@@ -75,7 +77,7 @@ export class SourceService {
   }
 
   /** Creates a source, or replaces its settings. The broker is tried first, unless an existing source is paused. */
-  async put({ settings, credentials, paused, by }: SourceRequest): Promise<Answer<SourceView>> {
+  async put({ settings, credentials, paused, tags, by }: SourceRequest): Promise<Answer<SourceView>> {
     const { stateStore, secretService, clock, random } = this.#deps;
     const stored = stateStore.eventSources.named(settings);
     const valid = this.#validate(settings, credentials ?? {}, stored);
@@ -88,6 +90,7 @@ export class SourceService {
       paused: paused ?? stored?.paused ?? false,
       secrets: sealed?.value ?? stored?.secrets ?? [],
       revision: (stored?.revision ?? 0) + 1,
+      ...(tags && { tags }),
     };
     const problem = stored && source.paused ? null : await this.problemOf(source);
     return problem === null ? this.#write(source, stored) : fail({ code: 'UNPROCESSABLE', message: problem });
@@ -110,6 +113,10 @@ export class SourceService {
     if (stored.paused === paused) return succeed(this.#view(stored));
     const updatedAtMs = this.#deps.clock.nowMs();
     return this.#write({ ...stored, paused, updatedAtMs, revision: stored.revision + 1 }, stored);
+  }
+
+  tag(stored: EventSource, tags: TagList): Promise<Answer<SourceView>> {
+    return this.#write({ ...stored, tags, revision: stored.revision + 1 }, stored);
   }
 
   async remove(name: QualifiedName): Promise<Answer<SourceView>> {

@@ -57,6 +57,7 @@ const VALID: Readonly<Record<string, Parameters>> = {
 
 /** Completes a request's parameters. The operations on tags take the function's ARN. */
 export function parametersOf([operation, given]: Request | ErrorCase): Parameters {
+  if ('UUID' in given) return given;
   const { FunctionName = 'f', ...others } = { ...VALID[operation], ...given };
   if (!/tag/i.test(operation)) return { FunctionName, ...others };
   return { Resource: `arn:aws:lambda:eu-west-1:000000000000:function:${FunctionName}`, ...others };
@@ -97,6 +98,11 @@ const TABLE: readonly (readonly [operations: string, parameters: Parameters, out
   [`${ON_URL} ${ON_POLICY}`, { Qualifier: 'bare' }, MISSING],
   [ON_POLICY, { Qualifier: '1' }, MISSING],
   ['RemovePermission', { StatementId: 'none' }, MISSING],
+  [
+    'GetEventSourceMapping UpdateEventSourceMapping DeleteEventSourceMapping',
+    { UUID: '00000000-0000-0000-0000-000000000000' },
+    MISSING,
+  ],
 
   ['CreateFunction', NEW_FUNCTION, CONFLICT],
   ['CreateFunction', { ...NEW_FUNCTION, FunctionName: 'plain' }, CONFLICT],

@@ -33,7 +33,7 @@ function encode(request: Request | ErrorCase): [method: string, url: string, bod
   };
   const path = url
     .replace(':name', () => `${take('FunctionName', 'Resource')}`)
-    .replace(':item', () => `${take('Name', 'StatementId')}`);
+    .replace(':item', () => `${take('Name', 'StatementId', 'UUID')}`);
   const pairs = ['Qualifier', ...query].flatMap((key) => (fields[key] ? `${key}=${take(key)}` : []));
   const body = JSON.stringify(fields, (key, value) =>
     key === 'ZipFile' ? btoa(`PK${JSON.stringify(value)}`) : value,
@@ -98,7 +98,7 @@ test('a missing or duplicate object, or an old revision, gets its error and chan
   const uncovered = OPERATIONS.filter(({ name }) => !cases.some(([operation]) => operation === name));
   assert.deepEqual(
     uncovered.map(({ name }) => name),
-    ['ListFunctions'],
+    ['ListFunctions', 'CreateEventSourceMapping', 'ListEventSourceMappings'],
   );
 });
 

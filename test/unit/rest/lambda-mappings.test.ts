@@ -36,6 +36,35 @@ test('an event source mapping is created, found, changed and deleted', async () 
   for (const method of ['GET', 'DELETE']) assert.equal((await rest.send(method, url)).status, 404);
 });
 
+test("a mapping's tags outlast an update, and leave with it", async () => {
+  await using rest = await startManaged();
+  await rest.create();
+  const { UUID, EventSourceMappingArn } = await rest.json('POST', MAPPINGS, {
+    ...REQUEST,
+    Tags: { a: '1', b: '2' },
+  });
+  const url = `/2017-03-31/tags/${encodeURIComponent(String(EventSourceMappingArn))}`;
+  await rest.send('POST', url, { Tags: { a: '3', c: '4' } });
+  await rest.send('DELETE', `${url}?tagKeys=c`);
+  await rest.send('PUT', `${MAPPINGS}/${UUID}`, { BatchSize: 2 });
+  assert.deepEqual(await rest.json('GET', url), { Tags: { a: '3', b: '2' } });
+  assert.deepEqual(await rest.json('GET', '/2017-03-31/tags/f'), { Tags: {} });
+  await rest.send('DELETE', `${MAPPINGS}/${UUID}`);
+  assert.equal((await rest.send('GET', url)).status, 404);
+});
+
+test('of two concurrent changes to a mapping, the later one gets a conflict', async () => {
+  await using rest = await startManaged();
+  await rest.create();
+  const { UUID } = await rest.json('POST', MAPPINGS, REQUEST);
+  rest.rivals.push(() => ({
+    type: 'event-source-delete',
+    id: rest.stateStore.eventSources.all()[0]?.id ?? '',
+  }));
+  assert.equal((await rest.send('PUT', `${MAPPINGS}/${UUID}`, { BatchSize: 2 })).status, 409);
+  assert.deepEqual(rest.stateStore.eventSources.all(), []);
+});
+
 test('a mapping that cannot work is refused, and nothing is stored', async () => {
   await using rest = await startManaged();
   await rest.create();

@@ -139,7 +139,7 @@ function get(call: Call) {
   return {
     Configuration: present(call, found, target.qualifier),
     Code: { RepositoryType: 'fsched', ...presentImage(found) },
-    ...(isFunction && found.resource.tags.length > 0 && presentTags(found)),
+    ...(isFunction && found.resource.tags.length > 0 && presentTags(found.resource)),
     ...(isFunction && found.task.maxRunning !== undefined && { Concurrency: presentConcurrency(found) }),
   };
 }

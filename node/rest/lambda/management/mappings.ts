@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import Type from 'typebox';
 import { explain, isValid } from '../../../../protocols/schema/check.ts';
+import type { EventSource } from '../../../../protocols/schema/event-source.ts';
 import { SourceFields, toSourceFields } from '../../../../protocols/schema/event-source-fields.ts';
 import {
   ENDPOINT_VARIABLES,
@@ -10,15 +11,23 @@ import {
   MappingChanges,
   toMapping,
 } from '../../../../protocols/schema/event-source-mapping.ts';
+import { changedTags } from '../../../master/lambda/resources.ts';
 import type { SourceView } from '../../../master/sources/service.ts';
 import { ApiError, unwrap } from '../../errors.ts';
 import { settingsOf } from '../../schemas/event-sources.ts';
-import { arnOf, type Call, type Operation, parse, targetOf } from './operation.ts';
+import { Tags } from './function-requests.ts';
+import { ACCOUNT, arnOf, type Call, type Operation, parse, targetOf } from './operation.ts';
 import { PAGE_KEYS, pageOf } from './pages.ts';
 
 const URL = '/2015-03-31/event-source-mappings';
 
-const CreateMapping = Type.Object({ ...Mapping.properties, FunctionName: Type.String() });
+const MAPPING_ARN = /^arn:aws[a-z-]*:lambda:[^:]*:\d*:event-source-mapping:(.+)$/;
+
+const CreateMapping = Type.Object({
+  ...Mapping.properties,
+  FunctionName: Type.String(),
+  Tags: Type.Optional(Tags),
+});
 const UpdateMapping = Type.Object({
   ...MappingChanges.properties,
   FunctionName: Type.Optional(Type.String()),
@@ -32,10 +41,16 @@ const mappingsOf = ({ service, tenant }: Call): readonly SourceView[] =>
     .list()
     .filter(({ source: { settings } }) => settings.tenant === tenant && !settings.rabbitmq);
 
-function find(call: Call): SourceView {
-  const found = mappingsOf(call).find((view) => uuidOf(view) === call.params.item);
+function find(call: Call, uuid = call.params.item): SourceView {
+  const found = mappingsOf(call).find((view) => uuidOf(view) === uuid);
   if (found === undefined) throw new ApiError('NOT_FOUND', 'there is no event source mapping with this UUID');
   return found;
+}
+
+/** Returns the mapping whose ARN is in the path, or null if the path has something else. */
+export function mappingAt(call: Call): EventSource | null {
+  const [, uuid] = MAPPING_ARN.exec(call.params.name ?? '') ?? [];
+  return uuid === undefined ? null : find(call, uuid).source;
 }
 
 function referenceOf(call: Call, functionName: string): string {
@@ -49,6 +64,7 @@ function present(call: Call, view: SourceView, state?: string): object {
   const error = view.status?.error;
   return {
     UUID: uuidOf(view),
+    EventSourceMappingArn: `arn:aws:lambda:${call.region}:${ACCOUNT}:event-source-mapping:${uuidOf(view)}`,
     FunctionArn: arnOf(call, name, qualifier),
     ...toMapping(settings),
     State: state ?? (paused ? 'Disabled' : 'Enabled'),
@@ -79,7 +95,7 @@ const brokerOf = ({ EventSourceArn, SelfManagedEventSource, Topics }: Mapping): 
   EventSourceArn ?? JSON.stringify([SelfManagedEventSource?.Endpoints.KAFKA_BOOTSTRAP_SERVERS, Topics]);
 
 async function create(call: Call): Promise<object> {
-  const { FunctionName, ...mapping } = parse(CreateMapping, call.body);
+  const { FunctionName, Tags: added = {}, ...mapping } = parse(CreateMapping, call.body);
   const [functionName, { tenant }] = [referenceOf(call, FunctionName), call];
   const fields = fieldsOf(call, functionName, mapping);
   const twin = mappingsOf(call).find(
@@ -91,11 +107,12 @@ async function create(call: Call): Promise<object> {
       'CONFLICT',
       `a mapping of this source and function exists, with the UUID ${uuidOf(twin)}`,
     );
+  const tags = unwrap(changedTags([], added, []));
   const name = `mapping-${randomBytes(6).toString('hex')}`;
   const settings = settingsOf({ tenant, name, functionName }, fields);
   return present(
     call,
-    unwrap(await call.service.sources.put({ settings, paused: fields.paused, by: call.by })),
+    unwrap(await call.service.sources.put({ settings, paused: fields.paused, tags, by: call.by })),
   );
 }
 

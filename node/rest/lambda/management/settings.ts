@@ -1,9 +1,11 @@
-/** Operations on the settings of a whole function: reserved concurrency, tags and code signing. */
+/** Operations on the settings of a whole function: reserved concurrency, tags and code signing. Mappings have tags too. */
 import Type from 'typebox';
 import { whole } from '../../../../protocols/schema/fields.ts';
+import type { TagList } from '../../../../protocols/schema/lambda.ts';
 import type { Found } from '../../../master/lambda/lookup.ts';
-import { changeTags } from '../../../master/lambda/resources.ts';
+import { changedTags, changeTags } from '../../../master/lambda/resources.ts';
 import { Tags } from './function-requests.ts';
+import { mappingAt } from './mappings.ts';
 import {
   type Call,
   functionOf,
@@ -21,8 +23,8 @@ const PutConcurrency = Type.Object({ ReservedConcurrentExecutions: whole({ maxim
 const TagResource = Type.Object({ Tags });
 
 export const presentConcurrency = ({ task }: Found) => ({ ReservedConcurrentExecutions: task.maxRunning });
-export const presentTags = ({ resource }: Found) => ({
-  Tags: Object.fromEntries(resource.tags.map(({ key, value }) => [key, value])),
+export const presentTags = ({ tags = [] }: { readonly tags?: TagList }) => ({
+  Tags: Object.fromEntries(tags.map(({ key, value }) => [key, value])),
 });
 
 const latestOf = (call: Call): Found => resultOf(call.service.find(functionOf(call)));
@@ -39,14 +41,25 @@ async function deleteConcurrency(call: Call): Promise<undefined> {
   resultOf(await call.service.limit(functionOf(call), null));
 }
 
-async function tag(call: Call): Promise<undefined> {
-  const change = changeTags(parse(TagResource, call.body).Tags, []);
-  resultOf(await call.service.changeResource(functionOf(call), change));
+async function retag(
+  call: Call,
+  added: Readonly<Record<string, string>>,
+  removed: readonly string[],
+): Promise<undefined> {
+  const mapping = mappingAt(call);
+  if (mapping === null)
+    resultOf(await call.service.changeResource(functionOf(call), changeTags(added, removed)));
+  else
+    resultOf(
+      await call.service.sources.tag(mapping, resultOf(changedTags(mapping.tags ?? [], added, removed))),
+    );
 }
 
-async function untag(call: Call): Promise<undefined> {
+const tag = (call: Call): Promise<undefined> => retag(call, parse(TagResource, call.body).Tags, []);
+
+function untag(call: Call): Promise<undefined> {
   if (!call.query.has('tagKeys')) throw malformed('TagKeys must name at least one key');
-  resultOf(await call.service.changeResource(functionOf(call), changeTags({}, call.query.getAll('tagKeys'))));
+  return retag(call, {}, call.query.getAll('tagKeys'));
 }
 
 export const SETTING_OPERATIONS: readonly Operation[] = [
@@ -60,7 +73,12 @@ export const SETTING_OPERATIONS: readonly Operation[] = [
   },
   { name: 'TagResource', method: 'POST', url: TAGS, run: tag },
   { name: 'UntagResource', method: 'DELETE', url: TAGS, query: ['tagKeys'], run: untag },
-  { name: 'ListTags', method: 'GET', url: TAGS, run: (call) => presentTags(latestOf(call)) },
+  {
+    name: 'ListTags',
+    method: 'GET',
+    url: TAGS,
+    run: (call) => presentTags(mappingAt(call) ?? latestOf(call).resource),
+  },
   // No function has a code signing configuration, but Terraform's provider asks for it on every read.
   {
     name: 'GetFunctionCodeSigningConfig',
