@@ -6,6 +6,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { condaPrefix, NO_CONDA } from '../support/conda.ts';
 import { TestCluster } from '../support/daemon-process.ts';
+import { eventually } from '../support/eventually.ts';
+import { startQueue } from '../support/fake-sqs.ts';
 import { FunctionUser } from '../support/function-user.ts';
 import { codeOf, ROLE, RUNTIME } from '../support/lambda/managed-function.ts';
 import { requestUrl } from '../support/lambda/url-request.ts';
@@ -19,7 +21,13 @@ const options = { file: import.meta.filename, prepare: install, skip: NO_CONDA |
 
 testOnLoopback("Lambda's tools manage functions", options, async (t) => {
   const prefixes = await install();
-  await using cluster = await TestCluster.of(3, ['--function-urls', '127.0.0.1:0']);
+  await using cluster = await TestCluster.of(3, [
+    '--function-urls',
+    '127.0.0.1:0',
+    '--allow-dial',
+    '127.0.0.1',
+  ]);
+  using queue = await startQueue();
   const node = await cluster.follower();
   using user = new FunctionUser(node);
   const key = await user.json('token', 'create', '--aws', '--scope', 'operate');
@@ -35,6 +43,7 @@ testOnLoopback("Lambda's tools manage functions", options, async (t) => {
     CHECKPOINT_DISABLE: '1',
     TF_VAR_endpoint: node.rest,
     TF_VAR_runtime: RUNTIME,
+    TF_VAR_queues: new URL(queue.sqs.queue_url).origin,
   };
   const run = (program: string, words: readonly string[]): Promise<string> =>
     promisify(execFile)(program, words, { env, cwd: user.directory }).then(
@@ -102,9 +111,12 @@ testOnLoopback("Lambda's tools manage functions", options, async (t) => {
         url = outputs.url.value;
         assert.equal(outputs.version.value, edition);
         assert.deepEqual((await requestUrl(url)).json(), { edition, word: `word ${edition}` });
+        queue.messages.add(`job ${edition}`);
+        await eventually('the mapping to consume', () => queue.messages.size === 0);
       }
       await tofu('destroy', '-auto-approve');
       assert.deepEqual([await tasks(), (await requestUrl(url)).status], [[], 404]);
+      assert.deepEqual((await user.json('trigger', 'list')).event_sources, []);
     },
   );
 });

@@ -75,4 +75,4 @@ def call(endpoint: str, key: list[str], operation: str, arguments: dict[str, Any
 
 
 for line in sys.stdin:
-    print(json.dumps(call(**json.loads(line, object_hook=decode))), flush=True)
+    print(json.dumps(call(**json.loads(line, object_hook=decode)), default=str), flush=True)

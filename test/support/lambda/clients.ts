@@ -11,25 +11,31 @@ const run = promisify(execFile);
 const PACKAGES = ['boto3==1.45.8', 'awscli==1.46.3'];
 /** This version builds with the Go compiler of Debian 12. */
 const GO_LIBRARY = 'github.com/aws/aws-lambda-go@v1.52.0';
-const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'fsched', PACKAGES.join('-'));
+const cacheOf = (packages: readonly string[]): string =>
+  join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'fsched', packages.join('-'));
 
 export type Key = readonly [id: string, secret: string];
 
 /** The clients must not use the machine's AWS profile, proxy or metadata service. */
 const env = {
   PATH: process.env.PATH,
-  PYTHONPATH: CACHE,
+  PYTHONPATH: cacheOf(PACKAGES),
   AWS_EC2_METADATA_DISABLED: 'true',
   AWS_CONFIG_FILE: '/dev/null',
   AWS_SHARED_CREDENTIALS_FILE: '/dev/null',
 };
 
-export async function installClients(): Promise<void> {
-  if (existsSync(CACHE)) return;
-  const draft = `${CACHE}.${process.pid}`;
-  await run('python3', ['-m', 'pip', 'install', '--quiet', '--no-compile', '--target', draft, ...PACKAGES]);
-  renameSync(draft, CACHE);
+/** Installs Python packages once, and returns their directory. */
+export async function installPackages(packages: readonly string[]): Promise<string> {
+  const directory = cacheOf(packages);
+  if (existsSync(directory)) return directory;
+  const draft = `${directory}.${process.pid}`;
+  await run('python3', ['-m', 'pip', 'install', '--quiet', '--no-compile', '--target', draft, ...packages]);
+  renameSync(draft, directory);
+  return directory;
 }
+
+export const installClients = (): Promise<string> => installPackages(PACKAGES);
 
 export async function buildBootstrap(
   directory: string,

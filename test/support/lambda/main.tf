@@ -6,6 +6,7 @@ terraform {
 
 variable "endpoint" { type = string }
 variable "runtime" { type = string }
+variable "queues" { type = string }
 variable "edition" { type = number }
 
 provider "aws" {
@@ -73,6 +74,37 @@ resource "aws_lambda_permission" "plain" {
   action                 = "lambda:InvokeFunctionUrl"
   principal              = "*"
   function_url_auth_type = "NONE"
+}
+
+resource "aws_lambda_function" "worker" {
+  function_name = "worker"
+  role          = "arn:aws:iam::123456789012:role/unused"
+  runtime       = var.runtime
+  handler       = "app.handler"
+  filename      = "function.zip"
+  timeout       = 60
+  environment {
+    variables = {
+      AWS_ENDPOINT_URL_SQS  = var.queues
+      AWS_ACCESS_KEY_ID     = "right"
+      AWS_SECRET_ACCESS_KEY = "not-a-real-secret"
+    }
+  }
+}
+
+resource "aws_lambda_event_source_mapping" "jobs" {
+  function_name    = aws_lambda_function.worker.arn
+  event_source_arn = "arn:aws:sqs:eu-central-1:111122223333:jobs"
+  batch_size       = var.edition
+  tags             = { "edition ${var.edition}" = "yes" }
+  scaling_config {
+    maximum_concurrency = 2 * var.edition
+  }
+  filter_criteria {
+    filter {
+      pattern = jsonencode({ body = [{ prefix = "job ${var.edition}" }] })
+    }
+  }
 }
 
 output "url" { value = aws_lambda_function_url.live.function_url }

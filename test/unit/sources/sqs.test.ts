@@ -5,6 +5,7 @@ import { SqsSource } from '../../../node/sources/sqs/source.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { SQS, settingsOf } from './fixtures.ts';
 
+const DENIED = { name: 'AccessDenied', $metadata: { httpStatusCode: 403 } };
 const NEVER = new AbortController().signal;
 
 async function open(count: number, fields = {}) {
@@ -14,11 +15,16 @@ async function open(count: number, fields = {}) {
     ReceiptHandle: `${at}`,
     Body: 'x',
   }));
-  const world = { log: [] as string[], problems: [] as string[], denied: '', Failed: [] as object[] };
+  const world = {
+    log: [] as string[],
+    problems: [] as string[],
+    denied: '',
+    error: DENIED as object,
+    Failed: [] as object[],
+  };
   // biome-ignore lint/suspicious/noExplicitAny: any command
   const send = async ({ constructor: { name }, input }: any) => {
-    if (world.denied && name.startsWith(world.denied))
-      throw { name: 'AccessDenied', $metadata: { httpStatusCode: 403 } };
+    if (world.denied && name.startsWith(world.denied)) throw world.error;
     if (name.startsWith('Get'))
       return { Attributes: { VisibilityTimeout: '30', ApproximateNumberOfMessages: `${waiting.length}` } };
     if (name.startsWith('Receive')) return { Messages: waiting.splice(0, input.MaxNumberOfMessages) };
@@ -93,6 +99,8 @@ test('a denied action is named, and a lost message handle is reported without en
   world.denied = 'Receive';
   await assert.rejects(source.next(NEVER), /ReceiveMessage/);
   assert.equal(await source.next(AbortSignal.abort()), null);
+  world.error = Object.assign(new SyntaxError('not JSON'), { $metadata: { httpStatusCode: 503 } });
+  await assert.rejects(source.next(NEVER), /ReceiveMessage failed: HTTP 503, with a body/);
 });
 
 test("a notification is unwrapped into its service's event, and anything else fails", () => {

@@ -1,0 +1,39 @@
+/** A minimal imitation of one SQS queue, which checks the access key. */
+import { hash } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Json } from './event-sources.ts';
+
+export const KEYS = { AWS_ACCESS_KEY_ID: 'right', AWS_SECRET_ACCESS_KEY: 'not-a-real-secret' };
+
+/** A message is delivered until it is deleted. */
+export async function startQueue() {
+  const [messages, keys] = [new Set<string>(), new Set<string>()];
+  const server = createServer(async (request, response) => {
+    const { Entries = [] }: Json = await json(request).catch(() => ({}));
+    const [action, key = ''] = [
+      request.headers['x-amz-target'],
+      /Credential=(\w+)/.exec(`${request.headers.authorization}`)?.[1],
+    ];
+    keys.add(key);
+    if (key !== 'right') return void response.writeHead(403).end('{"__type":"InvalidClientTokenId"}');
+    if (action === 'AmazonSQS.DeleteMessageBatch')
+      for (const { ReceiptHandle } of Entries) messages.delete(ReceiptHandle);
+    if (action === 'AmazonSQS.ReceiveMessage') await delay(200);
+    const Messages = [...messages].map((Body) => ({
+      Body,
+      MessageId: Body,
+      ReceiptHandle: Body,
+      MD5OfBody: hash('md5', Body),
+    }));
+    response.end(
+      JSON.stringify({ Messages, Attributes: { ApproximateNumberOfMessages: `${messages.size}` } }),
+    );
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const sqs = { queue_url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/1/jobs` };
+  return { messages, keys, sqs, [Symbol.dispose]: () => server.close().closeAllConnections() };
+}
