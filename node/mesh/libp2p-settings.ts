@@ -1,6 +1,6 @@
 /**
  * Every libp2p setting that differs from its default, with the reason. The defaults suit the open Internet, with many
- * untrusted peers. A cluster has 3 to 200 machines that trust each other and often share one IP address.
+ * untrusted peers. The members of a cluster authenticate each other, and often share one IP address.
  */
 import { type GossipSub, type GossipSubComponents, gossipsub } from '@chainsafe/libp2p-gossipsub';
 import type { TopicScoreParams } from '@chainsafe/libp2p-gossipsub/score';
