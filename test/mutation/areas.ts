@@ -72,7 +72,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   sources: {
     sources: [
       'node/sources/{batch-call,consumer,delivery,host,runner,tally,types,window}.ts',
-      'node/sources/{sqs/*,kafka/{offsets,partition,records}}.ts',
+      'node/sources/{sqs/*,kafka/{commits,offsets,partition,records}}.ts',
       'node/master/{sources/*,projects/project-sources}.ts',
       'protocols/schema/event-{filter,source-fields,source-mapping}.ts',
     ],

@@ -1,4 +1,4 @@
-/** Reads and commits the offsets of one topic for a consumer group. */
+/** Reads the offsets of one topic for a consumer group. */
 import type { Consumer } from '@platformatic/kafka';
 import type { Backlog, KafkaTopic } from '../../../protocols/schema/event-source.ts';
 import type { SourceContext } from '../types.ts';
@@ -6,7 +6,7 @@ import type { SourceContext } from '../types.ts';
 /** The special timestamps of ListOffsets. */
 const [LATEST, EARLIEST] = [-1n, -2n];
 
-type Client = Pick<Consumer, 'listOffsets' | 'listCommittedOffsets' | 'commit'>;
+type Client = Pick<Consumer, 'listOffsets' | 'listCommittedOffsets'>;
 
 export class Offsets {
   readonly #topic: KafkaTopic;
@@ -34,12 +34,6 @@ export class Offsets {
           `the topic's retention deleted offsets ${committed} to ${first - 1n} of partition ${partition} before they were consumed`,
         );
     return new Map(own.map(({ partition, start }) => [partition, start]));
-  }
-
-  commit(partition: number, offset: bigint): Promise<void> {
-    return this.#client.commit({
-      offsets: [{ topic: this.#topic.topic, partition, offset, leaderEpoch: -1 }],
-    });
   }
 
   async #read() {

@@ -9,6 +9,7 @@ import {
   type KafkaTopic,
   MAX_BLOCKED_PARTITIONS,
 } from '../../../protocols/schema/event-source.ts';
+import { pause } from '../../lib/pause.ts';
 import { Signal } from '../../lib/signal.ts';
 import {
   type Batch,
@@ -20,6 +21,7 @@ import {
 } from '../types.ts';
 import { untilRaised } from '../until-raised.ts';
 import { clientOptions, explain, explained } from './client.ts';
+import { Commits } from './commits.ts';
 import { Offsets } from './offsets.ts';
 import { Partition } from './partition.ts';
 import { type FetchedRecord, recordsOf, toMessage } from './records.ts';
@@ -28,6 +30,7 @@ import { type FetchedRecord, recordsOf, toMessage } from './records.ts';
 const GROUP = { sessionTimeout: 12_000, heartbeatInterval: 1500, rebalanceTimeout: 30_000 };
 /** A rebalance waits this long for calls in progress. No heartbeat is sent meanwhile. */
 const HANDOVER_MS = 8000;
+const FLUSH_MS = 1000;
 const FETCH = { maxBytes: 8 * 1024 ** 2, partitionMaxBytes: 256 * 1024, idleMs: 500, busyMs: 20 };
 const IDLE_MS = 20_000;
 
@@ -39,6 +42,7 @@ export class KafkaSource implements Source {
   /** A broker answers the requests of a connection in order, so a waiting fetch would delay commits. */
   readonly #fetchPool: ConnectionPool;
   readonly #offsets: Offsets;
+  readonly #commits: Commits;
   readonly #changed = new Signal();
   /** Empty during a rebalance. */
   #partitions: readonly Partition[] = [];
@@ -65,6 +69,11 @@ export class KafkaSource implements Source {
     this.#producer = topic.deadLetterTopic === null ? null : new Producer(options).on('error', this.#fail);
     this.#fetchPool = new ConnectionPool(options.clientId, options);
     this.#offsets = new Offsets(topic, context, this.#consumer);
+    this.#commits = new Commits(topic.topic, {
+      client: this.#consumer,
+      clock: context.clock,
+      onError: this.#fail,
+    });
   }
 
   get blocked(): readonly BlockedPartition[] {
@@ -119,6 +128,7 @@ export class KafkaSource implements Source {
 
   /** If leaving the group fails, the client stays open and goes on sending heartbeats. */
   async #closeConsumer(): Promise<void> {
+    await this.#commits.flush();
     await new Promise((resolve) => this.#consumer.leaveGroup(true, resolve));
     await this.#consumer.close(true);
   }
@@ -137,6 +147,8 @@ export class KafkaSource implements Source {
     const untilMs = clock.monotonicMs() + HANDOVER_MS;
     while (this.#revoked.some(({ isTaken }) => isTaken) && clock.monotonicMs() < untilMs)
       await untilRaised(this.#changed, clock, untilMs - clock.monotonicMs());
+    // The client may need this join before it can commit.
+    await Promise.race([this.#commits.flush(), pause(clock, FLUSH_MS)]);
   }
 
   async #assign(): Promise<void> {
@@ -147,6 +159,7 @@ export class KafkaSource implements Source {
     // A call that has outlasted the handover must not run beside this node's next call for its partition.
     while (this.#revoked.some(({ index, isTaken }) => isTaken && own.includes(index)))
       await untilRaised(this.#changed, clock, IDLE_MS);
+    await this.#commits.flush();
     const starts = await this.#offsets.startsOf(own);
     if (rebalance !== this.#rebalances || this.#error !== null) return;
     const options = { ...settings, maxRetries: this.#topic.maxRetries };
@@ -214,10 +227,7 @@ export class KafkaSource implements Source {
       await this.#deadLetter(exhausted, partition.index, failure?.cause ?? '');
       partition.advance(1, nowMs);
     }
-    // After a late call, a commit could move the offset of the partition's next owner back.
-    const isOwn = this.#consumer.assignments?.some(({ partitions }) => partitions.includes(partition.index));
-    if (isOwn && partition.position !== before)
-      await this.#offsets.commit(partition.index, partition.position);
+    if (partition.position !== before) this.#commits.add(partition.index, partition.position);
     return Number(exhausted !== undefined);
   }
 

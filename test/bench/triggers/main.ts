@@ -26,7 +26,7 @@ type Count = () => Promise<number>;
 /** Returns the messages per second between the first fifth and the last tenth, which leaves out the start. */
 async function rateOf(total: number, count: Count): Promise<number> {
   const reach = async (share: number): Promise<[count: number, atMs: number]> => {
-    for (; ; await delay(50)) {
+    for (; ; await delay(100)) {
       const now = await count();
       if (now >= share * total) return [now, performance.now()];
     }

@@ -5,7 +5,6 @@ import type { Kafka } from '../../support/kafka.ts';
 
 const SQS_LOOPS = 16;
 
-/** Counts settled messages. */
 export interface Progress {
   count: number;
 }
@@ -26,30 +25,33 @@ export async function consumeQueue({ sqs }: ElasticMq, QueueUrl: string, progres
   await Promise.all(Array.from({ length: SQS_LOOPS }, loop));
 }
 
-/** Commits each batch. Partitions do not wait for each other's commits. */
+/** Never waits for a commit. Each commit has the latest whole batch of every partition. */
 export async function consumeTopic(
   kafka: Kafka,
   { topic, batchSize, total }: { readonly topic: string; readonly batchSize: number; readonly total: number },
   progress: Progress,
 ): Promise<void> {
   const consumer = new Consumer({ ...kafka.client, groupId: `plain-${Date.now()}` });
-  const commits = new Map<number, Promise<void>>();
-  let seen = 0;
-  for await (const message of await consumer.consume({
+  const ends = new Map<number, bigint>();
+  const commit = async (): Promise<void> => {
+    const offsets = [...ends].map(([partition, offset]) => ({ topic, partition, offset, leaderEpoch: -1 }));
+    await consumer.commit({ offsets });
+  };
+  let committing: Promise<void> | null = null;
+  for await (const { partition, offset } of await consumer.consume({
     topics: [topic],
     mode: 'earliest',
     autocommit: false,
   })) {
-    const { partition, offset } = message;
     if ((Number(offset) + 1) % batchSize === 0) {
-      const commit = async (): Promise<void> => {
-        await consumer.commit({ offsets: [{ topic, partition, offset: offset + 1n, leaderEpoch: -1 }] });
-        progress.count += batchSize;
-      };
-      commits.set(partition, (commits.get(partition) ?? Promise.resolve()).then(commit));
+      ends.set(partition, offset + 1n);
+      committing ??= commit().finally(() => {
+        committing = null;
+      });
     }
-    if (++seen === total) break;
+    if (++progress.count === total) break;
   }
-  await Promise.all(commits.values());
+  await committing;
+  await commit();
   await consumer.close(true);
 }

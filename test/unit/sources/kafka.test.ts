@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { COMMIT_DELAY_MS, Commits } from '../../../node/sources/kafka/commits.ts';
 import { Offsets } from '../../../node/sources/kafka/offsets.ts';
 import { MAX_BATCH_BYTES, Partition, RETRY } from '../../../node/sources/kafka/partition.ts';
 import { type FetchedRecord, recordsOf, toMessage } from '../../../node/sources/kafka/records.ts';
+import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { KAFKA, settingsOf } from './fixtures.ts';
 
 const aRecord = (offset: number, changes = {}): FetchedRecord => ({
@@ -164,4 +166,39 @@ test('a partition starts at its committed offset if the topic still has it, and 
     );
     assert.match(problems.join('|'), /^[^|]*offsets 3 to 9 of partition 1[^|]*$/);
   }
+});
+
+test('one commit at a time has the latest offsets of the partitions that the node still owns', async () => {
+  const [clock, log, replies] = [new FakeClock(), [] as string[], [] as PromiseWithResolvers<void>[]];
+  const client = {
+    assignments: [{ topic: 'jobs', partitions: [0, 1] }],
+    commit({ offsets }: { offsets: { partition: number; offset: bigint }[] }) {
+      log.push(offsets.map(({ partition, offset }) => `${partition}@${offset}`).join());
+      return replies[replies.push(Promise.withResolvers()) - 1]?.promise;
+    },
+  };
+  const commits = new Commits('jobs', {
+    client: client as never,
+    clock,
+    onError: (error) => log.push(`${error}`),
+  });
+  for (const [partition, offset] of [
+    [0, 5n],
+    [2, 6n],
+    [0, 7n],
+  ] as const)
+    commits.add(partition, offset);
+  await clock.pass(COMMIT_DELAY_MS - 1);
+  assert.equal(log.length, 0);
+  await clock.pass(1);
+  commits.add(1, 8n);
+  void commits.flush().then(() => log.push('flushed'));
+  await settled();
+  assert.equal(log.join(' '), '0@7');
+  replies[0]?.reject('refused');
+  await settled();
+  assert.equal(log.join(' '), '0@7 refused 1@8');
+  replies[1]?.resolve();
+  await clock.pass(COMMIT_DELAY_MS);
+  assert.equal(log.join(' '), '0@7 refused 1@8 flushed');
 });
