@@ -36,7 +36,7 @@ test("event sources work with AWS's tools", async (t) => {
     );
   const parsedBy = (name: string, count = 1) =>
     eventually(`the output of ${name}`, async () => {
-      const lines = (await user.ok('logs', name)).match(/(?<=parsed ).*/g) ?? [];
+      const lines = (await user.ok('logs', '--function', name)).match(/(?<=parsed ).*/g) ?? [];
       assert.equal(lines.length, count, JSON.stringify(await site.status(name)));
       return lines.sort();
     });
@@ -79,7 +79,7 @@ for body in ("2", "no number", "4"):
       moto.run(`print(json.dumps(sqs.receive_message(QueueUrl="${urlOf('dead')}")["Messages"]))`),
     );
     assert.partialDeepStrictEqual(dead, [{ Body: 'no number' }]);
-    assert.deepEqual((await user.ok('logs', 'batch')).match(/(?<=parsed )\d.*/g)?.sort(), [
+    assert.deepEqual((await user.ok('logs', '--function', 'batch')).match(/(?<=parsed )\d.*/g)?.sort(), [
       '1 in delivery 1',
       '2 in delivery 1',
     ]);
@@ -158,15 +158,15 @@ print(json.dumps(keys))`);
       (await site.put('guarded', { sqs, credentials })).json.message;
     assert.match(
       await refusalOf({ ...keys[4], AWS_SECRET_ACCESS_KEY: 'wrong' }),
-      /the AWS credentials are wrong/,
+      /the credentials are wrong/,
     );
     for (const at of [0, 1, 2])
       assert.match(
         await refusalOf(keys[at]),
-        new RegExp(`sqs:${actions[at]?.replace('Batch', '')} failed: the credentials lack`),
+        new RegExp(`sqs:${actions[at]?.replace('Batch', '')} failed: .* lack this permission`),
       );
     await site.add('guarded', { sqs, credentials: keys[3] });
-    await site.status('guarded', ({ error }) => /ReceiveMessage failed: the credentials lack/.test(error));
+    await site.status('guarded', ({ error }) => /ReceiveMessage failed: .* lack this permission/.test(error));
     await site.add('guarded', { sqs, credentials: keys[4] });
     await site.status('guarded', ({ succeeded }) => succeeded === 1);
   });

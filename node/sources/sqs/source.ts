@@ -74,7 +74,7 @@ export class SqsSource implements Source {
     const invalid = [{ ReceiptHandle: 'fsched-permission-check' }];
     for (const request of [() => this.#delete(invalid), () => this.#hide(invalid, 0)])
       await request().catch((error: Error) => {
-        if (Object(error.cause).$metadata?.httpStatusCode === 403) throw error;
+        if (statusOf(error.cause) === 403) throw error;
       });
   }
 
@@ -221,15 +221,18 @@ const CAUSES: readonly (readonly [name: RegExp, cause: string])[] = [
   [/AccessDenied/, 'the credentials lack this permission'],
 ];
 
-function explained<T>(action: string, request: Promise<T>): Promise<T> {
-  return request.catch((cause: Error) => {
-    const [, known] = CAUSES.find(([name]) => name.test(cause.name)) ?? [];
-    const status = Object(cause).$metadata?.httpStatusCode;
-    const other =
-      cause instanceof SyntaxError && status
-        ? `HTTP ${status}, with a body that is not from SQS`
-        : reasonOf(cause);
-    const reason = known === undefined ? other : `${known} (${cause.name})`;
-    throw new Error(`sqs:${action} failed: ${reason}`, { cause });
-  });
+function causeOf(error: Error): string {
+  const [, known] = CAUSES.find(([name]) => name.test(error.name)) ?? [];
+  if (known !== undefined) return `${known} (${error.name})`;
+  // Proxies and imitations of SQS send errors that are not JSON.
+  const status = error instanceof SyntaxError ? statusOf(error) : undefined;
+  if (status === 403) return 'the credentials are wrong, or lack this permission (HTTP 403)';
+  return status === undefined ? reasonOf(error) : `HTTP ${status}, with a body that is not from SQS`;
 }
+
+const statusOf = (error: unknown): number | undefined => Object(error).$metadata?.httpStatusCode;
+
+const explained = <T>(action: string, request: Promise<T>): Promise<T> =>
+  request.catch((cause: Error) =>
+    Promise.reject(new Error(`sqs:${action} failed: ${causeOf(cause)}`, { cause })),
+  );

@@ -1,7 +1,7 @@
 """Handlers that use Powertools as they would on Lambda. Each prints what it has parsed."""
 
 from aws_lambda_powertools.utilities.batch import BatchProcessor, EventType, process_partial_response
-from aws_lambda_powertools.utilities.data_classes import KafkaEvent, S3Event
+from aws_lambda_powertools.utilities.data_classes import EventBridgeEvent, KafkaEvent, S3Event
 from aws_lambda_powertools.utilities.parser import event_parser, models
 
 processor = BatchProcessor(EventType.SQS, model=models.SqsRecordModel)
@@ -15,7 +15,7 @@ def batch(event, context):
     return process_partial_response(event, halve, processor, context)
 
 
-# moto leaves out fields that the parser's S3Model requires.
+# moto leaves out fields that the parser's models of S3 and EventBridge require.
 def s3(event, context):
     print("parsed", S3Event(event).object_key)
 
@@ -25,9 +25,8 @@ def sns(event, context):
     print("parsed", event.Records[0].Sns.Message)
 
 
-@event_parser(model=models.EventBridgeModel)
 def eventbridge(event, context):
-    print("parsed", event.detail["word"])
+    print("parsed", EventBridgeEvent(event).detail["word"])
 
 
 def kafka(event, context):

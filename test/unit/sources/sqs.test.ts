@@ -101,6 +101,8 @@ test('a denied action is named, and a lost message handle is reported without en
   assert.equal(await source.next(AbortSignal.abort()), null);
   world.error = Object.assign(new SyntaxError('not JSON'), { $metadata: { httpStatusCode: 503 } });
   await assert.rejects(source.next(NEVER), /ReceiveMessage failed: HTTP 503, with a body/);
+  Object.assign(world.error, { $metadata: DENIED.$metadata });
+  await assert.rejects(source.next(NEVER), /credentials are wrong, or lack this permission/);
 });
 
 test("a notification is unwrapped into its service's event, and anything else fails", () => {
