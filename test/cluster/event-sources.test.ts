@@ -1,13 +1,10 @@
-/**
- * Event sources on real daemons, with a minimal imitation of SQS that checks the access key, and with RabbitMQ.
- * test/external/ has the tests against ElasticMQ and Kafka.
- */
+/** Event sources on real daemons, with a minimal imitation of SQS. test/external/ has the tests against brokers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Json, SourceSite } from '../support/event-sources.ts';
+import { SourceSite } from '../support/event-sources.ts';
 import { eventually } from '../support/eventually.ts';
 import { KEYS, startQueue } from '../support/fake-sqs.ts';
-import { RabbitMq, WITHOUT_RABBITMQ } from '../support/rabbitmq.ts';
+import { barriers, launchBrowser, visit, WITHOUT_BROWSER } from '../ui/browser.ts';
 
 test('event sources', async (t) => {
   Object.assign(process.env, {
@@ -47,50 +44,23 @@ test('event sources', async (t) => {
     assert.equal(queue.messages.size, 1);
     site.handle = () => null;
     await eventually('the deletion', () => queue.messages.size === 0);
-    await site.remove('jobs');
   });
 
   await t.test(
-    'RabbitMQ gives batches in order, and a failed one again',
-    { skip: WITHOUT_RABBITMQ },
+    'the dashboard shows the last error as text, and pauses the source',
+    { skip: WITHOUT_BROWSER },
     async () => {
-      await using broker = await RabbitMq.create();
-      await broker.start();
-      const channel = await broker.channel();
-      await channel.assertQueue('jobs');
-      for (const text of 'abcde') channel.sendToQueue('jobs', Buffer.from(text), { headers: { tag: 'é' } });
-      await channel.waitForConfirms();
-      const batches: Json[][] = [];
-      site.handle = ({ rmqMessagesByQueue }) => {
-        if (batches.push(rmqMessagesByQueue['jobs::/']) === 2) throw new Error('once');
-      };
-      const batching = ['--direct', '--batch-size', '2', '--batch-window', '3s'];
-      await site.user.ok(
-        'trigger',
-        'add',
-        'mq',
-        'relay',
-        '--amqp',
-        broker.url,
-        '--queue',
-        'jobs',
-        ...batching,
-      );
-      await site.status('mq', ({ succeeded }) => succeeded === 5);
-      assert.equal(
-        batches
-          .flat()
-          .map(({ data }) => atob(data))
-          .join(''),
-        'abcdcde',
-      );
-      assert.deepEqual(batches[0]?.[0].basicProperties.headers, { tag: { bytes: [195, 169] } });
-      await site.remove('mq');
-      await eventually(
-        'the consumer to leave',
-        async () => (await channel.checkQueue('jobs')).consumerCount === 0,
-      );
-      assert.equal((await channel.checkQueue('jobs')).messageCount, 0);
+      site.handle = () => Promise.reject(new Error('<b>broken</b>'));
+      queue.messages.add('two');
+      const { rest, apiToken } = site.cluster.first;
+      await using browser = await launchBrowser();
+      const { page } = await visit(browser, `${rest}/ui#/triggers`, apiToken);
+      await page.getByRole('cell', { name: '<b>broken</b>' }).waitFor();
+      assert.deepEqual(await barriers(page), []);
+      await page.getByRole('button', { name: 'Pause jobs' }).click();
+      await page.getByRole('cell', { name: 'paused', exact: true }).waitFor();
+      await page.getByRole('button', { name: 'Resume jobs' }).waitFor();
     },
   );
+  await site.remove('jobs');
 });
