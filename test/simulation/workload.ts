@@ -28,6 +28,7 @@ import {
   webhookOf,
 } from '../builders/entities.ts';
 import { aRoute, aRouteSet } from '../builders/routes.ts';
+import { aSource, settingsOf } from '../unit/sources/fixtures.ts';
 import { AllocationMachine } from './allocation.ts';
 import { type Prng, prng } from './prng.ts';
 import { ChainMachine, type SimMachine } from './sim-machine.ts';
@@ -124,6 +125,7 @@ function drawCommand(random: Prng, atMs: number): Command {
   const fence = { runId, term: random.between(1, 4), attempt, atMs };
   const dice = random.next();
   if (atMs > 100 && atMs % 13 === 0) return drawAlias(prng(atMs), atMs);
+  if (atMs > 100 && atMs % 37 === 0) return drawSource(prng(atMs), atMs);
   if (atMs > 100 && atMs % 31 === 0) return drawImage(prng(atMs), atMs);
   if (dice < 0.08) {
     return {
@@ -230,6 +232,16 @@ function drawImage(random: Prng, atMs: number): Command {
   // No variant has the last architecture, which makes the command's bytes unique.
   const architectures = [random.pick(['amd64', 'arm64']), `other${atMs}`];
   return { type: 'task-image-stored', taskId: dice < 0.9 ? id : 'task1', architectures };
+}
+
+/** Draws a command for an event source, with a current or stale revision. Its function and its key may be gone. */
+function drawSource(random: Prng, atMs: number): Command {
+  const id = `source${random.between(1, 2)}`;
+  if (random.chance(0.2))
+    return { type: 'event-source-delete', id: random.chance(0.5) ? id : `source${atMs}` };
+  const settings = settingsOf(undefined, { functionName: `function${random.between(1, 5)}` });
+  const source = aSource({ id, settings, secrets: sealedUnder(random), updatedAtMs: atMs });
+  return { type: 'event-source-put', source, replaces: random.chance(0.5) ? source.revision : null };
 }
 
 /** Draws a command for a domain or its grant. Other commands create and delete the targets. */
