@@ -342,3 +342,9 @@ function toFailure(status: number, body: string, url: string): CliError {
   const hint = code === 'UNAUTHORIZED' ? TOKEN_HINT : '';
   return new ApiFailure(status, code, message.replace(/^.*/, inOwnWords) + hint);
 }
+
+/** Resolves with null for NOT_FOUND, which is also the answer of a release without that route. */
+export const ifFound = <T>(request: Promise<T>): Promise<T | null> =>
+  request.catch((error: unknown) =>
+    error instanceof ApiFailure && error.code === 'NOT_FOUND' ? null : Promise.reject(error),
+  );

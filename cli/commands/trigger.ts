@@ -1,8 +1,9 @@
 import { type Command, Option } from 'commander';
 import type { Trigger, TriggerRequest } from '../../client/index.ts';
 import { type TriggerRow, triggerRows } from '../../node/ui/shared/trigger-rows.ts';
+import type { SourceFields } from '../../protocols/schema/event-source-fields.ts';
 import { DEFAULT_PREFETCH } from '../../protocols/schema/trigger.ts';
-import { ApiFailure } from '../api-client.ts';
+import { ifFound } from '../api-client.ts';
 import {
   type ApiFlags,
   flagOf,
@@ -19,6 +20,7 @@ import {
 import { CliError, EXIT } from '../exit-codes.ts';
 import { show } from '../output.ts';
 import { type Column, formatPairs, formatTable, withTenantColumn, wrap } from '../table.ts';
+import { droppedFlags } from '../triggers/dropped-flags.ts';
 import {
   SOURCE_FLAGS,
   type SourceFlags,
@@ -31,7 +33,7 @@ const MORE = `
 With --sqs, --kafka or --direct, the function gets batches in Lambda's event
 format. Credentials come from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
 AWS_SESSION_TOKEN, or from KAFKA_USERNAME and KAFKA_PASSWORD. Repeat the
-command to change the settings or the credentials.
+whole command to change the settings or the credentials.
 
 With --amqp alone, each message body is the JSON event of one run. The result
 goes to the message's reply_to queue. Messages with the same message_id share
@@ -139,7 +141,16 @@ async function addSource(
   flags: AddFlags,
 ): Promise<void> {
   const body = await sourceRequestOf(kind, functionName, flags);
-  show(flags, await makeClient(flags).put('/event-sources/{name}', { path: { name }, body }), (source) => [
+  const [client, path] = [makeClient(flags), { name }];
+  const stored = flags.reset ? null : await ifFound(client.get('/event-sources/{name}', { path }));
+  const target = { name, functionName, tenant: stored?.tenant ?? '' };
+  const dropped = stored ? droppedFlags(target, stored as SourceFields, body as SourceFields) : [];
+  if (dropped.length > 0)
+    throw new CliError(
+      EXIT.USAGE,
+      `trigger ${name} has ${dropped.join(', ')}; repeat these flags as in "fsched trigger show ${name}", or give --reset to drop them`,
+    );
+  show(flags, await client.put('/event-sources/{name}', { path, body }), (source) => [
     `trigger ${name} ${source.paused ? 'is paused, and will call' : 'calls'} ${functionName} with batches from ${triggerRows([], [source])[0]?.source}`,
   ]);
 }
@@ -155,12 +166,6 @@ const COLUMNS: readonly Column<TriggerRow>[] = [
   { title: 'STATE', value: ({ state }) => state },
   ...[number('ACTIVE', 'active'), number('DONE', 'done'), number('FAILED', 'failed')],
 ];
-
-/** Resolves with null for NOT_FOUND, which is also the answer of a release without event sources. */
-const ifFound = <T>(request: Promise<T>): Promise<T | null> =>
-  request.catch((error: unknown) =>
-    error instanceof ApiFailure && error.code === 'NOT_FOUND' ? null : Promise.reject(error),
-  );
 
 async function list(flags: ApiFlags): Promise<void> {
   const client = makeClient(flags);

@@ -3,9 +3,9 @@ import { existsSync, rmSync } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
-import type { DeployRequest, ProjectDeployment, ProjectRequest } from '../../client/index.ts';
+import type { DeployRequest, EventSource, ProjectDeployment, ProjectRequest } from '../../client/index.ts';
 import { BASE_LEVEL, supports } from '../../protocols/schema/features.ts';
-import type { ApiClient } from '../api-client.ts';
+import { type ApiClient, ifFound } from '../api-client.ts';
 import { type ApiFlags, makeClient } from '../api-command.ts';
 import { awaitDeployment, type Report, reportFor, summarize } from '../deploy/await-deployment.ts';
 import { confirmDrops, type DeployFields, planDeployment } from '../deploy/deploy-code.ts';
@@ -21,6 +21,7 @@ import { defined, type Plan, type PlannedFunction } from './plan.ts';
 import { describeFindings, describePlan, eventFieldsOf, planAsJson } from './plan-view.ts';
 import { type AnswerFlags, answersOf, flagFor } from './questions.ts';
 import type { Finding, Question } from './reading.ts';
+import { removedTriggers } from './removed-triggers.ts';
 
 export interface ProjectFlags extends ApiFlags, AnswerFlags {
   readonly stage?: string;
@@ -68,6 +69,7 @@ async function run(
   const report = reportFor(flags);
   if (findings.length > 0)
     report(['these parts have no equivalent:', ...describeFindings(findings)].join('\n'));
+  const removed = removedTriggers(plan, project.parameters, await triggersBeside(client, plan));
   const bodies = (await upload(client, plan, project, report)).map((body) => ({ ...body, secrets }));
   const plans = [];
   for (const { alias: _, ...body } of bodies) plans.push(await planFunction(client, body));
@@ -93,6 +95,7 @@ async function run(
   for (const warning of deployed.warnings) report(`warning: ${warning}`);
   if (plan.schedules.length > 0) report(`schedules: ${plan.schedules.map((each) => each.name).join(', ')}`);
   if (supported.sources) report(`triggers: ${supported.sources.map((each) => each.name).join(', ')}`);
+  if (removed.length > 0) report(`removed triggers: ${removed.join(', ')}`);
   if (plan.http !== null)
     report(
       `${plural(plan.http.routes.length, 'route')}: ${deployed.url ?? 'served only by nodes started with --function-urls'}`,
@@ -100,6 +103,13 @@ async function run(
   show(flags, { ...deployed, unsupported: findings }, () =>
     deployed.functions.map((task) => `${task.name}@${task.version}`),
   );
+}
+
+/** Returns the event sources of the project's tenant. A list also has those of its sub-tenants. */
+async function triggersBeside(client: ApiClient, { name }: Plan): Promise<readonly EventSource[]> {
+  const stored = await ifFound(client.get('/projects/{name}', { path: { name } }));
+  const all = stored && (await ifFound(client.get('/event-sources')));
+  return all?.event_sources.filter(({ tenant }) => tenant === stored?.tenant) ?? [];
 }
 
 /** Functions with the same code are inspected once. */

@@ -21,8 +21,8 @@ export interface Connection {
 /** @param queue the queue that the user has named for the event, which replaces the one in the file */
 type ReadMapping = (queue: string | undefined) => Mapping;
 
-const keyOf = (name: string): string => `queue:${name}`;
-const nameQueue = (name: string): string => `--param ${keyOf(name)}=QUEUE_URL`;
+export const queueParameterOf = (name: string): string => `queue:${name}`;
+const nameQueue = (name: string): string => `--param ${queueParameterOf(name)}=QUEUE_URL`;
 
 /** Returns the event source, or the effect of leaving the event out. */
 export function connect(event: Section, connection: Connection, read: ReadMapping): PlannedSource | string {
@@ -36,7 +36,7 @@ export function connect(event: Section, connection: Connection, read: ReadMappin
   try {
     mapping = reading.unasked(() => {
       try {
-        return read(reading.given(keyOf(name)));
+        return read(reading.given(queueParameterOf(name)));
       } finally {
         missing = [...reading.questions.keys()].filter((key) => !known.has(key));
       }
@@ -78,7 +78,7 @@ export function connectNotification(
   unwrap: SqsQueue['unwrap'],
   isEnabled = true,
 ): PlannedSource[] {
-  if (event.reading.given(keyOf(connection.name)) === undefined) {
+  if (event.reading.given(queueParameterOf(connection.name)) === undefined) {
     event.leaveOut(
       `not connected; send these notifications to an SQS queue, and give ${nameQueue(connection.name)}`,
     );

@@ -22,6 +22,8 @@ export interface ProjectReading {
   readonly plan: Plan | null;
   readonly questions: readonly Question[];
   readonly findings: readonly Finding[];
+  /** Every name that the file accepts for `--param`. */
+  readonly parameters: ReadonlySet<string>;
 }
 
 /** Reads a project file into a plan, with any open questions and findings. Throws `ProjectError` if it is invalid. */
@@ -39,7 +41,7 @@ export function readProject(inputs: Inputs): ProjectReading {
     if (stray !== undefined) throw new ProjectError(`${inputs.file} does not use the parameter ${stray}`);
     checkPlan(plan, reading);
   }
-  return { plan, questions, findings: reading.findings };
+  return { plan, questions, findings: reading.findings, parameters: reading.knownKeys };
 }
 
 /** Applies the command line's settings, and then what does not depend on the file's format. */

@@ -33,11 +33,12 @@ export interface SourceFlags {
   readonly filter?: readonly string[];
   readonly maxConcurrency?: string;
   readonly paused?: true;
+  readonly reset?: true;
   readonly credentials?: string;
   readonly functionCredentials?: true;
 }
 
-const BATCHES = ['batchSize', 'batchWindow', 'filter', 'maxConcurrency', 'paused'];
+const BATCHES = ['batchSize', 'batchWindow', 'filter', 'maxConcurrency', 'paused', 'reset'];
 const LOGIN = ['credentials', 'functionCredentials', 'reportBatchItemFailures'];
 
 /** The flags that apply to each broker. */
@@ -84,6 +85,7 @@ export const withSourceOptions = (command: Command): Command =>
     .option('--filter <pattern>', 'an event pattern in JSON; repeatable; other messages are dropped', collect)
     .option('--max-concurrency <n>', 'the most simultaneous calls in the cluster')
     .option('--paused', 'do not consume until "fsched trigger resume"')
+    .option('--reset', "set an existing trigger's omitted settings to their defaults")
     .option('--credentials <file>', 'a file of NAME=VALUE lines (default: variables of these names)')
     .addOption(
       new Option('--function-credentials', "use the function's variables as credentials").conflicts(

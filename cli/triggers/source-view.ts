@@ -13,7 +13,8 @@ export function describeSource({ status, sqs, kafka, ...source }: EventSource): 
     security: [kafka?.tls && 'TLS', kafka?.sasl].filter(Boolean).join(', '),
     'dead letters':
       kafka?.dead_letter_topic && `${kafka.dead_letter_topic}, after ${kafka.max_retries} retries`,
-    credentials: source.credentials === 'own' ? 'its own' : "the function's variables",
+    credentials:
+      source.credentials === 'own' ? 'its own' : (sqs || kafka?.sasl) && "the function's variables",
     batches: `up to ${source.batch_size} messages or ${source.batch_window_seconds} s${source.report_batch_item_failures ? ', with item failures' : ''}`,
     filters: source.filters?.map((filter) => JSON.stringify(filter)).join(' or '),
     'max concurrency': source.max_concurrency,

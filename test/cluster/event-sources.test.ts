@@ -35,7 +35,9 @@ test('event sources', async (t) => {
   );
 
   await t.test('a message is deleted only after a success, also once its node is drained', async () => {
-    await site.add('jobs', { sqs, credentials: KEYS });
+    await site.add('jobs', { sqs, credentials: KEYS, batch_size: 5 });
+    const again = ['trigger', 'add', 'jobs', 'relay', '--sqs', sqs.queue_url, '--function-credentials'];
+    assert.match(await site.user.fails(2, ...again), /trigger jobs has --batch-size; /);
     site.handle = () => Promise.reject(new Error('not yet'));
     queue.messages.add('one');
     const { nodes } = await site.status('jobs', ({ last_failure }) => /not yet/.test(last_failure?.message));

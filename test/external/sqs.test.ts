@@ -179,6 +179,10 @@ test('an SQS queue', { skip: NO_MAVEN }, async (t) => {
       await site.user.ok('deploy', 'shop/template.json', ...keys, '--param', `queue:shop-work-jobs=${url}`);
       await broker.send(url, ['job']);
       await site.status('shop-work-jobs', ({ succeeded }) => succeeded === 1);
+      assert.match(
+        await site.user.fails(2, 'deploy', 'shop/template.json', ...keys),
+        /shop-work-jobs would be removed/,
+      );
       await site.user.ok('project', 'delete', 'shop');
       assert.deepEqual((await site.user.json('trigger', 'list')).event_sources, []);
     },

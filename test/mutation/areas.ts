@@ -74,6 +74,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/sources/{batch-call,consumer,delivery,host,runner,tally,types,window}.ts',
       'node/sources/{sqs/*,kafka/{commits,offsets,partition,records}}.ts',
       'node/master/{sources/*,projects/project-sources}.ts',
+      'cli/{triggers/dropped-flags,projects/removed-triggers}.ts',
       'protocols/schema/event-{filter,source-fields,source-mapping}.ts',
     ],
     tests: ['sources/*', 'projects/{service,event-sources}', 'rest/lambda-mappings'],
