@@ -20,12 +20,13 @@ export interface QualifiedName {
 export function resolveFunction(
   stateStore: Pick<StateStore, 'taskNamed'>,
   wanted: QualifiedName,
+  kind: 'function' | 'handler function' = 'function',
 ): Answer<Task> {
   const task = stateStore.taskNamed(wanted.name, wanted.tenant);
   if (task) return succeed(task);
   const alias = parseAlias(wanted.name);
   return unknownName(
-    alias && stateStore.taskNamed(alias.functionName, wanted.tenant) ? 'alias' : 'function',
+    alias && stateStore.taskNamed(alias.functionName, wanted.tenant) ? 'alias' : kind,
     wanted,
   );
 }
@@ -64,6 +65,7 @@ const REMEDIES = {
   alias: '"fsched alias list" (GET /aliases) lists them',
   'event source': '"fsched trigger list" (GET /event-sources) lists them',
   function: 'deploy it, or upload its file with POST /controller/task/new first',
+  'handler function': 'deploy it first',
   'route set': 'GET /routes lists them',
   project: '"fsched project" (GET /projects) lists them',
   schedule: 'GET /schedules lists them',

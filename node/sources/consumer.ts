@@ -189,6 +189,7 @@ export class Consumer {
     const delivered = await deliver(batch.messages, {
       filters: this.#filters,
       reportsFailures: this.#settings.reportBatchItemFailures,
+      onProblem: (message) => this.#tally.noteFailure(message),
       ...(source.maxPerCall && { maxPerCall: source.maxPerCall }),
       eventOf: (messages) => source.eventOf(messages),
       call: (event) => this.#call(event, signal),

@@ -10,6 +10,7 @@ export const MAX_RECORD_BYTES = MAX_EVENT_BYTES - 16 * 1024;
 export interface DeliveryOptions extends Pick<Source, 'maxPerCall' | 'eventOf'> {
   readonly filters: readonly Matcher[];
   readonly reportsFailures: boolean;
+  readonly onProblem: (message: string) => void;
   /** Resolves with `not-started` only if the consumer is stopping. */
   readonly call: (event: string) => Promise<CallOutcome>;
 }
@@ -34,7 +35,9 @@ export async function deliver(messages: readonly Message[], options: DeliveryOpt
     const sent = pending;
     [pending, bytes] = [[], 0];
     if (sent.length === 0) return;
-    const failure = failureOf(await options.call(options.eventOf(sent)), sent, options.reportsFailures);
+    const outcome = await options.call(options.eventOf(sent));
+    if (!options.reportsFailures && listsFailures(outcome)) options.onProblem(IGNORED_FAILURES);
+    const failure = failureOf(outcome, sent, options.reportsFailures);
     for (const message of sent)
       if (failure?.ids.has(message.id)) reject(message, failure.cause, failure.blame);
   };
@@ -61,6 +64,13 @@ export async function deliver(messages: readonly Message[], options: DeliveryOpt
   const succeeded = messages.filter(({ id }) => !ids.has(id)).length - filtered;
   return { failure: first ? { ids, ...first } : null, succeeded, filtered };
 }
+
+const IGNORED_FAILURES =
+  'the function returned batchItemFailures, but as on Lambda they count as successes without --report-batch-item-failures';
+
+const listsFailures = (outcome: CallOutcome): boolean =>
+  outcome.type === 'value' &&
+  /^\{\s*"batchItemFailures":\s*\[\s*\{/.test(Buffer.from(outcome.value.subarray(0, 64)).toString());
 
 function isWanted(message: Message, filters: readonly Matcher[]): boolean {
   if (message.json === null && message.problem === undefined) return false;

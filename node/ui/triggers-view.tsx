@@ -50,7 +50,7 @@ export function TriggersView() {
               'Per second': ({ rate }) => count(rate),
               Done: ({ done }) => count(done),
               Failed: ({ failed }) => count(failed),
-              'Last error': (row) => row.error ?? row.lastFailure ?? '–',
+              'Last error': (row) => <div class="last-error">{row.error ?? row.lastFailure ?? '–'}</div>,
               ...(mayManage.value && { Actions: toggle }),
             }}
           />

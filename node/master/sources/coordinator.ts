@@ -75,7 +75,11 @@ export class SourceCoordinator {
       const report = reports.get(id);
       return report ? { ...report, node: stateStore.member(node)?.name ?? node } : [];
     });
-    const target = resolveFunction(stateStore, { tenant: settings.tenant, name: settings.functionName });
+    const target = resolveFunction(
+      stateStore,
+      { tenant: settings.tenant, name: settings.functionName },
+      'handler function',
+    );
     const hasNoNode = this.#placements.get(id)?.nodes.length === 0 && !this.#isNew;
     const obstacle = !target.ok
       ? target.error.message

@@ -72,7 +72,7 @@ export class SourceService {
 
   /** Returns some variables of a function. */
   variablesOf(name: QualifiedName, names: readonly string[]): Answer<Variables> {
-    const task = resolveFunction(this.#deps.stateStore, name);
+    const task = resolveFunction(this.#deps.stateStore, name, 'handler function');
     return task.ok ? succeed(variablesOf(task.value, names, this.#deps) ?? {}) : task;
   }
 
@@ -156,7 +156,7 @@ export class SourceService {
       return conflict(
         `the cluster has reached the limit of ${MAX_EVENT_SOURCES} event sources; remove one first`,
       );
-    const task = resolveFunction(stateStore, { tenant, name: functionName });
+    const task = resolveFunction(stateStore, { tenant, name: functionName }, 'handler function');
     if (!task.ok || task.value.deployment?.handler) return task;
     return conflict(`${functionName} is a plain program, but batches need a handler`);
   }

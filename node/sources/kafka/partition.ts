@@ -80,6 +80,12 @@ export class Partition {
     });
   }
 
+  /** Ends a batch of `count` records. Those that failed are its last ones, and they stay. */
+  settle(count: number, failure: Failure | null, nowMs: number): void {
+    this.advance(count - (failure?.ids.size ?? 0), nowMs);
+    if (failure !== null) this.fail(failure, nowMs);
+  }
+
   /** Drops the first records, which have been handled. */
   advance(count: number, nowMs: number): void {
     if (count === 0) return;

@@ -220,8 +220,7 @@ export class KafkaSource implements Source {
 
   async #settle(partition: Partition, count: number, failure: Failure | null): Promise<number> {
     const [before, nowMs] = [partition.position, this.#context.clock.monotonicMs()];
-    partition.advance(count - (failure?.ids.size ?? 0), nowMs);
-    if (failure !== null) partition.fail(failure, nowMs);
+    partition.settle(count, failure, nowMs);
     const { exhausted } = partition;
     if (exhausted !== undefined) {
       await this.#deadLetter(exhausted, partition.index, failure?.cause ?? '');

@@ -69,7 +69,7 @@ test('a mapping that cannot work is refused, and nothing is stored', async () =>
   await using rest = await startManaged();
   await rest.create();
   for (const [change, cause] of [
-    [{ FunctionName: 'g' }, /no function/],
+    [{ FunctionName: 'g' }, /no handler function/],
     [{ EventSourceArn: `${QUEUE}-missing` }, /no such queue/],
     [{ EventSourceArn: 'arn:aws:kinesis:eu-west-1:1:stream/a' }, /not supported/],
     [{ ParallelizationFactor: 2 }, /ParallelizationFactor/],

@@ -14,6 +14,7 @@ async function run(
     ...{
       filters: [],
       reportsFailures: true,
+      onProblem: () => undefined,
       eventOf: (sent) => sent.map(({ id }) => id).join(''),
       ...options,
     },
@@ -102,4 +103,15 @@ test('a message that no filter matches is dropped without a call, but one that t
     filtered: 2,
   });
   assert.deepEqual((await run(plain('b'), assert.fail, { filters })).calls, []);
+});
+
+test('failures that the source does not take are reported as ignored', async () => {
+  const problems: string[] = [];
+  for (const [outcome, reportsFailures] of [
+    [listing('a'), true],
+    [listing(), false],
+    [listing('a'), false],
+  ] as const)
+    await run(plain('a'), () => outcome, { reportsFailures, onProblem: (text) => problems.push(text) });
+  assert.match(problems.join('|'), /^the function returned batchItemFailures[^|]*$/);
 });

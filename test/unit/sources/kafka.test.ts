@@ -107,6 +107,14 @@ test('a batch closes by size, window or bytes, and a partition has one at a time
   ]);
 });
 
+test('a batch moves the position only to its first failed record', () => {
+  const partition = partitionOf(9);
+  partition.settle(4, failure(3, 'message'), 0);
+  assert.partialDeepStrictEqual(partition.blocked, { offset: '1', attempts: 1 });
+  partition.settle(4, null, 0);
+  assert.deepEqual([partition.position, partition.blocked], [5n, null]);
+});
+
 test('without a limit, a failed batch is retried whole and ever more slowly', () => {
   const partition = partitionOf(9);
   partition.fail(failure(4, 'nobody'), 0);

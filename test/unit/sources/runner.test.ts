@@ -160,3 +160,21 @@ test('only a call that reached the handler counts against its messages, and a lo
     true,
   ]);
 });
+
+test("a handler's error becomes one line, which keeps the end of a long traceback", async () => {
+  const error = {
+    type: 'BatchError',
+    message: `all failed\n\n${'  File "x"\n'.repeat(100)}ValueError: the cause\n`,
+  };
+  const outcome = await callWithBatch(settingsOf(), new Uint8Array(), {
+    ...{ clock: new FakeClock(), random: { id: () => 'r1', next: () => 0 } },
+    invoker: {
+      resolve: async () => succeed({}),
+      invoke: async () => succeed({ type: 'error', error }),
+    } as never,
+  });
+  assert.match(
+    Object(outcome).message,
+    /^request r1 failed: BatchError: all failed File .{1,150} … .{1,250} ValueError: the cause$/,
+  );
+});

@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { toMessage } from '../../../node/sources/sqs/records.ts';
-import { SqsSource } from '../../../node/sources/sqs/source.ts';
+import { connectSqs, SqsSource } from '../../../node/sources/sqs/source.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { SQS, settingsOf } from './fixtures.ts';
 
@@ -154,4 +157,19 @@ test('only the messages of a FIFO queue have an order', () => {
     toMessage({ Attributes: { MessageGroupId: 'g' } }, { queueUrl, region: 'r', unwrap: null }, 'arn')
       .orderKey;
   assert.deepEqual([keyIn('q.fifo'), keyIn('q')], ['g', null]);
+});
+
+test("a request is signed for the queue's region, with the given key and session token", async () => {
+  process.env.AWS_EC2_METADATA_DISABLED = 'true';
+  let seen = '';
+  await using server = createServer(({ headers }, response) => {
+    seen = `${headers['x-amz-security-token']} ${headers.authorization}`;
+    response.end('{}');
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const queueUrl = `http://127.0.0.1:${(server.address() as AddressInfo).port}/1/jobs`;
+  const credentials = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'key', AWS_SESSION_TOKEN: 'session' };
+  const source = connectSqs({ queueUrl, region: 'eu-north-1', unwrap: null }, { credentials } as never);
+  await source.backlog().finally(() => source.close());
+  assert.match(seen, /^session AWS4-HMAC-SHA256 Credential=id\/\d+\/eu-north-1\/sqs\//);
 });
