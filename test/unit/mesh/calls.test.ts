@@ -90,7 +90,11 @@ test('an RPC fails immediately for an unknown or disconnected peer, a throwing h
 
 test('each of 600 concurrent RPCs to one member either succeeds or is refused', async () => {
   // On a loaded machine, opening 600 streams takes longer than the five-second timeout.
-  const clock: Clock = { ...systemClock, after: (ms, task) => systemClock.after(20 * ms, task) };
+  const clock: Clock = {
+    ...systemClock,
+    after: (ms, task) => systemClock.after(20 * ms, task),
+    monotonicMs: () => systemClock.monotonicMs() / 20,
+  };
   await using fleet = await Fleet.of(2, { clock });
   await fleet.form();
   const [a, b] = [fleet.at(0), fleet.at(1)];
