@@ -31,7 +31,16 @@ const PLAN = '/deployments/plan';
 test('a deploy uploads each bundle once, plans every function, and then sends one request', async () => {
   const { steps, project, stdout, stderr, error } = await deployed(SHOP);
   assert.equal(error, undefined);
-  assert.deepEqual(steps, ['/files', '/files', PLAN, PLAN, PLAN, 'start', '/projects/shop']);
+  assert.deepEqual(steps, [
+    '/projects/shop',
+    '/files',
+    '/files',
+    PLAN,
+    PLAN,
+    PLAN,
+    'start',
+    '/projects/shop',
+  ]);
   assert.deepEqual(
     project?.functions.map((each) => [each.name, each.sha256, each.alias, each.secret_environment]),
     [
@@ -54,6 +63,11 @@ test('a deploy uploads each bundle once, plans every function, and then sends on
     'http://shop.localhost',
   ])
     assert.ok(stderr.includes(fact), fact);
+});
+
+test("a deploy names the triggers that it removes, but not those of a sub-tenant's project", async () => {
+  const triggers = ['acme', 'acme.team'].map((tenant) => ({ name: `of-${tenant}`, tenant, project: 'shop' }));
+  assert.match((await deployed(SHOP, { triggers })).stderr, /removed triggers: of-acme\n/);
 });
 
 test('a project without findings, schedules or routes reports none, and --json prints only the result', async () => {

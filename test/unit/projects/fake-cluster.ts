@@ -16,6 +16,8 @@ interface Options {
   readonly fields?: DeployFields;
   readonly flags?: Partial<ProjectFlags>;
   readonly level?: number;
+  /** The running triggers. Without them, the project does not exist yet. */
+  readonly triggers?: readonly object[];
   /** The response to each request for a plan. */
   readonly plan?: readonly [status: number, body: object];
 }
@@ -33,13 +35,19 @@ function capture(stream: NodeJS.WriteStream) {
 }
 
 /** Deploys the first of `files`. The hash of an upload is its index, and `steps` has the requests in order. */
-export async function deployed(files: Files, { fields = {}, flags, level = 5, plan }: Options = {}) {
+export async function deployed(
+  files: Files,
+  { fields = {}, flags, level = 5, plan, triggers }: Options = {},
+) {
   const [steps, uploads]: [string[], Buffer[]] = [[], []];
   let project: ProjectRequest | undefined;
   const respond = (path: string, body: Buffer): readonly [number, object] => {
     if (path === '/cluster') return [200, { feature_level: level }];
     if (path === '/files') return [201, { sha256: `${uploads.push(body) - 1}` }];
     if (path === '/deployments/plan') return plan ?? [200, { dropped: [] }];
+    if (path === '/event-sources') return [200, { event_sources: triggers }];
+    if (body.length === 0)
+      return triggers ? [200, { tenant: 'acme' }] : [404, { code: 'NOT_FOUND', message: 'none' }];
     project = JSON.parse(String(body));
     const functions = project?.functions.map(({ name }) => ({ name, version: 7, warnings: ['of-function'] }));
     return [200, { functions, warnings: ['of-project'], url: 'http://shop.localhost' }];

@@ -150,6 +150,7 @@ test('routes whose requests can safely be resent document the Idempotency-Key he
       '/arrays/{array_id}/retry-failed',
       '/schedules',
       '/schedules/{name}/pause',
+      '/event-sources/{name}/pause',
       '/cluster/workers/{id}/drain',
     ],
   );

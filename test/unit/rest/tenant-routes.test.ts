@@ -19,12 +19,15 @@ test("a tenant's token reaches exactly the operate and admin routes that are sco
   }
   assert.deepEqual(reached, [
     'DELETE /domains/{name}',
+    'DELETE /event-sources/{name}',
     'DELETE /functions/{name}/aliases/{alias}',
     'DELETE /instances/{instance_id}',
     'DELETE /registries/{registry}',
     'DELETE /tasks/{task_id}',
+    'POST /event-sources/{name}/pause',
     'POST /functions/{name}/exec',
     'PUT /domains/{name}',
+    'PUT /event-sources/{name}',
     'PUT /functions/{name}/aliases/{alias}',
     'PUT /registries/{registry}',
     'PUT /tasks/{task_id}/limits',
