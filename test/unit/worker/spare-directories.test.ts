@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, mkdtempDisposableSync, readdirSync, statSync } f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { USUAL_PATH } from '../../../node/os/search-path.ts';
 import { MIN_SERIES, SERIES_GAP_MS, SpareDirectories } from '../../../node/worker/exec/spare-directories.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
@@ -46,6 +47,8 @@ test('a run that reuses the directories of an earlier run finds no trace of that
   await using bench = await LaunchBench.create({
     isolation: { ...sandboxed(), allowNetwork: true },
     executorClock: clock,
+    // A PATH entry under /tmp would be mounted inside each run's /tmp, and a directory with a mount is not reused.
+    searchPath: USUAL_PATH,
   });
   const run = (source: string, changes = {}) =>
     bench.run(source, { command: 'sh', fileName: 'a.sh', ...changes });
