@@ -131,6 +131,27 @@ test("redeploying a project keeps an unchanged schedule's id and paused state, a
   assert.deepEqual([stateStore.schedules.all().length, stored()?.paused], [1, true]);
 });
 
+test('a change to any one setting of a schedule is deployed', async () => {
+  for (const change of [{ timezone: 'Europe/Berlin' }, { functionName: 'a' }, { parameters: '{"n":1}' }]) {
+    const { stateStore, deploy } = setUp();
+    await deploy('1');
+    assert.equal(await deploy('1', { schedules: [{ ...TICK, ...change }] }), 'ok');
+    assert.partialDeepStrictEqual(stateStore.schedules.named('tick', 'default')?.schedule, change);
+  }
+});
+
+test("redeploying an unchanged project ends an alias's canary release", async () => {
+  const { stateStore, apply, deploy } = setUp();
+  await deploy('1');
+  await deploy('2');
+  const replaces = stateStore.aliases.all()[0]?.revision ?? null;
+  const alias = aliasOf('a', 'a-2', { canary: { taskId: 'a-1', weight: 0.5 } });
+  assert.ok(apply({ type: 'alias-put', alias, replaces }).ok);
+  assert.equal(await deploy('2'), 'ok');
+  const [after] = stateStore.aliases.all();
+  assert.deepEqual([after?.taskId, after?.canary], ['a-2', undefined]);
+});
+
 test("a project deployment that moves an alias ends the alias's canary release and keeps its URL setting", async () => {
   const { stateStore, apply, deploy } = setUp();
   await deploy('1');

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { test } from 'node:test';
+import { MAX_TAGS } from '../../../protocols/schema/lambda.ts';
 import { other } from './harness.ts';
 import { outcomeOf, startLambda } from './lambda-client.ts';
 import { ARN, column, DIGEST, FUNCTIONS, ROLE, startManaged, ZIP } from './lambda-master.ts';
@@ -136,6 +137,16 @@ test('a container image function reports its digest, and refuses a ZIP archive',
   });
   for (const fields of [{ CodeSha256: DIGEST }, {}])
     assert.equal(await rest.outcome('POST', `${F}/versions`, fields), '201');
+});
+
+test('an overwritten tag counts once against the limit', async () => {
+  await using rest = await startManaged();
+  const Tags = Object.fromEntries(Array.from({ length: MAX_TAGS }, (_, index) => [`t${index}`, 'old']));
+  await rest.create({ ...ZIP, Tags });
+  const tags = '/2017-03-31/tags/f';
+  assert.equal(await rest.outcome('POST', tags, { Tags: { t0: 'new' } }), '204');
+  assert.equal(await rest.outcome('POST', tags, { Tags: { extra: 'new' } }), INVALID);
+  assert.deepEqual(await rest.json('GET', tags), { Tags: { ...Tags, t0: 'new' } });
 });
 
 test('tags and reserved concurrency belong to the function, not to its versions', async () => {
