@@ -15,23 +15,13 @@ import { connectS3 } from '../../../node/store/blobs/object-store.ts';
 import { BucketCounters } from '../../../node/store/blobs/statistics.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { Authority, noCertificates } from '../../support/certificates.ts';
+import { useDummyKeys } from '../../support/dummy-aws-keys.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
 /** More than the 50 sockets that the SDK has by default. */
 const HASHES = Array.from({ length: 64 }, (_, index) => String(index).padStart(64, '0'));
-
-function useDummyKeys(t: TestContext): void {
-  const { env } = process;
-  process.env = {
-    ...{ AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret', AWS_EC2_METADATA_DISABLED: 'true' },
-    ...{ AWS_CONFIG_FILE: '/dev/null', AWS_SHARED_CREDENTIALS_FILE: '/dev/null' },
-  };
-  t.after(() => {
-    process.env = env;
-  });
-}
 
 /** Returns a server's key and certificate, which this process trusts until the test ends. */
 function trustedKeys(t: TestContext) {
