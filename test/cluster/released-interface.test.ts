@@ -8,13 +8,19 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { ROOT } from '../compat/checkout.ts';
 import { listInterface } from '../compat/interface.ts';
+import { serviceFlags, untilInBucket } from '../compat/services.ts';
 import { TestCluster } from '../support/daemon-process.ts';
+import { useDummyKeys } from '../support/dummy-aws-keys.ts';
 import { FunctionUser } from '../support/function-user.ts';
+import { MockS3 } from '../support/mock-s3.ts';
 
-test('every route, field, flag, config key, metric and client export of earlier releases still exists', async () => {
-  await using cluster = await TestCluster.of(1);
+test('every route, field, flag, config key, metric and client export of earlier releases still exists', async (t) => {
+  useDummyKeys(t);
+  using bucket = await MockS3.start();
+  await using cluster = await TestCluster.of(1, serviceFlags(bucket));
   const node = cluster.first;
-  // Some metrics have labels only after a benchmark, a run and a direct call.
+  // Some metrics have labels only with an S3 store, and after a benchmark, a run and a direct call.
+  await untilInBucket(node);
   const task_id = await node.upload('sample.sh', 'true', { command: 'sh' });
   await node.post('/controller/task/benchmark', {
     task_id,
@@ -28,7 +34,7 @@ test('every route, field, flag, config key, metric and client export of earlier 
   await user.ok('deploy', 'echo.py');
   await node.post('/functions/echo/invoke', {});
   const current = new Set(await listInterface(ROOT, node));
-  const missing = ['83533c5', '6155459', 'b2ef38a6'].flatMap((release) =>
+  const missing = ['83533c5', '6155459', 'b2ef38a6', '52570b05'].flatMap((release) =>
     readFileSync(join(ROOT, `test/compat/fixtures/${release}.txt`), 'utf8')
       .trimEnd()
       .split('\n')

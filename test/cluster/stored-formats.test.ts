@@ -4,9 +4,14 @@ import { execFileSync } from 'node:child_process';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { OWN_ARCHITECTURE } from '../../node/images/start.ts';
 import { startAny } from '../compat/any-daemon.ts';
 import { type Fixture, unpack } from '../compat/fixture.ts';
+import { callImage, callServices, readServices, serviceFlags } from '../compat/services.ts';
 import { BUNDLE, type DaemonProcess, TestCluster } from '../support/daemon-process.ts';
+import { useDummyKeys } from '../support/dummy-aws-keys.ts';
+import { MockS3 } from '../support/mock-s3.ts';
+import { NO_SERVER_SANDBOX } from '../support/server-sandbox.ts';
 
 const FORMATS = {
   '83533c5': 'first release: log store 1, JSON commands and identity',
@@ -55,6 +60,29 @@ for (const [commit, formats] of Object.entries(FORMATS)) {
     assert.equal((await node.get('/functions/double')).json.deployment.runtime_revision, 1);
   });
 }
+
+test('the functions that 52570b05 has stored in an S3 store return what they returned in that release', async (t) => {
+  using fixture = unpack('52570b05');
+  const recorded = fixture.services ?? assert.fail();
+  useDummyKeys(t);
+  using bucket = await MockS3.start();
+  for (const [key, content] of Object.entries(recorded.objects))
+    bucket.objects.set(key, Buffer.from(content, 'base64'));
+  await using node = await startAny(BUNDLE, fixture.dataDir, [
+    '--listen',
+    fixture.listen,
+    ...serviceFlags(bucket),
+  ]);
+  await assertServes(node, fixture);
+  assert.equal((await submit(node, 3)).result.stdout, 'sealed');
+  assert.partialDeepStrictEqual(await readServices(node), recorded.state);
+  assert.deepEqual(await callServices(node), recorded.results);
+  const skip =
+    NO_SERVER_SANDBOX || (OWN_ARCHITECTURE !== recorded.architecture && 'the image is for another CPU');
+  await t.test('and so does its image', { skip }, async () =>
+    assert.equal(await callImage(node), recorded.imageOutput),
+  );
+});
 
 test('this build restores and serves a format 1 backup of 108c8d9', async () => {
   using fixture = unpack('108c8d9');

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { RecordedServices } from './services.ts';
 
 export interface Fixture extends Disposable {
   readonly dataDir: string;
@@ -11,6 +12,7 @@ export interface Fixture extends Disposable {
   readonly clusterId: string;
   /** The original daemon's responses, by path. */
   readonly responses: Readonly<Record<string, unknown>>;
+  readonly services?: RecordedServices;
 }
 
 export function unpack(commit: string): Fixture {
