@@ -61,3 +61,37 @@ test('of much output, the part around the response is repeated, and for a bounde
   assert.equal(linked[0]?.length, HEADINGS.shared.length + REPEATED_CHARS.stderr);
   assert.equal(linked.indexOf(HEADINGS.omitted), Math.ceil(CHARS_PER_SECOND / REPEATED_CHARS.stderr));
 });
+
+test('the output nearest in time to the response is repeated in its order, from each stream up to its limit', () => {
+  const { clock, log, linked } = setUp();
+  const quarter = REPEATED_CHARS.stdout / 4;
+  const printAfter = (ms: number, text: string) => {
+    clock.advance(ms);
+    log.write({ requestId: null, stream: 'stdout', text });
+  };
+  const repeated = () => {
+    clock.advance(LATE_OUTPUT_MS);
+    return linked
+      .splice(0)
+      .map((text) =>
+        text.replace(HEADINGS.alone, '').replace(/(.)\1+/g, (run, char) => `${run.length / quarter}${char}`),
+      );
+  };
+  let end = log.begin();
+  printAfter(0, 'x'.repeat(quarter) + 'a'.repeat(quarter));
+  printAfter(20, 'b'.repeat(quarter));
+  printAfter(10, 'c'.repeat(quarter));
+  end('r');
+  printAfter(15, 'd'.repeat(quarter));
+  printAfter(15, 'y'.repeat(quarter));
+  assert.deepEqual(repeated(), ['1a1b1c1d']);
+  end = log.begin();
+  printAfter(0, 'a'.repeat(quarter));
+  end('r');
+  printAfter(1, 'b'.repeat(3 * quarter) + 'y'.repeat(quarter));
+  assert.deepEqual(repeated(), ['1a3b']);
+  end = log.begin();
+  printAfter(0, 'once');
+  end('r');
+  assert.deepEqual(repeated(), ['once']);
+});
