@@ -125,3 +125,48 @@ test('a connection that is opened in advance stays in the gateway, until the tim
   await silent.pass(1);
   assert.deepEqual([silent.written[0]?.slice(0, 12), silent.socket.destroyed], ['HTTP/1.1 408', true]);
 });
+
+test('a WebSocket gets the bytes that came with its handshake, once', async () => {
+  const { socket, exchanges, receive } = open();
+  await receive('GET / HTTP/1.1\r\nHost: n\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\nearly');
+  exchanges[0]?.openInput();
+  socket.push(' late');
+  assert.deepEqual([socket.isPaused(), socket.allowHalfOpen], [true, true]);
+  assert.equal(String(socket.read()) + String(socket.read() ?? ''), 'early late');
+});
+
+test('a connection reads ahead during a call, but no further than the size of one head', async () => {
+  for (const [ahead, isPaused] of [
+    [MAX_HEAD_BYTES, false],
+    [MAX_HEAD_BYTES + 1, true],
+  ] as const)
+    for (const parts of [[GET + 'x'.repeat(ahead)], [GET, 'x'.repeat(ahead)]]) {
+      const { socket, receive } = open();
+      for (const part of parts) await receive(part);
+      assert.equal(socket.isPaused(), isPaused);
+    }
+});
+
+test('a call learns that its client has room or has left, and the daemon that the connection has closed', async () => {
+  const { socket, exchanges, notices, receive, pass } = open();
+  await receive(GET);
+  const events: string[] = [];
+  exchanges[0]?.onDrain(() => events.push('drain'));
+  exchanges[0]?.onClose(() => events.push('close'));
+  socket.emit('drain');
+  socket.destroy(new Error('reset'));
+  await pass();
+  assert.deepEqual([events, notices], [['drain', 'close'], [{ type: 'closed', connection: 'c' }]]);
+});
+
+test('a response advertises the keep-alive time in seconds, unless its request was the last', async () => {
+  const { socket, written, receive, respond } = open();
+  for (const request of [GET, GET.replace('Host', 'Connection: close\r\nHost')]) {
+    await receive(request);
+    await respond();
+  }
+  assert.deepEqual(
+    [written.map((response) => /timeout=\d+|close/.exec(response)?.[0]), socket.destroyed],
+    [[`timeout=${Math.floor(options.keepAliveMs / 1000)}`, 'close'], true],
+  );
+});

@@ -15,7 +15,7 @@ import { divertCallLinks } from '../../../node/mesh/shared-port.ts';
 import { systemClock } from '../../../node/os/adapters.ts';
 import { HANDSHAKE_MS } from '../../../protocols/call-link/index.ts';
 import { type Call, type CallResult, NODE_LOST, notStarted } from '../../../protocols/schema/invocation.ts';
-import { succeed } from '../../../protocols/schema/outcome.ts';
+import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { until } from '../rest/harness.ts';
@@ -185,6 +185,7 @@ function routed(nodes = ['a', 'b']) {
   const clock = new FakeClock();
   const world = {
     isPlaced: true,
+    isDeleted: false,
     unlinked: '',
     shares: 0,
     freeShares: 1000,
@@ -205,7 +206,7 @@ function routed(nodes = ['a', 'b']) {
       take: () => (world.shares < world.freeShares && ++world.shares ? () => void world.shares-- : null),
     },
     invocations: {
-      resolveId: () => succeed(TASK),
+      resolveId: () => (world.isDeleted ? fail({ code: 'NOT_FOUND', message: '' }) : succeed(TASK)),
       remotePlacement: () => (world.isPlaced ? ({ records, policy } as never) : null),
       beginSending() {
         world.senders += 1;
@@ -346,4 +347,54 @@ test('a draining node is held until the calls that its gateway has sent have end
     }
     assert.equal(world.senders, 0, end);
   }
+});
+
+test('a function is busy only if its calls come between two reports', async () => {
+  const { world, warm } = routed();
+  for (let round = 0; round < 3; round++) await warm(BUSY.calls - 1);
+  assert.equal(world.shares, 0);
+});
+
+test('calls are reported together only if their latency, their cache and their start are alike', async () => {
+  const { clock, sent, recorded, invoke, report, warm } = routed(['a', 'b', 'c', 'd', 'e']);
+  await warm();
+  const calls = Array.from({ length: 5 }, invoke);
+  const cache = { class: 'shared', ways: 2, enforcement: 'none' };
+  for (const [index, [afterMs, extra]] of (
+    [
+      [100, {}],
+      [0.5, {}],
+      [0, { cache }],
+      [0, { coldStartMs: 7 }],
+      [99.5, {}],
+    ] as const
+  ).entries()) {
+    clock.advance(afterMs);
+    sent[index]?.finish({ ...served(), ...extra } as CallResult);
+    await calls[index];
+  }
+  await report();
+  const result = { type: 'value', durationMs: 1 };
+  assert.deepEqual(
+    recorded.map(({ answer, latencyMs, count }) => [answer, latencyMs, count]),
+    [
+      [succeed(result), 100.25, 2],
+      [succeed({ ...result, cache }), 100.5, 1],
+      [succeed({ ...result, coldStartMs: 7 }), 100.5, 1],
+      [succeed(result), 200, 1],
+    ],
+  );
+  await report();
+  assert.equal(recorded.length, 4);
+});
+
+test('a gateway asks for twice its peak of simultaneous calls, and gets none of a deleted version', async () => {
+  const { world, invoke, report, warm } = routed(Array.from({ length: 10 }, (_, index) => `n${index}`));
+  await warm();
+  for (let call = 0; call < 10; call++) void invoke();
+  await report();
+  assert.equal(world.shares, 20);
+  world.isDeleted = true;
+  await report();
+  assert.deepEqual([world.shares, invoke()], [10, null]);
 });

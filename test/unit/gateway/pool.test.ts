@@ -230,6 +230,44 @@ test('a ticket opens one call link, and the links and tickets of a lost node end
   ]);
 });
 
+test('the delay before a restart doubles up to a limit, and is reset by a stable minute', async () => {
+  const { processes, seconds } = await setUp();
+  const delays: number[] = [];
+  for (const stableSeconds of [0, 0, 0, 0, 0, 0, 0, 60]) {
+    await seconds(stableSeconds);
+    const { length } = processes;
+    processes.at(-1)?.exit();
+    await settled();
+    let delay = 0;
+    for (; processes.length === length && delay < 100; delay++) await seconds(1);
+    delays.push(delay);
+  }
+  assert.deepEqual(delays, [1, 2, 4, 8, 16, 32, 32, 1]);
+});
+
+test('gateways are drained on a quiet node, and killed if they outlast the time limit of a stop', async () => {
+  const quiet = await setUp('auto');
+  quiet.pool.issuePass('a', 'buffered');
+  for (let second = 0; second <= QUIET_SECONDS + 1; second++) {
+    await quiet.seconds(1);
+    for (const { say } of quiet.processes) say({ type: 'alive' });
+  }
+  const drains = quiet.processes.map(({ inbox }) => inbox.filter(({ type }) => type === 'drain'));
+  assert.deepEqual(
+    [drains, quiet.pool.status.running],
+    [Array(2).fill([{ type: 'drain', isStopping: false }]), 0],
+  );
+  const { pool, processes, connect, seconds } = await setUp();
+  connect();
+  pool.reloadTls();
+  const stopped = pool.stop();
+  await seconds(Math.ceil(restDefaults.stopTimeoutMs / 1000));
+  await stopped;
+  await seconds(2);
+  assert.deepEqual([processes.length, processes[0]?.isKilled, pool.status.failures], [1, true, 0]);
+  assert.partialDeepStrictEqual(processes[0]?.inbox.slice(2), [{ type: 'settings' }, { isStopping: true }]);
+});
+
 /** A lender whose one request for a process is still open. */
 function lending() {
   const [sent, closed]: [ToBorrower[], string[]] = [[], []];

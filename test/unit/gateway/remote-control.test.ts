@@ -1,0 +1,107 @@
+/** Where a gateway sends a call, and what it asks the daemon. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { AnswerCache } from '../../../node/gateway/child/answer-cache.ts';
+import { createRemoteControl } from '../../../node/gateway/child/remote-control.ts';
+import type { Lease } from '../../../node/gateway/messages.ts';
+import { fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { handlerTask } from '../../builders/handler-task.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+
+async function setUp() {
+  const clock = new FakeClock();
+  const answers = new AnswerCache({ clock, askLease: async () => ({ validMs: 5000, featureLevel: 5 }) });
+  await answers.renew();
+  const world = { reply: null as unknown, borrowed: null as unknown, remote: null as unknown };
+  const [asked, sent]: [unknown[], unknown[]] = [[], []];
+  const control = createRemoteControl({
+    ...{ clock, answers, connectionOf: () => 'c' },
+    borrower: { invoke: async () => world.borrowed },
+    peers: { invoke: () => world.remote },
+    channel: {
+      async ask(_type: string, query: unknown) {
+        asked.push(query);
+        return world.reply;
+      },
+      send: (message: unknown) => sent.push(message),
+      forward: async () => succeed('daemon'),
+    },
+  } as never);
+  return { clock, world, asked, sent, control };
+}
+
+test('a call goes to a borrowed process, another node or the daemon, and without a lease only to the daemon', async () => {
+  const { clock, world, control } = await setUp();
+  const call = { requestId: 'r', event: Buffer.from('1') };
+  const invoke = () => control.invoke(handlerTask('f'), call, { client: {} } as never);
+  assert.deepEqual(await invoke(), succeed('daemon'));
+  world.remote = 'peer';
+  assert.deepEqual(await invoke(), succeed('peer'));
+  world.borrowed = 'process';
+  assert.deepEqual(await invoke(), succeed('process'));
+  clock.advance(5000);
+  assert.deepEqual(await invoke(), succeed('daemon'));
+});
+
+test('a successful lookup is cached, and who a local user is for one second', async () => {
+  const { clock, world, asked, control } = await setUp();
+  for (const reply of [fail('missing'), succeed('found'), succeed('changed')]) {
+    world.reply = reply;
+    await control.lookUp('host', 'h');
+  }
+  assert.equal(asked.splice(0).length, 2);
+  for (const ms of [999, 1, 0]) {
+    await control.authenticator.vouchFor({ socket: {} } as never);
+    clock.advance(ms);
+  }
+  assert.deepEqual(asked, [{ connection: 'c' }, { connection: 'c' }]);
+});
+
+test('the daemon waits for a credential only if it is undecided, and after the caller was allowed to wait', async () => {
+  for (const [known, waits] of [
+    [succeed({}), [false]],
+    [fail('UNKNOWN'), [false]],
+    [fail('UNDECIDED'), [false, 'allowed', true]],
+  ] as const) {
+    const { world, asked, control } = await setUp();
+    world.reply = { known, validMs: 0 };
+    const mayWait = async () => void asked.push({ mayWait: 'allowed' });
+    assert.deepEqual(await control.authenticator.accessKey('id', mayWait), known);
+    assert.deepEqual(
+      asked.map((query) => Reflect.get(query as object, 'mayWait')),
+      waits,
+    );
+  }
+});
+
+test('the daemon gets a copy of a response only if a retry may be waiting for it', async () => {
+  for (const [type, ms, response] of [
+    ['delivered', 19, null],
+    ['delivered', 20, 'body'],
+    ['abandoned', 0, 'body'],
+  ] as const) {
+    const { clock, sent, control } = await setUp();
+    assert.equal(await control.retries.claim({ key: 'k', waiter: null }), null);
+    clock.advance(ms);
+    control.retries.settle('k', { type, response: 'body' as never });
+    assert.deepEqual(sent, [{ type: 'settle', key: 'k', end: { type, response } }]);
+  }
+});
+
+test('one lease is requested at a time, counts from its request, and outlasts a failed renewal', async () => {
+  const clock = new FakeClock();
+  const requests: PromiseWithResolvers<Lease>[] = [];
+  const askLease = () => (requests[requests.push(Promise.withResolvers()) - 1] ?? assert.fail()).promise;
+  const answers = new AnswerCache({ clock, askLease });
+  const renewals = [answers.renew(), answers.renew()];
+  assert.equal(requests.length, 1);
+  clock.advance(900);
+  requests[0]?.resolve({ validMs: 1000, featureLevel: 5 });
+  await Promise.all(renewals);
+  const failed = answers.renew();
+  requests[1]?.reject(new Error());
+  await failed;
+  assert.deepEqual([requests.length, answers.featureLevel], [2, 5]);
+  clock.advance(100);
+  assert.equal(answers.featureLevel, null);
+});
