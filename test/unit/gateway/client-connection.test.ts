@@ -170,3 +170,12 @@ test('a response advertises the keep-alive time in seconds, unless its request w
     [[`timeout=${Math.floor(options.keepAliveMs / 1000)}`, 'close'], true],
   );
 });
+
+test('requests that arrive in the same turn are still served one at a time', async () => {
+  const { socket, exchanges, pass, respond } = open();
+  for (let count = 0; count < 2; count++) socket.push(GET);
+  await pass();
+  assert.equal(exchanges.length, 1);
+  await respond();
+  assert.equal(exchanges.length, 2);
+});

@@ -192,6 +192,8 @@ function routed(nodes = ['a', 'b']) {
     senders: 0,
     wayMs: 0,
     demandMs: 0,
+    records: 0,
+    counted: 0,
   };
   const [sent, recorded]: [{ node: string; finish(result: CallResult): void }[], FinishedCall[]] = [[], []];
   const records = nodes.map((node) => ({
@@ -201,7 +203,7 @@ function routed(nodes = ['a', 'b']) {
   }));
   const policy = { concurrency: 1, idleTimeoutMs: 9000 };
   const placements = new Placements({
-    onCalls() {},
+    onCalls: (count) => Object.assign(world, { counted: world.counted + count }),
     shares: {
       take: () => (world.shares < world.freeShares && ++world.shares ? () => void world.shares-- : null),
     },
@@ -214,6 +216,7 @@ function routed(nodes = ['a', 'b']) {
       },
       recordSent(_task, calls, { wayMs, demandMs }) {
         recorded.push(...calls);
+        world.records += 1;
         Object.assign(world, { wayMs: world.wayMs + wayMs, demandMs: world.demandMs + demandMs });
       },
     },
@@ -269,7 +272,8 @@ test('the entry node records the calls that its gateway sent, but not one that n
   assert.deepEqual(recorded, [
     { task: TASK, answer: succeed({ type: 'value', durationMs: 3 }), latencyMs: 10, count: 2 },
   ]);
-  assert.deepEqual([world.wayMs, world.demandMs], [18, 30]);
+  await report();
+  assert.deepEqual([world.wayMs, world.demandMs, world.records, world.counted], [18, 30, 1, 2]);
 });
 
 test('a call that has failed on another node, or may have run there, is not sent to the daemon', async () => {

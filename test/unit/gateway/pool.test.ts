@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
+import { mkdtempDisposableSync, readdirSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
-import { Socket } from 'node:net';
+import { connect as dial, Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { GatewayDemand, QUIET_SECONDS, START_CALLS_PER_SECOND } from '../../../node/gateway/demand.ts';
 import { MAX_SILENT_CHECKS, MAX_STARTING_CHECKS } from '../../../node/gateway/gateway-link.ts';
@@ -15,7 +19,7 @@ import { handlerTask } from '../../builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
 
-async function setUp(gateways: number | 'auto' = 1, slots = 1, doesLoad = true) {
+async function setUp(gateways: number | 'auto' = 1, slots = 1, doesLoad = true, tlsDirectory = '') {
   const clock = new FakeClock();
   const processes: {
     inbox: ToGateway[];
@@ -26,16 +30,21 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1, doesLoad = true) 
   const closedLoans: string[] = [];
   const main = handlerTask('main');
   const shares = new ConnectionShares({ maxConnections: 16, maxConnectionsPerAddress: 16 });
-  const world = { featureLevel: 4 };
+  const world = { featureLevel: 4, observed: 0, change() {} };
   let ids = 0;
   const pool = new GatewayPool(
-    { gateways, cpus: 8, directory: '', tracing: null },
+    { gateways, cpus: 8, directory: tlsDirectory, tracing: null },
     {
-      ...{ options: restDefaults, metrics: { observeRequest() {} }, tls: () => null },
+      ...{ options: restDefaults, metrics: { observeRequest: () => void world.observed++ } },
+      tls: () => (tlsDirectory ? { secureContext: { key: 'k' }, validFromMs: 0, validToMs: 0 } : null),
       controls: { api: { shares }, urls: { shares } } as never,
     },
     {
-      ...{ clock, logger, random: { id: () => `c${++ids}` }, onChange: () => () => {} },
+      ...{ clock, logger, random: { id: () => `c${++ids}`.padEnd(tlsDirectory ? 32 : 0) } },
+      onChange(change) {
+        world.change = change;
+        return () => Object.assign(world, { change() {} });
+      },
       expiryOf: () => null,
       mesh: {} as never,
       featureLevel: () => world.featureLevel,
@@ -43,7 +52,7 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1, doesLoad = true) 
         recordLent() {},
         lend: async () => ({
           task: main,
-          loan: { terms: { slots }, close: (state: string) => closedLoans.push(state) },
+          loan: { terms: { slots }, report() {}, close: (state: string) => closedLoans.push(state) },
         }),
       } as never,
       spawn(say) {
@@ -266,6 +275,48 @@ test('gateways are drained on a quiet node, and killed if they outlast the time 
   await seconds(2);
   assert.deepEqual([processes.length, processes[0]?.isKilled, pool.status.failures], [1, true, 0]);
   assert.partialDeepStrictEqual(processes[0]?.inbox.slice(2), [{ type: 'settings' }, { isStopping: true }]);
+});
+
+test('gateways hear of each change of the state, and their requests and calls are counted', async () => {
+  const { pool, processes, world, borrow, sayOfLoan } = await setUp(2);
+  await borrow();
+  world.change();
+  assert.deepEqual(
+    processes.map(({ inbox }) => inbox.at(-1)?.type),
+    ['invalidate', 'invalidate'],
+  );
+  processes[1]?.say({
+    type: 'served',
+    groups: [{ method: 'GET', route: '/', status: 200, seconds: 0, count: 1 }],
+  });
+  sayOfLoan({ type: 'report', loan: 1, report: { groups: [{ count: 3 }], use: {} } as never });
+  assert.deepEqual(
+    [world.observed, pool.status.calls],
+    [1, { borrowed: 3, forwarded: 0, sent: 0, received: 0 }],
+  );
+});
+
+test('with TLS, a tunnel reaches its connection in any gateway, until the pool stops', async () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-pool-'));
+  const { pool, processes } = await setUp(2, 1, true, directory.path);
+  const raw = new Socket();
+  pool.take('api', {
+    raw,
+    setIdle() {},
+    resume() {},
+    resumeThrough: (tunnel) => setImmediate(() => tunnel.destroyed || tunnel.end('served')),
+  });
+  const [first] = processes[0]?.inbox ?? [];
+  const tls = (first?.type === 'settings' && first.settings.tls) || assert.fail();
+  try {
+    const tunnel = dial(tls.tunnelPath);
+    tunnel.write('c1'.padEnd(32));
+    assert.deepEqual([await text(tunnel), tls.secureContext], ['served', { key: 'k' }]);
+  } finally {
+    raw.destroy();
+    await pool.stop();
+  }
+  assert.deepEqual(readdirSync(directory.path), []);
 });
 
 /** A lender whose one request for a process is still open. */

@@ -9,9 +9,13 @@ import { Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { connect as connectTls } from 'node:tls';
-import { IDLE_MS } from '../../../node/gateway/child/client-connection.ts';
+import { ClientConnection, IDLE_MS } from '../../../node/gateway/child/client-connection.ts';
 import { Gateway } from '../../../node/gateway/child/gateway.ts';
+import { Borrower } from '../../../node/gateway/loans/borrower.ts';
 import type { FromGateway, GatewaySettings } from '../../../node/gateway/messages.ts';
+import { PeerHost } from '../../../node/gateway/peers/peer-host.ts';
+import { PeerLinks } from '../../../node/gateway/peers/peer-links.ts';
+import { PeerRouter } from '../../../node/gateway/peers/peer-router.ts';
 import { openTunnels } from '../../../node/gateway/tunnels.ts';
 import { systemRandom as random } from '../../../node/os/adapters.ts';
 import { restDefaults } from '../../../node/rest/options.ts';
@@ -95,6 +99,33 @@ test('a draining gateway closes each connection after a response, and a stopping
   assert.deepEqual([resting.socket.destroyed, accept('last').socket.destroyed], [true, true]);
 });
 
+test('a gateway looks after its open connections, its links and its loans, and reports the calls that it sent', async (t) => {
+  const { gateway, clock, accept } = await start();
+  const spies = {
+    check: t.mock.method(ClientConnection.prototype, 'checkTimeouts'),
+    sweep: t.mock.method(PeerLinks.prototype, 'sweep'),
+    drop: t.mock.method(PeerLinks.prototype, 'drop'),
+    report: t.mock.method(PeerRouter.prototype, 'report'),
+    loan: t.mock.method(Borrower.prototype, 'receive'),
+  };
+  accept('open');
+  accept('closed').socket.destroy();
+  await settled();
+  clock.advance(250);
+  gateway.receive({ type: 'peer-lost', node: 'a' }, undefined);
+  const message = { type: 'loan', message: { type: 'recalled', loan: 1 } } as const;
+  gateway.receive({ type: 'channel', channel: 'peers', message }, undefined);
+  gateway.finish();
+  assert.deepEqual(
+    Object.values(spies).map(({ mock }) => mock.callCount()),
+    [1, 1, 1, 12, 1],
+  );
+  assert.deepEqual(
+    spies.report.mock.calls.slice(-3).map((call) => call.arguments[0]),
+    [false, true, true],
+  );
+});
+
 /** Accepts connections on loopback until the end of the scope. */
 async function listen(onSocket: (socket: Socket) => void) {
   const sockets: Socket[] = [];
@@ -113,8 +144,9 @@ async function listen(onSocket: (socket: Socket) => void) {
   };
 }
 
-test('the daemon can close a call link, and learns that it has closed', async () => {
+test('the daemon can close a call link, and learns that it has closed', async (t) => {
   const { gateway, sent } = await start();
+  const serve = t.mock.method(PeerHost.prototype, 'serve');
   const pass = { kind: 'buffered', key: Buffer.alloc(32) } as never;
   using server = await listen((socket) => {
     gateway.receive({ type: 'link', connection: 'l', pass }, socket);
@@ -123,6 +155,8 @@ test('the daemon can close a call link, and learns that it has closed', async ()
   connect(server.address).on('error', () => {});
   await eventually('the link to close', () => sent.length > 1);
   assert.deepEqual(sent[1], { type: 'closed', connection: 'l' });
+  gateway.receive({ type: 'drain', isStopping: false }, undefined);
+  assert.partialDeepStrictEqual(serve.mock.calls[0]?.this, { isDraining: true });
 });
 
 test('a tunnel replaces a stale socket, is private, and is closed unless it names a known connection', async () => {
@@ -136,7 +170,7 @@ test('a tunnel replaces a stale socket, is private, and is closed unless it name
     assert.equal(statSync(tunnels.path).mode & 0o777, 0o600);
     const known = connect(tunnels.path);
     await new Promise((resolve) => known.write(ID.slice(0, 5), resolve));
-    await settled();
+    for (let turn = 0; turn < 5; turn++) await settled();
     assert.equal(await text(known.end(`${ID.slice(5)}echo`)), 'echo');
     const unknown = connect(tunnels.path);
     unknown.write('x'.repeat(32));

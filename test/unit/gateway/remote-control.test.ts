@@ -12,7 +12,12 @@ async function setUp() {
   const clock = new FakeClock();
   const answers = new AnswerCache({ clock, askLease: async () => ({ validMs: 5000, featureLevel: 5 }) });
   await answers.renew();
-  const world = { reply: null as unknown, borrowed: null as unknown, remote: null as unknown };
+  const world = {
+    reply: null as unknown,
+    borrowed: null as unknown,
+    remote: null as unknown,
+    forwarded: succeed('daemon') as unknown,
+  };
   const [asked, sent]: [unknown[], unknown[]] = [[], []];
   const control = createRemoteControl({
     ...{ clock, answers, connectionOf: () => 'c' },
@@ -24,7 +29,7 @@ async function setUp() {
         return world.reply;
       },
       send: (message: unknown) => sent.push(message),
-      forward: async () => succeed('daemon'),
+      forward: async () => world.forwarded,
     },
   } as never);
   return { clock, world, asked, sent, control };
@@ -55,6 +60,21 @@ test('a successful lookup is cached, and who a local user is for one second', as
     clock.advance(ms);
   }
   assert.deepEqual(asked, [{ connection: 'c' }, { connection: 'c' }]);
+});
+
+test('cached answers are dropped if the daemon no longer has the version, but not after another refusal', async () => {
+  const { world, asked, control } = await setUp();
+  world.reply = succeed('found');
+  const lookups: number[] = [];
+  for (const code of ['QUEUE_FULL', 'NOT_FOUND', 'QUEUE_FULL']) {
+    await control.lookUp('function', 'f', 'default');
+    lookups.push(asked.length);
+    world.forwarded = fail({ code });
+    await control.invoke(handlerTask('f'), { requestId: 'r', event: Buffer.from('1') }, {
+      client: {},
+    } as never);
+  }
+  assert.deepEqual(lookups, [1, 1, 2]);
 });
 
 test('the daemon waits for a credential only if it is undecided, and after the caller was allowed to wait', async () => {

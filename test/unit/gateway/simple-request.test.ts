@@ -137,3 +137,16 @@ test("Node's HTTP parser agrees with the gateway's parser on every request that 
   await fc.assert(property, { seed: 37, numRuns: 600 });
   assert.ok(accepted > 100, `${accepted} accepted`);
 });
+
+test('a head and a body of exactly the largest size are served', () => {
+  const line = (bytes: number) => `${'GET /'.padEnd(bytes - ' HTTP/1.1\r\nHost: n'.length, 'a')} HTTP/1.1`;
+  const kinds = [MAX_HEAD_BYTES, MAX_HEAD_BYTES + 1].map((bytes) => {
+    const whole = request(['Host: n'], line(bytes), '');
+    return [typeof read(whole, 'urls'), read(whole.subarray(0, bytes), 'urls')];
+  });
+  assert.deepEqual(kinds, [
+    ['object', 'incomplete'],
+    ['string', 'other'],
+  ]);
+  assert.equal(read(request(HEADERS.with(2, `Content-Length: ${MAX_BODY_BYTES}`))), 'incomplete');
+});
