@@ -1,6 +1,7 @@
 /** What a client gets for each way in which a function's stream can begin, go on and end. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { EventStream } from '../../../node/calls/lambda/response-streams.ts';
 import { ClientStream } from '../../../node/calls/urls/client-stream.ts';
 import { PRELUDE_TYPE } from '../../../node/calls/urls/prelude.ts';
 import type { Header, RequestHead } from '../../../protocols/schema/call-stream.ts';
@@ -110,4 +111,23 @@ test('only the latest producer learns that the client has room or has left, also
   late.client.disconnect();
   late.attach();
   assert.deepEqual(late.client.steps, ['cancel']);
+});
+
+test('InvokeWithResponseStream sends a return value as a chunk, but nothing for a failure, and its head once', () => {
+  const error = { type: 'Error', message: 'no', stack: '' };
+  for (const [result, events] of [
+    [{ type: 'value', value: Buffer.from('7'), durationMs: 1 }, ['write PayloadChunk']],
+    [{ type: 'error', failure: 'exception', error, durationMs: 1 }, []],
+  ] as const) {
+    const { exchange, client } = recordedExchange();
+    const stream = new EventStream(exchange, {
+      ...{ headers: {}, clock: new FakeClock(7), facts: { version: '1' } as never },
+      encode: (type) => Buffer.from(type),
+    });
+    stream.complete(result);
+    assert.deepEqual(
+      [client.steps, stream.beganAtMs],
+      [['begin 200', ...events, 'write InvokeComplete', 'end'], 7],
+    );
+  }
 });
