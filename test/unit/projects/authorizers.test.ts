@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { guardOf } from '../../../cli/projects/authorizers.ts';
 import { describePlan, eventFieldsOf } from '../../../cli/projects/plan-view.ts';
 import { routeKeyOf } from '../../../protocols/schema/route-set.ts';
 import { deployed } from './fake-cluster.ts';
@@ -204,6 +205,18 @@ describe("SAM's authorizers", () => {
       {},
       /pattern/,
     ],
+    [
+      'a misspelt identity',
+      byDefault({ FunctionArn: ARN, Identity: { Heder: 'X' } }),
+      {},
+      /Heder: unknown key/,
+    ],
+    [
+      'an unknown type',
+      byDefault({ FunctionArn: ARN, FunctionPayloadType: 'COOKIE' }),
+      {},
+      /unknown type COOKIE/,
+    ],
     ['a long cache', byDefault({ FunctionArn: ARN, Identity: { ReauthorizeEvery: 3601 } }), {}, /ttlSeconds/],
     ['no pool', byDefault({ UserPoolArn: 'pool' }), {}, /ARN of a user pool/],
     ['a bad scope', byDefault({ UserPoolArn: POOL_ARN, AuthorizationScopes: ['a b'] }), {}, /scope/],
@@ -221,6 +234,45 @@ describe("SAM's authorizers", () => {
       assert.deepEqual([access, authorizers], [{ 'GET /a': 'token' }, []]);
       assert.match(effects, effect);
     });
+
+  test("a pool's issuer is in the region of its id, or else of its ARN", () => {
+    const pools = [
+      'arn:aws-cn:cognito-idp:x:1:userpool/cn-north-1_A',
+      'arn:aws:cognito-idp:eu-west-1:1:userpool/B',
+    ];
+    assert.deepEqual(
+      outcome(template('Api', byDefault({ UserPoolArn: pools }), { a: {} })).authorizers[0]?.issuers,
+      [
+        'https://cognito-idp.cn-north-1.amazonaws.com.cn/cn-north-1_A',
+        'https://cognito-idp.eu-west-1.amazonaws.com/B',
+      ],
+    );
+  });
+
+  test('a name is made valid, and a function takes no scopes, nor a request authorizer a pattern', () => {
+    const Identity = { Headers: ['A, ,'], ValidationExpression: 'a', ReauthorizeEvery: 0 };
+    const settings = {
+      FunctionArn: ARN,
+      FunctionPayloadType: 'REQUEST',
+      AuthorizationScopes: ['x'],
+      Identity,
+    };
+    for (const [given, name] of [
+      ['_my login', 'my-login'],
+      ['__', 'authorizer'],
+      ['a'.repeat(60), 'a'.repeat(56)],
+    ] as const) {
+      const api = { Auth: { DefaultAuthorizer: given, Authorizers: { [given]: settings } } };
+      const { access, authorizers } = outcome(template('Api', api, { a: {} }));
+      assert.deepEqual(
+        [access, authorizers[0]?.identitySources],
+        [{ 'GET /a': name }, ['$request.header.A']],
+      );
+    }
+  });
+
+  test('an authorizer that does not restrict the route is not read', () =>
+    assert.equal(guardOf([], { place: {} as never, read: () => assert.fail() }), undefined));
 
   test('a secret parameter is not stored in the routes', () => {
     const settings = { ...JWT, JwtConfiguration: { issuer: ISSUER, audience: [{ Ref: 'Id' }] } };
@@ -297,6 +349,32 @@ describe('plain CloudFormation', () => {
       authorizers: [{ identitySources: ['$request.header.A', '$stageVariables.b'], ttlSeconds: 300 }],
       effects: '',
     });
+  });
+
+  test('a security scheme gives its settings, and is not applied with an unknown key', () => {
+    const withScheme = (type: string, settings: object) => {
+      const s = { name: 'X-Key', 'x-amazon-apigateway-authorizer': settings };
+      const Body = {
+        components: { securitySchemes: { s } },
+        security: [{ s: [] }],
+        paths: { '/a': { get: proxy } },
+      };
+      return outcome({ Resources: { Check, Api: resource(type, { Body }) } });
+    };
+    const request = { type: 'REQUEST', authorizerUri: ARN, identitySource: 'method.request.querystring.k' };
+    assert.deepEqual(withScheme('::RestApi', request).authorizers[0]?.identitySources, [
+      '$request.querystring.k',
+    ]);
+    assert.match(
+      withScheme('::RestApi', { ...request, identitySorce: '' }).effects,
+      /identitySorce: unknown key/,
+    );
+    const jwt = {
+      type: 'jwt',
+      identitySource: HEADER,
+      jwtConfiguration: { issuer: ISSUER, audience: ['shop'] },
+    };
+    assert.deepEqual(withScheme('V2::Api', jwt).authorizers[0]?.issuers, [ISSUER]);
   });
 
   test('OpenAPI security schemes of two APIs keep apart under one name', () => {
@@ -407,6 +485,54 @@ describe('serverless.yml', () => {
       authorizers: [{ ttlSeconds: 0, pattern: 'a+' }],
     });
   });
+
+  test('an ARN alone names a user pool or a function, and the last pattern of merged events applies', () => {
+    const arn = 'arn:aws:lambda:us-east-1:123456789012:function:shop-dev-check';
+    const patterns = ['a', 'b', ''].map((each) => ({ name: 'check', identityValidationExpression: each }));
+    const request = { name: 'r', type: 'request', arn };
+    assert.partialDeepStrictEqual(
+      outcome(service('http', [POOL_ARN, arn, request, ...patterns])).authorizers,
+      [
+        { type: 'cognito', issuers: [POOL_URL] },
+        { name: 'shop-dev-check', type: 'token', functionName: 'shop-dev-check' },
+        { name: 'r', identitySources: [HEADER], ttlSeconds: 300 },
+        { name: 'check', pattern: 'b' },
+      ],
+    );
+    assert.deepEqual(accessOf(service('http', [`${arn}:live`])), ['token']);
+  });
+
+  const own = {
+    Type: 'AWS::ApiGateway::Authorizer',
+    Properties: { Type: 'COGNITO_USER_POOLS', ProviderARNs: [POOL_ARN] },
+  };
+  const ofOwn = { type: 'COGNITO_USER_POOLS', authorizerId: { Ref: 'Own' } };
+  const login = { identitySource: HEADER, issuerUrl: ISSUER, audience: 'shop' };
+  const withJwt = { ...own, Properties: { ...own.Properties, JwtConfiguration: { Issuer: ISSUER } } };
+  for (const [type, use, resources, effect, settings = {}] of [
+    ['http', { type: 'cognito_user_pools', arn: 'pool' }, {}, /ARN of a user pool/],
+    ['http', 'aws_iam', {}, /cannot be enforced/],
+    ['http', { type: 'aws_iam' }, {}, /cannot be enforced/],
+    ['http', ofOwn, { Resources: { Own: own }, extensions: { Own: { Properties: {} } } }, /defined once/],
+    ['http', ofOwn, { Resources: { Own: { ...own, Type: 'AWS::SQS::Queue' } } }, /expected a Ref/],
+    ['http', ofOwn, { Resources: { Own: withJwt } }, /not supported for a REST API/],
+    ['httpApi', { type: 'aws_iam' }, {}, /cannot be enforced/],
+    ['httpApi', 'absent', {}, /has no absent/],
+    ['httpApi', { name: 'login', scope: 'a' }, {}, /scope: unknown key/],
+    ['httpApi', 'login', {}, /audiences: unknown key/, { audiences: 'a' }],
+    [
+      'httpApi',
+      'login',
+      { extensions: { HttpApiAuthorizerLogin: { Properties: {} } } },
+      /AuthorizerLogin: cannot be enforced/,
+    ],
+  ] as const)
+    test(`an ${type} event needs a token with ${JSON.stringify(use)} and ${effect}`, () => {
+      const provider = { httpApi: { authorizers: { login: { ...login, ...settings } } } };
+      const { access, effects } = outcome(service(type, [use], provider, { resources }));
+      assert.deepEqual(access, { 'GET /0': 'token' });
+      assert.match(effects, effect);
+    });
 
   test('what cannot be translated needs a token', () => {
     const uses = [

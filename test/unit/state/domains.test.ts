@@ -160,6 +160,8 @@ test("a cookie may carry the parents that a grant covers, unless they reach anot
   assert.deepEqual(allowed(), ['x.b.a.test', 'b.a.test']);
   grant('b.a.test', 'acme');
   assert.deepEqual(allowed(), ['x.b.a.test']);
+  withdraw('b.a.test');
+  assert.deepEqual(allowed(), ['x.b.a.test', 'b.a.test']);
 });
 
 test("a target resolves to its own URL's label, and never to a label that something else has taken", () => {
