@@ -6,6 +6,7 @@ import type { Prepared } from '../../../node/master/functions/deploy-types.ts';
 import { RouteService } from '../../../node/master/functions/route-service.ts';
 import { ProjectService } from '../../../node/master/projects/project-service.ts';
 import type { ProjectRequest } from '../../../node/master/projects/types.ts';
+import { MAX_SCHEDULES } from '../../../node/master/triggers/schedule-service.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { MAX_PROJECTS_PER_TENANT } from '../../../protocols/schema/project.ts';
@@ -346,4 +347,60 @@ test("a project owns its event sources, and an operator's pause outlasts a redep
   assert.deepEqual(stored(), []);
   apply({ type: 'event-source-put', source: { ...source, project: null }, replaces: null });
   assert.equal(await deploy('3', wanted(1)), 'CONFLICT');
+});
+
+test('deleting a project removes its routes and schedules, but no route set that it does not own', async () => {
+  for (const http of [{ routes: [ROUTE] }, null]) {
+    const { stateStore, apply, service, deploy, live } = setUp();
+    await deploy('1', { http });
+    if (http === null) {
+      assert.ok(apply({ type: 'routes-put', routeSet: { ...OWNER, routes: [ROUTE], updatedAtMs: 0 } }).ok);
+      assert.equal(await deploy('1', { http }), 'ok');
+    }
+    assert.partialDeepStrictEqual(await service.delete(OWNER), {
+      value: {
+        functions: [
+          { name: 'a', version: 1 },
+          { name: 'b', version: 1 },
+        ],
+        schedules: ['tick'],
+      },
+    });
+    const left = [stateStore.projects, stateStore.schedules, stateStore.routeSets].map(
+      (table) => table.all().length,
+    );
+    assert.deepEqual(
+      [left, live()],
+      [
+        [0, 0, Number(http === null)],
+        ['a-1', 'b-1', 'a-1'],
+      ],
+    );
+    assert.partialDeepStrictEqual(await service.delete(OWNER), { error: { code: 'NOT_FOUND' } });
+    assert.partialDeepStrictEqual(apply({ type: 'project-delete', ...OWNER }), { code: 'NOT_FOUND' });
+  }
+});
+
+test("a project's schedule belongs to its tenant, and cannot replace one that was made by hand", async () => {
+  const { stateStore, apply, deploy, proposed } = setUp();
+  await deploy('1');
+  const { schedule } = stateStore.schedules.named('tick', 'default') ?? assert.fail();
+  assert.deepEqual([schedule.tenantScoped, 'tenant' in schedule], [true, false]);
+  apply({ type: 'schedule-put', schedule: scheduleOf('manual') });
+  assert.equal(await deploy('1', { schedules: [TICK, { ...TICK, name: 'manual' }] }), 'CONFLICT');
+  assert.equal(await deploy('1', { http: { routes: [ROUTE, ROUTE] } }), 'BAD_REQUEST');
+  assert.equal(await deploy('1', { http: { routes: [{ ...ROUTE, functionName: 'c' }] } }), 'BAD_REQUEST');
+  assert.equal(proposed.length, 1);
+});
+
+test('a project fails if its entry is too large, or the cluster has no room for its schedules', async () => {
+  const { deploy, proposed } = setUp();
+  const many = (count: number, more = {}) =>
+    Array.from({ length: count }, (_, at) => ({ ...TICK, name: `s${at}`, ...more }));
+  assert.equal(
+    await deploy('1', { schedules: many(20, { parameters: `"${'x'.repeat(60_000)}"` }) }),
+    'TOO_LARGE',
+  );
+  assert.equal(await deploy('1', { schedules: many(MAX_SCHEDULES + 1) }), 'CONFLICT');
+  assert.deepEqual(proposed, []);
 });
