@@ -33,16 +33,31 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: ['node/calls/{*,invoke/*,urls/*}.ts', 'node/rest/{request-target,json-body,rate-limits}.ts'],
     tests: [
       'gateway/{same-path,cached-state}',
-      'rest/{lambda*,stream-framing,http-routes,request-target,rate-limits,body-*,authorizer-*}',
+      'rest/{call-*,lambda,lambda-invoke,lambda-parts,stream-*,http-routes,server-request-head,domain-hosts}',
+      'rest/{request-target,rate-limits,connection-shares,body-*,authorizer-functions}',
     ],
   },
   gateways: {
     sources: [
-      'node/gateway/{gateway-*,demand,simple-request}.ts',
-      'node/gateway/peers/{peer-host,peer-route,peer-router,placements}.ts',
+      'node/gateway/{gateway-*,demand,message-batch,simple-request,tunnels}.ts',
+      'node/gateway/peers/{link-passes,peer-host,peer-route,peer-router,placements}.ts',
       'node/gateway/child/!(gateway-worker).ts',
     ],
     tests: ['gateway/*'],
+  },
+  streaming: {
+    sources: [
+      'node/calls/{urls/{client-stream,prelude},lambda/response-streams}.ts',
+      'node/{worker/functions/handler-stream,runtimes/javascript/response-stream}.ts',
+      'protocols/stream/*.ts',
+    ],
+    tests: [
+      'rest/{stream-*,lambda-parts,lambda-invoke}',
+      'protocols/call-streams',
+      'runtimes/response-stream',
+      'worker/handler-stream',
+      'gateway/{peers,same-path}',
+    ],
   },
   requests: {
     sources: ['node/rest/{unknown-keys,tolerant-routes,body-limits}.ts'],
@@ -62,7 +77,12 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['state/domains', 'rest/{domains,domain-hosts}'],
   },
   bucket: {
-    sources: ['node/lib/semaphore.ts', 'node/store/blobs/bucket.ts'],
+    sources: [
+      'node/lib/semaphore.ts',
+      'node/store/blobs/{blob-cache,bucket,bucket-health,buckets,object-names,pending-outputs,s3-backend}.ts',
+    ],
+    // Without its endpoint, the client would connect to AWS.
+    partly: { sources: ['node/store/blobs/s3-client.ts'], mentioning: /^(?!.*(endpoint|region))/is },
     tests: ['store/{semaphore,s3-*,blob-migration}'],
   },
   triggers: {
@@ -106,6 +126,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'cli/projects/!(intrinsics|references|output-directory|patterns).ts',
       'node/master/projects/*.ts',
+      'node/state/{,apply/}projects.ts',
     ],
     tests: ['projects/*'],
   },
@@ -136,7 +157,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/worker/functions/{site-loans,process-loan,server-call,server-log}.ts',
       'node/worker/exec/resident/{server-port,server-connection,response-parser}.ts',
     ],
-    tests: ['gateway/{borrowed-process,lent-*,pool}', 'invoke/loans', 'worker/server-{call,log}'],
+    tests: ['gateway/{borrowed-process,lent-*,pool}', 'invoke/loans', 'worker/server-{call,connection,log}'],
   },
   classes: {
     sources: ['node/llc/classes/*.ts', 'node/llc/partitions/unowned-ways.ts'],
@@ -163,11 +184,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   images: {
     sources: [
-      'node/images/{blob-download,registry-retries}.ts',
+      'node/images/!(image-worker|registry-http|registry-proxy).ts',
       'node/master/functions/image-keeper.ts',
       'node/recovery/missing-images.ts',
     ],
-    tests: ['images/{transfer,keeper}'],
+    tests: ['images/*'],
   },
   dashboard: {
     sources: ['node/ui/{plain-text,function-status,cpu-rates}.ts', 'node/master/functions/failed-deploys.ts'],
