@@ -5,6 +5,7 @@ import {
   chooseMode,
   choosePort,
   homeOfImage,
+  searchPathOf,
   variablesOfImage,
 } from '../../../node/images/start.ts';
 import { canRun } from '../../../node/scheduler/filters/platform.ts';
@@ -80,4 +81,17 @@ test("an image's home is its HOME, or that of its USER, as in Docker", () => {
     ['/root', '/home/app', '/home/app', '/home/app', '/', '/'],
   );
   assert.equal(homeOf({ user: 'app', environment: ['HOME=/data'] }), '/data');
+});
+
+test("an image's PORT counts only if it is a port, and a function's PATH replaces the image's", () => {
+  const ports = ['0', '1', '1.5', '65535', '65536'].map((port) =>
+    choosePort(variant({ environment: [`PORT=${port}`] })),
+  );
+  assert.deepEqual(ports, [undefined, 1, undefined, 65_535, undefined]);
+  const image = variant({ environment: ['PATH=/image'] });
+  const [other, own] = [
+    { name: 'A', value: '/a' },
+    { name: 'PATH', value: '/own' },
+  ];
+  assert.deepEqual([searchPathOf(image, [other]), searchPathOf(image, [other, own])], ['/image', '/own']);
 });

@@ -73,3 +73,18 @@ test('links in the path of a mount point are replaced, and the files behind thos
     ...['var/db -> /data/db', 'var/tmp/'],
   ]);
 });
+
+test("a path may pass through 40 links, and a device hides a lower layer's file", () => {
+  const chain = (hops: number) => Array.from({ length: hops }, (_, at) => `l${at} -> l${at + 1}`);
+  assert.ok(merged(chain(40), ['l0/x']).includes('l40/x 1'));
+  assert.throws(() => merged(chain(41), ['l0/x']), ArchiveError);
+  const tree = treeOf(['a', 'd/abs -> /b', './'], ['d/abs/c']);
+  tree.applyLayer([{ kind: 'special', path: 'a' }]);
+  tree.makeDirectory('/d/abs/work');
+  assert.deepEqual(list(tree.root), ['b/c 1', 'b/work/', 'd/abs -> /b']);
+  assert.throws(() => merged(['a', 'b = a/a']), ArchiveError);
+});
+
+test('a whiteout of a directory keeps what its own layer has put there', () => {
+  assert.deepEqual(merged(['d/old'], ['d/new', '.wh.d']), ['d/new 1']);
+});
