@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { resolveAliasHost } from '../../../node/calls/urls/alias-url.ts';
+import { configuredHost } from '../../../node/calls/urls/configured-url.ts';
 import { withCors } from '../../../node/calls/urls/cors.ts';
 import { eventOf } from '../../../node/calls/urls/event.ts';
 import { describeRequest } from '../../../node/calls/urls/request.ts';
@@ -246,4 +247,26 @@ test('a host label finds its alias at any double dash, and in another case only 
   assert.deepEqual(await Promise.all(['a--b--c', 'f--live', 'f--two', 'f--closed', '--x'].map(find)), [
     ...['a--b@c', 'f@Live', null, null, null],
   ]);
+});
+
+test("a return value's own content type is not followed by a default one", () => {
+  const value = Buffer.from('{"statusCode":200,"headers":{"a":"1","Content-Type":"t"}}');
+  const response = decodeHttpResponse(value, '2.0', false);
+  assert.equal(response.ok && response.value.headers.join(' '), 'a,1 content-type,t');
+});
+
+test("a URL from Lambda's API is public only with a permission, and never against its function's setting", () => {
+  const permitted = [{ action: 'lambda:InvokeFunctionUrl' }];
+  for (const [authType, statements, alias, setting, expected] of [
+    [null, permitted, null, 'public', undefined],
+    ['AWS_IAM', permitted, null, 'public', 'token'],
+    ['NONE', [], null, 'public', 'refused'],
+    ['NONE', permitted, null, undefined, 'public'],
+    ['NONE', permitted, null, 'token', 'token'],
+    ['NONE', permitted, 'live', 'token', 'public'],
+  ] as const) {
+    const resource = { tenant: 'default', alias, statements, url: authType && { label: 'f', authType } };
+    const host = configuredHost(resource as never, { settings: { url: setting } } as never);
+    assert.equal(host?.type === 'function' ? host.access : host?.type, expected);
+  }
 });
