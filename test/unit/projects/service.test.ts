@@ -404,3 +404,12 @@ test('a project fails if its entry is too large, or the cluster has no room for 
   assert.equal(await deploy('1', { schedules: many(MAX_SCHEDULES + 1) }), 'CONFLICT');
   assert.deepEqual(proposed, []);
 });
+
+test("another project may take a function's name once all its versions are deleted", async () => {
+  const { apply, deploy } = setUp();
+  const bare = { http: null, schedules: [], functions: requestOf('1').functions.slice(1) };
+  await deploy('1', bare);
+  assert.equal(await deploy('1', { ...bare, name: 'copy' }), 'CONFLICT');
+  assert.ok(apply({ type: 'task-delete', taskId: 'b-1' }).ok);
+  assert.equal(await deploy('1', { ...bare, name: 'copy' }), 'ok');
+});
