@@ -127,3 +127,9 @@ test('what a mapping cannot have here is refused by name', () => {
     assert.match(outcome.ok ? 'accepted' : outcome.error, name);
   }
 });
+
+test("a topic's mapping has an access configuration only with TLS or a login", () => {
+  const accessOf = (tls: boolean) =>
+    toMapping(settingsOf({ kafka: { ...KAFKA, tls } })).SourceAccessConfigurations;
+  assert.deepEqual([accessOf(false), accessOf(true)], [undefined, [{ Type: 'SERVER_ROOT_CA_CERTIFICATE' }]]);
+});

@@ -210,3 +210,20 @@ test('one commit at a time has the latest offsets of the partitions that the nod
   await clock.pass(COMMIT_DELAY_MS);
   assert.equal(log.join(' '), '0@7 refused 1@8 flushed');
 });
+
+test('a committed offset at either end of its partition is kept, and a start never passes the end', async () => {
+  const byTime = new Map([
+    [-2n, [0n, 0n, 0n]],
+    [-1n, [20n, 20n, 20n]],
+    [77n, [12n, 12n, 21n]],
+  ]);
+  const offsets = new Offsets(
+    settingsOf({ kafka: { ...KAFKA, start: 'latest' } }).kafka ?? assert.fail(),
+    { createdAtMs: 77, onProblem: assert.fail },
+    {
+      listOffsets: async ({ timestamp }: { timestamp: bigint }) => new Map([['jobs', byTime.get(timestamp)]]),
+      listCommittedOffsets: async () => new Map([['jobs', [0n, 20n, -1n]]]),
+    } as never,
+  );
+  assert.deepEqual([...(await offsets.startsOf([0, 1, 2])).values()], [0n, 20n, 20n]);
+});

@@ -74,3 +74,11 @@ test('the shares of a maximum concurrency add up to it, and none is granted whil
   );
   assert.equal(concurrencyOf('a', placement, null, 1000), NODE_CONCURRENCY);
 });
+
+test('a source keeps as many nodes as its concurrency or its partitions can use', () => {
+  const two = { backlog: { messages: 1000, partitions: 2 } };
+  assert.deepEqual(
+    [placed('abc', 0, BUSY, 2), placed('abc', 0, two), placed('ab', 0, two)],
+    ['ab', 'ab', 'ab'],
+  );
+});
