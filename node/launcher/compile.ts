@@ -15,7 +15,6 @@ export const SOURCES = [
   'runs.c',
   'init.c',
   'run-directory.c',
-  'spare-directory.c',
   'mounts.c',
   'mount-template.c',
   'network.c',

@@ -36,11 +36,6 @@ export interface ProgramSpec {
   readonly entries?: readonly DirectoryEntry[];
   /** Whether to delete the run directory once all processes of the program are dead. */
   readonly isRemoved: boolean;
-  /**
-   * The path at which an empty run directory is kept for reuse. The launcher takes the directory from this path, and
-   * after the run moves the emptied directory back instead of deleting it.
-   */
-  readonly spare?: string;
   /** The content of the program's standard input, or null for no input. */
   readonly input: string | null;
   /** How many bytes of each output stream are captured. */
@@ -206,7 +201,6 @@ export function startFrames(id: number, spec: ProgramSpec): Buffer {
     ]),
     ...(spec.countsFile === null ? [] : [item('m', spec.countsFile)]),
     ...(spec.isRemoved ? [item('r', '')] : []),
-    ...(spec.spare === undefined ? [] : [item('S', spec.spare)]),
     item('o', String(spec.outputLimitBytes)),
     ...(user === null ? [] : [item('u', `${user.uid}:${user.gid}`)]),
     ...(spec.cpus.length === 0 ? [] : [item('c', spec.cpus.join())]),

@@ -287,8 +287,7 @@ _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid)
   report.peak_bytes = usage.ru_maxrss * 1024LL;
   report.is_contained = (char)kill_descendants();
   int may_remove = report.is_contained && spec->is_removed != NULL;
-  report.is_spare = (char)(may_remove && make_spare(spec, directory));
-  if (may_remove && !report.is_spare) {
+  if (may_remove) {
     detach_scratch(spec, namespaces);
     report.is_emptied = (char)empty_directory(directory);
   }

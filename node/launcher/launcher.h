@@ -35,7 +35,6 @@ struct report {
   char step;         /* x: the step that failed */
   char is_contained; /* z: all processes of the run are dead */
   char is_emptied;   /* z: the run directory is empty */
-  char is_spare;     /* z: the run directory holds only empty directories, so another run can reuse it */
   char is_unused;    /* z: no packet was sent in the run's network namespace */
   int32_t code;      /* x: errno; z: the status from wait(2) */
   int64_t started_ns, ended_ns; /* CLOCK_MONOTONIC, just before the exec and when the main process exited */
@@ -78,7 +77,6 @@ struct spec {
   char **entries;    /* created before `file`: pairs of a name and its content; a name that ends in / is a directory */
   char *counts;      /* a file to create, which the program can write to only through REQUEST_FD */
   char *is_removed;  /* delete the run directory at the end */
-  char *spare;       /* the path of a spare run directory, reused at the start and replaced at the end */
   char *group;       /* the path of the cgroup.procs file to join */
   char *user;        /* UID:GID */
   char *cpus;        /* 0,1,... */
@@ -136,20 +134,9 @@ void open_private_network(int settings);
 int is_network_unused(void);
 
 /* run-directory.c: fills and empties the run directory. */
-/*
- * The launcher does not delete a directory with this many entries or more. The daemon deletes such a directory
- * instead, acting as the directory's owner.
- */
-#define MAX_ENTRIES 64
-int is_directory_entry(const char *name);
-void fill_directory(const struct spec *spec, int directory);
-int remove_entry(int directory, const struct dirent *entry, uid_t owner, int *left);
-int empty_directory(int directory);
-
-/* spare-directory.c: `create_directory` reuses the spare run directory or creates a new one, and opens it. */
 int create_directory(const struct spec *spec);
-/* Returns whether the run directory is ready for reuse by another run. Call this just before exiting. */
-int make_spare(const struct spec *spec, int directory);
+void fill_directory(const struct spec *spec, int directory);
+int empty_directory(int directory);
 
 void send_report(struct report report);
 

@@ -13,6 +13,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/*
+ * The launcher does not delete a directory with this many entries or more. The daemon deletes such a directory
+ * instead, acting as the directory's owner.
+ */
+#define MAX_ENTRIES 64
+
 int set_owner(int fd, const char *user) {
   if (user == NULL) return 0;
   char *rest;
@@ -20,13 +26,15 @@ int set_owner(int fd, const char *user) {
   return fchown(fd, uid, (gid_t)strtoul(rest + 1, NULL, 10));
 }
 
-int is_directory_entry(const char *name) { return *name != 0 && name[strlen(name) - 1] == '/'; }
+/* Creates the run directory, and opens it. */
+int create_directory(const struct spec *spec) {
+  MUST_AT(spec->directory, mkdir(spec->directory, 0700));
+  return open(spec->directory, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+}
 
 static void create_entry(int directory, const char *name, const char *content, const char *user) {
-  int is_directory = is_directory_entry(name);
-  /* Accept a subdirectory that already exists, because a reused run directory still contains its subdirectories. */
-  if (is_directory && mkdirat(directory, name, 0700) < 0)
-    MUST_AT(name, errno == EEXIST ? utimensat(directory, name, NULL, 0) : -1);
+  int is_directory = *name != 0 && name[strlen(name) - 1] == '/';
+  if (is_directory) MUST_AT(name, mkdirat(directory, name, 0700));
   int fd =
       openat(directory, name, O_CLOEXEC | (is_directory ? O_RDONLY | O_DIRECTORY : O_WRONLY | O_CREAT | O_EXCL), 0400);
   MUST_AT(name, fd);
@@ -71,7 +79,7 @@ static int remove_entries(int directory, uid_t owner, int *left);
  * result has been sent. Freeing blocks is most of the cost of a removal, and waits for the disk if the file system
  * discards freed blocks.
  */
-int remove_entry(int directory, const struct dirent *entry, uid_t owner, int *left) {
+static int remove_entry(int directory, const struct dirent *entry, uid_t owner, int *left) {
   const char *name = entry->d_name;
   if (entry->d_type != DT_DIR && unlinkat(directory, name, 0) == 0) return 1;
   int child = openat(directory, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);

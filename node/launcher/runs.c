@@ -5,7 +5,6 @@
 #include "runs.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -56,7 +55,6 @@ static void finish_run(struct run *run) {
   }
   run->is_finished = 1;
   if (run->directory == NULL) run->exit_info.is_removed = 0;
-  else if (run->is_spare) run->exit_info.is_removed = run->spare != NULL && rename(run->directory, run->spare) == 0;
   else if (run->exit_info.is_removed) run->exit_info.is_removed = rmdir(run->directory) == 0;
   if (run->start_failure.kind != 0)
     send_start_failure(run->id, (enum step)run->start_failure.step, run->start_failure.code, run->failed_path);
@@ -109,7 +107,6 @@ void read_report(struct run *run) {
     run->failed_path = (size_t)length > sizeof report ? strndup(path, (size_t)length - sizeof report) : NULL;
   }
   if (report.kind == 'z') record_exit(&run->exit_info, &report);
-  if (report.kind == 'z') run->is_spare = report.is_spare;
   if (report.kind == 's' || report.kind == 'w') send_frame(run->id, report.kind, NULL, 0);
   if (report.kind == 'z' && run->network >= 0) {
     if (report.is_unused) release_network(run->network);
@@ -174,7 +171,6 @@ int free_finished_runs(void) {
       *link = run->next;
       close_all((int[]){run->input, run->request, run->network}, 3);
       free(run->directory);
-      free(run->spare);
       free(run->failed_path);
       free(run);
     } else link = &run->next;

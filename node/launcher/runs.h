@@ -24,9 +24,8 @@ struct run {
   pid_t drainers[2];
   uint64_t left[2];   /* how many more bytes of each stream are forwarded */
   char *directory;    /* the run directory, if it is to be deleted */
-  char *spare;        /* where to move the run directory instead, if init has made it reusable */
   int input, request; /* a warm program's stdin and request, written when the request arrives; otherwise -1 */
-  int is_killed, is_finished, is_spare;
+  int is_killed, is_finished;
   int has_private_network;
   int network; /* the descriptor of the run's network namespace; -1 until it is known */
   struct report start_failure;

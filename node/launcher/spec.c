@@ -56,7 +56,6 @@ int parse_spec(struct spec *spec, char *frame, char *end) {
       .name = item_of('n', frame, end),
       .counts = item_of('m', frame, end),
       .is_removed = item_of('r', frame, end),
-      .spare = item_of('S', frame, end),
       .group = item_of('g', frame, end),
       .user = item_of('u', frame, end),
       .cpus = item_of('c', frame, end),

@@ -142,7 +142,6 @@ void start_run(uint32_t id, char *frame, char *end) {
       .has_private_network = has_private_network,
       .network = spec.network,
       .directory = spec.is_removed == NULL ? NULL : strdup(spec.directory),
-      .spare = spec.spare == NULL ? NULL : strdup(spec.spare),
       .reports = {run, channel[0]},
       .output = {{run, pipes[0][0]}, {run, pipes[1][0]}},
       .left = {limit_bytes, limit_bytes},

@@ -16,7 +16,6 @@ import {
   notStarted,
   type ProcessEnd,
 } from './executor.ts';
-import type { SpareDirectories } from './spare-directories.ts';
 import { ProcessSupervisor, type SupervisorDependencies } from './supervisor.ts';
 
 /** A shell's exit statuses for a command that is missing and for one that is not executable (POSIX, 2.8.2). */
@@ -32,19 +31,17 @@ export interface NativeProcess extends LaunchedProcess {
 
 export function nativeDriver(
   launcher: LauncherClient,
-  spares: SpareDirectories,
   dependencies: Omit<SupervisorDependencies, 'kill'>,
 ): Driver {
   return {
     capabilities: new Set(['copy-file', 'counts-file', 'direct-exec', 'terminate', 'warm']),
-    start: (spec, kill) => startNatively(launcher, spares, spec, { ...dependencies, kill }),
+    start: (spec, kill) => startNatively(launcher, spec, { ...dependencies, kill }),
   };
 }
 
 /** Starts a program through the launcher. A failure leaves nothing running. Throws if the cgroup cannot be created. */
 async function startNatively(
   launcher: LauncherClient,
-  spares: SpareDirectories,
   prepared: ProcessSpec,
   dependencies: SupervisorDependencies,
 ): Promise<Outcome<NativeProcess, LaunchFailure>> {
@@ -56,12 +53,8 @@ async function startNatively(
     isResident: order.resident !== undefined,
   });
   const group = isolator.createGroup(basename(directory), order);
-  const mayReuse = isolator.sandboxed && prepared.mayRemove && !prepared.isWarm;
-  const layout = mayReuse ? isolated.entries?.map(([name]) => name).join() : undefined;
-  const spare = layout === undefined ? null : spares.lend(layout);
   const started = await launcher.start({
     ...isolated,
-    ...(spare !== null && { spare: spare.path }),
     environment,
     input: prepared.input,
     outputLimitBytes: order.outputLimitBytes,
@@ -75,7 +68,6 @@ async function startNatively(
   });
   const ready = started.ok ? await waitForStart(started.value, order, kill) : notStarted(started.error);
   if (!started.ok || !ready.ok) {
-    spare?.release();
     await group?.remove();
     return ready.ok ? notStarted('the launcher of the node is gone') : ready;
   }
@@ -94,7 +86,7 @@ async function startNatively(
   const standby = { isIdle: prepared.isWarm };
   const isIdle = (): boolean => standby.isIdle;
   const supervisor = new ProcessSupervisor({ ...prepared, pid, group, isIdle }, dependencies);
-  const ended = supervise(program, supervisor, directory, state).finally(spare?.release);
+  const ended = supervise(program, supervisor, directory, state);
   const output: LaunchedProcess['output'] = (stream, offset) => program[stream].from(offset);
   const { cpus } = isolated;
   return succeed({

@@ -42,7 +42,6 @@ import {
 import { type NativeProcess, nativeDriver } from './native-driver.ts';
 import { killAttempt } from './reaper.ts';
 import { launchResident } from './resident/launch-resident.ts';
-import { SpareDirectories } from './spare-directories.ts';
 import { PipePool } from './spawn/pipe-pool.ts';
 import { spawnDriver } from './spawn/spawn-driver.ts';
 import { findLatchShell } from './spawn/start-latch.ts';
@@ -90,7 +89,6 @@ const LOOKUP_TTL_MS = 1000;
 /** The services that exist once `start` has finished. */
 interface Ready extends WorkspaceServices {
   readonly driver: Driver;
-  readonly spares: SpareDirectories;
 }
 
 export class ProcessExecutor implements Executor {
@@ -200,13 +198,12 @@ export class ProcessExecutor implements Executor {
     await isolator.recoverUsers();
     const [shell] = await Promise.all([findLatchShell(searchPath), this.#pipes.start()]);
     const supervisorDeps = { isolator, disk: this.#deps.disk ?? null, clock, logger };
-    const spares = new SpareDirectories(isolator.root, clock);
     const driver =
       isolator.launcher === null
         ? spawnDriver({ ...supervisorDeps, pipes: this.#pipes, shell })
-        : nativeDriver(isolator.launcher, spares, supervisorDeps);
+        : nativeDriver(isolator.launcher, supervisorDeps);
     this.#ready = {
-      ...{ isolator, driver, spares, searchPath, clock, logger },
+      ...{ isolator, driver, searchPath, clock, logger },
       capabilities: driver.capabilities,
       lang: this.#options.lang ?? 'C.UTF-8',
       accounts: await readAccounts(),
@@ -244,7 +241,6 @@ export class ProcessExecutor implements Executor {
     this.#leftovers.stop();
     this.#loopDelay.stop();
     await this.#pipes.stop();
-    await this.#ready?.spares.clear();
     if (this.#ready !== null) await clearSecrets(this.#ready.isolator.root);
     await this.#ready?.isolator[Symbol.asyncDispose]();
     const { directory, openDirectory = directory } = this.#options;

@@ -7,7 +7,6 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LauncherClient } from '../../../node/launcher/launcher-client.ts';
-import type { Clock } from '../../../node/lib/ports.ts';
 import type { Partitions } from '../../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import { discoverTopology } from '../../../node/llc/topology.ts';
@@ -44,8 +43,6 @@ export interface LaunchBenchOptions {
   /** The instrument for profiling runs. @default none */
   readonly instrument?: Instrument;
   readonly functions?: () => FunctionServices;
-  /** @default the system's clock */
-  readonly executorClock?: Clock;
 }
 
 export class LaunchBench implements AsyncDisposable {
@@ -61,17 +58,8 @@ export class LaunchBench implements AsyncDisposable {
   private constructor(directory: string, domain: LlcDomain, options: LaunchBenchOptions) {
     this.directory = directory;
     this.domain = domain;
-    const {
-      searchPath,
-      isolation,
-      hidden,
-      partitions,
-      instrument,
-      disk,
-      functions,
-      executorClock,
-      ...workerOptions
-    } = options;
+    const { searchPath, isolation, hidden, partitions, instrument, disk, functions, ...workerOptions } =
+      options;
     const ports = { clock: systemClock, random: systemRandom, logger: silentLogger };
     const topology = { domains: [domain], source: 'sysfs', cpuModel: 'test' } as const;
     const launch = {
@@ -86,7 +74,6 @@ export class LaunchBench implements AsyncDisposable {
       ...ports,
       disk: disk ? watchOf(disk) : null,
       native: this.native,
-      ...(executorClock && { clock: executorClock }),
       ...(functions && { functions }),
     });
     this.worker = new Worker(workerOptions, {
