@@ -100,6 +100,30 @@ test('a Kafka topic', { skip: NO_MAVEN }, async (t) => {
     for (const name of [topic, dead]) await site.remove(name);
   });
 
+  await t.test('a dead letter that the broker refuses blocks only its partition', async () => {
+    const [topic, dead, done] = [await broker.topic('unfit', 2), 'small', [] as string[]];
+    const configs = [{ name: 'max.message.bytes', value: '1000' }];
+    await broker.admin((admin) =>
+      admin.createTopics({ topics: [dead], partitions: 1, replicas: 1, configs }),
+    );
+    await broker.send(topic, texts(0, 'a', 'z'.repeat(2000), 'b'));
+    site.handle = (event) => {
+      const values = recordsOf(event).map(textOf);
+      if (values.some(({ length }) => length > 1)) throw new Error('bad record');
+      done.push(...values);
+    };
+    await site.add(topic, fields(topic, { max_retries: 0, dead_letter_topic: dead }));
+    const { state, error } = await site.status(topic, ({ error }) => /MESSAGE_TOO_LARGE/.test(error));
+    assert.match(`${state}: ${error}`, /^stalled: partition 0 is blocked at offset 1: .*bad record/);
+    await broker.send(topic, texts(1, 'x'));
+    const { dead_lettered } = await site.status(
+      topic,
+      ({ succeeded, backlog }) => succeeded === 2 && backlog === 2,
+    );
+    assert.deepEqual([done.join(), dead_lettered], ['a,x', 0]);
+    await site.remove(topic);
+  });
+
   await t.test('an oversized record is named, and not skipped', async () => {
     const [topic, records] = [await broker.topic('large'), collect()];
     for (const size of [3e6, 3e6, 5e6, 1]) await broker.send(topic, [{ value: randomBytes(size) }]);

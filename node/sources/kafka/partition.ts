@@ -112,6 +112,12 @@ export class Partition {
     };
   }
 
+  /** Keeps the exhausted record, because its dead letter was refused. Its next failure sends the letter again. */
+  keepExhausted(reason: string): void {
+    if (this.#retry !== null)
+      this.#retry.cause = `its dead letter was not stored: ${reason}; ${this.#retry.cause}`;
+  }
+
   release(): void {
     this.#isTaken = false;
   }

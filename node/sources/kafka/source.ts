@@ -222,12 +222,17 @@ export class KafkaSource implements Source {
     const [before, nowMs] = [partition.position, this.#context.clock.monotonicMs()];
     partition.settle(count, failure, nowMs);
     const { exhausted } = partition;
-    if (exhausted !== undefined) {
-      await this.#deadLetter(exhausted, partition.index, failure?.cause ?? '');
-      partition.advance(1, nowMs);
-    }
+    let deadLetters = 0;
+    if (exhausted !== undefined && failure?.blame === 'message')
+      try {
+        await this.#deadLetter(exhausted, partition.index, failure.cause);
+        partition.advance(++deadLetters, nowMs);
+      } catch (error) {
+        // Rejecting would close the connection, and so stop the other partitions too.
+        partition.keepExhausted(explain(error).message);
+      }
     if (partition.position !== before) this.#commits.add(partition.index, partition.position);
-    return Number(exhausted !== undefined);
+    return deadLetters;
   }
 
   async #deadLetter(

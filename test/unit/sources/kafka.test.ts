@@ -145,6 +145,16 @@ test('with a limit, a failed batch is halved, and only a record that fails by it
   ]);
 });
 
+test('a record whose dead letter is refused stays, and the status has both causes', () => {
+  const partition = partitionOf(2, 0);
+  for (const attempts of [1, 2]) {
+    partition.fail(failure(1, 'message'), 0);
+    partition.keepExhausted('denied');
+    const error = 'its dead letter was not stored: denied; bad';
+    assert.deepEqual(partition.blocked, { partition: 3, offset: '0', attempts, error });
+  }
+});
+
 test('a partition starts at its committed offset if the topic still has it, and otherwise as the trigger says', async () => {
   const committed = [15n, 3n, 99n, -1n, -1n];
   const byTime = new Map([
