@@ -4,6 +4,7 @@ import { type IncomingMessage, request } from 'node:http';
 import { connect, isIP, type Socket } from 'node:net';
 import { unescape as decode } from 'node:querystring';
 import { connect as connectTls } from 'node:tls';
+import { matchesWildcard } from '../lib/wildcard.ts';
 import { formatHostPort, type HostPort, parseHostPort, unbracket } from './addresses.ts';
 import { networks } from './dial-rules.ts';
 import { endpointOf } from './registry-policy.ts';
@@ -29,10 +30,7 @@ function matches(entry: string, { host, port }: HostPort): boolean {
   const parsed = parseHostPort(entry.replace(/^\*?\./, ''));
   if (parsed.ok && parsed.value.port !== port) return false;
   const name = (parsed.ok ? parsed.value.host : unbracket(entry).replace(/^\*?\./, '')).toLowerCase();
-  if (name.includes('*')) {
-    const parts = name.split('*').map((part) => part.replace(/\W/g, '\\$&'));
-    return new RegExp(`^${parts.join('.*')}$`).test(host);
-  }
+  if (name.includes('*')) return matchesWildcard(name, host);
   if (isIP(host) !== 0) return networks([name]).check(host, isIP(host) === 4 ? 'ipv4' : 'ipv6');
   return host === name || host.endsWith(`.${name}`);
 }

@@ -24,10 +24,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
   authorizers: {
     sources: [
       'node/calls/authorizers/*.ts',
+      'node/lib/wildcard.ts',
       'protocols/schema/authorizer.ts',
       'cli/projects/**/authorizers.ts',
     ],
-    tests: ['rest/{authorizer-*,signing-keys}', 'projects/authorizers'],
+    tests: ['rest/{authorizer-*,signing-keys}', 'projects/authorizers', 'ports/wildcard'],
   },
   calls: {
     sources: ['node/calls/{*,invoke/*,urls/*}.ts', 'node/rest/{request-target,json-body,rate-limits}.ts'],

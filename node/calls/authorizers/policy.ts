@@ -1,6 +1,7 @@
 /** Evaluates the IAM policy that an authorizer function returns. Pure. */
 import Type from 'typebox';
 import { listOf, type Value } from '../../../protocols/schema/fields.ts';
+import { matchesWildcard } from '../../lib/wildcard.ts';
 
 const ACTION = 'execute-api:invoke';
 /** API Gateway's limit for a resource. */
@@ -70,30 +71,4 @@ const isEmpty = (value: unknown): boolean =>
 const widened = (pattern: string): string =>
   pattern.replace(/\$\{[^}]*\}/g, '*').replace(/^arn:[^:]*:execute-api:[^/]*/, 'arn:*');
 
-/** "*" matches any text, and "?" one character. No regular expression is used, because it could backtrack for long. */
-function matches(pattern: string, text: string): boolean {
-  const [first = '', ...pieces] = pattern.split('*');
-  const last = pieces.pop();
-  if (!fitsAt(first, text, 0)) return false;
-  if (last === undefined) return first.length === text.length;
-  let at = first.length;
-  for (const piece of pieces) {
-    const found = indexOf(piece, text, at);
-    if (found < 0) return false;
-    at = found + piece.length;
-  }
-  return text.length - last.length >= at && fitsAt(last, text, text.length - last.length);
-}
-
-function indexOf(piece: string, text: string, from: number): number {
-  if (!piece.includes('?')) return text.indexOf(piece, from);
-  for (let at = from; at + piece.length <= text.length; at++) if (fitsAt(piece, text, at)) return at;
-  return -1;
-}
-
-function fitsAt(piece: string, text: string, at: number): boolean {
-  if (at + piece.length > text.length) return false;
-  for (let index = 0; index < piece.length; index++)
-    if (piece[index] !== '?' && piece[index] !== text[at + index]) return false;
-  return true;
-}
+const matches = (pattern: string, text: string): boolean => matchesWildcard(pattern, text, '?');

@@ -2,6 +2,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Header } from '../../../protocols/schema/call-stream.ts';
 import type { Cors } from '../../../protocols/schema/cors.ts';
+import { matchesWildcard } from '../../lib/wildcard.ts';
 
 /** The method that a preflight request asks for. Null for any other request. */
 export const preflightMethodOf = (method: string, headers: IncomingHttpHeaders): string | null =>
@@ -31,7 +32,8 @@ function grants(
   { origin, 'access-control-request-headers': askedHeaders }: IncomingHttpHeaders,
 ): Record<string, string | undefined> {
   const { allowOrigins = [], allowHeaders, allowCredentials } = cors;
-  if (origin === undefined || !allowOrigins.some((allowed) => matchesWildcard(allowed, origin))) return {};
+  if (origin === undefined || !allowOrigins.some((allowed) => matchesIgnoringCase(allowed, origin)))
+    return {};
   const common = {
     // In a request with credentials, browsers do not treat "*" as a wildcard.
     'allow-origin': allowOrigins.includes('*') && !allowCredentials ? '*' : origin,
@@ -49,21 +51,5 @@ function grants(
   };
 }
 
-/**
- * Whether `value` matches the pattern, ignoring case. "*" matches any text. A regular expression is avoided, because a
- * tenant's pattern could make it backtrack for a long time.
- */
-export function matchesWildcard(pattern: string, value: string): boolean {
-  const text = value.toLowerCase();
-  const [first = '', ...pieces] = pattern.toLowerCase().split('*');
-  const last = pieces.pop();
-  if (last === undefined) return text === first;
-  if (!text.startsWith(first)) return false;
-  let at = first.length;
-  for (const piece of pieces) {
-    const found = text.indexOf(piece, at);
-    if (found < 0) return false;
-    at = found + piece.length;
-  }
-  return text.slice(at).endsWith(last);
-}
+export const matchesIgnoringCase = (pattern: string, value: string): boolean =>
+  matchesWildcard(pattern.toLowerCase(), value.toLowerCase());

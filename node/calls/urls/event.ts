@@ -7,7 +7,7 @@ import type { PayloadFormat } from '../../../protocols/schema/function-url.ts';
 import { DEFAULT_ROUTE, routeKeyOf } from '../../../protocols/schema/route-set.ts';
 import type { Principal } from '../../rest/principal.ts';
 import { authorizerContextOf, type Grant } from '../authorizers/grant.ts';
-import { matchesWildcard } from './cors.ts';
+import { matchesIgnoringCase } from './cors.ts';
 import type { RouteEndpoint } from './destination.ts';
 import type { HttpRequest } from './request.ts';
 
@@ -89,7 +89,7 @@ function eventV1(
   const query = queryOf(request.rawQuery);
   const [mediaType = ''] = (lastOf('content-type') ?? '').split(/[\s;]/, 1);
   const isBinary = match?.set.binaryMediaTypes?.some(
-    (type) => type === '*/*' || matchesWildcard(type, mediaType),
+    (type) => type === '*/*' || matchesIgnoringCase(type, mediaType),
   );
   const isBase64Encoded = body.length > 0 && (isBinary === true || !isUtf8(body));
   const { resource, pathParameters } = resourceOf(path, match);

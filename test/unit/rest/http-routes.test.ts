@@ -1,7 +1,7 @@
 /** Routes, payload formats and CORS on the function URL listener, over a scripted invoker. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { matchesWildcard } from '../../../node/calls/urls/cors.ts';
+import { matchesIgnoringCase } from '../../../node/calls/urls/cors.ts';
 import { matchRoute } from '../../../node/calls/urls/router.ts';
 import type { Invoker } from '../../../node/invoke/types.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -305,7 +305,7 @@ test("a route's CORS preflight settings apply only to preflight requests, and an
 
 test('a CORS wildcard pattern must match the whole value', () => {
   const matches = ['*', 'a*c', 'A*b*C', 'abc', 'ab*bc', 'ab', '*b', 'a*x*c'].map((each) =>
-    matchesWildcard(each, 'abc'),
+    matchesIgnoringCase(each, 'abc'),
   );
   assert.deepEqual(matches, [true, true, true, true, false, false, false, false]);
 });
