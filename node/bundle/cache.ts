@@ -68,7 +68,7 @@ export class BundleCache implements Bundles, EntryCache {
   readonly #queues = SIZE_CLASSES.map((maxBytes) => ({ maxBytes, queue: new Mutex() }));
   readonly #largestQueue = new Mutex();
   readonly #stopping = new AbortController();
-  #removals: Promise<void> = Promise.resolve();
+  readonly #removals = new Mutex();
   #root: string | null = null;
   #bytes = 0;
 
@@ -101,7 +101,7 @@ export class BundleCache implements Bundles, EntryCache {
     if (this.#stopping.signal.aborted) return;
     this.#stopping.abort();
     await Promise.all([...this.#slots.values()].map((slot) => slot.loading));
-    await this.#removals;
+    await this.#removals.done();
     // Rewrite the records to persist the LRU order. If a write fails, that bundle only has to be unpacked again.
     for (const slot of this.#slots.values()) await writeRecord(slot).catch(() => undefined);
   }
@@ -244,7 +244,7 @@ export class BundleCache implements Bundles, EntryCache {
     this.#evict(0);
     // Wait for evicted entries to be deleted only if unpacking has not begun (`bytes` is 0). A thread that is already
     // writing must be stopped at once if the disk is short of space.
-    if (bytes === 0) await this.#removals;
+    if (bytes === 0) await this.#removals.done();
     const shortage = this.#deps.shortage();
     if (shortage !== null) throw new Error(shortage);
   }
@@ -270,8 +270,8 @@ export class BundleCache implements Bundles, EntryCache {
   }
 
   #remove(directory: string): void {
-    this.#removals = this.#removals
-      .then(() => removeBundle(directory))
+    this.#removals
+      .take(() => removeBundle(directory))
       .catch((err) => this.#deps.logger.warn({ err, directory }, 'cannot remove a cached bundle'));
   }
 }

@@ -14,3 +14,18 @@ export class Mutex {
     await this.#last;
   }
 }
+
+/** One mutex per key. A key takes no memory while it has no tasks. */
+export class KeyedMutex<Key> {
+  readonly #locks = new Map<Key, { readonly mutex: Mutex; tasks: number }>();
+
+  /** Runs `work` after all earlier tasks with the same key. */
+  take<T>(key: Key, work: () => Promise<T>): Promise<T> {
+    const lock = this.#locks.get(key) ?? { mutex: new Mutex(), tasks: 0 };
+    this.#locks.set(key, lock);
+    lock.tasks += 1;
+    return lock.mutex.take(work).finally(() => {
+      if (--lock.tasks === 0) this.#locks.delete(key);
+    });
+  }
+}

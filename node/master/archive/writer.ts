@@ -9,6 +9,7 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Run, type RunSpec, runsBefore } from '../../../protocols/schema/run.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { Mutex } from '../../lib/mutex.ts';
 import { revisionsOf, withoutFiles } from '../../state/archive.ts';
 import { hasHash, hashOf } from '../../state/hash-list.ts';
 import type { StateStore } from '../../state/state-store.ts';
@@ -50,7 +51,7 @@ export class ArchiveWriter {
   readonly #deps: ArchiveWriterDependencies;
   /** The ids of the parent runs of each submission in progress. */
   readonly #held = new Set<readonly string[]>();
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #queue = new Mutex();
   #lastProposal: Promise<unknown> = Promise.resolve();
   #isStopped = false;
 
@@ -194,8 +195,6 @@ export class ArchiveWriter {
   }
 
   #enqueue<T>(operation: () => Promise<Answer<T>>): Promise<Answer<T>> {
-    const result = this.#queue.then(operation).catch(asUnavailable);
-    this.#queue = result.catch(() => undefined);
-    return result;
+    return this.#queue.take(operation).catch(asUnavailable);
   }
 }

@@ -9,7 +9,7 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import { Mutex } from '../../lib/mutex.ts';
+import { KeyedMutex } from '../../lib/mutex.ts';
 import { type FunctionKey, keyOfFunction } from '../../state/task-versions.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
@@ -48,7 +48,7 @@ export class DeployService {
   readonly #deps: Dependencies;
   readonly #stopped = new AbortController();
   readonly #committer: VersionCommitter;
-  readonly #updates = new Map<FunctionKey, { readonly lock: Mutex; count: number }>();
+  readonly #updates = new KeyedMutex<FunctionKey>();
   readonly #secretKey = randomUUID();
   #sequence = 0;
 
@@ -101,15 +101,7 @@ export class DeployService {
     write?: WriteVersions,
   ): Promise<Answer<Deployed>> {
     if (!('changes' in request)) return this.#deploy(request, onProgress, write);
-    const key = keyOfFunction(request);
-    const queue = this.#updates.get(key) ?? { lock: new Mutex(), count: 0 };
-    this.#updates.set(key, queue);
-    queue.count += 1;
-    try {
-      return await queue.lock.take(() => this.#deploy(request, onProgress, write));
-    } finally {
-      if (--queue.count === 0) this.#updates.delete(key);
-    }
+    return this.#updates.take(keyOfFunction(request), () => this.#deploy(request, onProgress, write));
   }
 
   async prepare(request: VersionRequest, onProgress?: OnProgress): Promise<Answer<Prepared>> {

@@ -6,7 +6,7 @@
 import type { ResourceKey } from '../../../protocols/schema/lambda.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import { Mutex } from '../../lib/mutex.ts';
+import { KeyedMutex } from '../../lib/mutex.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import {
@@ -37,7 +37,7 @@ export interface LambdaServiceDependencies
 export class LambdaService {
   readonly #deps: LambdaServiceDependencies;
   readonly #versions: VersionWriter;
-  readonly #locks = new Map<string, { readonly mutex: Mutex; users: number }>();
+  readonly #locks = new KeyedMutex<string>();
 
   constructor(dependencies: LambdaServiceDependencies) {
     this.#deps = dependencies;
@@ -188,15 +188,6 @@ export class LambdaService {
   async #locked<T>({ tenant, name }: Target, work: () => Promise<Answer<T>>): Promise<Answer<T>> {
     const supported = requireFeature('lambdaManagement', this.#deps);
     if (!supported.ok) return supported;
-    const key = `${tenant} ${name}`;
-    const lock = this.#locks.get(key) ?? { mutex: new Mutex(), users: 0 };
-    this.#locks.set(key, lock);
-    lock.users += 1;
-    try {
-      return await lock.mutex.take(work);
-    } finally {
-      lock.users -= 1;
-      if (lock.users === 0) this.#locks.delete(key);
-    }
+    return this.#locks.take(`${tenant} ${name}`, work);
   }
 }

@@ -1,0 +1,27 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { KeyedMutex } from '../../../node/lib/mutex.ts';
+
+test('a task waits for all earlier tasks of its key, failed or not, and for no other key', async () => {
+  const mutex = new KeyedMutex<string>();
+  const started: string[] = [];
+  const take = (key: string, name: string, until?: Promise<void>): Promise<string> =>
+    mutex.take(key, async () => {
+      started.push(name);
+      await until;
+      return name;
+    });
+  const [first, second] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const failing = take('a', 'first', first.promise);
+  const others = [take('a', 'second', second.promise), take('b', 'other')];
+  await nextTurn();
+  assert.deepEqual(started, ['first', 'other']);
+  first.reject(new RangeError());
+  await assert.rejects(failing, RangeError);
+  others.push(take('a', 'third'));
+  await nextTurn();
+  assert.deepEqual(started, ['first', 'other', 'second']);
+  second.resolve();
+  assert.deepEqual(await Promise.all(others), ['second', 'other', 'third']);
+});
