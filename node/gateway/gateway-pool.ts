@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import type { LinkKind, LinkPass } from '../../protocols/schema/call-link.ts';
 import { supports } from '../../protocols/schema/features.ts';
 import type { NodeId } from '../../protocols/schema/fields.ts';
+import { type BackOffRange, backOff } from '../lib/back-off.ts';
 import type { Cancel, Clock, Random } from '../lib/ports.ts';
 import type { CallGateways, CallListeners, HandedConnection, ListenerName } from '../rest/handoff.ts';
 import { GatewayDemand, START_CALLS_PER_SECOND } from './demand.ts';
@@ -20,7 +21,7 @@ const TICK_MS = 1000;
  * gateway then returns to the daemon.
  */
 export const CALLS_BEFORE_MOVING = 32;
-const MAX_RESTART_TICKS = 32;
+const RESTART: BackOffRange = { firstMs: TICK_MS, longestMs: 32 * TICK_MS };
 /** After this many ticks without a gateway failure, the restart delay is reset. */
 const STABLE_TICKS = 60;
 
@@ -54,7 +55,7 @@ export class GatewayPool implements CallGateways {
   #directCalls = 0;
   #tunnels: Tunnels | null = null;
   #stops: readonly Cancel[] = [];
-  #failures = { total: 0, delayTicks: 0, ticksAgo: STABLE_TICKS };
+  #failures = { total: 0, repeats: 0, ticksAgo: STABLE_TICKS };
 
   constructor(options: GatewayPoolOptions, listeners: CallListeners, dependencies: GatewayPoolDependencies) {
     this.#options = options;
@@ -167,7 +168,7 @@ export class GatewayPool implements CallGateways {
     const { wanted } = this.#demand;
     const active = [...this.#links].filter(({ isDraining }) => !isDraining);
     for (const link of active.slice(wanted)) link.drain(false);
-    if (this.#failures.ticksAgo < this.#failures.delayTicks) return;
+    if (this.#failures.ticksAgo * TICK_MS < backOff(RESTART, this.#failures.repeats)) return;
     for (let count = active.length; count < wanted; count++) this.#startOne();
   }
 
@@ -190,9 +191,8 @@ export class GatewayPool implements CallGateways {
     void link.exited.then((failure) => {
       this.#links.delete(link);
       if (failure === null) return;
-      const { total, delayTicks, ticksAgo } = this.#failures;
-      const next = ticksAgo < STABLE_TICKS ? Math.min(MAX_RESTART_TICKS, 2 * delayTicks) : 1;
-      this.#failures = { total: total + 1, delayTicks: next, ticksAgo: 0 };
+      const { total, repeats, ticksAgo } = this.#failures;
+      this.#failures = { total: total + 1, repeats: ticksAgo < STABLE_TICKS ? repeats + 1 : 0, ticksAgo: 0 };
       logger.warn({ failure }, 'a gateway process failed: its connections were closed, and it is replaced');
     });
   }

@@ -2,6 +2,7 @@
 import type { NodeId } from '../../protocols/schema/fields.ts';
 import { type Instance, isGuarantee, processesOf } from '../../protocols/schema/instance.ts';
 import type { CallResult, ExecutedCall } from '../../protocols/schema/invocation.ts';
+import { type BackOffRange, backOff } from '../lib/back-off.ts';
 import { takesCalls } from '../worker/functions/budget.ts';
 import { cpuMsOf, delayMs } from './call-delay.ts';
 import { workOf } from './hosted-work.ts';
@@ -15,7 +16,7 @@ import type { RecentCalls } from './recent-calls.ts';
  */
 const PIPELINE_MS = 1;
 const MAX_PIPELINE = 8;
-const MAX_BACKOFF_MS = 250;
+const RETRY: BackOffRange = { firstMs: 1, longestMs: 250 };
 /** After this many refusals in a row (about 130 ms), a node's call slots no longer count as capacity. */
 const UNUSABLE_AFTER = 7;
 /** A gateway gives up its processes only if another node saves more than the relay through the daemon costs. */
@@ -171,7 +172,7 @@ export class Balancer {
       this.#learn(target, result, nowMs);
     } else if (target.retryAtMs <= nowMs) {
       // After a refusal, even a healthy node is skipped for a moment, so that the call tries another node.
-      target.retryAtMs = nowMs + Math.min(MAX_BACKOFF_MS, 2 ** target.refusals);
+      target.retryAtMs = nowMs + backOff(RETRY, target.refusals);
       if (result.waitedFor === undefined) target.refusals += 1;
     }
   }

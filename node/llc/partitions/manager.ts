@@ -6,6 +6,7 @@
 
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { CacheUse } from '../../../protocols/schema/run.ts';
+import { backOff } from '../../lib/back-off.ts';
 import { pause } from '../../lib/pause.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import { DEFAULT_POOL_LIMITS, type PoolLimits } from '../allocation/types.ts';
@@ -247,7 +248,7 @@ export class PartitionManager implements Partitions {
       if (answer !== 'limbo') return answer;
       // The backoff happens outside the lock, so it blocks no other operation.
       if (tries === limboTries) continue;
-      await pause(clock, limboBackoffMs * 2 ** (tries - 1));
+      await pause(clock, backOff({ firstMs: limboBackoffMs, longestMs: Infinity }, tries - 1));
     }
   }
 

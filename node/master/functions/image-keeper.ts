@@ -24,6 +24,7 @@ import type { BundleFailure } from '../../bundle/types.ts';
 import type { Images } from '../../images/image-store.ts';
 import type { Pull } from '../../images/layer-sources.ts';
 import { OWN_ARCHITECTURE } from '../../images/start.ts';
+import { backOff } from '../../lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { StateStore } from '../../state/state-store.ts';
@@ -64,7 +65,7 @@ export class ImageKeeper {
   readonly #deps: ImageKeeperDependencies;
   readonly #stopped = new AbortController();
   /** By `keyOf`. */
-  readonly #retries = new Map<string, { readonly atMs: number; readonly delayMs: number }>();
+  readonly #retries = new Map<string, { readonly atMs: number; readonly failures: number }>();
   /** Each tenant stores one image at a time, so that a slow registry delays only its own tenant. */
   readonly #busyTenants = new Set<string>();
   #stop: Cancel | null = null;
@@ -169,13 +170,12 @@ export class ImageKeeper {
   async #storeVersion(task: Task, image: Image): Promise<void> {
     const { clock, logger } = this.#deps;
     const key = keyOf(task, image);
-    const before = this.#retries.get(key)?.delayMs;
+    const failures = this.#retries.get(key)?.failures ?? 0;
     const stored = await this.store(task, image);
     const recorded = stored.ok ? await this.#record(task, stored.value) : stored;
     const fields = { function: task.name, tenant: tenantOf(task), taskId: task.id };
     if (recorded.ok) return logger.info(fields, 'image stored');
-    const delayMs = before === undefined ? RETRY.firstMs : Math.min(2 * before, RETRY.longestMs);
-    this.#retries.set(key, { atMs: clock.monotonicMs() + delayMs, delayMs });
+    this.#retries.set(key, { atMs: clock.monotonicMs() + backOff(RETRY, failures), failures: failures + 1 });
     logger.warn(
       { ...fields, reason: recorded.error.message },
       'image not stored, so it still needs its registry',

@@ -14,6 +14,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
 import type { NodeId } from '../../consensus/types.ts';
+import { backOff } from '../../lib/back-off.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { Mesh } from '../../mesh/types.ts';
@@ -337,7 +338,7 @@ export class Dispatcher {
     const known = this.#nodeBackoff.get(node);
     if (known !== undefined && known.untilMs > now) return;
     const failures = known?.failures ?? 0;
-    const untilMs = now + Math.min(MAX_BACKOFF_MS, forMs * 2 ** failures);
+    const untilMs = now + backOff({ firstMs: forMs, longestMs: MAX_BACKOFF_MS }, failures);
     this.#nodeBackoff.set(node, { untilMs, failures: failures + 1 });
   }
 }
