@@ -4,12 +4,13 @@
  * are not counted per peer id, because peer ids cost nothing to create.
  */
 
+import { LRUCache } from 'lru-cache';
+import { type BackOffRange, backOff } from '../lib/back-off.ts';
 import { pause } from '../lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 
-const FIRST_DELAY_MS = 250;
-/** The longest delay of a rejection. It is shorter than the timeout of the token proof exchange. */
-const LONGEST_DELAY_MS = 8_000;
+/** The delay of a rejection. The longest is shorter than the timeout of the token proof exchange. */
+const DELAY: BackOffRange = { firstMs: 250, longestMs: 8_000 };
 /** How long a wrong token proof counts against its source address. */
 const REMEMBERED_MS = 300_000;
 /** Maximum number of tracked sources, to bound memory. The oldest is evicted first. */
@@ -24,7 +25,9 @@ export interface AuthFailureThrottleDependencies {
 
 export class AuthFailureThrottle {
   readonly #deps: AuthFailureThrottleDependencies;
-  readonly #bySource = new Map<string, { readonly count: number; readonly untilMs: number }>();
+  readonly #bySource = new LRUCache<string, { readonly count: number; readonly untilMs: number }>({
+    max: MAX_SOURCES,
+  });
   #unlogged = { proofs: 0, peers: new Set<string>(), address: '' };
   #period: Cancel | null = null;
 
@@ -38,11 +41,8 @@ export class AuthFailureThrottle {
     this.#log(peer, source);
     const known = this.#bySource.get(source);
     const count = known !== undefined && clock.monotonicMs() < known.untilMs ? known.count : 0;
-    this.#bySource.delete(source);
     this.#bySource.set(source, { count: count + 1, untilMs: clock.monotonicMs() + REMEMBERED_MS });
-    const [oldest] = this.#bySource.keys();
-    if (this.#bySource.size > MAX_SOURCES && oldest !== undefined) this.#bySource.delete(oldest);
-    await pause(clock, Math.min(LONGEST_DELAY_MS, FIRST_DELAY_MS * 2 ** count));
+    await pause(clock, backOff(DELAY, count));
   }
 
   #log(peer: string, address: string): void {

@@ -4,6 +4,7 @@
  * traffic on a new connection waits for the verdict, so that votes are never accepted from both processes.
  */
 import type { Connection } from '@libp2p/interface';
+import { LRUCache } from 'lru-cache';
 import type { NodeId } from '../consensus/types.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
 import { type PeerTable, remoteAddress } from './peer-table.ts';
@@ -59,7 +60,7 @@ export class DuplicatePeerDetector {
    * Maps a member and the nonce of a rejected process to the process that was accepted instead. A rejected process
    * stays rejected, because it has missed Raft entries that the member's log should contain.
    */
-  readonly #refused = new Map<NodeId, Map<string, ProcessReport>>();
+  readonly #refused = new Map<NodeId, LRUCache<string, ProcessReport>>();
   readonly #seen = new Map<NodeId, DuplicatePeer>();
 
   constructor(dependencies: DuplicatePeerDetectorDependencies) {
@@ -129,10 +130,8 @@ export class DuplicatePeerDetector {
 
   #refuse(id: NodeId, refused: ProcessReport, kept: ProcessReport): void {
     const { clock, logger, onDuplicate, table, notify } = this.#deps;
-    const starts = this.#refused.get(id) ?? new Map<string, ProcessReport>();
+    const starts = this.#refused.get(id) ?? new LRUCache<string, ProcessReport>({ max: MAX_REFUSED });
     this.#refused.set(id, starts.set(refused.start.nonce, kept));
-    const [oldest] = starts.keys();
-    if (starts.size > MAX_REFUSED && oldest !== undefined) starts.delete(oldest);
     const open = (table.get(id)?.connections ?? []).map(({ connection }) => connection);
     const addressOf = (report: ProcessReport): string => addressOfProcess(report, open, this.#reports);
     const duplicate = {

@@ -1,4 +1,6 @@
 /** A rate limiter with one token bucket per key. A bucket holds `burst` tokens and refills at `perSecond`. */
+
+import { LRUCache } from 'lru-cache';
 import type { Clock } from '../lib/ports.ts';
 
 /** Maximum number of buckets. The least recently used one is evicted first. */
@@ -12,7 +14,9 @@ export interface TokenBucketOptions {
 export class TokenBucket {
   readonly #options: TokenBucketOptions;
   readonly #clock: Clock;
-  readonly #buckets = new Map<string, { readonly count: number; readonly atMs: number }>();
+  readonly #buckets = new LRUCache<string, { readonly count: number; readonly atMs: number }>({
+    max: MAX_KEYS,
+  });
 
   constructor(options: TokenBucketOptions, dependencies: { readonly clock: Clock }) {
     this.#options = options;
@@ -27,10 +31,7 @@ export class TokenBucket {
     const refilled = known ? known.count + ((now - known.atMs) / 1000) * perSecond : burst;
     const count = Math.min(burst, refilled);
     const isAllowed = count >= amount;
-    this.#buckets.delete(key);
     this.#buckets.set(key, { count: isAllowed ? count - amount : count, atMs: now });
-    const [oldest] = this.#buckets.keys();
-    if (this.#buckets.size > MAX_KEYS && oldest !== undefined) this.#buckets.delete(oldest);
     return isAllowed;
   }
 }

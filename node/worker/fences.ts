@@ -1,4 +1,5 @@
 /** Remembers the newest dispatch of each run, in order to reject late dispatches and those of deposed masters. */
+import { LRUCache } from 'lru-cache';
 
 /**
  * Identifies a dispatch. Dispatches are ordered by Raft term and then by attempt, because two masters may use one
@@ -16,17 +17,12 @@ export interface Fence {
 export type FenceVerdict = 'newer' | 'same' | 'stale';
 
 export class Fences {
-  readonly #limit: number;
-  readonly #seen = new Map<string, Fence & { readonly accepted: boolean }>();
-  /**
-   * An iterator at the oldest entry. It is reused between evictions, because a new iterator would first skip every
-   * deleted entry.
-   */
-  #oldest: Iterator<string, undefined> | null = null;
+  readonly #seen: LRUCache<string, Fence & { readonly accepted: boolean }>;
 
   /** Beyond `limit` runs, the least recently seen are forgotten. */
   constructor(limit: number) {
-    this.#limit = limit;
+    // `max` would allocate all entries in advance.
+    this.#seen = new LRUCache({ maxSize: limit, sizeCalculation: () => 1 });
   }
 
   /**
@@ -34,7 +30,7 @@ export class Fences {
    * is `newer`.
    */
   judge(runId: string, fence: Fence): FenceVerdict {
-    const seen = this.#seen.get(runId);
+    const seen = this.#seen.peek(runId);
     const order = seen === undefined ? 1 : compare(fence, seen);
     if (order < 0) return 'stale';
     if (order === 0 && seen?.accepted === true) return 'same';
@@ -46,17 +42,12 @@ export class Fences {
    * Records a dispatch as accepted, so that a repeat is `same`. Does nothing if a newer dispatch has been seen since.
    */
   accept(runId: string, fence: Fence): void {
-    const seen = this.#seen.get(runId);
+    const seen = this.#seen.peek(runId);
     if (seen === undefined || compare(fence, seen) >= 0) this.#put(runId, fence, true);
   }
 
   #put(runId: string, { term, attempt }: Fence, accepted: boolean): void {
-    this.#seen.delete(runId);
     this.#seen.set(runId, { term, attempt, accepted });
-    if (this.#seen.size <= this.#limit) return;
-    this.#oldest ??= this.#seen.keys();
-    const oldest = this.#oldest.next().value;
-    if (oldest !== undefined) this.#seen.delete(oldest);
   }
 }
 

@@ -1,6 +1,7 @@
 /** The emulator's view of the machine's processes: threads, their ancestry and their cache counters. */
 import { readdirSync, statfsSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { LRUCache } from 'lru-cache';
 import { orNull } from '../../lib/or-null.ts';
 import { listProcesses, readMemoryBytes, readProcess, readSmallFile } from '../../os/procfs.ts';
 
@@ -130,7 +131,7 @@ export async function listFamilies(): Promise<(pid: number) => readonly number[]
  */
 export function residentMemory(): CounterSource {
   /** The last occupancy of each group, because cache lines remain after their process exits. */
-  const kept = new Map<string, number>();
+  const kept = new LRUCache<string, number>({ max: MAX_CACHED });
   return ({ counter, group, rmid, domain, bytes, pids }) => {
     // The root group contains the whole machine, and bandwidth cannot be derived from memory size.
     if (counter !== 'llc_occupancy' || group === '') return null;
@@ -141,7 +142,6 @@ export function residentMemory(): CounterSource {
       sizes.reduce((sum, size) => sum + size, 0),
     );
     if (filled > 0 || !kept.has(key)) kept.set(key, filled);
-    if (kept.size > MAX_CACHED) kept.delete(kept.keys().next().value ?? '');
     return kept.get(key) ?? 0;
   };
 }

@@ -3,6 +3,8 @@
  * simulation at a time, which takes one cache way and one CPU. The simulation is cancelled as soon as a run is queued
  * or its node stops taking runs. A new master cancels any simulation that its predecessor left.
  */
+
+import { LRUCache } from 'lru-cache';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Cancel, Logger, Random } from '../../lib/ports.ts';
 import { type DomainOffer, fitsNow } from '../../scheduler/capacity/offers.ts';
@@ -35,8 +37,8 @@ export class BackgroundProfiler {
   readonly #options: BackgroundProfilerOptions;
   readonly #deps: BackgroundProfilerDependencies;
   readonly #benchmarks: BenchmarkService;
-  /** The input sizes whose profiling failed, oldest first. */
-  readonly #failures = new Set<string>();
+  /** The input sizes whose profiling failed. */
+  readonly #failures = new LRUCache<string, true>({ max: MAX_FAILURES });
   #current: AbortController | null = null;
   #stops: Cancel[] = [];
 
@@ -127,9 +129,7 @@ export class BackgroundProfiler {
   #fail(failed: Unprofiled, reason: string): void {
     const { taskId, inputSize } = failed;
     this.#deps.logger.info({ taskId, inputSize, reason }, 'background profiling failed');
-    this.#failures.add(nameOf(failed));
-    const [oldest] = this.#failures;
-    if (oldest !== undefined && this.#failures.size > MAX_FAILURES) this.#failures.delete(oldest);
+    this.#failures.set(nameOf(failed), true);
   }
 }
 

@@ -3,6 +3,7 @@
  * only the id of its last event, and can resume from it on any node.
  */
 
+import { LRUCache } from 'lru-cache';
 import {
   type ClusterEvent,
   type EventFilter,
@@ -42,7 +43,7 @@ export class EventLog implements EventFeed {
   /** Events with ids up to this value may have occurred, but are not in the buffer. */
   #missingUpTo = 0;
   /** Names of removed members, for the events that requeue their runs shortly afterwards. */
-  readonly #formerNames = new Map<NodeId, string>();
+  readonly #formerNames = new LRUCache<NodeId, string>({ max: FORMER_MEMBERS });
   #last = 0;
 
   constructor(
@@ -111,7 +112,5 @@ export class EventLog implements EventFeed {
   #rememberName(event: ClusterEvent): void {
     if (event.type !== 'member-left' || event.nodeName === null) return;
     this.#formerNames.set(event.node, event.nodeName);
-    const [oldest] = this.#formerNames.keys();
-    if (this.#formerNames.size > FORMER_MEMBERS && oldest !== undefined) this.#formerNames.delete(oldest);
   }
 }

@@ -1,5 +1,6 @@
 /** Loads segments from the local blob store or from other nodes, and caches the most recently used ones. */
 import { buffer } from 'node:stream/consumers';
+import { LRUCache } from 'lru-cache';
 import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import type { Segment } from '../../../protocols/schema/archive.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
@@ -25,8 +26,8 @@ export async function loadSegment(
 
 export class SegmentReader {
   readonly #source: SegmentSource;
-  /** Least recently used first. Concurrent readers share one load. */
-  readonly #cache = new Map<string, Promise<readonly Run[] | null>>();
+  /** Concurrent readers share one load. */
+  readonly #cache = new LRUCache<string, Promise<readonly Run[] | null>>({ max: CACHED_SEGMENTS });
 
   constructor(source: SegmentSource) {
     this.#source = source;
@@ -36,10 +37,7 @@ export class SegmentReader {
   async read(segment: Segment): Promise<readonly Run[]> {
     const { sha256 } = segment;
     const loading = this.#cache.get(sha256) ?? loadSegment(segment, this.#source);
-    this.#cache.delete(sha256);
     this.#cache.set(sha256, loading);
-    const [oldest] = this.#cache.keys();
-    if (oldest !== undefined && this.#cache.size > CACHED_SEGMENTS) this.#cache.delete(oldest);
     try {
       const runs = await loading;
       if (runs === null) throw new ArchiveUnavailableError(sha256);

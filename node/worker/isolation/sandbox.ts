@@ -12,6 +12,7 @@
 import { accessSync, globSync, lstatSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, dirname, isAbsolute, join, relative, resolve } from 'node:path';
+import { LRUCache } from 'lru-cache';
 import type { View } from '../../launcher/frames.ts';
 import { orNull } from '../../lib/or-null.ts';
 import { SHOWN_SECRETS, showImage } from './image-view.ts';
@@ -88,7 +89,7 @@ export class Sandbox {
   readonly program: string | null;
   readonly #root: string;
   readonly #options: SandboxOptions;
-  readonly #sharedViews = new Map<string, readonly string[]>();
+  readonly #sharedViews = new LRUCache<string, readonly string[]>({ max: MAX_SHARED_VIEWS });
   #settingsVersion = '';
   readonly #filter: FilterFile | null;
   readonly #shown: readonly string[];
@@ -264,7 +265,6 @@ export class Sandbox {
       ...[SHOWN_SECRETS, this.#root].flatMap((place) => [...makeParents(place), '--dir', place]),
       ...['--remount-ro', '/dev', '--remount-ro', '/'],
     ];
-    if (this.#sharedViews.size >= MAX_SHARED_VIEWS) this.#sharedViews.clear();
     this.#sharedViews.set(key, shared);
     return shared;
   }
