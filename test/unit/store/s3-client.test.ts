@@ -1,7 +1,7 @@
 /** The object store on the real AWS SDK, against a mock store. */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
-import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposableSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -81,6 +81,36 @@ test('an upload whose part is refused is aborted', async (t) => {
     method === 'PUT' && Boolean(response.writeHead(403).end(DENIED));
   await assert.rejects(store.put('large', fileOf(Buffer.alloc(PART_BYTES + 1))), { name: 'AccessDenied' });
   await eventually('the upload to be aborted', () => remote.uploads.size === 0);
+  assert.equal(remote.objects.size, 0);
+});
+
+test('a failed upload reports the error of its part, without waiting for the abort', async (t) => {
+  const { remote, store, fileOf } = await setUp(t);
+  remote.intercept = ({ method }, response) =>
+    method === 'DELETE' || (method === 'PUT' && Boolean(response.writeHead(403).end(DENIED)));
+  await assert.rejects(store.put('large', fileOf(Buffer.alloc(PART_BYTES + 1))), { name: 'AccessDenied' });
+});
+
+test('closing the store ends an upload of parts', async (t) => {
+  const { remote, store, fileOf } = await setUp(t);
+  remote.intercept = ({ method }) => {
+    if (method !== 'PUT') return false;
+    remote.intercept = () => false;
+    store.close();
+    return true;
+  };
+  await assert.rejects(store.put('large', fileOf(Buffer.alloc(PART_BYTES + 1))), { name: 'AbortError' });
+});
+
+test('a file that shrinks during its upload is not stored', async (t) => {
+  const { remote, store, fileOf } = await setUp(t);
+  const file = fileOf('');
+  truncateSync(file.path, 5 * PART_BYTES);
+  remote.intercept = () => {
+    truncateSync(file.path, 5 * PART_BYTES - 1);
+    return false;
+  };
+  await assert.rejects(store.put('large', file), /truncated/);
   assert.equal(remote.objects.size, 0);
 });
 
