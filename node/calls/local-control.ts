@@ -3,7 +3,7 @@ import type { Task } from '../../protocols/schema/task.ts';
 import { traceIdOf } from '../../protocols/schema/trace.ts';
 import type { Cancel, Logger } from '../lib/ports.ts';
 import { DialRules } from '../net/dial-rules.ts';
-import { getJsonBy } from '../net/http-get.ts';
+import { getJsonBy } from '../net/http-client.ts';
 import type { RestBackend } from '../rest/backend.ts';
 import { type Client, proxiedAddress } from '../rest/client.ts';
 import { ConnectionShares, holderOf, overShare } from '../rest/connection-shares.ts';

@@ -4,7 +4,7 @@ import type { Output, Run } from '../../protocols/schema/run.ts';
 import { Master, type MasterDependencies } from '../master/master.ts';
 import type { ConnectBroker } from '../net/broker.ts';
 import { DialRules } from '../net/dial-rules.ts';
-import { postBy } from '../net/http-post.ts';
+import { postBy } from '../net/http-client.ts';
 import { watchLag } from '../os/adapters.ts';
 import { presentEvent } from '../rest/schemas/webhooks.ts';
 import { MasterLifecycle } from '../service/master-lifecycle.ts';

@@ -7,7 +7,7 @@ import { originOf } from '../../protocols/schema/oci-image.ts';
 import type { RegistryCredentials } from '../../protocols/schema/registry-login.ts';
 import { orNull } from '../lib/or-null.ts';
 import { isLoopback } from '../net/addresses.ts';
-import { retryAfterMsOf } from '../net/http-post.ts';
+import { retryAfterMsOf } from '../net/http-client.ts';
 import { BlobDownload, RANGE_STATUSES } from './blob-download.ts';
 import { type ContentSource, MANIFEST_TYPES, MAX_DOCUMENT_BYTES } from './documents.ts';
 import { checkDigest, ImageError } from './errors.ts';

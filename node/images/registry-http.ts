@@ -2,12 +2,10 @@
  * Sends the GET requests of an image pull. A tenant chooses the registry, so every connection and redirect is checked
  * against the node's rules for outgoing connections.
  */
-import { type ClientRequest, get as getHttp, type IncomingMessage } from 'node:http';
-import { get as getHttps } from 'node:https';
-import { isIP } from 'node:net';
-import { type HttpRoute, Refusal } from '../environments/proxy/dialer.ts';
-import { unbracket } from '../net/addresses.ts';
-import { forbidden, lookupBy } from '../net/http-post.ts';
+import type { IncomingMessage } from 'node:http';
+import { Refusal } from '../environments/proxy/dialer.ts';
+import { type HttpRoute, sendRequest } from '../net/http-client.ts';
+import { ForbiddenHost } from '../net/permitted-lookup.ts';
 import { endpointOf, type RegistryPolicy, registryRefusal } from '../net/registry-policy.ts';
 import { ImageError } from './errors.ts';
 import type { ConnectByProxy } from './registry-proxy.ts';
@@ -65,30 +63,11 @@ async function send(request: RegistryRequest, network: RegistryNetwork): Promise
     ...request.headers,
     ...(authorization !== null && { authorization }),
   };
-  const host = unbracket(url.hostname);
-  const refusal = (): ImageError => new ImageError('REFUSED', registryRefusal(endpointOf(url)));
-  const route = await openProxy(request, network);
-  let outgoing: ClientRequest;
-  if (route === null) {
-    const rules = network.policy.rulesFor(url);
-    if (isIP(host) !== 0 && !rules.permitsOutside(host)) throw refusal();
-    const options = { headers, lookup: lookupBy(rules), agent: false, timeout: SILENCE_MS, signal };
-    outgoing = (url.protocol === 'https:' ? getHttps : getHttp)(url, options);
-  } else {
-    outgoing = getHttp({
-      path: route.path,
-      headers: { ...headers, ...route.headers, host: url.host },
-      createConnection: () => route.socket,
-      signal,
-    }).setTimeout(SILENCE_MS);
-  }
-  const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
-  outgoing.on('timeout', () => outgoing.destroy(new Error(`no data for ${SILENCE_MS / 1000} s`)));
-  outgoing.on('response', resolve);
-  outgoing.on('error', (error) =>
-    reject(error.message === forbidden(host) ? refusal() : unreachable(url, error)),
-  );
-  return promise;
+  const via = (await openProxy(request, network)) ?? network.policy.rulesFor(url);
+  return sendRequest(url, { headers, signal, idleMs: SILENCE_MS }, via).catch((error: Error) => {
+    if (error instanceof ForbiddenHost) throw new ImageError('REFUSED', registryRefusal(endpointOf(url)));
+    throw unreachable(url, error);
+  });
 }
 
 async function openProxy(

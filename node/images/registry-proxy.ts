@@ -1,6 +1,7 @@
 /** Connects image pulls through the operator's proxy, by the rules that apply to builds. */
-import type { Dialer, HttpRoute } from '../environments/proxy/dialer.ts';
+import type { Dialer } from '../environments/proxy/dialer.ts';
 import { isLoopback } from '../net/addresses.ts';
+import type { HttpRoute } from '../net/http-client.ts';
 import { endpointOf } from '../net/registry-policy.ts';
 import { secured, type UpstreamSettings, upstreamFor } from '../net/upstream-proxy.ts';
 

@@ -1,9 +1,7 @@
 /** One connection to an AMQP 0-9-1 broker, with one channel, opened within the dial rules. */
-import { isIP } from 'node:net';
 import { type Channel, type ChannelModel, type ConfirmChannel, connect, credentials } from 'amqplib';
 import { ConnectionError, type Credentials } from './broker.ts';
-import type { DialRules } from './dial-rules.ts';
-import { forbidden, lookupBy } from './http-post.ts';
+import { type AddressRule, lookupFor } from './permitted-lookup.ts';
 
 const OPEN_TIMEOUT_MS = 15_000;
 const CLOSE_TIMEOUT_MS = 1_000;
@@ -18,7 +16,7 @@ export const replyCodeOf = (error: unknown): unknown => (error as { readonly cod
 
 export interface Endpoint {
   readonly url: string;
-  readonly rules: Pick<DialRules, 'permitsOutside'>;
+  readonly rules: AddressRule;
   readonly credentials: () => Credentials;
   readonly signal: AbortSignal;
 }
@@ -88,14 +86,11 @@ export async function onSpareChannel(
 async function dial(endpoint: Endpoint, signal: AbortSignal): Promise<ChannelModel> {
   const { username, password } = endpoint.credentials();
   const url = new URL(endpoint.url);
-  const host = url.hostname.replace(/^\[|\]$/g, '');
-  // Check an IP address here, because connecting to an IP address bypasses `lookup`.
-  if (isIP(host) !== 0 && !endpoint.rules.permitsOutside(host)) throw new Error(forbidden(host));
   if (!url.searchParams.has('heartbeat')) url.searchParams.set('heartbeat', String(HEARTBEAT_SECONDS));
   const options = {
     credentials: credentials.plain(username, password),
     clientProperties: { connection_name: 'fsched' },
-    lookup: lookupBy(endpoint.rules),
+    lookup: lookupFor(url, endpoint.rules),
     signal,
     noDelay: true,
     // With `heartbeat=0`, only TCP keep-alive detects a broker that has vanished.

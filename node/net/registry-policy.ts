@@ -4,8 +4,7 @@
  */
 import { formatHostPort, type HostPort, parseHostPort, unbracket } from './addresses.ts';
 import type { DialRules } from './dial-rules.ts';
-
-export type AddressRule = Pick<DialRules, 'permitsOutside'>;
+import type { AddressRule } from './permitted-lookup.ts';
 
 /** Returns a URL's host, without brackets, and port. The URL parser has already normalized the host's spelling. */
 export const endpointOf = ({ protocol, hostname, port }: URL): HostPort => ({

@@ -3,10 +3,9 @@
  * has no hook for connecting. Each thread has its own `Socket` class, so the daemon's other threads are not affected.
  */
 import { isIP, Socket } from 'node:net';
-import type { DialRules } from '../net/dial-rules.ts';
-import { forbidden, lookupBy } from '../net/http-post.ts';
+import { type AddressRule, ForbiddenHost, lookupBy } from '../net/permitted-lookup.ts';
 
-export function guardSockets(rules: Pick<DialRules, 'permitsOutside'>): void {
+export function guardSockets(rules: AddressRule): void {
   const { connect } = Socket.prototype;
   const lookup = lookupBy(rules);
   Socket.prototype.connect = function (this: Socket, ...args: unknown[]): Socket {
@@ -19,7 +18,7 @@ export function guardSockets(rules: Pick<DialRules, 'permitsOutside'>): void {
       Object.assign(options, {
         host: 'forbidden.invalid',
         lookup: (_host: string, _options: object, done: (error: Error) => void) =>
-          done(new Error(forbidden(host))),
+          done(new ForbiddenHost(host)),
       });
     else options.lookup = lookup;
     return Reflect.apply(connect, this, args);

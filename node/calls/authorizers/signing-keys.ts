@@ -5,7 +5,7 @@ import { check } from '../../../protocols/schema/check.ts';
 import { listOf, name, type Value } from '../../../protocols/schema/fields.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
-import type { GetJson } from '../../net/http-get.ts';
+import type { GetJson } from '../../net/http-client.ts';
 
 export const KEY_FETCH_LIMITS = { timeoutMs: 5_000, maxBytes: 256 * 1024 } as const;
 /** Keys of this age are fetched again before they are used. */

@@ -6,6 +6,7 @@ import { LRUCache } from 'lru-cache';
 import { Mutex } from '../../lib/mutex.ts';
 import { formatHostPort } from '../../net/addresses.ts';
 import { type DialRules, networks } from '../../net/dial-rules.ts';
+import type { HttpRoute } from '../../net/http-client.ts';
 import { endpointOf, RegistryPolicy, registryRefusal } from '../../net/registry-policy.ts';
 import {
   authorizationFor,
@@ -29,13 +30,6 @@ export interface DialerDependencies {
   /** The addresses of this machine's interfaces. */
   readonly ownAddresses: readonly string[];
   readonly lookup: (host: string) => Promise<readonly LookupAddress[]>;
-}
-
-/** A connection for one HTTP request, with the request target and the headers to send on that connection. */
-export interface HttpRoute {
-  readonly socket: Socket;
-  readonly path: string;
-  readonly headers: Readonly<Record<string, string>>;
 }
 
 export class Refusal extends Error {}

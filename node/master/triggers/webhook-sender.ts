@@ -12,7 +12,7 @@ import type { TraceParent } from '../../../protocols/schema/trace.ts';
 import type { PendingEvent, Webhook } from '../../../protocols/schema/webhook.ts';
 import { type BackOffRange, backOff, withJitter } from '../../lib/back-off.ts';
 import type { Cancel, Clock, Logger, Random } from '../../lib/ports.ts';
-import type { PostFailure } from '../../net/http-post.ts';
+import type { PostFailure } from '../../net/http-client.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { RunHistory } from '../../store/history/run-history.ts';
 import { type Tracing, traced } from '../../tracing/tracing.ts';

@@ -4,7 +4,7 @@
  */
 
 import type { Clock } from '../../lib/ports.ts';
-import type { PostFailure } from '../../net/http-post.ts';
+import type { PostFailure } from '../../net/http-client.ts';
 
 /** Standard Webhooks recommends throttling after these HTTP statuses. */
 const OVERLOADED: ReadonlySet<unknown> = new Set([429, 502, 504]);

@@ -10,7 +10,7 @@ import {
   SigningKeys,
 } from '../../../node/calls/authorizers/signing-keys.ts';
 import { DialRules } from '../../../node/net/dial-rules.ts';
-import { getJsonBy } from '../../../node/net/http-get.ts';
+import { getJsonBy } from '../../../node/net/http-client.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 

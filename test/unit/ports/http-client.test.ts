@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { createServer, type RequestListener } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { DialRules } from '../../../node/net/dial-rules.ts';
-import { postBy } from '../../../node/net/http-post.ts';
+import { postBy, sendRequest } from '../../../node/net/http-client.ts';
 
 const LISTEN = '/ip4/127.0.0.1/tcp/8300';
 const LOOPBACK = ['127.0.0.0/8', '::1'];
@@ -82,4 +82,37 @@ test("a POST reads Retry-After as seconds, or as a date relative to the endpoint
     assert.ok(!outcome.ok);
     assert.deepEqual([outcome.error.status, outcome.error.retryAfterMs], [429, retryAfterMs]);
   }
+});
+
+test('a POST declares its length in bytes, and is not chunked', async () => {
+  await using server = await listening(({ method, headers }, response) => {
+    response.writeHead(method === 'POST' && headers['content-length'] === '8' ? 200 : 411).end();
+  });
+  assert.equal(await server.post('127.0.0.1'), 'taken');
+});
+
+test('a POST fails if the endpoint switches protocols', async () => {
+  await using server = await listening((_, response) => {
+    response.writeHead(101, { connection: 'upgrade', upgrade: 'other' }).end();
+  });
+  assert.notEqual(await server.post('127.0.0.1', LOOPBACK, 200), 'taken');
+});
+
+test("a request over a route has the route's target and headers, and the URL's host", async () => {
+  await using proxy = await listening(({ method, url, headers }, response) => {
+    response.end([method, url, headers.host, headers.accept, headers.via].join(' '));
+  });
+  const route = { socket: connect(proxy.port, '127.0.0.1'), path: '/target', headers: { via: 'proxy' } };
+  const request = { headers: { accept: 'a/b' }, signal: AbortSignal.timeout(10_000) };
+  const response = await sendRequest(new URL('https://registry.invalid/v2'), request, route);
+  assert.equal(await text(response), 'GET /target registry.invalid a/b proxy');
+});
+
+test('an idle request fails, with or without a route', async () => {
+  await using silent = await listening(() => {});
+  const url = new URL(`http://127.0.0.1:${silent.port}/`);
+  const route = { socket: connect(silent.port, '127.0.0.1'), path: '/', headers: {} };
+  const request = { headers: {}, signal: AbortSignal.timeout(10_000), idleMs: 20 };
+  for (const via of [route, new DialRules({ listen: [], allowed: LOOPBACK })])
+    await assert.rejects(sendRequest(url, request, via), /\b0\.02 s/);
 });
