@@ -7,7 +7,6 @@ import { succeed } from '../../../protocols/schema/outcome.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { Authorizers } from '../../calls/authorizers/authorizers.ts';
 import type { Control, LookUp } from '../../calls/control.ts';
-import type { Retries } from '../../calls/lambda/retry-guard.ts';
 import { callFor } from '../../invoke/policy.ts';
 import type { Authenticator } from '../../rest/auth.ts';
 import { tracedCall } from '../../tracing/tracing.ts';
@@ -17,11 +16,10 @@ import type { PeerRouter } from '../peers/peer-router.ts';
 import type { AnswerCache } from './answer-cache.ts';
 import type { DaemonChannel } from './daemon-channel.ts';
 import { RateCredits } from './rate-credits.ts';
+import { remoteRetries } from './remote-retries.ts';
 
 /** Which local users are trusted can change without a change of the cluster state. */
 const LOCAL_USER_MS = 1000;
-/** No retry can be waiting for a call that was shorter than this, unless its client has disconnected. */
-const RETRY_AFTER_MS = 20;
 
 export interface RemoteControlDependencies
   extends Pick<Control, 'options' | 'observe' | 'tracing' | 'clock' | 'random' | 'logger'> {
@@ -54,7 +52,7 @@ export function createRemoteControl(dependencies: RemoteControlDependencies): Co
     ...{ options, observe, tracing, clock, random, logger },
     authenticator: remoteAuthenticator(dependencies),
     authorizers: new Authorizers(),
-    retries: remoteRetries(dependencies),
+    retries: remoteRetries(channel, clock),
     lookUp: ((name, ...words) =>
       answers.get(
         `${name}${JSON.stringify(words)}`,
@@ -108,28 +106,6 @@ function remoteAuthenticator({ channel, answers, connectionOf }: RemoteControlDe
         () => channel.ask('localUser', { connection }),
         () => LOCAL_USER_MS,
       );
-    },
-  };
-}
-
-/** Each attempt is claimed before it starts, so that the daemon knows of it even if this gateway crashes. */
-function remoteRetries({ channel, clock }: RemoteControlDependencies): Retries {
-  const claimedAtMs = new Map<string, number>();
-  return {
-    async claim(attempt) {
-      const earlier = await channel.ask('claim', attempt);
-      if (earlier === null) claimedAtMs.set(attempt.key, clock.monotonicMs());
-      return earlier;
-    },
-    settle(key, end) {
-      const isShort = clock.monotonicMs() - (claimedAtMs.get(key) ?? 0) < RETRY_AFTER_MS;
-      claimedAtMs.delete(key);
-      // Do not copy every response to the daemon.
-      channel.send({
-        type: 'settle',
-        key,
-        end: end.type === 'delivered' && isShort ? { ...end, response: null } : end,
-      });
     },
   };
 }

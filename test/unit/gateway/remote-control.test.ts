@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AnswerCache } from '../../../node/gateway/child/answer-cache.ts';
 import { createRemoteControl } from '../../../node/gateway/child/remote-control.ts';
+import { COALESCING } from '../../../node/gateway/child/remote-retries.ts';
 import type { Lease } from '../../../node/gateway/messages.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
@@ -106,6 +107,29 @@ test('the daemon gets a copy of a response only if a retry may be waiting for it
     control.retries.settle('k', { type, response: 'body' as never });
     assert.deepEqual(sent, [{ type: 'settle', key: 'k', end: { type, response } }]);
   }
+});
+
+test('claims share a message only while many attempts are in progress, and none starts unclaimed', async () => {
+  const { clock, asked, sent, control } = await setUp();
+  const { attempts, delayMs } = COALESCING;
+  const started: string[] = [];
+  const claim = (key: string) => control.retries.claim({ key, waiter: null }).then(() => started.push(key));
+  const deliver = (key: string) => control.retries.settle(key, { type: 'delivered', response: null });
+  const counts = () => [asked.length, started.length, sent.length];
+  for (let count = 1; count < attempts; count++) await claim(`${count}`);
+  for (const round of [0, 1]) {
+    void claim(`early ${round}`);
+    await clock.pass(delayMs - 1);
+    void claim(`late ${round}`);
+    deliver(`${round + 1}`);
+    const before = attempts - 1 + 2 * round;
+    assert.deepEqual(counts(), [before, before, round]);
+    await clock.pass(1);
+    assert.deepEqual(counts(), [before + 2, before + 2, round + 1]);
+  }
+  started.forEach(deliver);
+  void claim('alone');
+  assert.deepEqual(asked.at(-1), { key: 'alone', waiter: null });
 });
 
 test('one lease is requested at a time, counts from its request, and outlasts a failed renewal', async () => {
