@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { orNull } from '../../../lib/or-null.ts';
+import { backOff } from '../../../lib/back-off.ts';
 import { pause } from '../../../lib/pause.ts';
 import type { Clock } from '../../../lib/ports.ts';
 import { readMemoryBytes } from '../../../os/procfs.ts';
@@ -15,7 +16,7 @@ const MAX_ROUNDS = 8;
  * The interval between checks that a stopped process is not running. It grows, because a node may have hundreds of
  * idle processes.
  */
-const CHECK_MS = { first: 2000, longest: 16_000 };
+const CHECK_DELAY = { firstMs: 2000, longestMs: 16_000 };
 /**
  * A check looks for new children only if the CPU time or page faults of the known processes have changed, and at every
  * check of this number, because walking the threads of hundreds of processes would delay calls.
@@ -88,8 +89,8 @@ export class Freezer {
     let usages = pids.map(readCpuUsage);
     const allowedNs = cpuNs(usages) + TOLERANCE_NS;
     let [known, checks] = [pids, 0];
-    for (let delayMs = CHECK_MS.first; ; delayMs = Math.min(2 * delayMs, CHECK_MS.longest)) {
-      await pause(clock, delayMs, thawed);
+    for (let round = 0; ; round++) {
+      await pause(clock, backOff(CHECK_DELAY, round), thawed);
       if (thawed.aborted) return;
       if (
         !hasCgroup &&
