@@ -16,15 +16,15 @@ const exitCodeOf = (signal: NodeJS.Signals): ExitCode =>
 type OnSignal = (signal: NodeJS.Signals) => void;
 
 /**
- * Calls `first` on the first signal. A second signal calls `hurry`, which returns true if it cut a wait short. If it
- * returns false, the process exits immediately. Returns a function that removes the handlers.
+ * Calls `first` on the first signal. A second signal calls `skipWait`, which returns true if it cut a wait short. If
+ * it returns false, the process exits immediately. Returns a function that removes the handlers.
  */
 export function onInterrupt(
   first: OnSignal,
   {
     signals = SIGNALS,
-    hurry = () => false,
-  }: { readonly signals?: readonly NodeJS.Signals[]; readonly hurry?: () => boolean } = {},
+    skipWait = () => false,
+  }: { readonly signals?: readonly NodeJS.Signals[]; readonly skipWait?: () => boolean } = {},
 ): () => void {
   let pressedAtMs: number | null = null;
   const listener: OnSignal = (signal) => {
@@ -33,7 +33,7 @@ export function onInterrupt(
     const isFirst = pressedAtMs === null;
     pressedAtMs = nowMs;
     if (isFirst) first(signal);
-    else if (!hurry()) process.exit(exitCodeOf(signal));
+    else if (!skipWait()) process.exit(exitCodeOf(signal));
   };
   for (const signal of signals) process.on(signal, listener);
   return () => {

@@ -81,7 +81,7 @@ async function start(flags: NodeFlags, environment: Environment): Promise<void> 
   let waiting: AbortController | null = null;
   onInterrupt(() => interrupted.resolve('interrupted'), {
     ...(reloads && { signals: ['SIGINT', 'SIGTERM'] }),
-    hurry: () => {
+    skipWait: () => {
       const isFirst = waiting?.signal.aborted === false;
       waiting?.abort();
       return isFirst;

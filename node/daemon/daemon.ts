@@ -34,10 +34,10 @@ export interface Daemon {
     readonly function_urls?: string;
   };
   /**
-   * Prepares a graceful `stop`: transfers the leadership and waits for runs. When `hurry` aborts, unfinished runs are
+   * Prepares a graceful `stop`: transfers the leadership and waits for runs. When `force` aborts, unfinished runs are
    * returned to the queue immediately.
    */
-  leave(hurry: AbortSignal): Promise<void>;
+  leave(force: AbortSignal): Promise<void>;
   /** Stops the components in reverse order. Idempotent. */
   stop(): Promise<void>;
   /** Reloads the REST certificate. */
@@ -88,7 +88,7 @@ async function startOnce(config: NodeConfig, options: StartOptions): Promise<Dae
       ...(rest.functionUrls && { function_urls: rest.functionUrls }),
     },
     failed: context.failed,
-    leave: (hurry) => shutdown.drain(hurry),
+    leave: (force) => shutdown.drain(force),
     reload: () => rest.reloadTls(),
     configure: (next) => {
       const changes = live.apply(next);

@@ -48,24 +48,24 @@ export class GracefulShutdown {
     this.#drains.push(drain);
   }
 
-  /** Resolves when the node can stop without disruption. When `hurry` aborts, it stops waiting for runs. */
-  async drain(hurry: AbortSignal): Promise<void> {
+  /** Resolves when the node can stop without disruption. When `force` aborts, it stops waiting for runs. */
+  async drain(force: AbortSignal): Promise<void> {
     const { worker, announce } = this.#deps;
     this.#isStopping = true;
     worker.leave();
     announce();
     await this.#handOver();
     const hasRuns = worker.held().length > 0;
-    await Promise.all([hasRuns && this.#awaitRuns(hurry), this.#awaitDrains(hurry)]);
+    await Promise.all([hasRuns && this.#awaitRuns(force), this.#awaitDrains(force)]);
     if (!hasRuns) return;
     // This node may have been elected while it was waiting.
     await this.#handOver();
   }
 
-  async #awaitDrains(hurry: AbortSignal): Promise<void> {
+  async #awaitDrains(force: AbortSignal): Promise<void> {
     const over = new AbortController();
     const drained = Promise.all(this.#drains.map((drain) => drain(over.signal)));
-    await atMost(this.#deps.clock, this.#options.drainTimeout, drained, hurry);
+    await atMost(this.#deps.clock, this.#options.drainTimeout, drained, force);
     over.abort();
   }
 
@@ -78,14 +78,14 @@ export class GracefulShutdown {
     logger.info({ to, outcome: outcome.ok ? 'done' : outcome.error.code }, 'leadership handed over');
   }
 
-  async #awaitRuns(hurry: AbortSignal): Promise<void> {
+  async #awaitRuns(force: AbortSignal): Promise<void> {
     const { worker, clock, logger, deliverGivenBack } = this.#deps;
     const { drainTimeout: timeoutMs } = this.#options;
     logger.info(
       { runs: worker.held().length, timeoutMs },
       'waiting for runs to finish; a second signal stops them',
     );
-    await atMost(clock, timeoutMs, worker.idle(), hurry);
+    await atMost(clock, timeoutMs, worker.idle(), force);
     const rest = await worker.giveBack();
     if (rest.length === 0) return;
     logger.warn({ runs: rest.length }, 'runs returned to the queue');
@@ -93,14 +93,14 @@ export class GracefulShutdown {
   }
 }
 
-/** Waits for `work` until `limitMs` has passed or `hurry` aborts. */
+/** Waits for `work` until `limitMs` has passed or `force` aborts. */
 async function atMost(
   clock: Clock,
   limitMs: number,
   work: Promise<unknown>,
-  hurry?: AbortSignal,
+  force?: AbortSignal,
 ): Promise<void> {
   const over = new AbortController();
-  const signal = hurry === undefined ? over.signal : AbortSignal.any([hurry, over.signal]);
+  const signal = force === undefined ? over.signal : AbortSignal.any([force, over.signal]);
   await Promise.race([work.finally(() => over.abort()), pause(clock, limitMs, signal)]);
 }

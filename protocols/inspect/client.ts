@@ -30,7 +30,7 @@ export async function requestInspection(
   return within(stream, INSPECT_LIMIT_MS, dependencies.timers, async () => {
     await sendMessage(stream, InspectRequest, { member: credential === null }, MAX_REQUEST_BYTES);
     if (credential !== null) {
-      const parties = { dialler: self, answerer: peer, purpose: INSPECT_PURPOSE, about: new Uint8Array() };
+      const parties = { dialler: self, responder: peer, purpose: INSPECT_PURPOSE, about: new Uint8Array() };
       const refusal = await proveAsDialler(stream, reader, credential, parties);
       if (refusal !== null) {
         stream.abort(new Error('nothing was proved'));

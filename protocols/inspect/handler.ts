@@ -42,7 +42,7 @@ export async function serveInspection(
       const hello = await readHello(reader);
       if (hello.purpose !== INSPECT_PURPOSE)
         throw new WireError('MALFORMED', 'the proof has a different purpose');
-      const ends = { dialler: peer, answerer: self };
+      const ends = { dialler: peer, responder: self };
       const proved = await proveAsResponder(stream, reader, hello, lookUp, ends, judge);
       if (!proved.ok) return finishWriting(stream);
     }

@@ -38,7 +38,7 @@ export async function requestJoin(
 ): Promise<JoinAnswer | { readonly refusal: ProofRefusal }> {
   const { timers } = dependencies;
   const reader = new StreamReader(stream);
-  const parties = { dialler: options.self, answerer: options.peer, ...purposeOf(request) };
+  const parties = { dialler: options.self, responder: options.peer, ...purposeOf(request) };
   const proved = await within<Outcome<TokenId | null, ProofRefusal>>(stream, PROOF_LIMIT_MS, timers, () =>
     request.type === 'invite'
       ? inviteAsDialler(stream, reader, options.lookUp, parties)

@@ -64,7 +64,7 @@ async function prove(
   { credential, lookUp, self, peer }: JoinHandlerOptions,
   judge: ProofJudge,
 ): Promise<Outcome<ShownProof | null, unknown>> {
-  const ends = { dialler: peer, answerer: self };
+  const ends = { dialler: peer, responder: self };
   if (hello.bearer !== null) return proveAsResponder(stream, reader, hello, lookUp, ends, judge);
   const refusal = await inviteAsResponder(stream, reader, hello, credential, ends, judge);
   return refusal === null ? succeed(null) : fail(refusal);

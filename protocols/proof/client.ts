@@ -29,13 +29,13 @@ export async function proveAsDialler(
 ): Promise<ProofRefusal | null> {
   const ours = await sendHello(stream, parties, credential.bearer);
   const challenge = await readMessage(reader, ProofChallenge, MAX_FRAME_BYTES);
-  const nonces = { dialler: ours, answerer: challenge.nonce };
+  const nonces = { dialler: ours, responder: challenge.nonce };
   const proof = signatureOf(credential, transcriptOf('dialler', parties, nonces));
   await sendMessage(stream, ProofShown, { proof }, MAX_FRAME_BYTES);
 
   const verdict = await readMessage(reader, ProofVerdict, MAX_FRAME_BYTES);
   if (verdict.type === 'refusal') return verdict.code;
-  const theirs = transcriptOf('answerer', parties, nonces);
+  const theirs = transcriptOf('responder', parties, nonces);
   return isMac(publicKeyOf(credential.seed), theirs, verdict.proof) ? null : 'WRONG_TOKEN';
 }
 
@@ -56,13 +56,13 @@ export async function inviteAsDialler(
   if (known === 'not-ready') return fail('NOT_READY');
   if (known === null) return fail('WRONG_TOKEN');
   if (known.refusal !== null) return fail(known.refusal);
-  const nonces = { dialler: ours, answerer: challenge.nonce };
+  const nonces = { dialler: ours, responder: challenge.nonce };
   const proof = macOf(known.key, transcriptOf('dialler', parties, nonces));
   await sendMessage(stream, ProofShown, { proof }, MAX_FRAME_BYTES);
 
   const verdict = await readMessage(reader, ProofVerdict, MAX_FRAME_BYTES);
   if (verdict.type === 'refusal') return fail(verdict.code);
-  const isValid = isSignature(known.key, transcriptOf('answerer', parties, nonces), verdict.proof);
+  const isValid = isSignature(known.key, transcriptOf('responder', parties, nonces), verdict.proof);
   return isValid ? succeed(challenge.token) : fail('WRONG_TOKEN');
 }
 

@@ -25,7 +25,7 @@ import { isMac, isSignature, macOf, publicKeyOf, signatureOf, transcriptOf } fro
 export type ProofJudge = (isValid: boolean) => Promise<ProofRefusal | null>;
 
 /** Peer ids of the two ends. */
-type Ends = Pick<ProofParties, 'dialler' | 'answerer'>;
+type Ends = Pick<ProofParties, 'dialler' | 'responder'>;
 
 /**
  * A public key whose private key is unknown. A proof for an unknown credential is verified against this key, so that
@@ -66,9 +66,9 @@ export async function proveAsResponder(
   if (isValid && known.refusal !== null) return refuse(stream, known.refusal);
   const refusal = await judge(isValid);
   if (!isValid || refusal !== null) return refuse(stream, refusal ?? 'WRONG_TOKEN');
-  const ours = macOf(known.key, transcriptOf('answerer', parties, nonces));
+  const ours = macOf(known.key, transcriptOf('responder', parties, nonces));
   await sendMessage(stream, ProofVerdict, { type: 'proof', proof: ours }, MAX_FRAME_BYTES);
-  return succeed({ bearer, ...nonces, signature: proof });
+  return succeed({ bearer, dialler: nonces.dialler, answerer: nonces.responder, signature: proof });
 }
 
 /**
@@ -92,7 +92,7 @@ export async function inviteAsResponder(
     await refuse(stream, refusal ?? 'WRONG_TOKEN');
     return refusal ?? 'WRONG_TOKEN';
   }
-  const ours = signatureOf(own, transcriptOf('answerer', parties, nonces));
+  const ours = signatureOf(own, transcriptOf('responder', parties, nonces));
   await sendMessage(stream, ProofVerdict, { type: 'proof', proof: ours }, MAX_FRAME_BYTES);
   return null;
 }
@@ -107,7 +107,7 @@ async function challenge(
   const ours = Uint8Array.from(randomBytes(NONCE_BYTES));
   await sendMessage(stream, ProofChallenge, { nonce: ours, token }, MAX_FRAME_BYTES);
   const { proof } = await readMessage(reader, ProofShown, MAX_FRAME_BYTES);
-  return { parties: { ...ends, purpose, about }, nonces: { dialler: nonce, answerer: ours }, proof };
+  return { parties: { ...ends, purpose, about }, nonces: { dialler: nonce, responder: ours }, proof };
 }
 
 async function refuse(

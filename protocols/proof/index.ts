@@ -4,8 +4,8 @@
  *     dialler                                           responder
  *     ProofHello { nonce D, purpose, about, bearer }  ->
  *                                                    <- ProofChallenge { nonce A }
- *     ProofShown { proof("dialler") }                 ->
- *                                                    <- ProofVerdict { proof("answerer") } or { refusal }
+ *     ProofShown { proof(dialler) }                   ->
+ *                                                    <- ProofVerdict { proof(responder) } or { refusal }
  *
  * An Ed25519 key pair is derived from the token (token-keys.ts). The cluster stores the public key and discloses it
  * only to members. The token's holder, called the bearer, sends a signature. A member sends a MAC keyed with the
@@ -33,7 +33,7 @@ export const MAX_FRAME_BYTES = 512;
 export interface ProofParties {
   /** Peer ids in text form, as authenticated by Noise. */
   readonly dialler: string;
-  readonly answerer: string;
+  readonly responder: string;
   readonly purpose: string;
   /** The SHA-256 of the request that follows the proof. Empty if no request follows. */
   readonly about: Uint8Array;

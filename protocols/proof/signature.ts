@@ -14,10 +14,12 @@ import { type Credential, DOMAIN, type ProofParties } from './index.ts';
 
 export interface ProofNonces {
   readonly dialler: Uint8Array;
-  readonly answerer: Uint8Array;
+  readonly responder: Uint8Array;
 }
 
-type Role = 'dialler' | 'answerer';
+/** The signed name of each role. Nodes of all releases must agree on these strings. */
+const ROLE_LABELS = { dialler: 'dialler', responder: 'answerer' } as const;
+type Role = keyof typeof ROLE_LABELS;
 
 /** The DER prefixes of 32-byte Ed25519 keys (RFC 8410). */
 const PRIVATE_KEY = Buffer.from('302e020100300506032b657004220420', 'hex');
@@ -33,8 +35,9 @@ export function publicKeyOf(seed: Uint8Array): Uint8Array {
 
 /** Serializes everything that a proof is bound to, as length-prefixed fields. */
 export function transcriptOf(role: Role, parties: ProofParties, nonces: ProofNonces): Uint8Array {
-  const { dialler, answerer, purpose, about } = parties;
-  const fields = [DOMAIN, role, dialler, answerer, nonces.dialler, nonces.answerer, purpose, about];
+  const { dialler, responder, purpose, about } = parties;
+  const label = ROLE_LABELS[role];
+  const fields = [DOMAIN, label, dialler, responder, nonces.dialler, nonces.responder, purpose, about];
   const parts = fields.flatMap((field) => {
     const bytes = typeof field === 'string' ? Buffer.from(field, 'utf8') : field;
     const length = Buffer.alloc(4);
@@ -63,12 +66,12 @@ export function isSignature(key: Uint8Array, transcript: Uint8Array, received: U
   return verify(null, transcript, createPublicKey({ key: der, format: 'der', type: 'spki' }), received);
 }
 
-/** Whether a forwarded proof was signed by `parties.dialler` for `parties.answerer`. */
+/** Whether a forwarded proof was signed by `parties.dialler` for `parties.responder`. */
 export const isProof = (
   key: Uint8Array,
   parties: ProofParties,
-  { signature, ...nonces }: Pick<ShownProof, 'dialler' | 'answerer' | 'signature'>,
-): boolean => isSignature(key, transcriptOf('dialler', parties, nonces), signature);
+  { signature, dialler, answerer: responder }: Pick<ShownProof, 'dialler' | 'answerer' | 'signature'>,
+): boolean => isSignature(key, transcriptOf('dialler', parties, { dialler, responder }), signature);
 
 /** Hashes a request, for the `about` field. */
 export const digestOf = (bytes: Uint8Array): Uint8Array =>

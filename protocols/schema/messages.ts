@@ -68,6 +68,7 @@ export type Bearer = Value<typeof Bearer>;
 export const ShownProof = Type.Object({
   bearer: Bearer,
   dialler: nonce,
+  /** The responder's nonce. The key is part of the wire format. */
   answerer: nonce,
   signature: bytes(SIGNATURE_BYTES, SIGNATURE_BYTES),
 });

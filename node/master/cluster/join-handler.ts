@@ -123,7 +123,7 @@ export class JoinHandler {
   ): Promise<AdmitResult> {
     const { bearer } = proof;
     const token = bearer.type === 'token' ? this.#deps.stateStore.tokens.join(bearer.id) : undefined;
-    const parties = { dialler: member.id, answerer: from, ...purposeOf({ type: 'join', member }) };
+    const parties = { dialler: member.id, responder: from, ...purposeOf({ type: 'join', member }) };
     if (token && isProof(token.key, parties, proof)) return this.#admit(token.id, member, featureLevel);
     const message = `node ${member.id} has not proved to ${from} that it holds a join token for this request`;
     return fail({ code: 'NOT_PROVED', message });

@@ -33,7 +33,7 @@ test('a node with the token joins by HOST:PORT and receives the cluster id and m
   assert.deepEqual(member.recorder.joins, [{ from: joiner.mesh.id, request: joinRequest(joiner) }]);
   // The recorded proof of the join token can be verified later by a third node.
   const [proof] = member.recorder.proofs;
-  const parties = { dialler: joiner.mesh.id, answerer: member.mesh.id, ...purposeOf(joinRequest(joiner)) };
+  const parties = { dialler: joiner.mesh.id, responder: member.mesh.id, ...purposeOf(joinRequest(joiner)) };
   assert.ok(proof && isProof(joinKey(TOKEN), parties, proof));
 });
 

@@ -37,7 +37,7 @@ import { newMemberOf, peerId } from '../../builders/entities.ts';
 
 const [TOKEN, WRONG] = ['the join token of a cluster', 'another join token'];
 const BEARER = joinCredential(TOKEN);
-const PARTIES: ProofParties = { dialler: 'D', answerer: 'A', purpose: 'join', about: new Uint8Array(32) };
+const PARTIES: ProofParties = { dialler: 'D', responder: 'A', purpose: 'join', about: new Uint8Array(32) };
 const judge = async (right: boolean) => (right ? null : ('WRONG_TOKEN' as const));
 
 /** The credential lookup of a member whose cluster has this token. */
@@ -54,13 +54,13 @@ async function answer(stream: Stream, lookUp: CredentialLookup, ends: Partial<Pr
 /** Runs both sides of the proof, and returns the refusal that each one sees, or null. */
 async function proof(
   dialler: { readonly token?: string; readonly parties?: Partial<ProofParties> },
-  answerer: { readonly lookUp?: CredentialLookup; readonly parties?: Partial<ProofParties> } = {},
+  responder: { readonly lookUp?: CredentialLookup; readonly parties?: Partial<ProofParties> } = {},
 ) {
   const [near, far] = await streamPair();
   const credential = joinCredential(dialler.token ?? TOKEN);
   const [dialled, answered] = await Promise.all([
     proveAsDialler(near, new StreamReader(near), credential, { ...PARTIES, ...dialler.parties }),
-    answer(far, answerer.lookUp ?? knows(TOKEN), answerer.parties),
+    answer(far, responder.lookUp ?? knows(TOKEN), responder.parties),
   ]);
   return [dialled, answered.ok ? null : answered.error];
 }
@@ -77,7 +77,7 @@ test('a wrong token is refused, whether or not its id is known', async () => {
 
 for (const [what, parties] of [
   ['relayed from another dialler', { dialler: 'M' }],
-  ['relayed to another answerer', { answerer: 'M' }],
+  ['relayed to another responder', { responder: 'M' }],
 ] as const) {
   test(`a proof that is ${what} is refused although the token is right`, async () => {
     assert.deepEqual(await proof({ parties }), ['WRONG_TOKEN', 'WRONG_TOKEN']);
@@ -147,12 +147,13 @@ test('an inviting member and the invited node authenticate each other', async ()
 
 test('the public key of a token is not enough to forge a proof', () => {
   const key = joinKey(TOKEN);
-  const nonces = { dialler: new Uint8Array(32), answerer: new Uint8Array(32) };
+  const nonces = { dialler: new Uint8Array(32), responder: new Uint8Array(32) };
   const transcript = transcriptOf('dialler', PARTIES, nonces);
+  const shown = { dialler: nonces.dialler, answerer: nonces.responder };
   const forged = signatureOf({ ...BEARER, seed: key }, transcript);
   for (const signature of [forged, Uint8Array.from([...macOf(key, transcript), ...key]), new Uint8Array(64)])
-    assert.equal(isProof(key, PARTIES, { ...nonces, signature }), false);
-  assert.ok(isProof(key, PARTIES, { ...nonces, signature: signatureOf(BEARER, transcript) }));
+    assert.equal(isProof(key, PARTIES, { ...shown, signature }), false);
+  assert.ok(isProof(key, PARTIES, { ...shown, signature: signatureOf(BEARER, transcript) }));
 });
 
 /** Sends the dialler's first proof message directly, without the client code. */
@@ -171,7 +172,12 @@ test('a forwarded proof verifies only for the same dialler, responder, purpose a
   const key = joinKey(TOKEN);
   assert.ok(isProof(key, PARTIES, shown.value));
   assert.ok(!isProof(joinKey(WRONG), PARTIES, shown.value));
-  const others = [{ dialler: 'M' }, { answerer: 'M' }, { purpose: 'inspect' }, { about: new Uint8Array(31) }];
+  const others = [
+    { dialler: 'M' },
+    { responder: 'M' },
+    { purpose: 'inspect' },
+    { about: new Uint8Array(31) },
+  ];
   for (const other of others)
     assert.ok(!isProof(key, { ...PARTIES, ...other }, shown.value), JSON.stringify(other));
   const swapped = { ...shown.value, dialler: shown.value.answerer };
@@ -187,7 +193,7 @@ test('a replayed proof is refused, because the responder uses a new nonce', asyn
     const answered = answer(far, knows(TOKEN));
     await hello(near, ours);
     const challenge = await readMessage(reader, ProofChallenge, MAX_FRAME_BYTES);
-    const nonces = { dialler: ours, answerer: challenge.nonce };
+    const nonces = { dialler: ours, responder: challenge.nonce };
     recorded ??= signatureOf(BEARER, transcriptOf('dialler', PARTIES, nonces));
     await sendMessage(near, ProofShown, { proof: recorded }, MAX_FRAME_BYTES);
     const verdict = await readMessage(reader, ProofVerdict, MAX_FRAME_BYTES);
@@ -243,16 +249,16 @@ test('neither the token nor its keys ever cross the wire', async () => {
 test('the signed transcript of a proof depends on every field, and its field boundaries are unambiguous', () => {
   const nonce = fc.uint8Array({ minLength: 1, maxLength: 8 });
   const fields = fc.record({
-    role: fc.constantFrom('dialler' as const, 'answerer' as const),
+    role: fc.constantFrom('dialler' as const, 'responder' as const),
     dialler: fc.string({ maxLength: 4 }),
-    answerer: fc.string({ maxLength: 4 }),
+    responder: fc.string({ maxLength: 4 }),
     purpose: fc.string({ maxLength: 4 }),
     about: fc.uint8Array({ maxLength: 4 }),
     ours: nonce,
     theirs: nonce,
   });
   type Fields = typeof fields extends fc.Arbitrary<infer T> ? T : never;
-  const transcript = (of: Fields) => transcriptOf(of.role, of, { dialler: of.ours, answerer: of.theirs });
+  const transcript = (of: Fields) => transcriptOf(of.role, of, { dialler: of.ours, responder: of.theirs });
   fc.assert(
     fc.property(fields, fields, (one, other) => {
       const same = JSON.stringify(one) === JSON.stringify(other);
@@ -263,6 +269,19 @@ test('the signed transcript of a proof depends on every field, and its field bou
   const [bytes, others] = [new Uint8Array([1, 2]), new Uint8Array([1, 3])];
   assert.ok(isMac(key, bytes, macOf(key, bytes)) && !isMac(key, others, macOf(key, bytes)));
   assert.ok(!isMac(key, bytes, new Uint8Array(31)) && !isSignature(key, bytes, new Uint8Array(31)));
+});
+
+test('the transcript has the bytes that released nodes sign', () => {
+  const nonces = { dialler: Buffer.from('d'), responder: Buffer.from('r') };
+  const parties = { ...PARTIES, about: Buffer.from('x') };
+  for (const [role, label] of [
+    ['dialler', 'dialler'],
+    ['responder', 'answerer'],
+  ] as const) {
+    const fields = ['fsched/token-proof/2', label, 'D', 'A', 'd', 'r', 'join', 'x'];
+    const expected = fields.map((field) => `\0\0\0${String.fromCharCode(field.length)}${field}`).join('');
+    assert.equal(Buffer.from(transcriptOf(role, parties, nonces)).toString(), expected);
+  }
 });
 
 test('the first message of a proof is refused as malformed if its nonce has the wrong length', async () => {

@@ -59,13 +59,13 @@ function setUp(runs: number) {
       logger: silentLogger,
     },
   );
-  const hurry = new AbortController();
-  const said = shutdown.drain(hurry.signal).then(() => did.push('is gone'));
+  const force = new AbortController();
+  const said = shutdown.drain(force.signal).then(() => did.push('is gone'));
   const end = (): void => {
     held.length = 0;
     idle.resolve();
   };
-  return { clock, did, said, end, hurry, shutdown, elect: () => (leads = true) };
+  return { clock, did, said, end, force, shutdown, elect: () => (leads = true) };
 }
 
 const FIRST = ['takes nothing new', 'says so', 'hands over to b'];
@@ -87,12 +87,12 @@ test('a stopping node waits for its runs, and transfers leadership again if it i
   assert.deepEqual(did, [...FIRST, 'hands over to b', 'is gone']);
 });
 
-for (const why of ['time is over', 'somebody is in a hurry']) {
+for (const why of ['time is over', 'the wait is aborted']) {
   test(`a stopping node returns its runs to the master when ${why}`, async () => {
-    const { clock, did, said, hurry } = setUp(2);
+    const { clock, did, said, force } = setUp(2);
     await settled();
     if (why === 'time is over') await clock.pass(30_000);
-    else hurry.abort();
+    else force.abort();
     await clock.pass(1_000);
     await said;
     assert.deepEqual(did, [...FIRST, 'gives back r', 'gives back r', 'is gone']);

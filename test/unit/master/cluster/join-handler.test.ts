@@ -26,19 +26,20 @@ const TOKEN = 'the join token of a cluster';
 const nonce = new Uint8Array(32);
 const NOW_MS = new FakeClock().nowMs();
 
-/** The token proof that a joining node presents to `answerer` when it requests this row of the member table. */
-function proofFor(answerer: string, member: NewMember, token = TOKEN): ShownProof {
+/** The token proof that a joining node presents to `responder` when it requests this row of the member table. */
+function proofFor(responder: string, member: NewMember, token = TOKEN): ShownProof {
   const credential = joinCredential(token);
-  const parties = { dialler: member.id, answerer, ...purposeOf({ type: 'join', member }) };
-  const nonces = { dialler: nonce, answerer: nonce };
+  const parties = { dialler: member.id, responder, ...purposeOf({ type: 'join', member }) };
+  const nonces = { dialler: nonce, responder: nonce };
   return {
     bearer: credential.bearer,
-    ...nonces,
+    dialler: nonce,
+    answerer: nonce,
     signature: signatureOf(credential, transcriptOf('dialler', parties, nonces)),
   };
 }
-const joinRequest = (answerer: string, member: NewMember, token = TOKEN) =>
-  ({ type: 'admit-joiner', member, proof: proofFor(answerer, member, token) }) as const;
+const joinRequest = (responder: string, member: NewMember, token = TOKEN) =>
+  ({ type: 'admit-joiner', member, proof: proofFor(responder, member, token) }) as const;
 
 function setUp(token: Partial<Parameters<typeof joinTokenOf>[1]> = {}) {
   const { stateStore, apply } = stateWithTask();
