@@ -8,7 +8,7 @@ import { pipeline } from 'node:stream/promises';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
 import { parseArgs } from 'node:util';
-import { filesOf, SUITES } from './suites.ts';
+import { filesOf, SUITES, testsOf } from './suites.ts';
 
 const SLOWEST_SHOWN = 10;
 
@@ -52,7 +52,8 @@ if (suites.length === 0 || suites.some((suite) => !SUITES.includes(suite))) {
   );
   process.exitCode = 2;
 } else if (values.list) {
-  for (const file of filesOf(suites)) process.stdout.write(`${relative('.', file)}\n`);
+  for (const file of testsOf(suites)) process.stdout.write(`${file}\n`);
 } else {
+  process.env.TEST_SUITES = suites.join(',');
   process.exitCode = (await runFiles(filesOf(suites), Number(values.concurrency))) ? 0 : 1;
 }
