@@ -9,9 +9,9 @@ import type { PreloadRequest, PreloadStatus } from '../../../protocols/schema/pr
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { BudgetRules } from './budget.ts';
 import { errorChunk } from './call-log.ts';
-import { NO_INSTANCE } from './function-site.ts';
 import { PlacedSite, type PlacedSiteDependencies } from './placed-site.ts';
 import { combine } from './site-preload.ts';
+import { NO_INSTANCE } from './site-queue.ts';
 import type { Borrower, HostedProcess, HostedProcesses, Loan, LogChunk, Sites } from './types.ts';
 
 type LogWriter = (chunk: LogChunk) => void;

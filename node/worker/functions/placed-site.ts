@@ -8,7 +8,7 @@ import type { ControlRequest, ControlResponse } from '../../../protocols/schema/
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../lib/ports.ts';
 import { type BudgetRules, budgetOf, returnable } from './budget.ts';
-import { NO_INSTANCE } from './function-site.ts';
+import { NO_INSTANCE } from './site-queue.ts';
 import { NO_BUDGET, type Site, type SiteListener, type Sites } from './types.ts';
 
 /**
