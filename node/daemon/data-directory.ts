@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { apiTokenHash } from '../../protocols/proof/token-keys.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
+import { StartError } from '../lib/start-error.ts';
 import { loadIdentity } from '../membership/cluster-identity.ts';
 import {
   clearMissingLog,
@@ -16,12 +17,13 @@ import { systemClock, systemRandom } from '../os/adapters.ts';
 import { Ballast } from '../os/disk-ballast.ts';
 import { DiskReserve } from '../os/disk-reserve.ts';
 import { readSpace } from '../os/disk-space.ts';
+import { makeDirectory } from '../os/make-directory.ts';
 import { BlobStore } from '../store/blobs/blob-store.ts';
 import { openLevelLogStore } from '../store/level-log-store.ts';
 import { openPatientLogStore, type RetryingLogStore } from '../store/retrying-log-store.ts';
 import { canMeasure } from '../worker/quota/disk-usage.ts';
 import { DiskWatch } from '../worker/quota/disk-watch.ts';
-import { loadApiToken, makeDirectory, StartError, warnIfOpen } from './preflight.ts';
+import { loadApiToken, warnIfOpen } from './preflight.ts';
 
 export interface Disk {
   readonly reserve: DiskReserve;

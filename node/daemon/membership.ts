@@ -1,5 +1,6 @@
 /** Builds peer discovery and membership, and founds or joins the cluster. */
 import { join } from 'node:path';
+import { StartError } from '../lib/start-error.ts';
 import { Discovery } from '../membership/discovery.ts';
 import { JoinTokenWatch } from '../membership/join-token-watch.ts';
 import { Membership } from '../membership/membership.ts';
@@ -7,7 +8,6 @@ import { PeerRediscovery } from '../membership/peer-rediscovery.ts';
 import { locationsOf, ReachabilityCheck } from '../membership/reachability.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
-import { StartError } from './preflight.ts';
 import type { StorageParts } from './storage.ts';
 import type { SyncParts } from './sync.ts';
 import type { WorkerParts } from './worker.ts';

@@ -1,24 +1,11 @@
 /** Startup checks. Each error tells the operator what to do. */
-import { mkdir, stat } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { stat } from 'node:fs/promises';
 import { tokenProblem } from '../../protocols/schema/token.ts';
 import type { Logger, Random } from '../lib/ports.ts';
+import { StartError } from '../lib/start-error.ts';
 import { writeDurably } from '../os/durable-file.ts';
 import { newToken } from '../os/new-token.ts';
 import { readSmallFile } from '../os/small-file.ts';
-
-export type StartErrorCode = 'RESCTRL' | 'TOKEN' | 'API_TOKEN' | 'MEMBERSHIP' | 'TWIN';
-
-/** The daemon can't start; `message` is for the operator. */
-export class StartError extends Error {
-  override readonly name = 'StartError';
-  readonly code: StartErrorCode;
-
-  constructor(code: StartErrorCode, message: string, cause?: unknown) {
-    super(message, { cause });
-    this.code = code;
-  }
-}
 
 /** The error for a duplicate identity. `address` is the address of the other process that uses this node's key. */
 export const duplicateIdentityError = (address: string): StartError =>
@@ -63,27 +50,4 @@ export async function warnIfOpen(file: string, what: string, logger: Logger): Pr
   );
   if ((mode & 0o077) === 0) return;
   logger.warn({ file, mode: mode.toString(8) }, `other users can access the ${what}: chmod 600 ${file}`);
-}
-
-/**
- * Creates a directory and its parents with mode 0700. Node's recursive `mkdir` loops forever on file systems such as
- * /proc, which return ENOENT although the parent exists.
- * @throws the error of mkdir(2)
- */
-export async function makeDirectory(path: string): Promise<void> {
-  const missing: string[] = [];
-  for (let at = path; await isMissing(at); at = dirname(at)) missing.push(at);
-  for (const directory of missing.reverse()) await mkdir(directory, { mode: 0o700 }).catch(unlessExists);
-}
-
-async function isMissing(path: string): Promise<boolean> {
-  return stat(path).then(
-    () => false,
-    (error: NodeJS.ErrnoException) => error.code === 'ENOENT' && dirname(path) !== path,
-  );
-}
-
-/** Ignores a directory that another process created concurrently. */
-function unlessExists(error: NodeJS.ErrnoException): void {
-  if (error.code !== 'EEXIST') throw error;
 }

@@ -15,7 +15,7 @@ import {
 } from '../../protocols/schema/features.ts';
 import type { LogStore } from '../consensus/log-store.ts';
 import type { NodeId } from '../consensus/types.ts';
-import { StartError } from '../daemon/preflight.ts';
+import { StartError } from '../lib/start-error.ts';
 import type { StateStore } from '../state/state-store.ts';
 import type { NodeStatusCache } from './node-status-cache.ts';
 
