@@ -2,10 +2,10 @@
 import type { Runtime } from '../../protocols/schema/function.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { BundleFiles } from '../bundle/types.ts';
-import { BuildInputs, DependencyError } from './inputs.ts';
+import { BuildInputs, DependencyError } from '../manifests/inputs.ts';
+import { type PythonDeclaration, readPythonDeclaration } from '../manifests/python/declaration.ts';
 import { type JavaDeclaration, readJavaDeclaration } from './java/declaration.ts';
 import { type NpmDeclaration, readNpmDeclaration } from './npm/declaration.ts';
-import { type PythonDeclaration, readPythonDeclaration } from './python/declaration.ts';
 
 export interface DependencyQuery {
   readonly runtime: Runtime;

@@ -9,12 +9,12 @@ import { parse as parseYaml } from 'yaml';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { decodeText } from '../bundle/text.ts';
 import { orNull } from '../lib/or-null.ts';
-import { listOf, type Table, tableAt } from './inputs.ts';
-import { memberTest } from './members.ts';
+import { listOf, type Table, tableAt } from '../manifests/inputs.ts';
+import { memberTest } from '../manifests/members.ts';
+import { workspacePatterns } from '../manifests/python/sources.ts';
+import { normalizeName, parseRequirement } from '../manifests/python/specifiers.ts';
 import { dependenciesOf } from './npm/package-json.ts';
 import { PNPM_WORKSPACE } from './npm/project.ts';
-import { workspacePatterns } from './python/sources.ts';
-import { normalizeName, parseRequirement } from './python/specifiers.ts';
 
 /**
  * Parses a manifest, treating an unreadable file as empty. If the file is in the bundle, the cluster reports the

@@ -9,8 +9,8 @@ import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { decodeText } from '../bundle/text.ts';
 import { orNull } from '../lib/or-null.ts';
+import { DependencyError } from '../manifests/inputs.ts';
 import { type UpstreamSettings, upstreamOf } from '../net/upstream-proxy.ts';
-import { DependencyError } from './inputs.ts';
 import type { InstallerSettings } from './job.ts';
 import { RELAY_VARIABLES } from './proxy/relay-address.ts';
 

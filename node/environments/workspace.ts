@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { type BuildInputs, DependencyError, type Table } from './inputs.ts';
+import { type BuildInputs, DependencyError, type Table } from '../manifests/inputs.ts';
 import { type BuildJob, homeOf, type InstallerSettings, scratchOf } from './job.ts';
 
 export interface Installer {

@@ -132,11 +132,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['projects/*'],
   },
   layers: {
-    sources: [
-      'node/runtimes/layers.ts',
-      'node/worker/isolation/opt-view.ts',
-      'node/environments/in-layers.ts',
-    ],
+    sources: ['node/runtimes/layers.ts', 'node/worker/isolation/opt-view.ts', 'node/manifests/in-layers.ts'],
     tests: ['runtimes/layers', 'isolation/opt-view', 'environments/in-layers'],
   },
   tenancy: {
@@ -178,7 +174,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   python: {
     sources: [
-      'node/environments/python/{own-project,workspace-member}.ts',
+      'node/manifests/python/{own-project,workspace-member}.ts',
       'node/runtimes/{python/virtual-environment,http/start-file}.ts',
     ],
     tests: ['environments/own-project', 'master/functions/servers'],

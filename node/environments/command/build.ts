@@ -14,7 +14,7 @@ import { basename, dirname, join } from 'node:path';
 import { CODE_FILE } from '../../../protocols/schema/function.ts';
 import { writeTar } from '../../bundle/write-tar.ts';
 import { formatBytes, plural } from '../../lib/format.ts';
-import { DependencyError } from '../inputs.ts';
+import { DependencyError } from '../../manifests/inputs.ts';
 import { type BuildJob, type CommandRequest, type InstallerSettings, SETTINGS_FILES } from '../job.ts';
 import { Workspace } from '../workspace.ts';
 import { installNodePackages } from './node-packages.ts';

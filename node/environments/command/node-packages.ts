@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { openBundleFiles } from '../../bundle/files.ts';
-import { BuildInputs } from '../inputs.ts';
+import { BuildInputs } from '../../manifests/inputs.ts';
 import { chooseManager, PNPM_LOCK } from '../npm/manager.ts';
 import { QUIET } from '../npm/npm.ts';
 import { fetchPnpm, PNPM_SETTINGS } from '../npm/pnpm.ts';

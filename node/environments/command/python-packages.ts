@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'smol-toml';
 import { decodeText } from '../../bundle/text.ts';
-import { listOf, parseTable, type Table, tableAt } from '../inputs.ts';
+import { listOf, parseTable, type Table, tableAt } from '../../manifests/inputs.ts';
 import type { BuildJob, CommandRequest } from '../job.ts';
 import { CommandFailure, warn } from '../workspace.ts';
 import type { Shell } from './shell.ts';

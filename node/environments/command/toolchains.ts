@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { parse, stringify } from 'smol-toml';
-import { parseTable, pick, tableAt } from '../inputs.ts';
+import { parseTable, pick, tableAt } from '../../manifests/inputs.ts';
 import type { OperatorSettings } from '../settings.ts';
 
 /** Programs that no project installs for itself, so that a node without them cannot run the build. */

@@ -1,6 +1,7 @@
 /** A Java function always needs AWS's runtime client. A Maven project is also compiled. */
+
+import { type BuildInputs, DependencyError } from '../../manifests/inputs.ts';
 import { PROJECT_FILE } from '../../runtimes/java/detect.ts';
-import { type BuildInputs, DependencyError } from '../inputs.ts';
 
 export interface JavaDeclaration {
   readonly runtime: 'java';

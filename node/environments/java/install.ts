@@ -1,8 +1,8 @@
 /** Fetches AWS's runtime client with Maven, and builds a project as `sam build` does: its classes, and lib/*.jar. */
 import { cpSync, existsSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { DependencyError } from '../../manifests/inputs.ts';
 import { CLIENT_DIRECTORY, TASK_DIRECTORY } from '../../runtimes/java/layout.ts';
-import { DependencyError } from '../inputs.ts';
 import { homeOf, scratchOf } from '../job.ts';
 import type { Installer, Workspace } from '../workspace.ts';
 import type { JavaDeclaration } from './declaration.ts';

@@ -2,7 +2,7 @@
  * Adds packages that a function needs at run time but does not declare as production dependencies: the AWS SDK, and
  * packages that tsconfig.json extends.
  */
-import { type BuildInputs, tableAt } from '../inputs.ts';
+import { type BuildInputs, tableAt } from '../../manifests/inputs.ts';
 import { dependenciesOf } from './package-json.ts';
 import type { NodeProject } from './project.ts';
 

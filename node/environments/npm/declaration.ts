@@ -1,9 +1,9 @@
 /** Determines the packages to install for a Node function, and the package.json files to give the package manager. */
 import { join } from 'node:path';
-import { findNodeSdk, sdkNotice } from '../aws-sdk.ts';
-import { nodeLayers } from '../in-layers.ts';
-import { type BuildInputs, DependencyError, pick, type Table, tableAt } from '../inputs.ts';
-import { between } from '../members.ts';
+import { findNodeSdk, sdkNotice } from '../../manifests/aws-sdk.ts';
+import { nodeLayers } from '../../manifests/in-layers.ts';
+import { type BuildInputs, DependencyError, pick, type Table, tableAt } from '../../manifests/inputs.ts';
+import { between } from '../../manifests/members.ts';
 import { addDependency, promote, requireBase } from './additions.ts';
 import { addSources } from './local-sources.ts';
 import { chooseManager, type Manager, overridesFor } from './manager.ts';

@@ -12,8 +12,8 @@ import {
 import { dirname, join, relative } from 'node:path';
 import satisfies from 'semver/functions/satisfies.js';
 import { decodeText } from '../../bundle/text.ts';
+import { ancestorsOf, DependencyError, type Table, URL_CREDENTIALS } from '../../manifests/inputs.ts';
 import { WORKSPACE_MIRROR } from '../../runtimes/javascript/packages.ts';
-import { ancestorsOf, DependencyError, type Table, URL_CREDENTIALS } from '../inputs.ts';
 import type { Installer, Workspace } from '../workspace.ts';
 import type { NpmDeclaration } from './declaration.ts';
 import { PNPM_LOCK, VARIABLE_LINE } from './manager.ts';

@@ -1,6 +1,6 @@
 /** Decides which local packages and workspace members a build gets. */
 import { join } from 'node:path';
-import { type BuildInputs, pick, type Table, tableAt } from '../inputs.ts';
+import { type BuildInputs, pick, type Table, tableAt } from '../../manifests/inputs.ts';
 import { requireBase } from './additions.ts';
 import type { Manager } from './manager.ts';
 import { addLocalPackages, dependenciesOf, LOCAL, SECTIONS, specsIn } from './package-json.ts';

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { decodeText } from '../../bundle/text.ts';
-import { type BuildInputs, DependencyError, type Table, tableAt } from '../inputs.ts';
+import { type BuildInputs, DependencyError, type Table, tableAt } from '../../manifests/inputs.ts';
 import { specsIn } from './package-json.ts';
 import { type NodeProject, PNPM_WORKSPACE } from './project.ts';
 

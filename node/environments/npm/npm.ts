@@ -1,7 +1,14 @@
 /** Runs npm, which also reads the yarn.lock of Yarn 1. */
 import { existsSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
-import { ancestorsOf, DependencyError, parseTable, pick, type Table, tableAt } from '../inputs.ts';
+import {
+  ancestorsOf,
+  DependencyError,
+  parseTable,
+  pick,
+  type Table,
+  tableAt,
+} from '../../manifests/inputs.ts';
 import { CommandFailure, type Workspace, warn, warnAboutChanges } from '../workspace.ts';
 import type { NpmDeclaration } from './declaration.ts';
 import type { Driver } from './install.ts';

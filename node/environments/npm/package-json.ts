@@ -10,7 +10,7 @@ import {
   pick,
   type Table,
   tableAt,
-} from '../inputs.ts';
+} from '../../manifests/inputs.ts';
 
 /** The sections that a production install follows. */
 export const SECTIONS = ['dependencies', 'optionalDependencies', 'peerDependencies'];

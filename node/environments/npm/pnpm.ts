@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseAllDocuments } from 'yaml';
-import { parseTable, type Table, tableAt } from '../inputs.ts';
+import { parseTable, type Table, tableAt } from '../../manifests/inputs.ts';
 import { scratchOf } from '../job.ts';
 import { type Workspace, warnAboutChanges } from '../workspace.ts';
 import type { NpmDeclaration } from './declaration.ts';

@@ -1,8 +1,15 @@
 /** Finds the package that a handler belongs to, and the npm or pnpm workspace around it. */
 import { join } from 'node:path';
 import { parse } from 'yaml';
-import { ancestorsOf, type BuildInputs, listOf, parseTable, type Table, tableAt } from '../inputs.ts';
-import { findMembers } from '../members.ts';
+import {
+  ancestorsOf,
+  type BuildInputs,
+  listOf,
+  parseTable,
+  type Table,
+  tableAt,
+} from '../../manifests/inputs.ts';
+import { findMembers } from '../../manifests/members.ts';
 import { dependenciesOf, readPackage } from './package-json.ts';
 
 export const PNPM_WORKSPACE = 'pnpm-workspace.yaml';

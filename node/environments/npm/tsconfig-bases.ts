@@ -3,9 +3,9 @@
  * are needed at run time.
  */
 import { dirname, join } from 'node:path';
+import { ancestorsOf, type BuildInputs } from '../../manifests/inputs.ts';
 import { packageNameOf } from '../../runtimes/javascript/packages.ts';
 import { configFilesAt, parseTsconfig } from '../../runtimes/javascript/tsconfig.ts';
-import { ancestorsOf, type BuildInputs } from '../inputs.ts';
 
 export const isTypeScript = (path: string): boolean => /(?<!\.d)\.(?:[cm]?ts|tsx)$/.test(path);
 

@@ -5,13 +5,13 @@
  */
 import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DependencyError, isTable, listOf, type Table } from '../inputs.ts';
+import { DependencyError, isTable, listOf, type Table } from '../../manifests/inputs.ts';
+import type { PythonDeclaration } from '../../manifests/python/declaration.ts';
+import { normalizeName } from '../../manifests/python/specifiers.ts';
 import { scratchOf } from '../job.ts';
 import { type Installer, type Workspace, warn } from '../workspace.ts';
-import type { PythonDeclaration } from './declaration.ts';
 import { PythonInstaller } from './install.ts';
 import { finishSitePackages, NODE_PACKAGES_FILE } from './site-packages.ts';
-import { normalizeName } from './specifiers.ts';
 
 /**
  * A function that declares no dependencies can import the node's own packages. This line of Python keeps those

@@ -10,13 +10,13 @@ import { pathToFileURL } from 'node:url';
 import { parse, stringify } from 'smol-toml';
 import { decodeText } from '../../bundle/text.ts';
 import { excludesVersion } from '../../lib/version-range.ts';
-import { DependencyError, listOf, parseTable, type Table } from '../inputs.ts';
+import { DependencyError, listOf, parseTable, type Table } from '../../manifests/inputs.ts';
+import type { PythonDeclaration } from '../../manifests/python/declaration.ts';
+import type { Requirements } from '../../manifests/python/requirements.ts';
+import { parseRequirement } from '../../manifests/python/specifiers.ts';
 import { scratchOf } from '../job.ts';
 import { type Installer, type Workspace, warn, warnAboutChanges } from '../workspace.ts';
-import type { PythonDeclaration } from './declaration.ts';
 import { describePins, type Pins, parseFrozen, parseLockFile, pinCommit } from './pins.ts';
-import type { Requirements } from './requirements.ts';
-import { parseRequirement } from './specifiers.ts';
 
 const NO_PINS: Pins = { versions: [], commits: [] };
 /** Options that uv rejects or ignores in a requirements file. */

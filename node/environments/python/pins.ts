@@ -1,9 +1,9 @@
 /**
  * Reads pinned versions and Git commits from installer output and lock files, and applies the pins to requirements.
  */
-import { listOf, type Table, tableAt, withoutCredentials } from '../inputs.ts';
-import { pylockHashes, pylockMarker } from './formats/pylock.ts';
-import { normalizeName } from './specifiers.ts';
+import { listOf, type Table, tableAt, withoutCredentials } from '../../manifests/inputs.ts';
+import { pylockHashes, pylockMarker } from '../../manifests/python/formats/pylock.ts';
+import { normalizeName } from '../../manifests/python/specifiers.ts';
 
 export interface Pins {
   /** Lines of a constraints file. */

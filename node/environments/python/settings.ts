@@ -1,7 +1,8 @@
 /** The operator's settings for pip and uv. */
 import { dirname, join } from 'node:path';
 import { parse, stringify } from 'smol-toml';
-import { isTable, listOf, parseTable, pick, type Table, tableAt } from '../inputs.ts';
+import { isTable, listOf, parseTable, pick, type Table, tableAt } from '../../manifests/inputs.ts';
+import { iniSection } from '../../manifests/python/configuration.ts';
 import type { OperatorSettings } from '../settings.ts';
 
 const LOCATIONS = ['index-url', 'extra-index-url', 'find-links'];
@@ -88,29 +89,6 @@ export function addPipSettings(settings: OperatorSettings, interpreter: string):
     variables[`PIP_${key.toUpperCase().replaceAll('-', '_')}`] = value;
   }
   variables.PIP_CONFIG_FILE = '/dev/null';
-}
-
-/**
- * Returns the entries of one section in Python's configparser syntax. A more deeply indented line continues the
- * previous value.
- */
-export function iniSection(text: string, wanted: string): [string, string][] {
-  const entries: [string, string][] = [];
-  let section = '';
-  let last: { entry: [string, string]; indent: number } | null = null;
-  for (const line of text.split('\n')) {
-    const indent = line.search(/\S/);
-    const content = line.trim();
-    if (/^(?:[#;]|$)/.test(content)) continue;
-    if (last !== null && indent > last.indent) last.entry[1] += ` ${content}`;
-    else if (content.startsWith('[')) [section, last] = [content.slice(1, content.indexOf(']')), null];
-    else {
-      const [, key = '', value = ''] = /^([^=:]*)[=:](.*)/.exec(content) ?? [];
-      last = { entry: [key.trim(), value], indent };
-      if (section === wanted) entries.push(last.entry);
-    }
-  }
-  return entries;
 }
 
 /**

@@ -5,7 +5,7 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import { revisionHas } from '../../../protocols/schema/runtime-revision.ts';
 import { LANGUAGE_IDS, parseRuntimeName } from '../../../protocols/schema/runtime-version.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
-import { readOwnProject, scriptsOf } from '../../environments/python/own-project.ts';
+import { readOwnProject, scriptsOf } from '../../manifests/python/own-project.ts';
 import { LANGUAGES } from '../registry.ts';
 import { findAtRoot, findInProject, wordsOf } from './start-file.ts';
 

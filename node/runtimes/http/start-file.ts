@@ -6,7 +6,7 @@ import { basename, dirname, join, normalize } from 'node:path';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { PLAIN_PATH } from '../../../protocols/schema/text.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
-import { chooseMember, declaresPackages, readMembers } from '../../environments/python/workspace-member.ts';
+import { chooseMember, declaresPackages, readMembers } from '../../manifests/python/workspace-member.ts';
 import { SHEBANG_BYTES, shebangOf } from '../shebang.ts';
 
 const VALID_PATH = new RegExp(PLAIN_PATH);

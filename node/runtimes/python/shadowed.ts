@@ -5,9 +5,9 @@
 import { dirname, join } from 'node:path';
 import { decodeText } from '../../bundle/text.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
-import { BuildInputs } from '../../environments/inputs.ts';
-import { declaredNames, readPythonDeclaration } from '../../environments/python/declaration.ts';
-import { normalizeName } from '../../environments/python/specifiers.ts';
+import { BuildInputs } from '../../manifests/inputs.ts';
+import { declaredNames, readPythonDeclaration } from '../../manifests/python/declaration.ts';
+import { normalizeName } from '../../manifests/python/specifiers.ts';
 import { importsOf } from './outline.ts';
 import { STANDARD_MODULES } from './standard-modules.ts';
 

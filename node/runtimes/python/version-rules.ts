@@ -5,9 +5,9 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import { quoted } from '../../bundle/member.ts';
 import { decodeText } from '../../bundle/text.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
-import { ancestorsOf, tableAt } from '../../environments/inputs.ts';
 import { orNull } from '../../lib/or-null.ts';
 import { isSpecifier } from '../../lib/version-range.ts';
+import { ancestorsOf, tableAt } from '../../manifests/inputs.ts';
 import type { VersionRule } from '../types.ts';
 
 const MAX_BYTES = 256 * 1024;

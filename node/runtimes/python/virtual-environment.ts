@@ -3,8 +3,8 @@
  * project. It only refers to the code and the installed packages, so that all versions share those. Pure.
  */
 import { dirname, join } from 'node:path';
-import { type OwnProject, scriptsOf } from '../../environments/python/own-project.ts';
-import { normalizeName } from '../../environments/python/specifiers.ts';
+import { type OwnProject, scriptsOf } from '../../manifests/python/own-project.ts';
+import { normalizeName } from '../../manifests/python/specifiers.ts';
 import type { Installation } from '../types.ts';
 
 /** This bounds the cost of a start. Further commands are still on PATH. */

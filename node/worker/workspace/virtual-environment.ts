@@ -5,9 +5,9 @@ import pMap from 'p-map';
 import { buildsDependencies, isServer } from '../../../protocols/schema/function.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { readerOf } from '../../bundle/files.ts';
-import { readOwnProject } from '../../environments/python/own-project.ts';
 import { NODE_PACKAGES_FILE } from '../../environments/python/site-packages.ts';
 import { requirementOf } from '../../lib/interpreter-choice.ts';
+import { readOwnProject } from '../../manifests/python/own-project.ts';
 import {
   type Entry,
   type Packages,

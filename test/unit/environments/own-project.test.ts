@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readOwnProject, scriptsOf } from '../../../node/environments/python/own-project.ts';
+import { readOwnProject, scriptsOf } from '../../../node/manifests/python/own-project.ts';
 import { type Contents, virtualEnvironmentOf } from '../../../node/runtimes/python/virtual-environment.ts';
 
 const projectOf = (files: Record<string, string>, entry = 'api/app.py') =>

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { layerPackages } from '../../../node/environments/aws-sdk.ts';
+import { layerPackages } from '../../../node/manifests/aws-sdk.ts';
 import { packageDirectories, withLayerPaths } from '../../../node/runtimes/layers.ts';
 import { detectBootstrap } from '../../../node/runtimes/provided/detect.ts';
 import { lambdaLayersStep } from '../../../node/worker/workspace/lambda-layers.ts';

@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { type BuildInputs, DependencyError, listOf, type Table, tableAt } from '../inputs.ts';
 import { between } from '../members.ts';
 import { type RequirementsReader, refuseVariables } from './requirements.ts';
-import { iniSection } from './settings.ts';
 import { readToml } from './sources.ts';
 
 /** uv settings that either do not affect the installed packages or are translated elsewhere. */
@@ -83,4 +82,27 @@ async function applyPipConf(inputs: BuildInputs, reader: RequirementsReader, pat
         `${path} sets "${key}", which builds do not take from a function: remove it, or configure it on the nodes`,
       );
   }
+}
+
+/**
+ * Returns the entries of one section in Python's configparser syntax. A more deeply indented line continues the
+ * previous value.
+ */
+export function iniSection(text: string, wanted: string): [string, string][] {
+  const entries: [string, string][] = [];
+  let section = '';
+  let last: { entry: [string, string]; indent: number } | null = null;
+  for (const line of text.split('\n')) {
+    const indent = line.search(/\S/);
+    const content = line.trim();
+    if (/^(?:[#;]|$)/.test(content)) continue;
+    if (last !== null && indent > last.indent) last.entry[1] += ` ${content}`;
+    else if (content.startsWith('[')) [section, last] = [content.slice(1, content.indexOf(']')), null];
+    else {
+      const [, key = '', value = ''] = /^([^=:]*)[=:](.*)/.exec(content) ?? [];
+      last = { entry: [key.trim(), value], indent };
+      if (section === wanted) entries.push(last.entry);
+    }
+  }
+  return entries;
 }
