@@ -4,8 +4,8 @@ import type { LogLevel } from '../../protocols/schema/fields.ts';
 import { DEFAULT_MESH_PORT } from '../net/addresses.ts';
 import type { ReserveSize } from '../os/disk-reserve.ts';
 import { homeDirectory } from '../os/home.ts';
-import type { UidRange } from '../worker/isolation/uid-range.ts';
-import { machineMemoryBytes } from '../worker/machine.ts';
+import { machineMemoryBytes } from '../os/machine.ts';
+import type { UidRange } from '../os/uid-range.ts';
 
 /** A node's configuration. `load.ts` gathers, validates and freezes it. */
 export interface NodeConfig {

@@ -3,11 +3,11 @@
 import { VERSION } from '../lib/version.ts';
 import { loadIdentity } from '../membership/cluster-identity.ts';
 import { isCritical } from '../os/disk-reserve.ts';
+import { readMachine } from '../os/machine.ts';
 import { Gossiper } from '../service/status/gossiper.ts';
 import { NodeStatusReporter } from '../service/status/node-status.ts';
 import { resultBlobs } from '../state/blobs.ts';
 import { PushIntake } from '../store/blobs/push-intake.ts';
-import { readMachine } from '../worker/machine.ts';
 import type { ApiParts } from './api.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';

@@ -8,11 +8,11 @@ import type { NodeConfig } from '../config/config.ts';
 import type { LauncherClient } from '../launcher/launcher-client.ts';
 import { orNull } from '../lib/or-null.ts';
 import type { Clock, Logger } from '../lib/ports.ts';
+import { formatUidRange } from '../os/uid-range.ts';
 import { resolveProgram } from '../worker/command.ts';
 import { openIsolation, UNFILTERED } from '../worker/isolation/open-isolation.ts';
 import { chooseRunAs, resolveIdentity, warningOf } from '../worker/isolation/run-user.ts';
 import { IsolationError, type IsolationOptions, UNLIMITED } from '../worker/isolation/types.ts';
-import { formatUidRange } from '../worker/isolation/uid-range.ts';
 import { explainUserNamespaces } from '../worker/isolation/user-namespaces.ts';
 import { type Finding, finding, succeeds } from './finding.ts';
 

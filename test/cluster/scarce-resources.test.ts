@@ -4,7 +4,7 @@ import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { readSpace } from '../../node/os/disk-space.ts';
-import { formatUidRange } from '../../node/worker/isolation/uid-range.ts';
+import { formatUidRange } from '../../node/os/uid-range.ts';
 import { type DaemonProcess, RUN_AS, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { NO_SMALL_DISK, SmallDisk } from '../support/small-disk.ts';

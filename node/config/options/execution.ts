@@ -2,7 +2,7 @@
 
 import { MAX_OUTPUT_BYTES, MAX_TIME_LIMIT_MS } from '../../../protocols/schema/fields.ts';
 import { BALLAST_BYTES } from '../../os/disk-ballast.ts';
-import { formatUidRange, NARROW_RUN_UIDS, WIDE_RUN_UIDS } from '../../worker/isolation/uid-range.ts';
+import { formatUidRange, NARROW_RUN_UIDS, WIDE_RUN_UIDS } from '../../os/uid-range.ts';
 import { FIXED_DEFAULTS } from '../config.ts';
 import {
   formatDuration,

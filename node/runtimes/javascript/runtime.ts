@@ -4,7 +4,7 @@ import { realpath } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { excludesVersion } from '../../lib/version-range.ts';
-import { isSystemPath } from '../../worker/isolation/installation.ts';
+import { isSystemPath } from '../../os/installation.ts';
 import { interpreterCommand, isLegacy, shimCommand } from '../command.ts';
 import {
   executablesAmong,

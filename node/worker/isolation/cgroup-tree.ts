@@ -9,6 +9,7 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import { orNull } from '../../lib/or-null.ts';
 import { pause } from '../../lib/pause.ts';
 import type { Clock } from '../../lib/ports.ts';
+import { findOwnCgroup } from '../../os/own-cgroup.ts';
 import { readCgroupMembers } from './cgroup-members.ts';
 import { RunCgroup } from './run-cgroup.ts';
 import type { RunLimits } from './types.ts';
@@ -155,21 +156,6 @@ export class CgroupTree {
         }),
     );
   }
-}
-
-/** Returns the directory of this process's cgroup (v2), or null if there is none. */
-export function findOwnCgroup(): string | null {
-  const mounts = orNull(() => readFileSync('/proc/self/mountinfo', 'utf8')) ?? '';
-  const own = /^0::(\/.*)$/m.exec(orNull(() => readFileSync('/proc/self/cgroup', 'utf8')) ?? '')?.[1];
-  for (const line of mounts.split('\n')) {
-    const [left = '', right = ''] = line.split(' - ');
-    if (!right.startsWith('cgroup2 ') || own === undefined) continue;
-    const [, , , root = '/', point = ''] = left.split(' ');
-    // A bind mount of a part of the hierarchy shows only what is below that part.
-    if (root !== '/' && own !== root && !own.startsWith(`${root}/`)) continue;
-    return join(point, root === '/' ? own : own.slice(root.length));
-  }
-  return null;
 }
 
 function readWords(path: string): string[] {

@@ -14,12 +14,13 @@ import { orNull } from '../../lib/or-null.ts';
 import type { Clock } from '../../lib/ports.ts';
 import { shareCalls } from '../../lib/shared-calls.ts';
 import { formatCpuList } from '../../llc/cpu-list.ts';
+import { isInside } from '../../os/installation.ts';
 import { countTasks } from '../../os/procfs.ts';
+import { formatUidRange } from '../../os/uid-range.ts';
 import type { ExecChain } from '../exec/spawn/exec-chain.ts';
 import { giveTo } from '../workspace/work-directory.ts';
 import type { CgroupTree } from './cgroup-tree.ts';
 import { SHOWN_SECRETS } from './image-view.ts';
-import { isInside } from './installation.ts';
 import { statusWithCgroups, statusWithoutCgroups } from './limit-status.ts';
 import type { MemoryWatch } from './memory-watch.ts';
 import { NodePriority } from './priority/node-priority.ts';
@@ -30,7 +31,6 @@ import type { RunUsers } from './run-users.ts';
 import type { Sandbox, SandboxView } from './sandbox.ts';
 import type { IsolationOptions, RunAccess, RunUser, UidLease } from './types.ts';
 import { UNLIMITED } from './types.ts';
-import { formatUidRange } from './uid-range.ts';
 
 export interface IsolationParts {
   /** The native launcher. If it is null, a chain of util-linux tools isolates programs. */

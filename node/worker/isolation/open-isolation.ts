@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { LauncherClient } from '../../launcher/launcher-client.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
+import { formatUidRange } from '../../os/uid-range.ts';
 import { resolveProgram } from '../command.ts';
 import { detectExecChain } from '../exec/spawn/exec-chain.ts';
 import { CgroupTree } from './cgroup-tree.ts';
@@ -20,7 +21,6 @@ import { Sandbox } from './sandbox.ts';
 import { filterFor } from './seccomp/filter.ts';
 import { FilterFile } from './seccomp/filter-file.ts';
 import { IsolationError, type IsolationOptions, UNLIMITED } from './types.ts';
-import { formatUidRange } from './uid-range.ts';
 import { explainUserNamespaces } from './user-namespaces.ts';
 
 /** The warning for a sandbox without a seccomp filter. */

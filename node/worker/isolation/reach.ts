@@ -6,7 +6,7 @@
 import { realpathSync, type Stats, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { orNull } from '../../lib/or-null.ts';
-import { isInside } from './installation.ts';
+import { isInside } from '../../os/installation.ts';
 
 export interface Ids {
   readonly uid: number;

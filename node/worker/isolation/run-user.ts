@@ -5,8 +5,14 @@ import { userInfo } from 'node:os';
 import { promisify } from 'node:util';
 import type { NodeConfig } from '../../config/config.ts';
 import { orNull } from '../../lib/or-null.ts';
+import {
+  chooseDefaultRange,
+  findTaken,
+  formatUidRange,
+  type UidRange,
+  WIDE_RUN_UIDS,
+} from '../../os/uid-range.ts';
 import { IsolationError, type IsolationOptions, type RunUser } from './types.ts';
-import { chooseDefaultRange, findTaken, formatUidRange, type UidRange, WIDE_RUN_UIDS } from './uid-range.ts';
 
 const run = promisify(execFile);
 

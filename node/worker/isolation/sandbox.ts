@@ -15,8 +15,8 @@ import { delimiter, dirname, isAbsolute, join, relative, resolve } from 'node:pa
 import { LRUCache } from 'lru-cache';
 import type { View } from '../../launcher/frames.ts';
 import { orNull } from '../../lib/or-null.ts';
+import { installationOf, isInside, isSystemPath, type PrivatePaths } from '../../os/installation.ts';
 import { SHOWN_SECRETS, showImage } from './image-view.ts';
-import { installationOf, isInside, isSystemPath, type PrivatePaths } from './installation.ts';
 import { hideLayers, showFiles } from './layer-view.ts';
 import type { OptMount } from './opt-view.ts';
 import { ANYBODY, parentsOf, reach } from './reach.ts';

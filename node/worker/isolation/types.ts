@@ -1,8 +1,8 @@
 /** Types for isolating a program from the machine, the daemon and other programs. */
 
 import type { DirectoryEntry } from '../../launcher/frames.ts';
+import type { UidRange } from '../../os/uid-range.ts';
 import type { OptMount } from './opt-view.ts';
-import type { UidRange } from './uid-range.ts';
 
 /** A user of this machine. The numeric ids are authoritative, because programs differ in how they resolve names. */
 export interface RunUser {

@@ -8,7 +8,7 @@ import { readdirSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { orNull } from '../../lib/or-null.ts';
 import type { Clock } from '../../lib/ports.ts';
-import { formatUidRange, type UidRange } from './uid-range.ts';
+import { formatUidRange, type UidRange } from '../../os/uid-range.ts';
 
 const PREFIX = 'request-';
 const TARGET = /^(\d+)-(\d+):(\d+):(\d+)$/;

@@ -2,10 +2,10 @@
 import { join, relative, resolve } from 'node:path';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { formatBytes } from '../../lib/format.ts';
+import { isInside } from '../../os/installation.ts';
 import { resolveProgram, splitCommand } from '../command.ts';
 import type { Argv } from '../exec/driver.ts';
 import { invalidRun, type LaunchFailure, notStarted } from '../exec/executor.ts';
-import { isInside } from '../isolation/installation.ts';
 import { MOUNT_POINTS } from '../isolation/types.ts';
 import { type WarmStart, warmWords } from '../warm/shims.ts';
 import { makeFile } from './directories.ts';

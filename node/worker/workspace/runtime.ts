@@ -2,10 +2,10 @@
 import { existsSync } from 'node:fs';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { chooseInterpreter, requirementOf } from '../../lib/interpreter-choice.ts';
+import { isInside } from '../../os/installation.ts';
 import { LANGUAGES } from '../../runtimes/registry.ts';
 import type { Interpreter, SandboxCommand } from '../../runtimes/types.ts';
 import { type LaunchFailure, type LaunchSpec, notStarted } from '../exec/executor.ts';
-import { isInside } from '../isolation/installation.ts';
 import { reach } from '../isolation/reach.ts';
 import { type Plan, PREPARED, type Preparation, type RunContext, type WorkspaceServices } from './step.ts';
 

@@ -9,7 +9,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { systemClock } from '../../../node/os/adapters.ts';
-import { CgroupTree, findOwnCgroup } from '../../../node/worker/isolation/cgroup-tree.ts';
+import { findOwnCgroup } from '../../../node/os/own-cgroup.ts';
+import { CgroupTree } from '../../../node/worker/isolation/cgroup-tree.ts';
 import { RunCgroup } from '../../../node/worker/isolation/run-cgroup.ts';
 import { UNLIMITED } from '../../../node/worker/isolation/types.ts';
 

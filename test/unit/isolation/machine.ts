@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { userInfo } from 'node:os';
 import { orNull } from '../../../node/lib/or-null.ts';
-import type { UidRange } from '../../../node/worker/isolation/uid-range.ts';
+import type { UidRange } from '../../../node/os/uid-range.ts';
 import { LAUNCHER_PATH } from '../../support/launcher.ts';
 
 const isRoot = process.geteuid?.() === 0;

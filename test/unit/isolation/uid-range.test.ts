@@ -7,7 +7,7 @@ import {
   NARROW_RUN_UIDS,
   UidPool,
   WIDE_RUN_UIDS,
-} from '../../../node/worker/isolation/uid-range.ts';
+} from '../../../node/os/uid-range.ts';
 
 describe('a range of user ids', () => {
   test('a uid range is parsed from FIRST-LAST, and must not include system users or the user nobody', () => {

@@ -5,7 +5,7 @@ import { availableParallelism, freemem, loadavg, totalmem } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import { orNull } from '../lib/or-null.ts';
-import { findOwnCgroup } from './isolation/cgroup-tree.ts';
+import { findOwnCgroup } from './own-cgroup.ts';
 
 export type MachineReading = Pick<CapacityNotice, 'cpus' | 'memoryBytes' | 'freeMemoryBytes' | 'load1'>;
 
