@@ -10,27 +10,31 @@ const SLOW: readonly string[] = [
   'unit/{without-launcher,without-mount-template,launcher-arm64}',
   'unit/worker/{archive,borrowed-*,capture,cleanup-retry,command,crash,deployed-run,disk-watch,exhausted}',
   'unit/worker/{interpreters,kill,lanes,launch,like-a-shell,resident,resident-lifecycle,run-*,secret-files}',
-  'unit/worker/{server-sandbox,unpacked-run,virtual-environment,warm,warm-imports}',
+  'unit/worker/{disk-usage,freezer,profilers,server-sandbox,slices,spare-directories,unpacked-run}',
+  'unit/worker/{virtual-environment,warm,warm-imports,work-directory}',
   'unit/isolation/{closed-programs,cpu-priorities,isolation,latch,memory,no-home,own-users,priority}',
   'unit/isolation/{run-users,sandbox,shared-directories,stopped-killers,uid-claims,uid-sharing,view}',
-  'unit/runtimes/{like-lambda,node,provided,python,revisions,transports,typescript}',
-  'unit/{doctor/doctor,launcher/open-launcher,packages/supply-chain}',
+  'unit/runtimes/{like-lambda,node,provided,python,revisions,server-bridge,transports,typescript}',
+  'unit/{bundle/real-tools,doctor/doctor,launcher/open-launcher,llc/resctrl-real,packages/supply-chain}',
   // Real libp2p nodes.
   'unit/mesh/{auth-failure-throttle,blob,calls,duplicate-peers,http,join,redial,unauthenticated-peers}',
-  // HTTP servers with real timeouts, or with a request to every route.
+  // Real timeouts, a new HTTP server for each of many tests, or a request to every route.
   'unit/rest/{access,callers,connection*,domain*,events,execution,failover,forward,lambda-errors,openapi}',
   'unit/rest/{probes,rate-limits,resources,slow-clients,tls,tokens,unknown-keys,upload}',
-  'unit/gateway/same-path',
+  'unit/rest/{authorizer-functions,dashboard,http-routes,lambda,lambda-functions,older-release,secrets,submit}',
+  'unit/{gateway/same-path,ports/small-file,service/{event-loop-monitor,invitation}}',
   // Large files, archives and databases.
   'unit/images/{keeper,registry,store,transfer}',
   'unit/store/{blob-hash,blob-migration,blob-store,damaged-log,patient-log-store,s3-queue}',
-  'unit/{bundle/cache,recovery/backup-file}',
+  'unit/store/{history/{archive,expiry},log-store}',
+  'unit/{bundle/cache,llc/topology,master/functions/{build-command,deployments},recovery/backup-file}',
   // Training, simulations and many generated cases.
   'unit/predictor/{dataset,eval-report,explain-svg,hierarchy}',
-  'unit/predictor/{model/{model-predictor,neural-model,prior},sharing/{policies,simulated-cache}}',
-  'unit/llc/{allocation,classes-property,many-cores,partitions-contract,partitions-leaks}',
-  'unit/{master/access/token-service,protocols/codec,scheduler/golden-placements,service/event-log}',
-  'simulation/{at-scale,cluster}',
+  'unit/predictor/{model/{model-predictor,neural-model,prior},sharing/{policies,shared-cache,simulated-cache}}',
+  'unit/llc/{allocation,classes-property,many-cores,partitions-contract,partitions-leaks,spare-ways,yielding}',
+  'unit/master/{accounting,triggers/schedule-service}',
+  'unit/{{consensus,protocols}/codec,invoke/scaling,scheduler/golden-placements,service/event-log}',
+  'simulation/*',
 ];
 
 /**
@@ -41,7 +45,7 @@ export const RULES: readonly (readonly [patterns: readonly string[], suite: stri
   // `test:install` and `test:upgrade` run these.
   [['install/routes', 'compat/*-upgrade'], null],
   [[...SLOW, 'long/{training,gossip}'], 'slow'],
-  [['unit/**/*', 'simulation/*', 'cluster/three-nodes'], 'quick'],
+  [['unit/**/*', 'cluster/three-nodes'], 'quick'],
   [['long/{python-builds,valgrind/*}'], 'toolchains'],
   [['long/**/*'], 'tools'],
   [['external/*'], 'external'],
