@@ -4,7 +4,7 @@ import { createConfig, lintFromString } from '@redocly/openapi-core';
 import { Check } from 'typebox/schema';
 import { VERSION } from '../../../node/lib/version.ts';
 import { tokenId } from '../../../protocols/proof/token-keys.ts';
-import { type Rest, startRest } from './harness.ts';
+import { type Reply, startRest } from './harness.ts';
 import { SCOPE_OF } from './routes.ts';
 
 interface Media {
@@ -32,8 +32,8 @@ interface Document {
 }
 
 /** Loads the document with every `$ref` resolved. */
-async function load(rest: Rest): Promise<Document> {
-  const { json } = await rest.call('GET', '/openapi.json');
+async function load(): Promise<Document> {
+  const { json } = await fetchDocument();
   const { schemas } = json.components as { readonly schemas: Readonly<Record<string, object>> };
   const resolve = (_key: string, value: unknown): unknown => {
     const { $ref, ...beside } = (value ?? {}) as { readonly $ref?: string };
@@ -51,9 +51,20 @@ const operations = (document: Document) =>
 
 const routes = Object.keys(SCOPE_OF);
 
+/** Generating the document is costly, so the tests read it from one server. */
+let served: Promise<Reply> | undefined;
+
+function fetchDocument(): Promise<Reply> {
+  served ??= (async () => {
+    await using rest = await startRest();
+    return await rest.call('GET', '/openapi.json');
+  })();
+  return served;
+}
+
 test('the OpenAPI document covers every route', async () => {
   await using rest = await startRest();
-  const document = await load(rest);
+  const document = await load();
   const documented = operations(document).map(({ method, path }) => `${method} ${path}`);
   assert.deepEqual(documented.sort(), routes);
   for (const route of routes) {
@@ -65,8 +76,7 @@ test('the OpenAPI document covers every route', async () => {
 });
 
 test('the API description is a well-formed OpenAPI 3.1 document', async () => {
-  await using rest = await startRest();
-  const document = await load(rest);
+  const document = await load();
   assert.match(document.openapi, /^3\.1\.\d+$/);
   assert.deepEqual([document.info.title, document.info.version], ['fsched', VERSION]);
   const tags = new Set(document.tags.map((tag) => tag.name));
@@ -102,8 +112,7 @@ test('the API description is a well-formed OpenAPI 3.1 document', async () => {
 });
 
 test('the OpenAPI document passes a linter', async () => {
-  await using rest = await startRest();
-  const { text: source } = await rest.call('GET', '/openapi.json');
+  const { text: source } = await fetchDocument();
   const config = await createConfig({ extends: ['recommended-strict'] });
   const problems = await lintFromString({ source, absoluteRef: 'openapi.json', config });
   assert.deepEqual(
@@ -113,8 +122,7 @@ test('the OpenAPI document passes a linter', async () => {
 });
 
 test('every JSON request and response schema is a named component', async () => {
-  await using rest = await startRest();
-  const { json } = await rest.call('GET', '/openapi.json');
+  const { json } = await fetchDocument();
   for (const { path, method, operation } of operations(json as unknown as Document))
     for (const [what, holder] of [
       ['the body', operation.requestBody] as const,
@@ -127,8 +135,7 @@ test('every JSON request and response schema is a named component', async () => 
 });
 
 test('routes whose requests can safely be resent document the Idempotency-Key header', async () => {
-  await using rest = await startRest();
-  const keyed = operations(await load(rest)).filter(({ operation }) =>
+  const keyed = operations(await load()).filter(({ operation }) =>
     operation.parameters?.some(({ name }) => name === 'Idempotency-Key'),
   );
   assert.deepEqual(
@@ -157,9 +164,8 @@ test('routes whose requests can safely be resent document the Idempotency-Key he
 });
 
 test('every example in the OpenAPI document fits its schema', async () => {
-  await using rest = await startRest();
   let checked = 0;
-  for (const { path, method, operation } of operations(await load(rest))) {
+  for (const { path, method, operation } of operations(await load())) {
     const media = [operation.requestBody, ...Object.values(operation.responses)].flatMap((holder) =>
       Object.values(holder?.content ?? {}),
     );
@@ -181,7 +187,7 @@ test('every example in the OpenAPI document fits its schema', async () => {
 
 test('responses match their documented schemas', async () => {
   await using rest = await startRest();
-  const document = await load(rest);
+  const document = await load();
   const run = { command: 'x', task_id: 't1', input_size: 1 };
   const calls: readonly [string, string, string, unknown?][] = [
     ['GET', '/', '/'],
@@ -244,8 +250,7 @@ test('responses match their documented schemas', async () => {
 });
 
 test('the OpenAPI document says which scope each route needs, and which need no token', async () => {
-  await using rest = await startRest();
-  const { json } = await rest.call('GET', '/openapi.json');
+  const { json } = await fetchDocument();
   assert.deepEqual(json.security, [{ token: [] }]);
   for (const { path, method, operation } of operations(json as unknown as Document)) {
     const scope = SCOPE_OF[`${method} ${path}`];
@@ -257,7 +262,7 @@ test('the OpenAPI document says which scope each route needs, and which need no 
 
 test('every route that documents Idempotency-Key rejects an invalid key', async () => {
   await using rest = await startRest();
-  const keyed = operations(await load(rest)).filter(({ operation }) =>
+  const keyed = operations(await load()).filter(({ operation }) =>
     operation.parameters?.some(({ name }) => name === 'Idempotency-Key'),
   );
   assert.ok(keyed.length > 0);
