@@ -6,7 +6,7 @@ import { explain, isValid } from '../../protocols/schema/check.ts';
 import type { SqsQueue } from '../../protocols/schema/event-source.ts';
 import { SourceFields, toSourceSettings } from '../../protocols/schema/event-source-fields.ts';
 import { fromMapping, type Mapping } from '../../protocols/schema/event-source-mapping.ts';
-import { ProjectError } from './document.ts';
+import { isMapping, ProjectError } from './document.ts';
 import { defined, type PlannedFunction, type PlannedSource } from './plan.ts';
 import type { Section } from './section.ts';
 
@@ -76,7 +76,7 @@ export function connectNotification(
   event: Section,
   connection: Connection,
   unwrap: SqsQueue['unwrap'],
-  isEnabled = true,
+  isEnabled = (): boolean => true,
 ): PlannedSource[] {
   if (event.reading.given(queueParameterOf(connection.name)) === undefined) {
     event.leaveOut(
@@ -84,13 +84,20 @@ export function connectNotification(
     );
     return [];
   }
-  const read: ReadMapping = (queue = '') => ({ EventSourceArn: queue, BatchSize: 1, Enabled: isEnabled });
+  const read: ReadMapping = (queue = '') => ({ EventSourceArn: queue, BatchSize: 1, Enabled: isEnabled() });
   const sources = connectEvent(event, connection, read);
   event.leaveOut(
     "the function gets whatever is sent to the queue; the event's own filters and input are not applied",
   );
   return sources.map(({ sqs, ...source }) => ({ ...source, ...(sqs && { sqs: { ...sqs, unwrap } }) }));
 }
+
+/** Whether a setting is a mapping. The user is not asked for the value of its short form, such as an ARN. */
+export const isLongForm = (setting: Section): boolean =>
+  setting.reading.unasked(() => isMapping(setting.value)) === true;
+
+export const isNotDisabled = (setting: Section, key: string): boolean =>
+  !isLongForm(setting) || setting.get(key).flag() !== false;
 
 /** Reads the keys that SAM's events and AWS::Lambda::EventSourceMapping share. */
 export function readSharedKeys(properties: Section): Mapping {

@@ -3,6 +3,7 @@ import {
   type Connection,
   connectEvent,
   connectNotification,
+  isNotDisabled,
   kafkaKeys,
   readSharedKeys,
 } from '../event-sources.ts';
@@ -26,12 +27,19 @@ export function readSourceEvent(type: string, event: Section, connection: Connec
       }));
     case 'S3':
       return connectNotification(event, connection, 's3');
-    case 'SNS':
+    case 'SNS': {
       // With a queue of its own, the function gets SQS events.
-      return connectNotification(event, connection, settings.get('SqsSubscription').raw ? null : 'sns');
+      const own = settings.get('SqsSubscription');
+      return connectNotification(event, connection, own.raw ? null : 'sns', () =>
+        isNotDisabled(own, 'Enabled'),
+      );
+    }
     case 'EventBridgeRule':
-    case 'CloudWatchEvent':
-      return connectNotification(event, connection, 'eventbridge');
+    case 'CloudWatchEvent': {
+      const isEnabled = (): boolean =>
+        isNotDisabled(settings, 'Enabled') && settings.get('State').settled() !== 'DISABLED';
+      return connectNotification(event, connection, 'eventbridge', isEnabled);
+    }
     default:
       return [];
   }

@@ -1,7 +1,13 @@
 /** The events in serverless.yml that come from a queue or a topic. */
 import type { Mapping } from '../../../protocols/schema/event-source-mapping.ts';
-import { fieldOf, isMapping } from '../document.ts';
-import { type Connection, connectEvent, connectNotification, kafkaKeys } from '../event-sources.ts';
+import {
+  type Connection,
+  connectEvent,
+  connectNotification,
+  isLongForm,
+  isNotDisabled,
+  kafkaKeys,
+} from '../event-sources.ts';
 import { defined, type PlannedSource } from '../plan.ts';
 import type { Section } from '../section.ts';
 
@@ -23,13 +29,13 @@ const ACCESS = new Map([
 export function readSourceEvent(type: string, event: Section, connection: Connection): PlannedSource[] {
   const unwrap = NOTIFICATIONS.get(type);
   if (unwrap !== undefined)
-    return connectNotification(event, connection, unwrap, fieldOf(event.raw, 'enabled') !== false);
+    return connectNotification(event, connection, unwrap, () => isNotDisabled(event, 'enabled'));
   if (type === 'sqs') return connectEvent(event, connection, (queue) => readQueue(event, queue));
   return type === 'kafka' ? connectEvent(event, connection, () => readTopic(event)) : [];
 }
 
 function readQueue(event: Section, queue: string | undefined): Mapping {
-  if (!isMapping(event.value)) return { EventSourceArn: queue ?? event.required() };
+  if (!isLongForm(event)) return { EventSourceArn: queue ?? event.required() };
   const arn = event.get('arn');
   return {
     ...readBatching(event),

@@ -105,6 +105,30 @@ test('a notification comes from the queue that the user names', () => {
   );
 });
 
+test('a disabled rule gives a paused trigger, also if a reference disables it', () => {
+  const isPaused = (text: string, name: string) =>
+    planOf(text, { answers: { [`queue:${name}`]: URL } }).sources?.[0]?.paused;
+  for (const [type, properties, paused] of [
+    ['EventBridgeRule', { State: 'DISABLED' }, true],
+    ['EventBridgeRule', { State: 'ENABLED' }, false],
+    ['CloudWatchEvent', { Enabled: false }, true],
+    ['SNS', { SqsSubscription: { Enabled: false } }, true],
+    ['SNS', { SqsSubscription: true }, false],
+  ] as const)
+    assert.equal(isPaused(sam(type, properties), 'shop-work-in'), paused, JSON.stringify(properties));
+  for (const enabled of [true, false]) {
+    const rule = service({ eventBridge: { pattern: {}, enabled: `\${self:custom.on, ${enabled}}` } });
+    assert.equal(isPaused(rule, 'shop-dev-fn-eventbridge-1'), !enabled);
+  }
+});
+
+test('a named queue replaces a reference that is the whole event', () => {
+  for (const type of ['sqs', 'sns']) {
+    const answers = { [`queue:shop-dev-fn-${type}-1`]: URL };
+    assert.equal(planOf(service({ [type]: arn('Jobs') }), { answers }).sources?.[0]?.sqs?.queue_url, URL);
+  }
+});
+
 test("the Serverless Framework's events and plain mappings are read alike", () => {
   const kafka = {
     topic: 't',

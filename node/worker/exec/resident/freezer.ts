@@ -3,8 +3,8 @@
  * SIGSTOP.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { orNull } from '../../../lib/or-null.ts';
 import { backOff } from '../../../lib/back-off.ts';
+import { orNull } from '../../../lib/or-null.ts';
 import { pause } from '../../../lib/pause.ts';
 import type { Clock } from '../../../lib/ports.ts';
 import { readMemoryBytes } from '../../../os/procfs.ts';
