@@ -82,6 +82,10 @@ export class SourceService {
     const stored = stateStore.eventSources.named(settings);
     const valid = this.#validate(settings, credentials ?? {}, stored);
     if (!valid.ok) return valid;
+    // Otherwise a caller could read a sealed password by naming its own broker.
+    const added = settings.kafka?.brokers.find((each) => !stored?.settings.kafka?.brokers.includes(each));
+    if (added !== undefined && credentials === undefined && stored?.secrets.length)
+      return conflict(`the stored credentials are not sent to the new broker ${added}; give them again`);
     const [id, nowMs] = [stored?.id ?? random.id(), clock.nowMs()];
     const sealed = credentials && (await secretService.seal(`trigger ${id}`, toSecrets(credentials)));
     if (sealed?.ok === false) return sealed;

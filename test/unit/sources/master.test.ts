@@ -94,6 +94,16 @@ test("a source uses its own credentials, keeps them unless they are replaced, an
   ]);
 });
 
+test('stored credentials go to no new broker, which could read a password', async () => {
+  const { put, world } = setUp();
+  const at = (...brokers: string[]) => ({ settings: settingsOf({ kafka: { ...KAFKA, brokers } }) });
+  const credentials = { KAFKA_PASSWORD: 'a' };
+  assert.deepEqual([await put(at('a:1')), await put(at('b:1'))], ['OK', 'OK']);
+  assert.deepEqual([await put({ ...at('a:1', 'b:1'), credentials }), await put(at('b:1'))], ['OK', 'OK']);
+  assert.deepEqual([await put(at('b:1', 'c:1')), world.checked.length], ['CONFLICT', 4]);
+  assert.equal(await put({ ...at('c:1'), credentials }), 'OK');
+});
+
 test('a refused request changes nothing', async () => {
   assert.equal(await setUp(4).put(), 'CONFLICT');
   const { put, world, stateStore, service } = setUp();
