@@ -83,7 +83,9 @@ export function readLimits(
   const megabytes = sections.memory.number();
   const reserved = sections.reserved.number();
   if (reserved === 0)
-    sections.reserved.refuse('0 disables the function, which is not supported; remove the function');
+    sections.reserved.refuse(
+      '0 disables the function, which is not supported; remove this key to let it run, or remove the function to deploy any others',
+    );
   return defined({
     memory_bytes: megabytes === undefined ? undefined : megabytes * 1024 ** 2,
     time_limit_seconds: sections.timeout.number(),

@@ -56,6 +56,8 @@ function pseudoParameter(name: string, stack: Stack, reading: Reading): Data {
     if (name === 'AWS::Partition') return prefix ? `aws-${prefix}` : 'aws';
     return prefix === 'cn' ? 'amazonaws.com.cn' : 'amazonaws.com';
   }
+  if (name === 'AWS::StackId')
+    return reading.ask(name, 'an ARN of the form arn:aws:cloudformation:REGION:ACCOUNT:stack/NAME/ID');
   return reading.ask(name, 'a value of the AWS account');
 }
 

@@ -22,7 +22,11 @@ export function readServerless(document: Data, reading: Reading): Plan {
   const service = new Service(document, reading);
   const { root, provider } = service;
   if (provider.get('name').required() !== 'aws')
-    provider.get('name').refuse('only the provider aws is supported');
+    provider
+      .get('name')
+      .refuse(
+        "only the provider aws is supported, because others call their handlers differently; port the handlers and events to Lambda's, and write aws",
+      );
   const name = labelOf(service.name);
   const custom = (key: string): Section => root.get('custom').get(key);
   const shared = [provider.get('environment')];

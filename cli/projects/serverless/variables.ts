@@ -106,7 +106,8 @@ export class Variables {
     if (keys.includes('self:provider.region')) return this.region;
     const [key = ''] = keys;
     const [, missing] = /^file\((.*\.(?:ya?ml|json))\)$/.exec(key) ?? [];
-    if (missing !== undefined) throw new ProjectError(`the file ${missing} is missing or empty`);
+    if (missing !== undefined)
+      throw new ProjectError(`the file ${missing} is missing or empty; create it, or correct the path`);
     if (/^(?:self|file)\b/.test(key)) return this.#reading.ask(key, 'not defined in the file');
     return this.#reading.ask(key, key.startsWith('env:') ? 'not set in the environment' : 'not given');
   }

@@ -220,7 +220,7 @@ test("a SAM template is refused if ignoring an unsupported feature would change 
   const route = '{Type: Api, Properties: {Path: /, Method: get}}';
   for (const [template, message] of [
     [sam(['ImageUri: a.example/b', 'ImageConfig: {EntryPoint: [x]}']), /EntryPoint/],
-    [sam(['ReservedConcurrentExecutions: 0']), /0 disables/],
+    [sam(['ReservedConcurrentExecutions: 0']), /0 disables.*remove this key to let it run/],
     [sam([]).replace('python3.13', 'JAVA_VERSION'), /no runtime JAVA_VERSION.*--runtime/],
     [sam([], 'Transform: [AWS::Serverless-2016-10-31, MyMacro]'), /MyMacro/],
     [sam(['Fn::Transform: {Name: AWS::Include}']), /Fn::Transform/],
@@ -380,4 +380,10 @@ test('a malformed samconfig.toml is refused, and --stage selects one of its envi
   const toml = '[live.deploy.parameters]\nstack_name = "store"';
   assert.deepEqual([withConfig(toml, 'live').name, withConfig(toml).name], ['store', 'shop']);
   assert.throws(() => withConfig(toml, 'test'), refusal(/no environment test/));
+});
+
+test('the question for AWS::StackId shows a form that a template can split', () => {
+  const text = samWith(['A: !Select [2, !Split [/, !Ref AWS::StackId]]']);
+  const [form = ''] = /arn:\S+/.exec(read(text).questions[0]?.about ?? '') ?? [];
+  assert.deepEqual(variablesOf(text, { answers: { 'AWS::StackId': form } }), { A: 'ID' });
 });

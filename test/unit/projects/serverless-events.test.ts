@@ -66,7 +66,10 @@ test('only a resource or a setting that can restrict the API makes its routes ne
 test("a resource that is not created is listed with its type, and only another provider's file is refused", () => {
   const text = serverless([], [], 'resources: {extensions: {Table: {Type: AWS::DynamoDB::Table}}}');
   assert.match(read(text).findings[0]?.effect ?? '', /AWS::DynamoDB::Table/);
-  assert.throws(() => planOf(serverless([]).replace('aws', 'azure')), refusal(/provider\.name/));
+  assert.throws(
+    () => planOf(serverless([]).replace('aws', 'azure')),
+    refusal(/provider\.name: .*port the handlers/),
+  );
 });
 
 test("webpack's configuration is found by either form of its setting, and a missing script of esbuild is refused", () => {

@@ -150,3 +150,9 @@ test('plugins, resources, events and keys that fsched does not support are repor
     'resources.Resources.Queue',
   ]);
 });
+
+test('the refusal of a missing file says to create it', () => {
+  const text = withVariable('${self:custom.env.A}', 'custom:\n  env: ${file(./dev.json)}');
+  assert.throws(() => planOf(text), refusal(/dev\.json is missing or empty; create it/));
+  assert.equal(variablesOf(text, { files: { 'dev.json': '{"A": "a"}' } })?.A, 'a');
+});
