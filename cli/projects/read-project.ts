@@ -3,7 +3,7 @@ import { readJson } from '../../protocols/input/text.ts';
 import { explain, isValid } from '../../protocols/schema/check.ts';
 import { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { RouteSet, routeSetProblem } from '../../protocols/schema/route-set.ts';
-import { RuntimeName } from '../../protocols/schema/runtime-version.ts';
+import { isTooOld, parseRuntimeName, RuntimeName } from '../../protocols/schema/runtime-version.ts';
 import { DEFAULT_TENANT } from '../../protocols/schema/tenant.ts';
 import { withRecipe } from './builds.ts';
 import { fieldOf, ProjectError } from './document.ts';
@@ -101,6 +101,12 @@ function checkPlan({ name, functions, schedules, http }: Plan, reading: Reading)
     if (config.runtime !== undefined && !isValid(RuntimeName, config.runtime))
       throw new ProjectError(
         `${name}: fsched has no runtime ${config.runtime}; correct it, or replace it with --runtime, such as python3.13, nodejs22.x, java21 or provided.al2023`,
+      );
+    const { runtime, version } = parseRuntimeName(config.runtime ?? '');
+    if (version !== null && isTooOld(runtime, version))
+      reading.report(
+        `${name} (${config.runtime})`,
+        'too old for any node, so the deploy fails; give a newer one with --runtime',
       );
     if (!isValid(FunctionConfig, config))
       throw new ProjectError(`${name}: ${explain(FunctionConfig, config)}`);

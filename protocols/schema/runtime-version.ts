@@ -26,6 +26,12 @@ export function parseRuntimeName(text: string): { runtime: string; version: stri
   return { runtime: word === 'nodejs' ? 'node' : word, version: isAny ? null : digits };
 }
 
+/** Nodes do not use older interpreters, even if they are installed. */
+export const OLDEST_VERSIONS: Readonly<Record<string, string>> = { python: '3.8', node: '20' };
+
+export const isTooOld = (runtime: string, version: string): boolean =>
+  version.localeCompare(OLDEST_VERSIONS[runtime] ?? '0', 'en', { numeric: true }) < 0;
+
 export const InterpreterRequirement = Type.Object(
   {
     runtime: Runtime,

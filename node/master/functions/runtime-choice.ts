@@ -4,6 +4,8 @@ import type { Handler } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import {
   type InterpreterRequirement,
+  isTooOld,
+  OLDEST_VERSIONS,
   parseRuntimeName,
   type Runtime,
 } from '../../../protocols/schema/runtime-version.ts';
@@ -94,10 +96,18 @@ export function checkOffered(
       code: 'UNPROCESSABLE',
       message: `${subject}, and no version meets them all; ${has}, so change one of them, for example with --runtime`,
     });
+  const wanted = isTooOld(requirement.runtime, lowest)
+    ? (OLDEST_VERSIONS[requirement.runtime] ?? lowest)
+    : lowest;
+  if (wanted !== lowest && !fits(wanted))
+    return fail({
+      code: 'UNPROCESSABLE',
+      message: `${subject}, but fsched runs only ${wanted} and newer; ${has}, so ask for a newer version with --runtime`,
+    });
   const other = offered.length === 0 ? '' : ', or ask for a version that they have with --runtime';
   return fail({
     code: 'UNPROCESSABLE',
-    message: `${subject}, but ${has}; install it on a node (${installAdvice(lowest)})${other}`,
+    message: `${subject}, but ${has}; install it on a node (${installAdvice(wanted)})${other}`,
   });
 }
 

@@ -156,3 +156,10 @@ test('the refusal of a missing file says to create it', () => {
   assert.throws(() => planOf(text), refusal(/dev\.json is missing or empty; create it/));
   assert.equal(variablesOf(text, { files: { 'dev.json': '{"A": "a"}' } })?.A, 'a');
 });
+
+test('a runtime that no node can have is named before the deploy', () => {
+  const counts = ['nodejs18.x', 'python3.7', 'nodejs20.x', 'python3.10', 'python3', 'java8'].map(
+    (runtime) => read(serverless([], [`runtime: ${runtime}`])).findings.length,
+  );
+  assert.deepEqual(counts, [1, 1, 0, 0, 0, 0]);
+});

@@ -127,6 +127,8 @@ describe('the versions that a function accepts', () => {
     };
     assert.match(messageFor('>=3.9', '==3.13.*'), /uv python install 3\.13/);
     assert.match(messageFor('==3.13.*', '>=3.13.2'), /uv python install 3\.13/);
+    assert.match(messageFor('==3.7.*'), /only 3\.8 and newer; the nodes have 3\.11\.2.*--runtime$/);
+    for (const range of ['>=3.6,<3.10', '==3.8.*']) assert.match(messageFor(range), /uv python install 3\.8/);
     assert.match(messageFor('==3.12.*', '>=3.13'), /no version meets them all.*--runtime$/);
   });
 });
