@@ -116,3 +116,12 @@ test('an idle request fails, with or without a route', async () => {
   for (const via of [route, new DialRules({ listen: [], allowed: LOOPBACK })])
     await assert.rejects(sendRequest(url, request, via), /\b0\.02 s/);
 });
+
+test('a POST closes its connection without waiting for the response body', { timeout: 20_000 }, async () => {
+  const closed = Promise.withResolvers<void>();
+  await using endless = await listening(
+    (_, response) => void response.on('close', closed.resolve).write('and'),
+  );
+  await endless.post('127.0.0.1');
+  await closed.promise;
+});
