@@ -28,3 +28,12 @@ test('every module has quick tests', () => {
   const without = loaders.filter((file) => file.startsWith('test/unit/') && !quick.includes(file));
   assert.deepEqual(without, []);
 });
+
+test('the first rule that matches a file decides its suite', () => {
+  for (const [name, suite] of [
+    ['unit/mesh/join', 'slow'],
+    ['cluster/three-nodes', 'quick'],
+    ['install/routes', null],
+  ] as const)
+    assert.ok(testsOf([suite]).includes(`test/${name}.test.ts`), name);
+});
