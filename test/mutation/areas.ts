@@ -86,6 +86,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     partly: { sources: ['node/store/blobs/s3-client.ts'], mentioning: /^(?!.*(endpoint|region))/is },
     tests: ['store/{semaphore,s3-*,blob-migration}'],
   },
+  locks: {
+    sources: ['node/lib/mutex.ts'],
+    tests: ['ports/mutex'],
+  },
   triggers: {
     sources: ['node/master/triggers/**/*.ts'],
     tests: ['master/triggers/*'],
@@ -117,11 +121,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'cli/projects/{cloudformation,sam}/*.ts',
       'cli/projects/{intrinsics,references,output-directory}.ts',
     ],
-    tests: ['projects/{api-gateway,sam-apis,cloudformation,packaged,sam,builds,web-adapter}'],
+    tests: [
+      'projects/{api-gateway,sam-apis,cloudformation*,packaged,sam,builds,web-adapter}',
+      'projects/{authorizers,event-sources,layers,verdicts}',
+    ],
   },
   serverless: {
     sources: ['cli/projects/serverless/*.ts', 'cli/projects/patterns.ts'],
-    tests: ['projects/serverless*'],
+    tests: ['projects/{serverless*,authorizers,event-sources}'],
   },
   projects: {
     sources: [
@@ -204,7 +211,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
   },
   scaling: {
-    sources: ['node/worker/functions/{local-scaling,site-scaler,budget}.ts', 'node/master/instances/*.ts'],
+    sources: [
+      'node/worker/functions/{local-scaling,site-queue,site-scaler,budget}.ts',
+      'node/master/instances/*.ts',
+    ],
     tests: ['invoke/*', 'master/sizing/call-evidence'],
   },
 };
