@@ -2,17 +2,19 @@
 import { subtle } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
 import { Readable } from 'node:stream';
-import { buffer } from 'node:stream/consumers';
 import {
   AbortMultipartUploadCommand,
+  CompleteMultipartUploadCommand,
+  CreateMultipartUploadCommand,
   DeleteObjectCommand,
   GetObjectCommand,
   ListMultipartUploadsCommand,
   ListObjectsV2Command,
   PutObjectCommand,
   S3Client,
+  UploadPartCommand,
 } from '@aws-sdk/client-s3';
-import { Upload } from '@aws-sdk/lib-storage';
+import pMap from 'p-map';
 import { Semaphore } from '../../lib/semaphore.ts';
 import type { ObjectStore, ObjectStoreAddress, StoredObject, UnfinishedUpload } from './object-store.ts';
 
@@ -21,15 +23,15 @@ const PART_BYTES = 8 * 1024 ** 2;
 /** The most parts that S3 allows in one upload. */
 const MAX_PARTS = 10_000;
 const PARTS_PER_UPLOAD = 4;
-/** The limits on concurrent uploads bound their memory. Small files never wait for large ones. */
-const MAX_UPLOADS = { small: 16, large: 4 };
+/** Bounds the memory of all uploads together. */
+const PARTS_IN_MEMORY = 16;
 const ATTEMPTS = 4;
 const CONNECT_MS = 5000;
 /** A request fails after this long without a byte in either direction. */
 const IDLE_MS = 15_000;
 /**
  * The SDK counts the wait for a free socket against `CONNECT_MS`, so requests must not queue there. Uploads queue for
- * their turn instead, and downloads in `Bucket`.
+ * a part buffer instead, and downloads in `Bucket`.
  */
 const AGENT = { maxSockets: Number.POSITIVE_INFINITY };
 
@@ -72,7 +74,7 @@ class S3ObjectStore implements ObjectStore {
   readonly #client: S3Client;
   readonly #bucket: string;
   readonly #closed = new AbortController();
-  readonly #uploads = { small: new Semaphore(MAX_UPLOADS.small), large: new Semaphore(MAX_UPLOADS.large) };
+  readonly #buffers = new Semaphore(PARTS_IN_MEMORY);
 
   constructor(client: S3Client, bucket: string) {
     this.#client = client;
@@ -86,9 +88,7 @@ class S3ObjectStore implements ObjectStore {
     if (content instanceof Uint8Array) return send(content);
     await using file = await open(content.path, 'r');
     const { size } = await file.stat();
-    if (size > PART_BYTES) await this.#uploads.large.take(() => this.#putParts(key, file, size));
-    // The SDK cannot retry a request whose body is a stream.
-    else await this.#uploads.small.take(async () => send(await buffer(chunksOf(file, size))));
+    await (size <= PART_BYTES ? this.#withPart(file, 0, size, send) : this.#putParts(key, file, size));
   }
 
   async get(key: string, offset: number, signal?: AbortSignal): Promise<AsyncIterable<Uint8Array> | null> {
@@ -140,20 +140,33 @@ class S3ObjectStore implements ObjectStore {
   }
 
   async #putParts(key: string, file: FileHandle, size: number): Promise<void> {
-    // `Upload` passes no signal to its requests, so the SDK would retry them after `close`.
-    const send = (command: never): Promise<unknown> => this.#client.send(command, this.#until());
-    const upload = new Upload({
-      client: { config: this.#client.config, send } as S3Client,
-      params: { ...this.#at(key), Body: Readable.from(chunksOf(file, size)) },
-      partSize: Math.max(PART_BYTES, Math.ceil(size / MAX_PARTS)),
-      queueSize: PARTS_PER_UPLOAD,
-      // `Upload` would wait for its own abort, and report that error instead of the cause.
-      leavePartsOnError: true,
-    });
-    await upload.done().catch((error: unknown) => {
+    const created = await this.#client.send(new CreateMultipartUploadCommand(this.#at(key)), this.#until());
+    const upload = { ...this.#at(key), UploadId: created.UploadId };
+    const partBytes = Math.max(PART_BYTES, Math.ceil(size / MAX_PARTS));
+    const sendPart = (offset: number, index: number) =>
+      this.#withPart(file, offset, Math.min(partBytes, size - offset), async (Body) => {
+        const PartNumber = index + 1;
+        const command = new UploadPartCommand({ ...upload, PartNumber, Body });
+        return { PartNumber, ETag: (await this.#client.send(command, this.#until())).ETag };
+      });
+    try {
+      const offsets = Array.from({ length: Math.ceil(size / partBytes) }, (_, index) => index * partBytes);
+      const Parts = await pMap(offsets, sendPart, { concurrency: PARTS_PER_UPLOAD });
+      const command = new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts } });
+      await this.#client.send(command, this.#until());
+    } catch (error) {
       // If the store is down, garbage collection aborts the upload later.
-      if (upload.uploadId) this.abortUpload({ key, id: upload.uploadId }).catch(() => undefined);
+      this.abortUpload({ key, id: created.UploadId ?? '' }).catch(() => undefined);
       throw error;
+    }
+  }
+
+  /** Reads a part into memory, because the SDK cannot retry a request whose body is a stream. */
+  #withPart<T>(file: FileHandle, offset: number, length: number, send: (part: Buffer) => Promise<T>) {
+    return this.#buffers.take(async () => {
+      const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, offset);
+      if (bytesRead !== length) throw new Error('the local file was truncated');
+      return send(buffer);
     });
   }
 
@@ -164,12 +177,6 @@ class S3ObjectStore implements ObjectStore {
   #until(signal?: AbortSignal): { abortSignal: AbortSignal } {
     return { abortSignal: AbortSignal.any(signal ? [signal, this.#closed.signal] : [this.#closed.signal]) };
   }
-}
-
-async function* chunksOf(file: FileHandle, size: number): AsyncGenerator<Buffer> {
-  const stream = file.createReadStream({ highWaterMark: Math.min(size + 1, 1024 ** 2) });
-  yield* stream;
-  if (stream.bytesRead < size) throw new Error('the local file was truncated');
 }
 
 /** Yields a response body, and fails if it stalls. The SDK's idle timeout does not cover the body of a response. */
