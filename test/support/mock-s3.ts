@@ -44,6 +44,10 @@ export class MockS3 implements Disposable {
     }
     const id = query.get('uploadId') ?? '';
     const parts = this.uploads.get(id)?.parts;
+    if (id !== '' && parts === undefined) {
+      response.statusCode = 404;
+      return tag('Error', tag('Code', 'NoSuchUpload'));
+    }
     if (parts && method === 'PUT') {
       const etag = `part${query.get('partNumber')}`;
       parts.set(etag, body);
