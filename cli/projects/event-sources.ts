@@ -7,6 +7,7 @@ import type { SqsQueue } from '../../protocols/schema/event-source.ts';
 import { SourceFields, toSourceSettings } from '../../protocols/schema/event-source-fields.ts';
 import { fromMapping, type Mapping } from '../../protocols/schema/event-source-mapping.ts';
 import { isMapping, ProjectError } from './document.ts';
+import { EFFECTS } from './lambda-parts.ts';
 import { defined, type PlannedFunction, type PlannedSource } from './plan.ts';
 import type { Section } from './section.ts';
 
@@ -109,11 +110,6 @@ export function readSharedKeys(properties: Section): Mapping {
   const types = at('FunctionResponseTypes').texts() ?? [];
   if (types.some((type) => type !== 'ReportBatchItemFailures'))
     at('FunctionResponseTypes').refuse('the only type is ReportBatchItemFailures');
-  for (const registry of [
-    at('SchemaRegistryConfig'),
-    at('SelfManagedKafkaEventSourceConfig', 'SchemaRegistryConfig'),
-  ])
-    if (registry.isSet) registry.refuse('a schema registry is not supported');
   const topics = at('Topics').texts();
   if ((topics?.length ?? 1) !== 1) at('Topics').refuse('expected one topic');
   return defined({
@@ -132,7 +128,17 @@ export function readSharedKeys(properties: Section): Mapping {
   });
 }
 
-export const kafkaKeys = (servers: Section, group: Section): Mapping => ({
+export const kafkaKeys = (servers: Section, group: Section, mode?: Section): Mapping => ({
   SelfManagedEventSource: { Endpoints: { KAFKA_BOOTSTRAP_SERVERS: servers.texts() ?? [] } },
-  SelfManagedKafkaEventSourceConfig: defined({ ConsumerGroupId: group.settled() }),
+  SelfManagedKafkaEventSourceConfig: defined({
+    ConsumerGroupId: group.settled(),
+    ConsumptionMode: mode?.settled(),
+  }),
 });
+
+/** @param config SelfManagedKafkaEventSourceConfig, or the properties of SAM's event */
+export function readKafkaConfig(servers: Section, config: Section): Mapping {
+  const registry = config.get('SchemaRegistryConfig');
+  if (registry.isSet) registry.refuse(EFFECTS.schemaRegistry);
+  return kafkaKeys(servers, config.get('ConsumerGroupId'), config.get('ConsumptionMode'));
+}

@@ -13,6 +13,8 @@ import type { Reading } from './reading.ts';
 import type { Section } from './section.ts';
 
 export const EFFECTS = {
+  brokerAccess: "not read; the nodes connect from their own network, with the function's KAFKA_ variables",
+  schemaRegistry: 'a schema registry is not supported',
   role: 'there is no execution role; pass credentials with --secret-env',
   event: 'this event source is not supported, so nothing calls the function for it',
   queue: 'not connected; for RabbitMQ, use "fsched trigger add" with --amqp and --direct',

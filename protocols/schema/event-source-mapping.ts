@@ -29,7 +29,9 @@ export const Mapping = Fields({
   ...MappingChanges.properties,
   EventSourceArn: Optional(Text()),
   SelfManagedEventSource: Optional(Fields({ Endpoints: Fields({ KAFKA_BOOTSTRAP_SERVERS: List(Text()) }) })),
-  SelfManagedKafkaEventSourceConfig: Optional(Fields({ ConsumerGroupId: Optional(Text()) })),
+  SelfManagedKafkaEventSourceConfig: Optional(
+    Fields({ ConsumerGroupId: Optional(Text()), ConsumptionMode: Optional(Text()) }),
+  ),
   Topics: Optional(List(Text(), { minItems: 1, maxItems: 1 })),
   StartingPosition: Optional(Text()),
 });
@@ -114,7 +116,10 @@ function topicOf(mapping: Mapping): Outcome<SourceFields, string> {
   if (destination?.startsWith(TOPIC_PREFIX) === false)
     return fail(`the destination must be ${TOPIC_PREFIX}TOPIC`);
   const sasl = types.map((type) => lookUp(SASL, type)).find(Boolean) ?? null;
-  const group = mapping.SelfManagedKafkaEventSourceConfig?.ConsumerGroupId;
+  const { ConsumerGroupId: group, ConsumptionMode = 'Stream' } =
+    mapping.SelfManagedKafkaEventSourceConfig ?? {};
+  if (ConsumptionMode !== 'Stream')
+    return fail('ConsumptionMode must be Stream; share groups are not supported');
   return succeed({
     kafka: {
       brokers: mapping.SelfManagedEventSource?.Endpoints.KAFKA_BOOTSTRAP_SERVERS ?? [],

@@ -1,5 +1,5 @@
 /** AWS::Lambda::EventSourceMapping. */
-import { connect, kafkaKeys, readSharedKeys } from '../event-sources.ts';
+import { connect, readKafkaConfig, readSharedKeys } from '../event-sources.ts';
 import { EFFECTS, labelOf } from '../lambda-parts.ts';
 import type { Draft } from './draft.ts';
 import type { Resources } from './resources.ts';
@@ -22,12 +22,11 @@ export function readMappings(resources: Resources, draft: Draft): void {
       planned: target.planned,
       functionName: target.reference,
     };
-    const group = (): Parameters<typeof kafkaKeys>[1] =>
-      properties.get('SelfManagedKafkaEventSourceConfig').get('ConsumerGroupId');
+    const config = properties.get('SelfManagedKafkaEventSourceConfig');
     const source = connect(properties, connection, (queue) => ({
       ...readSharedKeys(properties),
       ...(kafka.isSet
-        ? kafkaKeys(kafka.get('Endpoints').get('KafkaBootstrapServers'), group())
+        ? readKafkaConfig(kafka.get('Endpoints').get('KafkaBootstrapServers'), config)
         : { EventSourceArn: queue ?? arn.required() }),
     }));
     if (typeof source === 'string') return source;

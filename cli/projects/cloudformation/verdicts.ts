@@ -144,9 +144,13 @@ export const SCHEDULER_KEYS: Table = {
 export const MAPPING_KEYS: Table = {
   ...all(
     TRANSLATED,
-    `Enabled BatchSize MaximumBatchingWindowInSeconds FilterCriteria FunctionResponseTypes ScalingConfig Topics
-     SourceAccessConfigurations MaximumRetryAttempts DestinationConfig StartingPosition SchemaRegistryConfig`,
+    `Enabled BatchSize MaximumBatchingWindowInSeconds FunctionResponseTypes Topics MaximumRetryAttempts
+     StartingPosition`,
   ),
+  FilterCriteria: keys({ Filters: keys({ Pattern: TRANSLATED }) }),
+  ScalingConfig: keys({ MaximumConcurrency: TRANSLATED }),
+  DestinationConfig: keys({ OnFailure: keys({ Destination: TRANSLATED, Type: NO_EFFECT }) }),
+  SourceAccessConfigurations: keys({ Type: TRANSLATED, URI: listed(EFFECTS.brokerAccess) }),
   ...all(
     NO_EFFECT,
     'KmsKeyArn MetricsConfig LoggingConfig ProvisionedPollerConfig StartingPositionTimestamp',
@@ -155,13 +159,18 @@ export const MAPPING_KEYS: Table = {
   MaximumRecordAgeInSeconds: listed('records are delivered whatever their age'),
 };
 
+/** The keys of SelfManagedKafkaEventSourceConfig, which SAM's event has among its own. */
+export const KAFKA_KEYS: Table = {
+  ...all(TRANSLATED, 'ConsumerGroupId ConsumptionMode'),
+  SchemaRegistryConfig: listed(EFFECTS.schemaRegistry),
+};
+
 export const RESOURCES: Table = {
   'AWS::Lambda::EventSourceMapping': resource({
     ...MAPPING_KEYS,
-    ...all(
-      TRANSLATED,
-      'FunctionName EventSourceArn SelfManagedEventSource SelfManagedKafkaEventSourceConfig',
-    ),
+    ...all(TRANSLATED, 'FunctionName EventSourceArn'),
+    SelfManagedEventSource: keys({ Endpoints: keys({ KafkaBootstrapServers: TRANSLATED }) }),
+    SelfManagedKafkaEventSourceConfig: keys(KAFKA_KEYS),
     ...all(
       listed('it applies only to sources that are not supported'),
       'AmazonManagedKafkaEventSourceConfig DocumentDBEventSourceConfig ParallelizationFactor Queues TumblingWindowInSeconds',

@@ -4,7 +4,7 @@ import {
   connectEvent,
   connectNotification,
   isNotDisabled,
-  kafkaKeys,
+  readKafkaConfig,
   readSharedKeys,
 } from '../event-sources.ts';
 import type { PlannedSource } from '../plan.ts';
@@ -23,7 +23,7 @@ export function readSourceEvent(type: string, event: Section, connection: Connec
     case 'SelfManagedKafka':
       return connectEvent(event, connection, () => ({
         ...readSharedKeys(settings),
-        ...kafkaKeys(settings.get('KafkaBootstrapServers'), settings.get('ConsumerGroupId')),
+        ...readKafkaConfig(settings.get('KafkaBootstrapServers'), settings),
       }));
     case 'S3':
       return connectNotification(event, connection, 's3');

@@ -4,6 +4,7 @@ import {
   BUILD_METADATA,
   CORS,
   FUNCTION_KEYS,
+  KAFKA_KEYS,
   LAYER_KEYS,
   MAPPING_KEYS,
   NO_CANARY,
@@ -63,7 +64,7 @@ const EVENTS = types({
     ...all(NOT_RETRIED, 'DeadLetterConfig RetryPolicy'),
   }),
   SQS: event({ ...MAPPING_KEYS, Queue: TRANSLATED }),
-  SelfManagedKafka: event({ ...MAPPING_KEYS, ...all(TRANSLATED, 'KafkaBootstrapServers ConsumerGroupId') }),
+  SelfManagedKafka: event({ ...MAPPING_KEYS, ...KAFKA_KEYS, KafkaBootstrapServers: TRANSLATED }),
   MQ: listed(EFFECTS.queue),
   ...all(
     listed(EFFECTS.event),

@@ -90,7 +90,15 @@ const EVENT = keys({
   sqs: keys({ ...BATCHING, ...all(TRANSLATED, 'arn functionResponseType maximumConcurrency') }),
   kafka: keys({
     ...BATCHING,
-    ...all(TRANSLATED, 'accessConfigurations bootstrapServers topic consumerGroupId startingPosition'),
+    ...all(TRANSLATED, 'bootstrapServers topic consumerGroupId startingPosition'),
+    // The reader translates which of these keys exist.
+    accessConfigurations: keys(
+      all(
+        listed(EFFECTS.brokerAccess),
+        `vpcSubnet vpcSecurityGroup saslPlainAuth saslScram256Auth saslScram512Auth clientCertificateTlsAuth
+         serverRootCaCertificate`,
+      ),
+    ),
     startingPositionTimestamp: NO_EFFECT,
   }),
   rabbitmq: listed(EFFECTS.queue),

@@ -156,7 +156,10 @@ test("the Serverless Framework's events and plain mappings are read alike", () =
       filters: [{ body: ['a'] }],
     },
   ]);
-  assert.deepEqual(findings, []);
+  assert.deepEqual(
+    findings.map(({ path }) => path),
+    ['functions.fn.events[1].kafka.accessConfigurations.serverRootCaCertificate'],
+  );
   const plain = (properties: object) =>
     template({
       Table: resource('DynamoDB::Table'),
@@ -192,4 +195,45 @@ test('fsched.json refuses a trigger that is wrong', () => {
     refusal(/jobs\.sqs has the unknown key "unwarp"/),
   );
   assert.throws(() => planOf(file({ batch_size: 1 }), options), refusal(/triggers\.jobs: give exactly one/));
+});
+
+const TOPIC = { Topics: ['clicks'], StartingPosition: 'LATEST' };
+const kafkaTemplates = (config: object, shared: object = {}) => [
+  sam('SelfManagedKafka', { ...TOPIC, KafkaBootstrapServers: ['b:9092'], ...config, ...shared }),
+  template({
+    Work: lambda(),
+    Mapping: resource('Lambda::EventSourceMapping', {
+      ...{ ...TOPIC, ...shared, FunctionName: ref('Work'), SelfManagedKafkaEventSourceConfig: config },
+      SelfManagedEventSource: { Endpoints: { KafkaBootstrapServers: ['b:9092'] } },
+    }),
+  }),
+];
+
+test('a topic is connected only in the mode of consumer groups, and without a schema registry', () => {
+  for (const file of kafkaTemplates({ ConsumptionMode: 'Stream', ConsumerGroupId: 'g' })) {
+    assert.equal(planOf(file).sources?.[0]?.kafka?.group, 'g');
+    assert.doesNotMatch(JSON.stringify(read(file).findings), /Consum/);
+  }
+  for (const file of kafkaTemplates({ ConsumptionMode: 'Queue' }))
+    assert.match(effectOf(file), /not connected; ConsumptionMode must be Stream/);
+  for (const file of kafkaTemplates({ SchemaRegistryConfig: { EventRecordFormat: 'JSON' } }))
+    assert.match(effectOf(file), /not connected.*schema registry/);
+});
+
+test('a misspelt key inside the settings of a mapping is listed, and so is a secret that is not read', () => {
+  const shared = {
+    FilterCriteria: { Filter: [{ Pattern: '{"value": ["a"]}' }] },
+    ScalingConfig: { MaxConcurrency: 4 },
+    DestinationConfig: { OnFailure: { Target: 'kafka://dead' } },
+    SourceAccessConfigurations: [{ Type: 'SERVER_ROOT_CA_CERTIFICATE', URI: 'arn:secret' }],
+  };
+  for (const file of kafkaTemplates({}, shared)) {
+    const paths = read(file)
+      .findings.map(({ path }) => path)
+      .filter((path) => /Events|Mapping/.test(path));
+    assert.deepEqual(
+      paths.map((path) => path.split('.').at(-1)),
+      ['Filter', 'MaxConcurrency', 'Target', 'URI'],
+    );
+  }
 });
