@@ -1,21 +1,21 @@
 /**
- * What the call path needs from its node. The daemon provides it directly (local-control.ts). A gateway provides it
+ * What the call path needs from its node. The daemon provides it directly (rest/control/). A gateway provides it
  * through messages to the daemon, and caches the answers (../gateway/child/).
  */
 import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
 import type { Answer } from '../../protocols/schema/outcome.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
+import type { Authenticator, TrustOptions } from '../http/auth.ts';
+import type { Exchange } from '../http/exchange.ts';
+import type { RateCounter } from '../http/rate-limits.ts';
 import type { ResolvedTask } from '../invoke/types.ts';
 import type { Clock, Logger, Random } from '../lib/ports.ts';
-import type { Authenticator, TrustOptions } from '../rest/auth.ts';
-import type { RateCounter } from '../rest/rate-limits.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import type { Authorizers } from './authorizers/authorizers.ts';
 import type { SigningKey } from './authorizers/signing-keys.ts';
-import type { Exchange } from './exchange.ts';
 import type { Retries } from './lambda/retry-guard.ts';
-import type { Host } from './urls/hosts.ts';
+import type { Host } from './urls/host.ts';
 
 /**
  * Questions to the daemon, with plain data in and out. A gateway caches each successful answer until the cluster

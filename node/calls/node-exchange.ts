@@ -4,12 +4,12 @@ import { Readable } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 import type { Header } from '../../protocols/schema/call-stream.ts';
 import { chunksOf } from '../../protocols/stream/flow.ts';
+import type { Client } from '../http/client.ts';
+import type { Exchange, HttpHead } from '../http/exchange.ts';
+import type { RawBodies } from '../http/lambda/raw-body.ts';
+import { drainRest } from '../http/linger.ts';
+import { isWebSocketHandshake, WEBSOCKET_KEEP_ALIVE_MS } from '../http/upgrades.ts';
 import type { Clock } from '../lib/ports.ts';
-import type { Client } from '../rest/client.ts';
-import type { RawBodies } from '../rest/lambda/raw-body.ts';
-import { drainRest } from '../rest/linger.ts';
-import { isWebSocketHandshake, WEBSOCKET_KEEP_ALIVE_MS } from '../rest/upgrades.ts';
-import type { Exchange, HttpHead } from './exchange.ts';
 
 export interface NodeExchangeDependencies {
   readonly bodies: RawBodies;

@@ -1,11 +1,11 @@
 /** Ends a stream or a WebSocket when the token that opened it is no longer valid. */
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
+import { bearerTokenOf } from '../http/auth.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { accessKeyIdOf } from '../http/lambda/sigv4.ts';
 import type { Cancel } from '../lib/ports.ts';
-import { bearerTokenOf } from '../rest/auth.ts';
-import { accessKeyIdOf } from '../rest/lambda/sigv4.ts';
 import type { Control } from './control.ts';
-import type { Exchange } from './exchange.ts';
 
 export const RECHECK_MS = 1000;
 

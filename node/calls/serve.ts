@@ -4,15 +4,15 @@
  */
 import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
 import { readTraceParent, type TraceParent } from '../../protocols/schema/trace.ts';
+import { checkScope } from '../http/auth.ts';
+import { type ApiError, INTERNAL_ERROR, toApiError, unwrap } from '../http/errors.ts';
+import type { Exchange } from '../http/exchange.ts';
+import type { Principal } from '../http/principal.ts';
+import { anonymousCounter, callerCounter, publicCallCounter } from '../http/rate-limits.ts';
+import { beginRequestSpan } from '../http/request-trace.ts';
 import { drawVersion } from '../invoke/resolver.ts';
 import type { ResolvedTask } from '../invoke/types.ts';
-import { checkScope } from '../rest/auth.ts';
-import { type ApiError, INTERNAL_ERROR, toApiError, unwrap } from '../rest/errors.ts';
-import type { Principal } from '../rest/principal.ts';
-import { anonymousCounter, callerCounter, publicCallCounter } from '../rest/rate-limits.ts';
-import { beginRequestSpan } from '../rest/request-trace.ts';
 import type { Control } from './control.ts';
-import type { Exchange } from './exchange.ts';
 import { watchCredentials } from './revocation.ts';
 
 /** The status in metrics for a client that disconnected before its response began, as in nginx. */

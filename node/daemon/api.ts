@@ -2,10 +2,10 @@
 
 import type { NodeConfig } from '../config/config.ts';
 import type { GatewayPool } from '../gateway/gateway-pool.ts';
+import type { TlsFiles } from '../http/tls.ts';
 import { VERSION } from '../lib/version.ts';
 import { LocalCallers, trustedUsers } from '../rest/local-callers.ts';
 import { createRestServer } from '../rest/server.ts';
-import type { TlsFiles } from '../rest/tls.ts';
 import { createBackend } from '../service/backend.ts';
 import { invite } from '../service/invitation.ts';
 import { TokenAuthenticator } from '../service/token-auth.ts';

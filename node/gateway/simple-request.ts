@@ -6,14 +6,14 @@
  */
 import { parse as parseQuery } from 'node:querystring';
 import { apiEntry } from '../calls/api-entries.ts';
-import type { HttpHead } from '../calls/exchange.ts';
 import { INVOKE_ROUTE } from '../calls/invoke/entry.ts';
 import { LAMBDA_INVOKE, LAMBDA_STREAM } from '../calls/lambda/entry.ts';
 import type { OpenEntry } from '../calls/serve.ts';
 import { urlEntry } from '../calls/urls/entry.ts';
+import type { HttpHead } from '../http/exchange.ts';
+import { isWebSocketHandshake } from '../http/upgrades.ts';
 import { orNull } from '../lib/or-null.ts';
 import type { ListenerName } from '../rest/handoff.ts';
-import { isWebSocketHandshake } from '../rest/upgrades.ts';
 
 export const MAX_HEAD_BYTES = 8192;
 export const MAX_BODY_BYTES = 256 * 1024;

@@ -2,10 +2,10 @@
 import type { FastifyRequest, RouteOptions } from 'fastify';
 import { printable } from '../../protocols/schema/text.ts';
 import { MAX_SUBJECT } from '../../protocols/schema/token.ts';
+import { unwrap } from '../http/errors.ts';
+import { isRead } from '../http/http-headers.ts';
+import type { Principal } from '../http/principal.ts';
 import type { AuditEvent } from '../master/requests.ts';
-import { unwrap } from './errors.ts';
-import { isRead } from './http-headers.ts';
-import type { Principal } from './principal.ts';
 import type { App, RouteContext } from './routes/context.ts';
 
 type AuditContext = Pick<RouteContext, 'backend' | 'clientOf'>;

@@ -16,7 +16,7 @@ import type { LambdaResource } from '../../protocols/schema/lambda.ts';
 import type { LimitStatus } from '../../protocols/schema/limits.ts';
 import type { Member } from '../../protocols/schema/member.ts';
 import type { DroppedModel, LearnedFrom, ModelVersion } from '../../protocols/schema/model.ts';
-import type { Answer, Outcome } from '../../protocols/schema/outcome.ts';
+import type { Answer } from '../../protocols/schema/outcome.ts';
 import type { RegistryLogin } from '../../protocols/schema/registry-login.ts';
 import type { RouteSet } from '../../protocols/schema/route-set.ts';
 import type { Mode, Run, RunState } from '../../protocols/schema/run.ts';
@@ -24,6 +24,7 @@ import type { Profile, Task } from '../../protocols/schema/task.ts';
 import type { Tenant } from '../../protocols/schema/tenant.ts';
 import type { AuditEntry, TokenId } from '../../protocols/schema/token.ts';
 import type { ClusterView, ConsensusView, DriftView } from '../../protocols/schema/views.ts';
+import type { Principals } from '../http/principal.ts';
 import type { DirectInvocations } from '../invoke/types.ts';
 import type { Cancel } from '../lib/ports.ts';
 import type { RegistryLoginService } from '../master/access/registry-login-service.ts';
@@ -62,7 +63,6 @@ import type { ScheduleView } from '../master/triggers/schedule-service.ts';
 import type { WebhookView } from '../master/triggers/webhook-service.ts';
 import type { DiskStatus } from '../os/disk-reserve.ts';
 import type { ArrayView } from '../state/array-view.ts';
-import type { Principal, TokenRejection } from './principal.ts';
 import type { Cursor } from './schemas/pages.ts';
 
 /** The node that serves requests which need the master. */
@@ -228,7 +228,7 @@ export interface BlobStatistics {
   };
 }
 
-export interface RestBackend {
+export interface RestBackend extends Principals {
   authority(): Authority;
   /** Calls `listener` whenever `authority()` may have changed. */
   onAuthority(listener: () => void): Cancel;
@@ -273,24 +273,6 @@ export interface RestBackend {
     /** The number of programs that this node has started, counted separately for cold starts and warm starts. */
     readonly starts: Readonly<Record<'cold' | 'warm', number>>;
   };
-  /**
-   * Authenticates a bearer token.
-   * @param mayWait called before waiting for an unknown token to replicate; its exceptions propagate
-   */
-  bearer(token: string, mayWait: () => Promise<void>): Promise<Outcome<Principal, TokenRejection>>;
-  /**
-   * Authenticates an AWS access key id, as `bearer` does for a token. The caller must still verify the request's
-   * signature with `secret`.
-   */
-  accessKey(
-    id: string,
-    mayWait: () => Promise<void>,
-  ): Promise<Outcome<{ principal: Principal; secret: string }, TokenRejection>>;
-  /**
-   * Returns the principal for requests that carry no token and that the member `id` vouches for. A null `id` means
-   * this node. Returns null if `id` is not a member.
-   */
-  nodePrincipal(id: NodeId | null): Principal | null;
   createTask(upload: Upload): Promise<Answer<Task>>;
   deploy: Functions['deploy'];
   deployProject: Functions['deployProject'];

@@ -3,12 +3,12 @@
  * unsent bytes. A slow client gets an `events-missed` event, or is disconnected by `pace.ts` and resumes by id.
  */
 import type { ClusterEvent, EventFilter, EventId } from '../../protocols/schema/event.ts';
+import { ApiError } from '../http/errors.ts';
+import type { Principal } from '../http/principal.ts';
 import { pause } from '../lib/pause.ts';
 import type { Cancel, Clock } from '../lib/ports.ts';
 import type { EventFeed, RestBackend } from './backend.ts';
-import { ApiError } from './errors.ts';
 import { toJson } from './json.ts';
-import type { Principal } from './principal.ts';
 
 /** Proxies close connections that are idle for 60 s, and some after 30 s. */
 export const HEARTBEAT_MS = 15_000;

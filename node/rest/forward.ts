@@ -7,18 +7,18 @@
 import type { Duplex, Readable } from 'node:stream';
 import { Readable as ReadableStream } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import { type Client, proxiedAddress } from '../http/client.ts';
+import { ApiError, noMaster } from '../http/errors.ts';
+import { CLIENT_ADDRESS_HEADER, hasBody, isRead, loggable } from '../http/http-headers.ts';
+import { drainRest } from '../http/linger.ts';
+import type { RestOptions } from '../http/options.ts';
+import { traceOf } from '../http/request-trace.ts';
 import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import type { Authority, RestBackend } from './backend.ts';
 import { jsonTooLarge } from './body-limits.ts';
-import { type Client, proxiedAddress } from './client.ts';
-import { ApiError, noMaster } from './errors.ts';
-import { CLIENT_ADDRESS_HEADER, hasBody, isRead, loggable } from './http-headers.ts';
-import { drainRest } from './linger.ts';
 import type { NextMaster } from './next-master.ts';
 import { upgradeNeeded } from './older-master.ts';
-import type { RestOptions } from './options.ts';
 import { type RelayOutcome, relay } from './relay.ts';
-import { traceOf } from './request-trace.ts';
 import { clientSignal } from './routes/context.ts';
 import { waitLimitHeader } from './wait-limit.ts';
 

@@ -5,12 +5,12 @@
  */
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
-import type { LocalControl } from '../calls/local-control.ts';
+import type { Connections } from '../http/connections.ts';
+import type { RestOptions } from '../http/options.ts';
+import type { TlsPair } from '../http/tls.ts';
 import type { Cancel } from '../lib/ports.ts';
-import type { Connections } from './connections.ts';
+import type { LocalControl } from './control/local-control.ts';
 import type { RestMetrics } from './metrics.ts';
-import type { RestOptions } from './options.ts';
-import type { TlsPair } from './tls.ts';
 
 export interface HandedConnection {
   /**

@@ -10,17 +10,17 @@ import {
 } from 'node:http';
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https';
 import type { Duplex } from 'node:stream';
+import type { LocalUser } from '../http/auth.ts';
+import { Connections } from '../http/connections.ts';
+import { ApiError, respondAndClose } from '../http/errors.ts';
+import type { RestOptions } from '../http/options.ts';
+import { SlowClientGuard, type Transfer } from '../http/pace.ts';
+import type { TlsPair } from '../http/tls.ts';
+import { isWebSocketHandshake, responseToHandshake } from '../http/upgrades.ts';
 import type { Clock } from '../lib/ports.ts';
-import type { LocalUser } from './auth.ts';
 import { isOversized } from './body-limits.ts';
-import { Connections } from './connections.ts';
-import { ApiError, respondAndClose } from './errors.ts';
 import { type HandedConnection, handOff } from './handoff.ts';
-import type { RestOptions } from './options.ts';
-import { SlowClientGuard, type Transfer } from './pace.ts';
 import { normalizeTarget } from './request-target.ts';
-import type { TlsPair } from './tls.ts';
-import { isWebSocketHandshake, responseToHandshake } from './upgrades.ts';
 
 /** The maximum number of pipelined requests that may wait on one connection. Few clients pipeline at all. */
 const MAX_PIPELINED = 8;

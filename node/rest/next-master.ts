@@ -3,10 +3,10 @@
  * `electionGraceMs` without a master, requests fail immediately.
  */
 import type { FastifyReply } from 'fastify';
+import type { RestOptions } from '../http/options.ts';
 import { pause } from '../lib/pause.ts';
 import type { Cancel, Clock } from '../lib/ports.ts';
 import type { Authority, RestBackend } from './backend.ts';
-import type { RestOptions } from './options.ts';
 import { clientSignal } from './routes/context.ts';
 
 export interface NextMasterDependencies {

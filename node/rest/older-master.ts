@@ -5,10 +5,10 @@
  */
 import type { FastifyRequest } from 'fastify';
 import { advertisedLevel, SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
+import { ApiError } from '../http/errors.ts';
+import { CLI_ACCEPT } from '../http/http-headers.ts';
+import { type Described, NONE } from '../http/unknown-keys.ts';
 import type { RestBackend } from './backend.ts';
-import { ApiError } from './errors.ts';
-import { CLI_ACCEPT } from './http-headers.ts';
-import { type Described, NONE } from './unknown-keys.ts';
 
 /**
  * Matches the error message for a missing route. No release has a separate error code for that case, so later releases

@@ -1,8 +1,8 @@
 /** Generates the OpenAPI document from the validation schemas, so that the two cannot diverge. */
 import { fastifySwagger } from '@fastify/swagger';
 import Type from 'typebox';
+import type { RouteScope } from '../http/principal.ts';
 import { withComponents } from './components.ts';
-import type { RouteScope } from './principal.ts';
 import type { App } from './routes/context.ts';
 
 /** This schema only documents the header. `idempotencyKey` validates it, with a clearer error message. */

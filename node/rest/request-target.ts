@@ -1,6 +1,6 @@
 /** Gives every request one host and a path, as RFC 9112, section 3.2, requires of a server. */
 import type { IncomingMessage } from 'node:http';
-import { ApiError } from './errors.ts';
+import { ApiError } from '../http/errors.ts';
 
 const ABSOLUTE = /^https?:\/\/([^/?#@]+)([/?].*)?$/i;
 

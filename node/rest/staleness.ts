@@ -3,8 +3,8 @@
  * their age. Any node can serve them, even while there is no master.
  */
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import { isRead } from '../http/http-headers.ts';
 import type { RestBackend } from './backend.ts';
-import { isRead } from './http-headers.ts';
 
 /** The value for an age that cannot be represented (RFC 9111, section 1.2.2). */
 const UNKNOWN_AGE = 2 ** 31;

@@ -11,15 +11,15 @@ import type { Answer } from '../../protocols/schema/outcome.ts';
 import type { Secret } from '../../protocols/schema/secret.ts';
 import { ArchivePath, MaxRunning, type Task, type Variable, Warm } from '../../protocols/schema/task.ts';
 import { hasControlCharacters } from '../../protocols/schema/text.ts';
+import { ApiError, toApiError, unwrap } from '../http/errors.ts';
+import { tenantAccessOf } from '../http/tenancy.ts';
 import { orNull } from '../lib/or-null.ts';
 import type { UploadFields } from '../master/requests.ts';
 import type { RestBackend } from './backend.ts';
 import { uploadTooLarge } from './body-limits.ts';
-import { ApiError, toApiError, unwrap } from './errors.ts';
 import { needsFields, toNeeds } from './schemas/fields.ts';
 import { MAX_SECRETS_JSON_BYTES, parseSecrets } from './schemas/secrets.ts';
 import { parseVariables } from './schemas/variables.ts';
-import { tenantAccessOf } from './tenancy.ts';
 
 const FORM_FIELDS =
   'file name command entry environment secrets settings warm max_running memory_bytes cpus'.split(' ');

@@ -11,10 +11,10 @@ import type { NodeId } from '../../protocols/schema/fields.ts';
 import type { Member } from '../../protocols/schema/member.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { ApiToken } from '../../protocols/schema/token.ts';
+import type { Principal, TokenRejection } from '../http/principal.ts';
 import { pause } from '../lib/pause.ts';
 import type { Clock } from '../lib/ports.ts';
 import type { RestBackend } from '../rest/backend.ts';
-import type { Principal, TokenRejection } from '../rest/principal.ts';
 import type { StateStore } from '../state/state-store.ts';
 import { faultOf } from '../state/tokens.ts';
 

@@ -18,7 +18,7 @@ export interface Area {
 
 export const AREAS: Readonly<Record<string, Area>> = {
   sigv4: {
-    sources: ['node/{rest,calls}/lambda/**/*.ts', 'node/master/lambda/conditions.ts'],
+    sources: ['node/{rest,calls,http}/lambda/**/*.ts', 'node/master/lambda/conditions.ts'],
     tests: ['rest/{sigv4,lambda*,stream-framing,http-routes}'],
   },
   authorizers: {
@@ -31,7 +31,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['rest/{authorizer-*,signing-keys}', 'projects/authorizers', 'ports/wildcard'],
   },
   calls: {
-    sources: ['node/calls/{*,invoke/*,urls/*}.ts', 'node/rest/{request-target,json-body,rate-limits}.ts'],
+    sources: [
+      'node/calls/{*,invoke/*,urls/*}.ts',
+      'node/rest/{request-target,control/*}.ts',
+      'node/http/{json-body,rate-limits}.ts',
+    ],
     tests: [
       'gateway/{same-path,cached-state}',
       'rest/{call-*,lambda,lambda-invoke,lambda-parts,stream-*,http-routes,server-request-head,domain-hosts}',
@@ -61,11 +65,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
   },
   requests: {
-    sources: ['node/rest/{unknown-keys,tolerant-routes,body-limits}.ts'],
+    sources: ['node/http/unknown-keys.ts', 'node/rest/{key-hooks,tolerant-routes,body-limits}.ts'],
     tests: ['rest/{unknown-keys,submit,body-limits,upload}'],
   },
   proxies: {
-    sources: ['node/rest/{trusted-proxies,client}.ts'],
+    sources: ['node/http/{trusted-proxies,client}.ts'],
     tests: ['rest/trusted-proxies'],
   },
   hosts: {
@@ -143,7 +147,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['runtimes/layers', 'isolation/opt-view', 'environments/in-layers'],
   },
   tenancy: {
-    sources: ['node/rest/tenancy.ts', 'node/master/access/tenant-service.ts', 'node/state/tenants.ts'],
+    sources: ['node/http/tenancy.ts', 'node/master/access/tenant-service.ts', 'node/state/tenants.ts'],
     partly: { sources: ['node/master/access/*.ts', 'node/state/**/*.ts'], mentioning: /tenant/i },
     tests: ['rest/{tenants,tenancy}', 'master/{access/*,accounting,tenant-*,functions/aliases}', 'state/*'],
   },

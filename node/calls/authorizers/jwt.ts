@@ -4,7 +4,7 @@ import { LRUCache } from 'lru-cache';
 import { type Authorizer, RSA_ALGORITHMS } from '../../../protocols/schema/authorizer.ts';
 import { linearPattern } from '../../../protocols/schema/linear-pattern.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
-import { ApiError, unwrap } from '../../rest/errors.ts';
+import { ApiError, unwrap } from '../../http/errors.ts';
 import { parseExactly } from './exact-json.ts';
 import type { Fields, Grant } from './grant.ts';
 import { invalidToken, lacksScope } from './refusals.ts';

@@ -1,5 +1,5 @@
 /** The responses of authorizers. Callers are strangers, so these reveal nothing about functions or providers. */
-import { ApiError } from '../../rest/errors.ts';
+import { ApiError } from '../../http/errors.ts';
 
 /** `error` is an error code from RFC 6750, section 3.1. */
 const challenge = (error?: string) => ({ 'www-authenticate': error ? `Bearer error="${error}"` : 'Bearer' });

@@ -7,7 +7,7 @@ import {
   sourcesOf,
 } from '../../../protocols/schema/authorizer.ts';
 import { routeKeyOf } from '../../../protocols/schema/route-set.ts';
-import { ApiError } from '../../rest/errors.ts';
+import { ApiError } from '../../http/errors.ts';
 import type { RouteEndpoint } from '../urls/destination.ts';
 import { ACCOUNT, DEFAULT_STAGE, eventOf, queryOf } from '../urls/event.ts';
 import { type HttpRequest, isOwnCredential } from '../urls/request.ts';

@@ -1,22 +1,22 @@
 /** The entry `POST /functions/NAME/invoke`: the body is the event, and the response is the return value. */
 import type { IncomingHttpHeaders } from 'node:http';
 import { type ExecutedCall, MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
+import { identify, needsToken } from '../../http/auth.ts';
+import { type ApiError, unwrap } from '../../http/errors.ts';
+import { type Exchange, sendBody } from '../../http/exchange.ts';
+import { preferredWaitMs } from '../../http/http-headers.ts';
+import { checkEncoding, checkJsonType, parseJsonBody } from '../../http/json-body.ts';
+import { eventTooLarge } from '../../http/lambda/raw-body.ts';
+import type { Principal } from '../../http/principal.ts';
+import { tenantAccessOf } from '../../http/tenancy.ts';
+import { refuseUnknownKeys } from '../../http/unknown-keys.ts';
+import { validated } from '../../http/validation.ts';
 import type { ResolvedTask } from '../../invoke/types.ts';
-import { identify, needsToken } from '../../rest/auth.ts';
-import { type ApiError, unwrap } from '../../rest/errors.ts';
-import { checkEncoding, checkJsonType, parseJsonBody } from '../../rest/json-body.ts';
-import { eventTooLarge } from '../../rest/lambda/raw-body.ts';
-import type { Principal } from '../../rest/principal.ts';
-import { preferredWaitMs } from '../../rest/routes/context.ts';
-import { InvokeParams, InvokeQuery } from '../../rest/schemas/deployments.ts';
-import { tenantAccessOf } from '../../rest/tenancy.ts';
-import { refuseUnknownKeys } from '../../rest/unknown-keys.ts';
-import { validated } from '../../rest/validation.ts';
 import { isJson } from '../../runtimes/json-syntax.ts';
 import { cacheHeader } from '../cache-header.ts';
 import type { Control } from '../control.ts';
-import { type Exchange, sendBody } from '../exchange.ts';
 import type { CallInput, Entry } from '../serve.ts';
+import { InvokeParams, InvokeQuery } from './schema.ts';
 
 export const INVOKE_ROUTE = '/functions/:name/invoke';
 export const JSON_TYPE = 'application/json; charset=utf-8';

@@ -4,17 +4,17 @@
  */
 import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import { isUnpublished } from '../../../protocols/schema/lambda.ts';
+import { holderOf } from '../../http/connection-shares.ts';
+import { ApiError, unwrap } from '../../http/errors.ts';
+import { type Exchange, sendBody } from '../../http/exchange.ts';
+import { checkEncoding } from '../../http/json-body.ts';
+import { identifySigner } from '../../http/lambda/authenticate.ts';
+import { lambdaErrorOf } from '../../http/lambda/errors.ts';
+import type { Principal } from '../../http/principal.ts';
+import { tenantAccessOf } from '../../http/tenancy.ts';
+import { unknownKeyWarning } from '../../http/unknown-keys.ts';
 import type { ResolvedTask } from '../../invoke/types.ts';
-import { holderOf } from '../../rest/connection-shares.ts';
-import { ApiError, unwrap } from '../../rest/errors.ts';
-import { checkEncoding } from '../../rest/json-body.ts';
-import { identifySigner } from '../../rest/lambda/authenticate.ts';
-import { lambdaErrorOf } from '../../rest/lambda/errors.ts';
-import type { Principal } from '../../rest/principal.ts';
-import { tenantAccessOf } from '../../rest/tenancy.ts';
-import { unknownKeyWarning } from '../../rest/unknown-keys.ts';
 import type { Control } from '../control.ts';
-import { type Exchange, sendBody } from '../exchange.ts';
 import type { Query } from '../invoke/entry.ts';
 import type { CallInput, Entry } from '../serve.ts';
 import type { encodeEvent } from './event-encoding.ts';

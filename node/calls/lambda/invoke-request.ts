@@ -2,10 +2,10 @@
 import { hash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { isUnpublished } from '../../../protocols/schema/lambda.ts';
+import { ApiError } from '../../http/errors.ts';
+import { LambdaError } from '../../http/lambda/errors.ts';
+import type { Principal } from '../../http/principal.ts';
 import type { ResolvedTask } from '../../invoke/types.ts';
-import { ApiError } from '../../rest/errors.ts';
-import { LambdaError } from '../../rest/lambda/errors.ts';
-import type { Principal } from '../../rest/principal.ts';
 import { isJson } from '../../runtimes/json-syntax.ts';
 
 const INVOCATION_TYPES = ['RequestResponse', 'Event', 'DryRun'] as const;

@@ -4,8 +4,8 @@
  * call that may already have started. The guard lives in the daemon, because a retry may reach another gateway.
  */
 import { LRUCache } from 'lru-cache';
-import type { ConnectionShares, Holder } from '../../rest/connection-shares.ts';
-import { ApiError } from '../../rest/errors.ts';
+import type { ConnectionShares, Holder } from '../../http/connection-shares.ts';
+import { ApiError } from '../../http/errors.ts';
 import type { InvokeResult } from './invoke-result.ts';
 
 const MAX_REMEMBERED = 20_000;

@@ -1,9 +1,9 @@
 /** Decides where a request to a host name goes: to a function, to the CORS settings, or nowhere. Pure. */
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import type { RouteSet } from '../../../protocols/schema/route-set.ts';
-import type { HttpHead } from '../exchange.ts';
+import type { HttpHead } from '../../http/exchange.ts';
 import { preflightMethodOf } from './cors.ts';
-import type { FunctionHost, Host } from './hosts.ts';
+import type { FunctionHost, Host } from './host.ts';
 import { matchRoute, type RouteMatch } from './router.ts';
 
 export interface RouteEndpoint extends Omit<FunctionHost, 'type' | 'task'> {

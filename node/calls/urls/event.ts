@@ -5,7 +5,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { PayloadFormat } from '../../../protocols/schema/function-url.ts';
 import { DEFAULT_ROUTE, routeKeyOf } from '../../../protocols/schema/route-set.ts';
-import type { Principal } from '../../rest/principal.ts';
+import type { Principal } from '../../http/principal.ts';
 import { authorizerContextOf, type Grant } from '../authorizers/grant.ts';
 import { matchesIgnoringCase } from './cors.ts';
 import type { RouteEndpoint } from './destination.ts';

@@ -3,13 +3,13 @@ import { isUtf8 } from 'node:buffer';
 import type { Header, RequestHead } from '../../../protocols/schema/call-stream.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import type { Exchange } from '../../http/exchange.ts';
+import { hasBody } from '../../http/http-headers.ts';
+import type { Principal } from '../../http/principal.ts';
+import { isWebSocketHandshake } from '../../http/upgrades.ts';
 import { isLoopback } from '../../net/addresses.ts';
 import { isEndToEnd } from '../../net/hop-by-hop.ts';
-import { hasBody } from '../../rest/http-headers.ts';
-import type { Principal } from '../../rest/principal.ts';
-import { isWebSocketHandshake } from '../../rest/upgrades.ts';
 import { GRANT_HEADER, type Grant, grantHeaderOf, isGrantHeader } from '../authorizers/grant.ts';
-import type { Exchange } from '../exchange.ts';
 
 /** Frameworks trust these headers, so only a reverse proxy may send them. */
 const PROXY_HEADERS = ['forwarded', 'x-forwarded-host', 'x-forwarded-prefix', 'x-real-ip', 'x-request-id'];

@@ -2,7 +2,7 @@
 import type { Call, CallResult, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import { RemoteCall } from '../../../protocols/stream/client.ts';
-import { ApiError } from '../../rest/errors.ts';
+import { ApiError } from '../../http/errors.ts';
 import type { Ask, ChannelMessage, ChannelReply, Forward, PassedCall } from '../messages.ts';
 
 export class DaemonChannel {

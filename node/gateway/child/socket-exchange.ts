@@ -3,9 +3,9 @@ import { STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import type { Header } from '../../../protocols/schema/call-stream.ts';
-import type { Exchange, HttpHead } from '../../calls/exchange.ts';
-import type { Client } from '../../rest/client.ts';
-import { isWebSocketHandshake, WEBSOCKET_KEEP_ALIVE_MS } from '../../rest/upgrades.ts';
+import type { Client } from '../../http/client.ts';
+import type { Exchange, HttpHead } from '../../http/exchange.ts';
+import { isWebSocketHandshake, WEBSOCKET_KEEP_ALIVE_MS } from '../../http/upgrades.ts';
 
 /** A body up to this size is copied into one buffer with the text around it. A larger body is written separately. */
 const COPIED_BYTES = 16_384;

@@ -1,7 +1,7 @@
 /** Performs the TLS handshakes of the connections that the daemon has accepted. */
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import type { TlsPair } from '../../rest/tls.ts';
+import type { TlsPair } from '../../http/tls.ts';
 
 /** Identifies a connection by its addresses, because Node does not expose which TCP socket a TLS socket wraps. */
 const addressesOf = ({ remoteAddress, remotePort, localAddress, localPort }: Socket): string =>

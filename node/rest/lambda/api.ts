@@ -7,7 +7,6 @@ import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { MAX_PARAMETERS_BYTES } from '../../../protocols/schema/fields.ts';
 import { printable } from '../../../protocols/schema/text.ts';
-import type { HttpHead } from '../../calls/exchange.ts';
 import { LAMBDA_INVOKE, LAMBDA_STREAM } from '../../calls/lambda/entry.ts';
 import {
   type InvokeRequest,
@@ -15,18 +14,19 @@ import {
   refuseUnpublished,
   retryKeyOf,
 } from '../../calls/lambda/invoke-request.ts';
-import { ApiError, noMaster, unwrap } from '../errors.ts';
+import { ApiError, noMaster, unwrap } from '../../http/errors.ts';
+import type { HttpHead } from '../../http/exchange.ts';
+import { identifySigner } from '../../http/lambda/authenticate.ts';
+import { LambdaError, STS_PATH } from '../../http/lambda/errors.ts';
+import { type BodyLimit, EVENT_LIMIT, type RawBodies } from '../../http/lambda/raw-body.ts';
+import { includes, type Principal } from '../../http/principal.ts';
+import { traceOf } from '../../http/request-trace.ts';
+import { tenantAccessOf } from '../../http/tenancy.ts';
 import type { Forwarder } from '../forward.ts';
-import { includes, type Principal } from '../principal.ts';
-import { traceOf } from '../request-trace.ts';
 import { type App, idempotencyKey, type RouteContext } from '../routes/context.ts';
-import { tenantAccessOf } from '../tenancy.ts';
-import { identifySigner } from './authenticate.ts';
 import { callerIdentityRoute } from './caller-identity.ts';
-import { LambdaError, STS_PATH } from './errors.ts';
 import { queryWith } from './management/operation.ts';
 import { managementRoutes } from './management/routes.ts';
-import { type BodyLimit, EVENT_LIMIT, type RawBodies } from './raw-body.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {

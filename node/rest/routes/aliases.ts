@@ -6,9 +6,10 @@ import type { FastifyContextConfig, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { type AliasKey, hostLabelOf, referenceOf, urlAccessOf } from '../../../protocols/schema/alias.ts';
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
+import { unwrap } from '../../http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
 import { type AliasView, unknownAlias } from '../../master/functions/alias-service.ts';
 import { missingUrlAlias } from '../../master/functions/url-alias.ts';
-import { unwrap } from '../errors.ts';
 import {
   AliasAnswer,
   AliasBody,
@@ -21,7 +22,6 @@ import {
   toAliasChange,
 } from '../schemas/aliases.ts';
 import { masterErrors } from '../schemas/fields.ts';
-import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 import { auditSubject } from './webhooks.ts';
 

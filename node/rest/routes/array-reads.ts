@@ -1,10 +1,11 @@
 /** Requests that read arrays: list, status, items and results. */
 import type { FastifyRequest } from 'fastify';
+import { ApiError, unwrap } from '../../http/errors.ts';
+import { sees, tenantAccessOf } from '../../http/tenancy.ts';
 import { pause } from '../../lib/pause.ts';
 import { unknownArray } from '../../master/arrays/context.ts';
 import { type ArrayView, isFinished } from '../../state/array-view.ts';
 import type { RestBackend, RunView } from '../backend.ts';
-import { ApiError, unwrap } from '../errors.ts';
 import {
   ItemPage,
   ItemQuery,
@@ -23,7 +24,6 @@ import {
 } from '../schemas/arrays.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { pageOf } from '../schemas/pages.ts';
-import { sees, tenantAccessOf } from '../tenancy.ts';
 import { limitWait } from '../wait-limit.ts';
 import { type App, clientSignal, type RouteContext, waitsWith } from './context.ts';
 

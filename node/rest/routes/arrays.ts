@@ -1,10 +1,11 @@
 /** Requests that create or change an array. */
 import type { Static } from 'typebox';
 import { MAX_ARRAY_ITEMS } from '../../../protocols/schema/array.ts';
+import { ApiError, unwrap } from '../../http/errors.ts';
+import { traceOf } from '../../http/request-trace.ts';
+import { tenantAccessOf } from '../../http/tenancy.ts';
 import { elementSources, memberSource } from '../../lib/json-source.ts';
 import type { ArrayRequest } from '../../master/arrays/intake.ts';
-import { ApiError, unwrap } from '../errors.ts';
-import { traceOf } from '../request-trace.ts';
 import {
   AppendBody,
   ArrayBody,
@@ -15,7 +16,6 @@ import {
   RetryBody,
 } from '../schemas/arrays.ts';
 import { masterErrors } from '../schemas/fields.ts';
-import { tenantAccessOf } from '../tenancy.ts';
 import { visibleArray } from './array-reads.ts';
 import { type App, idempotencyKey, type RouteContext } from './context.ts';
 import { toSubmission } from './execution.ts';

@@ -2,10 +2,10 @@
 import Type, { type Static } from 'typebox';
 import { CallOverview, InstanceList, ListedInstance } from '../../../protocols/schema/call-overview.ts';
 import { ProcessId } from '../../../protocols/schema/function-activity.ts';
-import { unwrap } from '../errors.ts';
+import { unwrap } from '../../http/errors.ts';
+import { tenantAccessOf } from '../../http/tenancy.ts';
 import { jsonOf, toJson } from '../json.ts';
 import { localErrors, masterErrors } from '../schemas/fields.ts';
-import { tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const at = '2025-01-31T12:00:00.000Z';

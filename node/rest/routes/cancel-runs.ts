@@ -1,10 +1,10 @@
 /** Cancels many runs in one request. */
 import Type, { type Static } from 'typebox';
 import { RunId } from '../../../protocols/schema/fields.ts';
-import { unwrap } from '../errors.ts';
+import { unwrap } from '../../http/errors.ts';
+import { sees, type TenantAccess, tenantAccessOf } from '../../http/tenancy.ts';
 import { masterErrors, Refusal } from '../schemas/fields.ts';
 import { Result } from '../schemas/run-result.ts';
-import { sees, type TenantAccess, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 import { missingRun } from './runs.ts';
 

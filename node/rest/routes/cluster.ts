@@ -1,8 +1,9 @@
 /** Routes for the cluster's members and state. */
 
 import type { Static } from 'typebox';
-import { unwrap } from '../errors.ts';
-import { CLI_ACCEPT } from '../http-headers.ts';
+import { unwrap } from '../../http/errors.ts';
+import { CLI_ACCEPT } from '../../http/http-headers.ts';
+import { tenantAccessOf } from '../../http/tenancy.ts';
 import {
   ChangedLogLevel,
   Cluster,
@@ -21,7 +22,6 @@ import {
   WorkerParams,
 } from '../schemas/cluster.ts';
 import { MessageBody, masterErrors, RawBody } from '../schemas/fields.ts';
-import { tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const ADDED = 'worker node successfully added';

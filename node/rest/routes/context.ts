@@ -5,16 +5,16 @@ import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import type { FastifyBaseLogger, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import type { Authenticator } from '../../http/auth.ts';
+import type { Client } from '../../http/client.ts';
+import type { ConnectionShares } from '../../http/connection-shares.ts';
+import { ApiError } from '../../http/errors.ts';
+import type { RestOptions } from '../../http/options.ts';
+import type { Principal, RouteScope } from '../../http/principal.ts';
 import type { Clock } from '../../lib/ports.ts';
-import type { Authenticator } from '../auth.ts';
 import type { RestBackend } from '../backend.ts';
-import type { Client } from '../client.ts';
-import type { ConnectionShares } from '../connection-shares.ts';
-import { ApiError } from '../errors.ts';
 import type { RestMetrics } from '../metrics.ts';
 import type { NextMaster } from '../next-master.ts';
-import type { RestOptions } from '../options.ts';
-import type { Principal, RouteScope } from '../principal.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
@@ -102,15 +102,4 @@ export function idempotencyKey(request: FastifyRequest): string | null {
   if (key === undefined) return null;
   if (typeof key === 'string' && /^[\x20-\x7e]{1,255}$/.test(key)) return key;
   throw new ApiError('BAD_REQUEST', 'Idempotency-Key must be 1 to 255 printable ASCII characters');
-}
-
-/**
- * Returns the wait in ms that the client requests with `Prefer: respond-async` (RFC 7240). Null means wait until the
- * run has finished.
- */
-export function preferredWaitMs({ headers }: Pick<FastifyRequest, 'headers'>): number | null {
-  const preferences = [headers.prefer ?? []].flat().flatMap((each) => each.toLowerCase().split(/\s*[,;]\s*/));
-  if (!preferences.includes('respond-async')) return null;
-  const wait = preferences.find((each) => /^wait=\d{1,5}$/.test(each));
-  return wait === undefined ? 0 : 1000 * Number(wait.slice('wait='.length));
 }

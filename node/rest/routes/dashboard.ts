@@ -4,8 +4,8 @@
  */
 import type { FastifyReply } from 'fastify';
 import Type from 'typebox';
+import { ApiError } from '../../http/errors.ts';
 import { readDashboard } from '../dashboard-files.ts';
-import { ApiError } from '../errors.ts';
 import type { App } from './context.ts';
 
 const INDEX = 'index.html';

@@ -1,7 +1,9 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import { ApiError, unwrap } from '../../http/errors.ts';
+import { preferredWaitMs } from '../../http/http-headers.ts';
+import { includes } from '../../http/principal.ts';
+import { qualify, tenantAccessOf } from '../../http/tenancy.ts';
 import type { VersionRequest } from '../../master/functions/deploy-types.ts';
-import { ApiError, unwrap } from '../errors.ts';
-import { includes } from '../principal.ts';
 import {
   DeployBody,
   PlainNameParams,
@@ -18,9 +20,8 @@ import {
   presentProgress,
 } from '../schemas/deployments.ts';
 import { masterErrors } from '../schemas/fields.ts';
-import { qualify, tenantAccessOf } from '../tenancy.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
-import { type App, idempotencyKey, preferredWaitMs, type RouteContext } from './context.ts';
+import { type App, idempotencyKey, type RouteContext } from './context.ts';
 
 const mayReadSecrets = ({ principal }: FastifyRequest): boolean =>
   principal !== null && includes(principal.scope, 'operate');

@@ -3,8 +3,9 @@ import type { FastifyContextConfig, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { parseTarget } from '../../../protocols/schema/domain.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
+import { ApiError, unwrap } from '../../http/errors.ts';
+import { sees, tenantAccessOf } from '../../http/tenancy.ts';
 import { parseDomainName, parseDomainPattern, reservedBy } from '../../net/domain-names.ts';
-import { ApiError, unwrap } from '../errors.ts';
 import {
   DomainAnswer,
   DomainBody,
@@ -19,7 +20,6 @@ import {
   WithdrawQuery,
 } from '../schemas/domains.ts';
 import { masterErrors } from '../schemas/fields.ts';
-import { sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['domains'];

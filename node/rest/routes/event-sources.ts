@@ -1,8 +1,9 @@
 /** Routes for event sources. A change needs the `operate` scope, because it makes nodes connect to other hosts. */
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
+import { unwrap } from '../../http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
 import { unknownName } from '../../master/names.ts';
-import { unwrap } from '../errors.ts';
 import {
   presentSource,
   SourceAnswer,
@@ -12,7 +13,6 @@ import {
   settingsOf,
 } from '../schemas/event-sources.ts';
 import { masterErrors } from '../schemas/fields.ts';
-import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 import { auditSubject } from './webhooks.ts';
 

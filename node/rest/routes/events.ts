@@ -1,12 +1,12 @@
 /** The cluster's event stream. Any node serves it. */
 import { pipeline, Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
-import { isStillAuthenticated, needsToken } from '../auth.ts';
-import { ApiError } from '../errors.ts';
+import { isStillAuthenticated, needsToken } from '../../http/auth.ts';
+import { ApiError } from '../../http/errors.ts';
+import { tenantAccessOf } from '../../http/tenancy.ts';
 import { EventStreams, streamEvents } from '../event-streams.ts';
 import { EventQuery, EventStream } from '../schemas/events.ts';
 import { localErrors } from '../schemas/fields.ts';
-import { tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const HEADERS = {

@@ -1,12 +1,12 @@
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import { ArgumentVector } from '../../../protocols/schema/function.ts';
+import { InvokeParams, TimeLimitField } from '../../calls/invoke/schema.ts';
+import { unwrap } from '../../http/errors.ts';
+import { qualify } from '../../http/tenancy.ts';
 import { DEFAULT_EXEC_TIME_LIMIT_MS, describeCommand } from '../../master/functions/command-service.ts';
-import { unwrap } from '../errors.ts';
-import { InvokeParams } from '../schemas/deployments.ts';
-import { masterErrors, TimeLimitField } from '../schemas/fields.ts';
+import { masterErrors } from '../schemas/fields.ts';
 import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
-import { qualify } from '../tenancy.ts';
 import { type App, idempotencyKey, type RouteContext } from './context.ts';
 import { auditSubject } from './webhooks.ts';
 

@@ -5,12 +5,14 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { MAX_COMMAND_BYTES } from '../../../protocols/schema/fields.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
+import { ApiError, failureToError, noMaster, unwrap } from '../../http/errors.ts';
+import { preferredWaitMs } from '../../http/http-headers.ts';
+import { traceOf } from '../../http/request-trace.ts';
+import { type TenantAccess, tenantAccessOf } from '../../http/tenancy.ts';
 import { elementSources, memberSource } from '../../lib/json-source.ts';
 import type { ExecuteRequest, SubmitRequest } from '../../master/requests.ts';
 import type { RestBackend } from '../backend.ts';
-import { ApiError, failureToError, noMaster, unwrap } from '../errors.ts';
 import { POLL_GRACE_MS, PolledJobs } from '../polled-jobs.ts';
-import { traceOf } from '../request-trace.ts';
 import {
   Accepted,
   BatchAnswer,
@@ -34,16 +36,8 @@ import { toRunOptions } from '../schemas/run-options.ts';
 import { presentResult } from '../schemas/run-result.ts';
 import { toSecrets } from '../schemas/secrets.ts';
 import { presentBestTime } from '../schemas/tasks.ts';
-import { type TenantAccess, tenantAccessOf } from '../tenancy.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
-import {
-  type App,
-  clientSignal,
-  idempotencyKey,
-  preferredWaitMs,
-  type RouteContext,
-  waitsWith,
-} from './context.ts';
+import { type App, clientSignal, idempotencyKey, type RouteContext, waitsWith } from './context.ts';
 
 /**
  * Converts a request body, and handles what the schema cannot express: length limits in bytes, and input sizes that

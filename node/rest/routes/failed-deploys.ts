@@ -1,11 +1,11 @@
 /** The failed deployments that the master remembers. */
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../../protocols/schema/fields.ts';
+import { ApiError, unwrap } from '../../http/errors.ts';
+import { sees, tenantAccessOf } from '../../http/tenancy.ts';
 import { FAILURE_LIMITS, type FailedDeploy } from '../../master/functions/failed-deploys.ts';
-import { ApiError, unwrap } from '../errors.ts';
 import { toJson } from '../json.ts';
 import { masterErrors } from '../schemas/fields.ts';
-import { sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const Listed = Type.Object({

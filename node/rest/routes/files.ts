@@ -3,7 +3,8 @@ import type { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { isTerminal, outputFiles, type Run } from '../../../protocols/schema/run.ts';
-import { ApiError, unwrap } from '../errors.ts';
+import { ApiError, unwrap } from '../../http/errors.ts';
+import { sees, tenantAccessOf } from '../../http/tenancy.ts';
 import { InvokeAnswer } from '../schemas/deployments.ts';
 import { MessageBody, masterErrors, RawBody } from '../schemas/fields.ts';
 import {
@@ -15,7 +16,6 @@ import {
   presentUpload,
 } from '../schemas/files.ts';
 import { RunParams } from '../schemas/runs.ts';
-import { sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 import { visibleRun } from './runs.ts';
 

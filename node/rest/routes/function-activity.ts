@@ -1,12 +1,12 @@
 /** Logs, statistics and instances of a function. Any node serves them, with or without a master. */
 import Type from 'typebox';
 import { FunctionLog, FunctionStats, MAX_SEARCH } from '../../../protocols/schema/function-activity.ts';
+import { InvokeParams } from '../../calls/invoke/schema.ts';
+import { ApiError, unwrap } from '../../http/errors.ts';
+import { tenantAccessOf } from '../../http/tenancy.ts';
 import type { TimeRange } from '../../invoke/types.ts';
-import { ApiError, unwrap } from '../errors.ts';
 import { jsonOf, toJson } from '../json.ts';
-import { InvokeParams } from '../schemas/deployments.ts';
 import { masterErrors } from '../schemas/fields.ts';
-import { tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const total = { calls: 120, errors: 1, rejected: 0, cold_starts: 1, p50_ms: 0.5, p95_ms: 1, p99_ms: 32 };

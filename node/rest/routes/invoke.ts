@@ -5,16 +5,18 @@ import { MAX_PARAMETERS_BYTES } from '../../../protocols/schema/fields.ts';
 import { MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
 import { isTerminal } from '../../../protocols/schema/run.ts';
 import { INVOKE_ROUTE, JSON_TYPE, needsRun } from '../../calls/invoke/entry.ts';
-import { functionSubject } from '../connection-shares.ts';
-import { ApiError, unwrap } from '../errors.ts';
-import { eventTooLarge } from '../lambda/raw-body.ts';
-import { traceOf } from '../request-trace.ts';
-import { Event, InvokeAnswer, InvokeFailure, InvokeParams, InvokeQuery } from '../schemas/deployments.ts';
+import { InvokeParams, InvokeQuery } from '../../calls/invoke/schema.ts';
+import { functionSubject } from '../../http/connection-shares.ts';
+import { ApiError, unwrap } from '../../http/errors.ts';
+import { preferredWaitMs } from '../../http/http-headers.ts';
+import { eventTooLarge } from '../../http/lambda/raw-body.ts';
+import { traceOf } from '../../http/request-trace.ts';
+import { tenantAccessOf } from '../../http/tenancy.ts';
+import { Event, InvokeAnswer, InvokeFailure } from '../schemas/deployments.ts';
 import { Accepted } from '../schemas/execution.ts';
 import { masterErrors, toMs } from '../schemas/fields.ts';
-import { tenantAccessOf } from '../tenancy.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
-import { type App, clientSignal, idempotencyKey, preferredWaitMs, type RouteContext } from './context.ts';
+import { type App, clientSignal, idempotencyKey, type RouteContext } from './context.ts';
 import { accept } from './execution.ts';
 
 type InvokeRequest = FastifyRequest<{

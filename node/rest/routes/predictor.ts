@@ -1,7 +1,8 @@
 /** The predictor: generosity, versions of the model, training, explanations. */
 import type { Static } from 'typebox';
+import { ApiError, unwrap } from '../../http/errors.ts';
+import { tenantAccessOf } from '../../http/tenancy.ts';
 import type { ExplainRequest } from '../../master/requests.ts';
-import { ApiError, unwrap } from '../errors.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   drawExplanation,
@@ -15,7 +16,6 @@ import {
   Selected,
   TrainingBegun,
 } from '../schemas/predictor.ts';
-import { tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['predictor'];

@@ -4,11 +4,13 @@
  */
 import type { FastifyRequest } from 'fastify';
 import type { Project } from '../../../protocols/schema/project.ts';
+import { ApiError, unwrap } from '../../http/errors.ts';
+import { preferredWaitMs } from '../../http/http-headers.ts';
+import { includes } from '../../http/principal.ts';
+import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
 import { unknownName } from '../../master/names.ts';
 import type { ProjectView } from '../../master/projects/types.ts';
 import { auditEventOf } from '../audit.ts';
-import { ApiError, unwrap } from '../errors.ts';
-import { includes } from '../principal.ts';
 import { DeployProgress, presentDeployment, presentProgress } from '../schemas/deployments.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
@@ -20,9 +22,8 @@ import {
   presentProject,
   toProjectRequest,
 } from '../schemas/projects.ts';
-import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
-import { type App, idempotencyKey, preferredWaitMs, type RouteContext } from './context.ts';
+import { type App, idempotencyKey, type RouteContext } from './context.ts';
 
 const tags = ['projects'];
 

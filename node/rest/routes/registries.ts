@@ -6,10 +6,10 @@ import type { FastifyContextConfig, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { canonicalRegistry } from '../../../protocols/schema/oci-image.ts';
 import type { LoginKey } from '../../../protocols/schema/registry-login.ts';
-import { unwrap } from '../errors.ts';
+import { unwrap } from '../../http/errors.ts';
+import { sees, tenantAccessOf } from '../../http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { LoginAnswer, LoginBody, LoginList, presentLogin, RegistryParams } from '../schemas/registries.ts';
-import { sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['registries'];

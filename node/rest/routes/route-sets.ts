@@ -3,8 +3,9 @@
  * URL.
  */
 import type { RouteSet } from '../../../protocols/schema/route-set.ts';
+import { unwrap } from '../../http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
 import { unknownName } from '../../master/names.ts';
-import { unwrap } from '../errors.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   presentRouteSet,
@@ -14,7 +15,6 @@ import {
   RouteSetParams,
   toRouteSet,
 } from '../schemas/route-sets.ts';
-import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['routes'];

@@ -3,9 +3,10 @@
 import { pipeline } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import type { Run } from '../../../protocols/schema/run.ts';
+import { ApiError, failureToError, unwrap } from '../../http/errors.ts';
+import { qualify, sees, type TenantAccess, tenantAccessOf } from '../../http/tenancy.ts';
 import { expiredRun } from '../../store/history/lookup.ts';
 import type { RestBackend } from '../backend.ts';
-import { ApiError, failureToError, unwrap } from '../errors.ts';
 import { HEARTBEAT_MS } from '../event-streams.ts';
 import { frameOutput } from '../output-framer.ts';
 import { FRAMES_TYPE } from '../output-frames.ts';
@@ -13,7 +14,6 @@ import { masterErrors, RawBody } from '../schemas/fields.ts';
 import { readPage } from '../schemas/pages.ts';
 import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
 import { OutputQuery, presentRuns, RunList, RunParams, RunQuery } from '../schemas/runs.ts';
-import { qualify, sees, type TenantAccess, tenantAccessOf } from '../tenancy.ts';
 import { limitWait } from '../wait-limit.ts';
 import { type App, clientSignal, type RouteContext, waitsWith } from './context.ts';
 

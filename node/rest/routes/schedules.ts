@@ -1,7 +1,8 @@
 /** Routes for cron schedules. */
 import type { FastifyRequest } from 'fastify';
+import { ApiError, unwrap } from '../../http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
 import type { ScheduleView } from '../../master/triggers/schedule-service.ts';
-import { ApiError, unwrap } from '../errors.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   PauseBody,
@@ -12,7 +13,6 @@ import {
   ScheduleParams,
   toScheduleRequest,
 } from '../schemas/schedules.ts';
-import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['schedules'];

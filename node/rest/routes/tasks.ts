@@ -1,7 +1,8 @@
 /** Tasks: upload, look up, delete. */
 import { fastifyMultipart } from '@fastify/multipart';
 import type { Static } from 'typebox';
-import { ApiError, unwrap } from '../errors.ts';
+import { ApiError, unwrap } from '../../http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { pageOf } from '../schemas/pages.ts';
 import {
@@ -19,7 +20,6 @@ import {
   TaskQuery,
   UploadForm,
 } from '../schemas/tasks.ts';
-import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import { receiveUpload } from '../upload.ts';
 import type { App, RouteContext } from './context.ts';
 

@@ -1,10 +1,10 @@
 /** Routes for tenants, their limits and their usage. */
 import type { Static } from 'typebox';
 import type { TenantLimits } from '../../../protocols/schema/tenant.ts';
-import { unwrap } from '../errors.ts';
+import { unwrap } from '../../http/errors.ts';
+import { sees, tenantAccessOf } from '../../http/tenancy.ts';
 import { MessageBody, masterErrors } from '../schemas/fields.ts';
 import { presentTenant, TenantAnswer, TenantBody, TenantList, TenantParams } from '../schemas/tenants.ts';
-import { sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['tenants'];

@@ -1,7 +1,7 @@
 /** Routes for API tokens, join tokens and the audit trail. */
 import type { Static } from 'typebox';
+import { ApiError, unwrap } from '../../http/errors.ts';
 import type { TokenRequest } from '../../master/requests.ts';
-import { ApiError, unwrap } from '../errors.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   AuditQuery,

@@ -3,8 +3,9 @@
  * to another host.
  */
 import type { Static } from 'typebox';
+import { unwrap } from '../../http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
 import { unknownName } from '../../master/names.ts';
-import { unwrap } from '../errors.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   presentTrigger,
@@ -14,7 +15,6 @@ import {
   TriggerParams,
   toTriggerRequest,
 } from '../schemas/triggers.ts';
-import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 import { auditSubject } from './webhooks.ts';
 

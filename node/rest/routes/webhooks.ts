@@ -2,7 +2,8 @@
 import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
-import { ApiError, unwrap } from '../errors.ts';
+import { ApiError, unwrap } from '../../http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   presentWebhook,
@@ -12,7 +13,6 @@ import {
   WebhookList,
   WebhookParams,
 } from '../schemas/webhooks.ts';
-import { qualify, sees, tenantAccessOf } from '../tenancy.ts';
 import type { App, RouteContext } from './context.ts';
 
 const tags = ['webhooks'];

@@ -5,9 +5,9 @@ import { FileName, FunctionName, nullable, Sha256, whole } from '../../../protoc
 import { FunctionConfig, SettingsPatch } from '../../../protocols/schema/function-config.ts';
 import { type Secret, secretNameOf, secretVariable } from '../../../protocols/schema/secret.ts';
 import { VARIABLE_RULE, Variable } from '../../../protocols/schema/task.ts';
+import { ApiError } from '../../http/errors.ts';
 import type { DeployRequest, UpdateRequest } from '../../master/functions/deploy-types.ts';
 import type { QualifiedName } from '../../master/names.ts';
-import { ApiError } from '../errors.ts';
 import { SecretsField, toSecrets } from './secrets.ts';
 import { TaskAnswer } from './tasks.ts';
 

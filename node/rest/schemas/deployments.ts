@@ -1,14 +1,14 @@
 /** The responses to deployments, and the requests and responses of invocations. */
 
 import Type, { type Static } from 'typebox';
-import { FunctionName, nullable } from '../../../protocols/schema/fields.ts';
+import { nullable } from '../../../protocols/schema/fields.ts';
 import { HandlerException } from '../../../protocols/schema/function.ts';
 import { CallFailure } from '../../../protocols/schema/invocation.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Deployed, DeployProgress as Progress } from '../../master/functions/deploy-types.ts';
 import { PROGRAM_PARTS } from '../../master/profiling/carry-over.ts';
 import { jsonOf } from '../json.ts';
-import { MaxSlowdownField, Refusal, TimeLimitField } from './fields.ts';
+import { Refusal } from './fields.ts';
 import { presentTask, TaskAnswer } from './tasks.ts';
 
 const [taskExample] = TaskAnswer.examples;
@@ -120,15 +120,6 @@ export const DeployProgress = Type.Object(
   },
 );
 
-export const InvokeParams = Type.Object({
-  name: { ...FunctionName, description: 'NAME, NAME@VERSION or NAME@ALIAS.' },
-});
-export const InvokeQuery = Type.Object({
-  durable: Type.Optional(Type.Boolean({ description: 'Execute the call as a durable run.' })),
-  logs: Type.Optional(Type.Boolean({ description: 'Return the header fsched-log-tail with a direct call.' })),
-  max_slowdown: Type.Optional(MaxSlowdownField),
-  time_limit_seconds: Type.Optional(TimeLimitField),
-});
 export const Event = Type.Unknown({
   title: 'FunctionEvent',
   description: 'The event: any JSON value.',

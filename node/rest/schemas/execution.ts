@@ -3,7 +3,8 @@
 import Type, { type Static } from 'typebox';
 import { Command, FunctionName, TaskId } from '../../../protocols/schema/fields.ts';
 import { PROFILERS } from '../../../protocols/schema/task.ts';
-import { InputSizeField, MaxSlowdownField, Refusal, TimeLimitField } from './fields.ts';
+import { MaxSlowdownField, TimeLimitField } from '../../calls/invoke/schema.ts';
+import { InputSizeField, Refusal } from './fields.ts';
 import { FileFields } from './files.ts';
 import { runOptionFields } from './run-options.ts';
 import { Result, resultExample } from './run-result.ts';

@@ -1,9 +1,9 @@
 /** Shared request fields, and the error responses that any route can return. */
 import type { Readable } from 'node:stream';
 import Type, { type TProperties, type TSchema } from 'typebox';
-import { InputSize, MAX_INPUT_SIZE, MaxSlowdown } from '../../../protocols/schema/fields.ts';
+import { InputSize, MAX_INPUT_SIZE } from '../../../protocols/schema/fields.ts';
 import { RUN_OPTIONS } from '../../../protocols/schema/run-options.ts';
-import { type ApiErrorCode, STATUS_OF } from '../errors.ts';
+import { type ApiErrorCode, STATUS_OF } from '../../http/errors.ts';
 
 export { TIMESTAMP_PATTERN, Timestamp } from '../../../protocols/schema/option-kinds.ts';
 export { toNeeds } from '../../../protocols/schema/run-options.ts';
@@ -20,29 +20,11 @@ export const InputSizeField = Type.Union([InputSize, Type.String({ pattern: '^[0
   examples: [1024],
 });
 
-export const TimeLimitField = Type.Number({
-  exclusiveMinimum: 0,
-  maximum: 86_400,
-  description: "Seconds after which the program is killed; default: the function's limit, else the node's.",
-  'x-expected': 'a number of seconds above 0 and at most 86400',
-  examples: [60],
-});
-
 export const toMs = (seconds: number | undefined): number | null =>
   seconds === undefined ? null : Math.ceil(seconds * 1000);
 
 /** A function has the same resource fields as a run. */
 export const { request: needsFields, response: NeedsShown, present: presentNeeds } = RUN_OPTIONS.needs;
-
-/**
- * The schema has no `default`, because a generated client would send the default and so turn a best-effort run into a
- * run with a guaranteed slowdown limit.
- */
-export const MaxSlowdownField = {
-  ...MaxSlowdown,
-  description:
-    "Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run waits for the fewest dedicated ways predicted to meet it. Default: the function's limit, or else best effort.",
-};
 
 export const MessageBody = (description: string, example: string) =>
   Type.Object(

@@ -4,11 +4,11 @@ import Type, { type Static } from 'typebox';
 import { nullable } from '../../../protocols/schema/fields.ts';
 import { HandlerException } from '../../../protocols/schema/function.ts';
 import { outputFiles } from '../../../protocols/schema/run.ts';
+import { ApiError } from '../../http/errors.ts';
+import { rawJson } from '../../http/raw-json.ts';
 import { adviseSize } from '../../master/functions/input-size.ts';
 import type { RunView } from '../backend.ts';
-import { ApiError } from '../errors.ts';
 import { jsonOf } from '../json.ts';
-import { rawJson } from '../raw-json.ts';
 import { OutputFile, presentOutputFile } from './files.ts';
 
 export const Products = Type.Object({

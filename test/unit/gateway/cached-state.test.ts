@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { AnswerCache, MAX_AGE_MS } from '../../../node/gateway/child/answer-cache.ts';
 import { RateCredits } from '../../../node/gateway/child/rate-credits.ts';
 import { RequestTally } from '../../../node/gateway/child/request-tally.ts';
-import { RateLimits } from '../../../node/rest/rate-limits.ts';
+import { RateLimits } from '../../../node/http/rate-limits.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 /** Creates `count` gateways that share one real rate limit of `5 * factor` requests per window. */

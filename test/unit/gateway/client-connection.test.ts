@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { Duplex } from 'node:stream';
 import { test } from 'node:test';
-import type { Exchange } from '../../../node/calls/exchange.ts';
 import { ARRIVAL_MS, ClientConnection, IDLE_MS } from '../../../node/gateway/child/client-connection.ts';
 import type { Notice } from '../../../node/gateway/messages.ts';
 import { MAX_HEAD_BYTES } from '../../../node/gateway/simple-request.ts';
-import { restDefaults as options } from '../../../node/rest/options.ts';
+import type { Exchange } from '../../../node/http/exchange.ts';
+import { restDefaults as options } from '../../../node/http/options.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 
 const GET = 'GET / HTTP/1.1\r\nHost: n\r\n\r\n';

@@ -12,8 +12,8 @@ import { CALLS_BEFORE_MOVING, GatewayPool } from '../../../node/gateway/gateway-
 import { Lender } from '../../../node/gateway/loans/lender.ts';
 import type { ToBorrower, ToLender } from '../../../node/gateway/loans/messages.ts';
 import type { FromGateway, ToGateway } from '../../../node/gateway/messages.ts';
-import { ConnectionShares } from '../../../node/rest/connection-shares.ts';
-import { restDefaults } from '../../../node/rest/options.ts';
+import { ConnectionShares } from '../../../node/http/connection-shares.ts';
+import { restDefaults } from '../../../node/http/options.ts';
 import type { Borrower } from '../../../node/worker/functions/types.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';

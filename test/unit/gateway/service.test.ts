@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { GatewayService, LEASE_MS } from '../../../node/gateway/gateway-service.ts';
 import type { ChannelReply, Queries } from '../../../node/gateway/messages.ts';
 import { obtainPass } from '../../../node/gateway/peers/link-passes.ts';
-import { ApiError } from '../../../node/rest/errors.ts';
+import { ApiError } from '../../../node/http/errors.ts';
 import type { Call } from '../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../builders/handler-task.ts';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { test } from 'node:test';
+import type { RestOptions } from '../../../node/http/options.ts';
 import type { Invoker } from '../../../node/invoke/types.ts';
-import type { RestOptions } from '../../../node/rest/options.ts';
 import type { Authorizer } from '../../../protocols/schema/authorizer.ts';
 import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';

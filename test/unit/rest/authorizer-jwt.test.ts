@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { CompactSign, SignJWT, UnsecuredJWT } from 'jose';
 import { authorizerContextOf, grantHeaderOf, isGrantHeader } from '../../../node/calls/authorizers/grant.ts';
 import { JwtVerifier } from '../../../node/calls/authorizers/jwt.ts';
-import type { ApiError } from '../../../node/rest/errors.ts';
+import type { ApiError } from '../../../node/http/errors.ts';
 import type { Authorizer } from '../../../protocols/schema/authorizer.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 

@@ -1,8 +1,6 @@
 /** The corners of the mapping between HTTP messages and the payload formats. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { resolveAliasHost } from '../../../node/calls/urls/alias-url.ts';
-import { configuredHost } from '../../../node/calls/urls/configured-url.ts';
 import { withCors } from '../../../node/calls/urls/cors.ts';
 import { eventOf } from '../../../node/calls/urls/event.ts';
 import { describeRequest } from '../../../node/calls/urls/request.ts';
@@ -12,6 +10,8 @@ import {
   frame,
   permittedHeaders,
 } from '../../../node/calls/urls/response.ts';
+import { resolveAliasHost } from '../../../node/rest/control/alias-url.ts';
+import { configuredHost } from '../../../node/rest/control/configured-url.ts';
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { aliasOf } from '../../builders/entities.ts';

@@ -6,7 +6,7 @@ import { connect, type Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { describe, test } from 'node:test';
 import { connect as connectByTls } from 'node:tls';
-import { Connections } from '../../../node/rest/connections.ts';
+import { Connections } from '../../../node/http/connections.ts';
 import { Authority, noCertificates } from '../../support/certificates.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { FakeBackend } from './fake-backend.ts';

@@ -1,9 +1,10 @@
 /** A REST server over a real state, domain service and resolver. Functions return their request context. */
+
+import type { RestOptions } from '../../../node/http/options.ts';
 import { Resolver } from '../../../node/invoke/resolver.ts';
 import type { Invoker } from '../../../node/invoke/types.ts';
 import { DomainService } from '../../../node/master/functions/domain-service.ts';
 import { viewDomain } from '../../../node/master/functions/domain-targets.ts';
-import type { RestOptions } from '../../../node/rest/options.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { domainState } from '../state/domain-fixtures.ts';

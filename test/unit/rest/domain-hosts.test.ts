@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { withCookieDomains } from '../../../node/calls/urls/cookies.ts';
-import type { RestOptions } from '../../../node/rest/options.ts';
+import type { RestOptions } from '../../../node/http/options.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
 import { aliasOf } from '../../builders/entities.ts';
 import { aRoute, aRouteSet } from '../../builders/routes.ts';

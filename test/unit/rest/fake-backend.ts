@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import type { ConsensusStatus } from '../../../node/consensus/types.ts';
+import type { Principal, TokenRejection } from '../../../node/http/principal.ts';
 import type { Cancel } from '../../../node/lib/ports.ts';
 import { Signal } from '../../../node/lib/signal.ts';
 import type { TenantView } from '../../../node/master/access/tenant-service.ts';
@@ -34,7 +35,6 @@ import type {
   RunProgress,
   RunView,
 } from '../../../node/rest/backend.ts';
-import type { Principal, TokenRejection } from '../../../node/rest/principal.ts';
 import { EventLog } from '../../../node/service/events/event-log.ts';
 import { ArrayTable } from '../../../node/state/arrays.ts';
 import { BucketCounters } from '../../../node/store/blobs/statistics.ts';

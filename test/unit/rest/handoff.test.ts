@@ -5,7 +5,7 @@ import { createServer } from 'node:https';
 import { type AddressInfo, connect, Socket } from 'node:net';
 import { test } from 'node:test';
 import { NodeExchange } from '../../../node/calls/node-exchange.ts';
-import { Connections } from '../../../node/rest/connections.ts';
+import { Connections } from '../../../node/http/connections.ts';
 import { type HandedConnection, handOff } from '../../../node/rest/handoff.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 

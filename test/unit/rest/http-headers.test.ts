@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type { IncomingMessage } from 'node:http';
 import { type Duplex, duplexPair } from 'node:stream';
 import { test } from 'node:test';
-import { endToEndHeaders, loggable } from '../../../node/rest/http-headers.ts';
+import { endToEndHeaders, loggable } from '../../../node/http/http-headers.ts';
 import { startRest, until } from './harness.ts';
 
 test('anything that looks like a token is redacted from logged URLs', () => {

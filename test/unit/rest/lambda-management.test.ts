@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { configuredHost } from '../../../node/calls/urls/configured-url.ts';
-import type { ApiError } from '../../../node/rest/errors.ts';
+import type { ApiError } from '../../../node/http/errors.ts';
+import { configuredHost } from '../../../node/rest/control/configured-url.ts';
 import {
   ARCHITECTURE,
   CreateFunction,

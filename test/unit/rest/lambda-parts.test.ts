@@ -7,7 +7,7 @@ import { presentResult } from '../../../node/calls/lambda/invoke-result.ts';
 import { CollectedStream, EventStream } from '../../../node/calls/lambda/response-streams.ts';
 import { RetryGuard } from '../../../node/calls/lambda/retry-guard.ts';
 import { NodeExchange } from '../../../node/calls/node-exchange.ts';
-import { RawBodies } from '../../../node/rest/lambda/raw-body.ts';
+import { RawBodies } from '../../../node/http/lambda/raw-body.ts';
 import { MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
 import { LOG_TAIL_BYTES } from '../../../protocols/schema/invocation.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { test } from 'node:test';
-import { isSignedBy, parseSignature } from '../../../node/rest/lambda/sigv4.ts';
+import { isSignedBy, parseSignature } from '../../../node/http/lambda/sigv4.ts';
 
 const SIGNED_AT_MS = Date.parse('2025-01-31T12:00:00Z');
 /** Signatures that botocore computed for GET /2015-03-31/functions with each query and the secret `secret`. */

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { FastifyRequest } from 'fastify';
-import type { ApiError } from '../../../node/rest/errors.ts';
-import type { Principal } from '../../../node/rest/principal.ts';
-import { checkTenant, sees, tenantAccessOf } from '../../../node/rest/tenancy.ts';
+import type { ApiError } from '../../../node/http/errors.ts';
+import type { Principal } from '../../../node/http/principal.ts';
+import { checkTenant, sees, tenantAccessOf } from '../../../node/http/tenancy.ts';
 
 function attempt(action: () => unknown): unknown {
   try {

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fastify } from 'fastify';
+import { addKeyHooks } from '../../../node/rest/key-hooks.ts';
 import { toleranceOf } from '../../../node/rest/tolerant-routes.ts';
-import { addKeyHooks } from '../../../node/rest/unknown-keys.ts';
 import { other, type Reply, startRest } from './harness.ts';
 import { FUNCTIONS, startManaged } from './lambda-master.ts';
 

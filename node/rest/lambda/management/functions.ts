@@ -1,7 +1,8 @@
 /** Operations on functions and their versions. */
+
+import { ApiError } from '../../../http/errors.ts';
 import { type Found, LATEST, revisionOf } from '../../../master/lambda/lookup.ts';
 import { changeTags } from '../../../master/lambda/resources.ts';
-import { ApiError } from '../../errors.ts';
 import {
   ARCHITECTURE,
   CreateFunction,

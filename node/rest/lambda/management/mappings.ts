@@ -11,9 +11,9 @@ import {
   MappingChanges,
   toMapping,
 } from '../../../../protocols/schema/event-source-mapping.ts';
+import { ApiError, unwrap } from '../../../http/errors.ts';
 import { changedTags } from '../../../master/lambda/resources.ts';
 import type { SourceView } from '../../../master/sources/service.ts';
-import { ApiError, unwrap } from '../../errors.ts';
 import { settingsOf } from '../../schemas/event-sources.ts';
 import { Tags } from './function-requests.ts';
 import { ACCOUNT, arnOf, type Call, type Operation, parse, targetOf } from './operation.ts';

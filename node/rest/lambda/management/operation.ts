@@ -4,10 +4,10 @@ import { explain, isValid } from '../../../../protocols/schema/check.ts';
 import type { Value } from '../../../../protocols/schema/fields.ts';
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
 import { printable } from '../../../../protocols/schema/text.ts';
+import { ApiError, unwrap } from '../../../http/errors.ts';
+import { LambdaError } from '../../../http/lambda/errors.ts';
 import type { NamedFailure, Target } from '../../../master/lambda/lookup.ts';
 import type { LambdaService } from '../../../master/lambda/service.ts';
-import { ApiError, unwrap } from '../../errors.ts';
-import { LambdaError } from '../errors.ts';
 
 export const ACCOUNT = '000000000000';
 

@@ -2,8 +2,8 @@
  * Parses the JSON body of a management request. A ZipFile of tens of megabytes would block the event loop in
  * JSON.parse, so its text is cut out first and decoded in pieces. Pure.
  */
-import { ApiError } from '../../errors.ts';
-import { LambdaError } from '../errors.ts';
+import { ApiError } from '../../../http/errors.ts';
+import { LambdaError } from '../../../http/lambda/errors.ts';
 
 /** Lambda's limit, which allows a ZipFile of 50 MiB. */
 export const MAX_CODE_REQUEST_BYTES = 70_167_211;

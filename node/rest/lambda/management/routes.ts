@@ -3,12 +3,12 @@
 import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
-import { noMaster, unwrap } from '../../errors.ts';
+import { noMaster, unwrap } from '../../../http/errors.ts';
+import { isRead } from '../../../http/http-headers.ts';
+import type { BodyLimit, RawBodies } from '../../../http/lambda/raw-body.ts';
+import { tenantAccessOf } from '../../../http/tenancy.ts';
 import type { Forwarder } from '../../forward.ts';
-import { isRead } from '../../http-headers.ts';
 import type { App, RouteContext } from '../../routes/context.ts';
-import { tenantAccessOf } from '../../tenancy.ts';
-import type { BodyLimit, RawBodies } from '../raw-body.ts';
 import { ALIAS_OPERATIONS } from './aliases.ts';
 import { FUNCTION_OPERATIONS } from './functions.ts';
 import { MAPPING_OPERATIONS } from './mappings.ts';

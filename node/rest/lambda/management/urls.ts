@@ -3,6 +3,7 @@ import Type from 'typebox';
 import { Cors } from '../../../../protocols/schema/cors.ts';
 import { oneOf, type Value } from '../../../../protocols/schema/fields.ts';
 import { AuthType } from '../../../../protocols/schema/lambda.ts';
+import { ApiError } from '../../../http/errors.ts';
 import { type Found, isVersionNumber, type Target } from '../../../master/lambda/lookup.ts';
 import {
   createUrl,
@@ -12,7 +13,6 @@ import {
   updateUrl,
   urlOf,
 } from '../../../master/lambda/resources.ts';
-import { ApiError } from '../../errors.ts';
 import { arnOf, type Call, functionOf, type Operation, parse, resultOf, targetOf } from './operation.ts';
 import { PAGE_KEYS, pageOf } from './pages.ts';
 

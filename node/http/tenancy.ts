@@ -4,7 +4,7 @@
  * tenant.
  */
 
-import type { FastifyRequest } from 'fastify';
+import type { IncomingHttpHeaders } from 'node:http';
 import { expected, isValid } from '../../protocols/schema/check.ts';
 import { DEFAULT_TENANT, isWithin, TenantName, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { QualifiedName } from '../master/names.ts';
@@ -12,6 +12,11 @@ import { ApiError } from './errors.ts';
 import type { Principal, RouteScope } from './principal.ts';
 
 export const TENANT_HEADER = 'fsched-tenant';
+
+interface Caller {
+  readonly headers: IncomingHttpHeaders;
+  readonly principal: Principal | null;
+}
 
 export interface TenantAccess {
   /** The tenant that owns what the request creates. */
@@ -21,10 +26,7 @@ export interface TenantAccess {
 }
 
 /** @throws ApiError if the header has an invalid name, or a tenant that the token cannot access */
-export function tenantAccessOf({
-  headers,
-  principal,
-}: Pick<FastifyRequest, 'headers' | 'principal'>): TenantAccess {
+export function tenantAccessOf({ headers, principal }: Caller): TenantAccess {
   const asked = headers[TENANT_HEADER];
   const bound = principal?.tenant ?? null;
   if (asked === undefined) return { own: bound ?? DEFAULT_TENANT, within: bound };
@@ -39,7 +41,7 @@ export function tenantAccessOf({
 }
 
 /** Qualifies a name with the tenant that the request acts for, even if the caller can also see other tenants. */
-export const qualify = (request: FastifyRequest, name: string): QualifiedName => ({
+export const qualify = (request: Caller, name: string): QualifiedName => ({
   tenant: tenantAccessOf(request).own,
   name,
 });

@@ -1,9 +1,9 @@
 /** Identifies the API token whose access key signed a request. */
 import { hash, subtle } from 'node:crypto';
-import type { Exchange } from '../../calls/exchange.ts';
 import type { Clock } from '../../lib/ports.ts';
 import type { Authenticator } from '../auth.ts';
 import { failureToError } from '../errors.ts';
+import type { Exchange } from '../exchange.ts';
 import type { Principal, TokenRejection } from '../principal.ts';
 import { LambdaError } from './errors.ts';
 import { invalidSignature, isSignedBy, parseSignature, type Service } from './sigv4.ts';

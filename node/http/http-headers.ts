@@ -50,3 +50,14 @@ function withoutSecret(parameter: string): string {
   const name = parameter.slice(0, value).toLowerCase();
   return SENSITIVE_WORDS.some((word) => name.includes(word)) ? `${parameter.slice(0, value)}…` : parameter;
 }
+
+/**
+ * Returns the wait in ms that the client requests with `Prefer: respond-async` (RFC 7240). Null means wait until the
+ * run has finished.
+ */
+export function preferredWaitMs({ headers }: Pick<IncomingMessage, 'headers'>): number | null {
+  const preferences = [headers.prefer ?? []].flat().flatMap((each) => each.toLowerCase().split(/\s*[,;]\s*/));
+  if (!preferences.includes('respond-async')) return null;
+  const wait = preferences.find((each) => /^wait=\d{1,5}$/.test(each));
+  return wait === undefined ? 0 : 1000 * Number(wait.slice('wait='.length));
+}

@@ -2,7 +2,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Readable } from 'node:stream';
 import type { Header } from '../../protocols/schema/call-stream.ts';
-import type { Client } from '../rest/client.ts';
+import type { Client } from './client.ts';
 
 /** A request's line and headers, with the names and meanings of Node's `IncomingMessage`. */
 export interface HttpHead {

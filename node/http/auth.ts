@@ -6,16 +6,15 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { isIP, type Socket } from 'node:net';
 import type { Scope } from '../../protocols/schema/token.ts';
 import { unbracket } from '../net/addresses.ts';
-import type { RestBackend } from './backend.ts';
 import type { Client } from './client.ts';
 import { ApiError } from './errors.ts';
 import type { RestOptions } from './options.ts';
-import { includes, type Principal, type TokenRejection } from './principal.ts';
+import { includes, type Principal, type Principals, type TokenRejection } from './principal.ts';
 
 /** Returns the name of the trusted local user who owns the client's socket, or null (see `LocalCallers`). */
 export type LocalUser = (socket: Socket) => Promise<string | null>;
 
-export interface Authenticator extends Pick<RestBackend, 'bearer' | 'accessKey'> {
+export interface Authenticator extends Pick<Principals, 'bearer' | 'accessKey'> {
   /** Returns the principal of a member or a trusted local user, who need no token. Null for anyone else. */
   vouchFor(client: Pick<Client, 'member' | 'socket'>): Promise<Principal | null>;
 }
@@ -27,10 +26,7 @@ interface AuthDependencies {
   readonly options: TrustOptions;
 }
 
-export const createAuthenticator = (
-  backend: Pick<RestBackend, 'bearer' | 'accessKey' | 'nodePrincipal'>,
-  localUser: LocalUser,
-): Authenticator => ({
+export const createAuthenticator = (backend: Principals, localUser: LocalUser): Authenticator => ({
   bearer: (token, mayWait) => backend.bearer(token, mayWait),
   accessKey: (id, mayWait) => backend.accessKey(id, mayWait),
   async vouchFor({ member, socket }) {

@@ -1,4 +1,6 @@
 /** The authenticated caller of a request and its permissions. */
+import type { NodeId } from '../../protocols/schema/fields.ts';
+import type { Outcome } from '../../protocols/schema/outcome.ts';
 import { SCOPES, type Scope, type TokenId } from '../../protocols/schema/token.ts';
 
 export interface Principal {
@@ -30,3 +32,25 @@ export type RouteScope = Scope | 'anyone' | 'probe';
 
 export const includes = (scope: Scope, needed: Scope): boolean =>
   SCOPES.indexOf(scope) >= SCOPES.indexOf(needed);
+
+/** Finds the principal behind a credential. */
+export interface Principals {
+  /**
+   * Authenticates a bearer token.
+   * @param mayWait called before waiting for an unknown token to replicate; its exceptions propagate
+   */
+  bearer(token: string, mayWait: () => Promise<void>): Promise<Outcome<Principal, TokenRejection>>;
+  /**
+   * Authenticates an AWS access key id, as `bearer` does for a token. The caller must still verify the request's
+   * signature with `secret`.
+   */
+  accessKey(
+    id: string,
+    mayWait: () => Promise<void>,
+  ): Promise<Outcome<{ principal: Principal; secret: string }, TokenRejection>>;
+  /**
+   * Returns the principal for requests that carry no token and that the member `id` vouches for. A null `id` means
+   * this node. Returns null if `id` is not a member.
+   */
+  nodePrincipal(id: NodeId | null): Principal | null;
+}

@@ -1,22 +1,22 @@
 /** The daemon's side of the call path: it answers from this node's state and routes calls itself. */
-import type { Task } from '../../protocols/schema/task.ts';
-import { traceIdOf } from '../../protocols/schema/trace.ts';
-import type { Cancel, Logger } from '../lib/ports.ts';
-import { DialRules } from '../net/dial-rules.ts';
-import { getJsonBy } from '../net/http-client.ts';
-import type { RestBackend } from '../rest/backend.ts';
-import { type Client, proxiedAddress } from '../rest/client.ts';
-import { ConnectionShares, holderOf, overShare } from '../rest/connection-shares.ts';
-import { loggable } from '../rest/http-headers.ts';
-import type { RestMetrics } from '../rest/metrics.ts';
-import type { RestOptions } from '../rest/options.ts';
-import { RateLimits } from '../rest/rate-limits.ts';
-import { Authorizers } from './authorizers/authorizers.ts';
-import { KEY_FETCH_LIMITS, SigningKeys } from './authorizers/signing-keys.ts';
-import type { Control, LookUp, Lookups } from './control.ts';
-import type { Exchange } from './exchange.ts';
-import { RetryGuard } from './lambda/retry-guard.ts';
-import { describeHost } from './urls/hosts.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { traceIdOf } from '../../../protocols/schema/trace.ts';
+import { Authorizers } from '../../calls/authorizers/authorizers.ts';
+import { KEY_FETCH_LIMITS, SigningKeys } from '../../calls/authorizers/signing-keys.ts';
+import type { Control, LookUp, Lookups } from '../../calls/control.ts';
+import { RetryGuard } from '../../calls/lambda/retry-guard.ts';
+import { type Client, proxiedAddress } from '../../http/client.ts';
+import { ConnectionShares, holderOf, overShare } from '../../http/connection-shares.ts';
+import type { Exchange } from '../../http/exchange.ts';
+import { loggable } from '../../http/http-headers.ts';
+import type { RestOptions } from '../../http/options.ts';
+import { RateLimits } from '../../http/rate-limits.ts';
+import type { Cancel, Logger } from '../../lib/ports.ts';
+import { DialRules } from '../../net/dial-rules.ts';
+import { getJsonBy } from '../../net/http-client.ts';
+import type { RestBackend } from '../backend.ts';
+import type { RestMetrics } from '../metrics.ts';
+import { describeHost } from './hosts.ts';
 
 export interface LocalControlDependencies
   extends Pick<Control, 'authenticator' | 'tracing' | 'clock' | 'random'> {

@@ -1,40 +1,17 @@
 /**
  * Finds what a host name serves. If a route set has the name, its routes serve the requests. Otherwise the function or
- * alias with that name does. A custom domain serves the same as its target's host name. This runs in the daemon, and
- * the result is plain data that gateways cache.
+ * alias with that name does. A custom domain serves the same as its target's host name.
  */
-import type { Cors } from '../../../protocols/schema/cors.ts';
 import { functionOfHost, hostPrefixOf } from '../../../protocols/schema/function-url.ts';
-import { type Answer, type ApiFailure, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Route, RouteSet } from '../../../protocols/schema/route-set.ts';
+import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
+import type { FunctionHost, Host } from '../../calls/urls/host.ts';
 import type { ResolvedTask } from '../../invoke/types.ts';
 import type { QualifiedName } from '../../master/names.ts';
 import { cookieDomainsAt, type OwnNames, reservedBy } from '../../net/domain-names.ts';
-import type { RestBackend } from '../../rest/backend.ts';
+import type { RestBackend } from '../backend.ts';
 import { resolveAliasHost } from './alias-url.ts';
 import { configuredHost, referenceOfResource } from './configured-url.ts';
-
-interface Named {
-  readonly tenant: string;
-  /** The part of the host name before the listener's domain. */
-  readonly urlId: string;
-  /** Present if the host name is a custom domain, with the values that a cookie's Domain attribute may have. */
-  readonly domain?: { readonly name: string; readonly cookieDomains: readonly string[] } | undefined;
-}
-
-export interface FunctionHost extends Named {
-  readonly type: 'function';
-  readonly access: Route['access'];
-  readonly cors: Cors | undefined;
-  /** The function to call. Null if its alias was deleted, or if it no longer has a handler. */
-  readonly task: ResolvedTask | null;
-}
-
-export type Host =
-  | FunctionHost
-  | (Named & { readonly type: 'routes'; readonly set: RouteSet })
-  | { readonly type: 'refused'; readonly cors: Cors | undefined; readonly failure: ApiFailure };
 
 type Backend = Pick<RestBackend, 'invoker' | 'aliases' | 'routeSet' | 'configuredUrl' | 'domain'>;
 
