@@ -10,7 +10,7 @@ import { randomBytes } from 'node:crypto';
 import { chmod, mkdir, readdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readBootId } from '../os/procfs.ts';
-import { removeTree } from '../worker/workspace/remove-tree.ts';
+import { removeTree } from '../os/remove-tree.ts';
 
 export interface CachedBundle {
   readonly key: string;

@@ -9,6 +9,7 @@
 import { setImmediate as breathe } from 'node:timers/promises';
 import { pause } from '../../lib/pause.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
+import { actAs, type Ids } from '../../os/act-as.ts';
 import {
   listProcesses,
   type ProcessEntry,
@@ -17,7 +18,6 @@ import {
   readProcess,
   readWorkingDirectory,
 } from '../../os/procfs.ts';
-import { actAs, type Ids } from './act-as.ts';
 
 /** What identifies the processes of an attempt. */
 export interface AttemptMarks {

@@ -2,7 +2,7 @@
 import { access, readFile } from 'node:fs/promises';
 import pMap from 'p-map';
 import { Mutex } from '../../lib/mutex.ts';
-import { actAs, type Ids } from '../exec/act-as.ts';
+import { actAs, type Ids } from '../../os/act-as.ts';
 import { findOwners } from '../quota/disk-usage.ts';
 
 export const SHARED_DIRECTORIES = ['/tmp', '/var/tmp', '/dev/shm', '/dev/mqueue', '/run/lock'];

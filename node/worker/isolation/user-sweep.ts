@@ -5,8 +5,8 @@
 
 import pMap from 'p-map';
 import type { Clock, Logger } from '../../lib/ports.ts';
+import { removeTree } from '../../os/remove-tree.ts';
 import { killUser } from '../exec/reaper.ts';
-import { removeTree } from '../workspace/remove-tree.ts';
 import { removeSecrets } from '../workspace/secret-files.ts';
 import { SharedDirectories } from './shared-directories.ts';
 import type { Orphan } from './uid-claims.ts';

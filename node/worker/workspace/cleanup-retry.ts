@@ -7,7 +7,7 @@ import { basename, dirname, join } from 'node:path';
 import { backOff } from '../../lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import { isFull } from '../../os/disk-space.ts';
-import { removeTree } from './remove-tree.ts';
+import { removeTree } from '../../os/remove-tree.ts';
 import { countsFileOf } from './work-directory.ts';
 
 export interface CleanupRetryDependencies {

@@ -6,8 +6,8 @@ import { constants } from 'node:fs';
 import { chmod, chown, copyFile, mkdir, readdir, readFile, realpath, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { readBootId, readProcess } from '../../os/procfs.ts';
+import { removeTree } from '../../os/remove-tree.ts';
 import type { AttemptMarks } from '../exec/reaper.ts';
-import { removeTree } from './remove-tree.ts';
 
 /** A short id for one node on this machine, stable across restarts. */
 export function tagOf(directory: string): string {

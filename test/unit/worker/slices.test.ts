@@ -10,8 +10,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { systemClock } from '../../../node/os/adapters.ts';
+import { removeTree } from '../../../node/os/remove-tree.ts';
 import { killAttempt } from '../../../node/worker/exec/reaper.ts';
-import { removeTree } from '../../../node/worker/workspace/remove-tree.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
 const MIB = 1024 ** 2;

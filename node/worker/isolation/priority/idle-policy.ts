@@ -7,8 +7,8 @@
  */
 import { writeFileSync } from 'node:fs';
 import type { LauncherClient } from '../../../launcher/launcher-client.ts';
+import { actAs, type Ids } from '../../../os/act-as.ts';
 import { readSmallFile } from '../../../os/procfs.ts';
-import { actAs, type Ids } from '../../exec/act-as.ts';
 import { readThreads, type Thread, type TreeRoot } from './process-tree.ts';
 
 const SCHED_OTHER = 0;

@@ -1,8 +1,8 @@
 /** Chooses how this node lowers the CPU priority of processes, and connects real processes to `CpuPriorities`. */
 import type { LimitStatus } from '../../../../protocols/schema/limits.ts';
 import type { Clock } from '../../../lib/ports.ts';
+import type { Ids } from '../../../os/act-as.ts';
 import { readProcess } from '../../../os/procfs.ts';
-import type { Ids } from '../../exec/act-as.ts';
 import type { RunCgroup } from '../run-cgroup.ts';
 import { CpuPriorities } from './cpu-priorities.ts';
 import { canLeaveIdlePolicy, type PolicyTools, setIdlePolicy } from './idle-policy.ts';

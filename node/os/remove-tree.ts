@@ -5,7 +5,7 @@
  */
 import { constants, fstatSync, type Stats } from 'node:fs';
 import { chmod, type FileHandle, lstat, open, opendir, rmdir, unlink } from 'node:fs/promises';
-import { actAs } from '../exec/act-as.ts';
+import { actAs } from './act-as.ts';
 
 /**
  * Up to this many entries are removed in this process. For more, a helper process is cheaper than the system calls.

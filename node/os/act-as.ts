@@ -4,7 +4,7 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { USUAL_PATH } from '../../os/search-path.ts';
+import { USUAL_PATH } from './search-path.ts';
 
 export interface Ids {
   readonly uid: number;
