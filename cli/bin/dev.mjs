@@ -90,9 +90,10 @@ function install() {
   if (reason === null) return;
   // Under `npm start`, these variables locate the calling npm and its Node, regardless of PATH.
   const { npm_execpath: npm, npm_node_execpath: node } = process.env;
-  const hasBoth = npm !== undefined && node !== undefined && existsSync(npm) && existsSync(node);
   const run = (what, args, skipNotice = null) => {
     const quiet = [...args, '--no-audit', '--no-fund', '--loglevel=error'];
+    // If that Node is the one in node_modules, it is gone between `npm ci` and `npm rebuild`.
+    const hasBoth = npm !== undefined && node !== undefined && existsSync(npm) && existsSync(node);
     if (hasBoth) step(what, node, [npm, ...quiet], skipNotice);
     else step(what, 'npm', quiet, skipNotice);
   };
