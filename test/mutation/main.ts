@@ -3,7 +3,7 @@
  *
  *     npm run test:mutation -- [AREA...] [--seed S] [--size N] [--journal FILE [--seconds N]]
  *
- * `--size` is per area. The exit code is 1 if the total is below the goal, 2 for bad arguments, and 75 if `--seconds`
+ * `--size` is per area. The exit code is 1 if an area is below the goal, 2 for bad arguments, and 75 if `--seconds`
  * ran out, in which case the same command continues from the journal.
  */
 import { parseArgs } from 'node:util';
@@ -81,14 +81,14 @@ async function testArea(name: string, area: Area): Promise<Verdict[]> {
     if (!isCaught(verdict))
       console.log(`  ${verdict}: ${file}:${line}: ${oneLine(original)}  =>  ${oneLine(replacement)}`);
   }
-  report(name, verdicts);
+  if (report(name, verdicts) < GOAL_PERCENT) {
+    console.log(`${name} is below the goal of ${GOAL_PERCENT} %`);
+    process.exitCode = 1;
+  }
   return verdicts;
 }
 
 const verdicts: Verdict[] = [];
 for (const [name, area] of Object.entries(AREAS))
   if (positionals.length === 0 || positionals.includes(name)) verdicts.push(...(await testArea(name, area)));
-if (report(`total with seed ${values.seed}`, verdicts) < GOAL_PERCENT) {
-  console.log(`the goal is ${GOAL_PERCENT} %`);
-  process.exitCode = 1;
-}
+report(`total with seed ${values.seed}`, verdicts);
