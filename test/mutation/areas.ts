@@ -113,7 +113,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/worker/handlers/{admission,fair-share,families,load-gate,scarce-resource}.ts',
       'node/worker/quota/scan-schedule.ts',
     ],
-    tests: ['worker/{admission,fair-share,resident-lifecycle,scan-schedule}'],
+    tests: ['worker/{admission*,fair-share,resident-lifecycle,scan-schedule}'],
   },
   sandbox: {
     sources: ['node/master/functions/sandbox-warnings.ts', 'node/worker/isolation/layer-view.ts'],
@@ -157,7 +157,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   domains: {
     sources: ['node/worker/functions/{domain-choice,domain-loads,site-domains}.ts'],
-    tests: ['worker/{domain-choice,site-domains}'],
+    tests: ['worker/{domain-choice,site-domains,site-weights}'],
   },
   loans: {
     sources: [
@@ -169,11 +169,15 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   classes: {
     sources: ['node/llc/classes/*.ts', 'node/llc/partitions/unowned-ways.ts'],
-    tests: ['llc/{classes,classes-property,guaranteed-class}'],
+    tests: ['llc/{class-decisions,classes,classes-property,guaranteed-class}'],
   },
   runs: {
     sources: ['node/scheduler/queue/{awaited-ways,tenant-queue}.ts', 'node/llc/allocation/yielding.ts'],
-    tests: ['scheduler/run-queue', 'master/runs/{demands,scheduling-queue}', 'llc/{yielding,many-cores}'],
+    tests: [
+      'scheduler/{run,tenant}-queue',
+      'master/runs/{demands,scheduling-queue}',
+      'llc/{yielding,shared-spans,many-cores}',
+    ],
   },
   revisions: {
     sources: [
@@ -188,7 +192,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/manifests/python/{own-project,workspace-member}.ts',
       'node/runtimes/{python/virtual-environment,http/start-file}.ts',
     ],
-    tests: ['environments/own-project', 'master/functions/servers'],
+    tests: [
+      'environments/own-project',
+      'master/functions/servers',
+      'runtimes/{start-file,virtual-environment}',
+    ],
   },
   images: {
     sources: [
@@ -216,7 +224,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   scaling: {
     sources: [
-      'node/worker/functions/{local-scaling,site-queue,site-scaler,budget}.ts',
+      'node/worker/functions/{function-site,local-scaling,site-queue,site-scaler,budget}.ts',
       'node/master/instances/*.ts',
     ],
     tests: ['invoke/*', 'master/sizing/call-evidence'],

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { withUsage } from '../../../node/invoke/instance-usage.ts';
+import { answerWithHistory } from '../../../node/invoke/node-activity.ts';
 import type { ProcessReport } from '../../../protocols/schema/function-activity.ts';
 
 const reports = (count: number) =>
@@ -36,4 +37,30 @@ test('reading many processes yields to the event loop, and stops in time', async
     (await reading).map(({ id, memoryBytes }) => [id, memoryBytes]),
     listed.map(({ id }, index) => [id, index < 6 ? 1 : undefined]),
   );
+});
+
+test("a node lists a tenant's processes oldest first, and a function's with its statistics, each with its usage", async () => {
+  const process = (memoryBytes: number, tenant: string, name: string) => ({
+    ...{ id: `${memoryBytes}`, createdAtMs: -memoryBytes, task: { tenant, name } },
+    sample: () => ({ cpuMs: 0, memoryBytes }),
+  });
+  const node = {
+    stateStore: { task: (id: string) => (id === 'f' ? { tenant: 'a', name: 'f' } : undefined) },
+    stats: { read: () => [], byVersion: () => [], cacheOf: () => ({}) },
+    hosted: { processes: () => [process(1, 'a', 'f'), process(2, 'b', 'f'), process(3, 'a.x', 'g')] },
+    history: { confirm: () => {}, stats: async () => ({ intervals: [] }) },
+    clock: { nowMs: () => 0 },
+  };
+  for (const [request, expected] of [
+    [{ type: 'process-list', within: 'a' }, [3, 1]],
+    [{ type: 'function-stats', taskId: 'f' }, [1]],
+    [{ type: 'function-stats', taskId: 'f', range: {} }, [1]],
+    [{ type: 'function-stats', taskId: 'deleted' }, []],
+  ]) {
+    const answer = await answerWithHistory(request as never, node as never);
+    assert.deepEqual(
+      'processes' in answer && answer.processes?.map(({ memoryBytes }) => memoryBytes),
+      expected,
+    );
+  }
 });

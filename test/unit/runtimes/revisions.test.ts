@@ -60,3 +60,31 @@ test('a sibling is not reported if it wins, or if the code means the other modul
   ] as Files[])
     assert.deepEqual(await shadowed(files), [], JSON.stringify(files));
 });
+
+test('the search follows 64 files, and reports five modules', async () => {
+  const chain = (length: number) =>
+    Object.fromEntries(
+      Array.from({ length }, (_, at) => [
+        `src/m${at}.py`,
+        `import os, ${at === length - 1 ? 'secrets' : `m${at + 1}`}`,
+      ]),
+    );
+  assert.deepEqual(await shadowed({ ...chain(64), 'src/secrets.py': '' }), ['src/secrets.py']);
+  assert.deepEqual(await shadowed({ ...chain(65), 'src/secrets.py': '' }), []);
+  const names = ['csv', 'email', 'json', 'queue', 'random', 'secrets'];
+  const siblings = Object.fromEntries(names.map((name) => [`src/${name}.py`, '']));
+  assert.deepEqual(
+    await shadowed({ 'src/app.py': `import ${names.join(', ')}`, ...siblings }),
+    Object.keys(siblings).slice(0, 5),
+  );
+});
+
+test("neither a sibling with its directory's name nor packages vendored elsewhere hide a shadowed module", async () => {
+  for (const more of [
+    { 'src/app.py': 'import secrets, src', 'src/src.py': '' },
+    { 'other/a-1.dist-info/METADATA': '' },
+  ])
+    assert.deepEqual(await shadowed({ 'src/app.py': 'import secrets', 'src/secrets.py': '', ...more }), [
+      'src/secrets.py',
+    ]);
+});

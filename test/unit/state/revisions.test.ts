@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LevelRaiser } from '../../../node/master/cluster/feature-level.ts';
 import { encodeCommand } from '../../../node/state/commands.ts';
-import { LEVEL_4_RELEASED_AT_MS as RELEASE } from '../../../node/state/revisions.ts';
+import { LEVEL_4_RELEASED_AT_MS as RELEASE, withRevisions } from '../../../node/state/revisions.ts';
 import { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
@@ -93,4 +93,17 @@ test('a later version is early if it has the function, code and handler of an ea
     later('tenant', { tenant: 'other' }),
   );
   assert.deepEqual(upgrade(store), [1, 2, 1, 2, 2]);
+});
+
+test('a compacted log whose versions all predate level 4 makes each early, whichever handler of the code it has', () => {
+  const other = deploy('b', RELEASE, { name: 'a', deployment: deployment('other.py') });
+  assert.deepEqual(upgrade(compacted(replay(level(3), deploy('a', 0), other, level(4)))), [1, 1]);
+});
+
+test('a recorded revision is never replaced', () => {
+  const task = { ...TASK, deployment: { ...deployment(), revision: 3 } };
+  assert.deepEqual(
+    withRevisions([task], { featureLevel: 3, foundedLevel: undefined, earlyUntilMs: undefined }),
+    [],
+  );
 });

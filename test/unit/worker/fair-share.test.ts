@@ -63,3 +63,9 @@ test("within a tenant, a surplus process goes before a function's only one, and 
   assert.equal(victim('a/f@100 a/h a/h', 'a/h'), undefined);
   assert.equal(victim('a/f@1000 a/h a/h', 'a/h'), 'a/f@1000');
 });
+
+test('a function with more processes gives up one that has only just become idle', () => {
+  assert.equal(victim('a/f@5 a/f a/h', 'a/h'), 'a/f@5');
+  assert.equal(victim('a/f@249 a/h', 'a/h'), undefined);
+  assert.equal(victim('a/f@250 a/h', 'a/h'), 'a/f@250');
+});

@@ -1,6 +1,7 @@
 /** Which runtime revision deploys, updates, rollbacks and projects get. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { revisionWarnings, withRevision } from '../../../../node/master/functions/deploy-revision.ts';
 import type { UpdateRequest } from '../../../../node/master/functions/deploy-types.ts';
 import type { SettingsPatch } from '../../../../protocols/schema/function-config.ts';
 import { setUp } from './deploy-fixture.ts';
@@ -92,4 +93,29 @@ test('a deploy warns of a shadowed sibling, except at revision 1', async (t) => 
     answers.map(({ warnings }) => warnings.map((each) => each.split(' ')[0])),
     [['src/secrets.py'], []],
   );
+});
+
+test('only a handler that leaves revision 1 gets the warning', () => {
+  const at = (revision: number, handler: object | null = {}) =>
+    ({ deployment: { revision, handler } }) as never;
+  const moves = [
+    [at(1), at(2)],
+    [at(1), at(1)],
+    [at(2), at(3)],
+    [at(1, null), at(3)],
+    [undefined, at(3)],
+  ];
+  assert.deepEqual(
+    moves.map(([from, to]) => revisionWarnings(from, to as never).length),
+    [1, 0, 0, 0, 0],
+  );
+});
+
+test("a project's function inherits a selected revision as a setting, and gets no setting otherwise", () => {
+  const request = { keepsRevision: true, config: { name: 'f' } } as never;
+  for (const inherited of [{ settings: { runtimeRevision: 2 } }, {}]) {
+    const previous = { deployment: { revision: 2 }, ...inherited };
+    const versions = { featureLevel: 5, taskNamed: () => previous } as never;
+    assert.deepEqual(withRevision({ deployment: {} } as never, request, versions), previous);
+  }
 });
