@@ -169,7 +169,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   classes: {
     sources: ['node/llc/classes/*.ts', 'node/llc/partitions/unowned-ways.ts'],
-    tests: ['llc/{class-decisions,classes,classes-property,guaranteed-class}'],
+    tests: ['llc/{class-*,classes,classes-property,guaranteed-class}'],
   },
   runs: {
     sources: ['node/scheduler/queue/{awaited-ways,tenant-queue}.ts', 'node/llc/allocation/yielding.ts'],
@@ -217,7 +217,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/runtimes/javascript/web-application.ts',
     ],
     tests: [
-      'master/functions/{build-command,release}',
+      'master/functions/{build-command,release,stage-decisions}',
       'environments/build-command',
       'runtimes/web-application',
     ],

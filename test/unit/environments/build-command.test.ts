@@ -123,3 +123,50 @@ test('the hash of a source covers names, content, modes and links, but not times
   ]);
   assert.equal(new Set(all).size, all.length);
 });
+
+test("variables that relocate a toolchain's settings are followed, and the local files that those name are shown", (t) => {
+  const root = directoryWith(t, {
+    ...{
+      'jdk/release': '',
+      'vendor/a': '',
+      'modules/a': '',
+      'ca.pem': 'certificate',
+      'xdg/go/env': 'GOFLAGS=-x',
+    },
+    'cargo/config': '[source.v]\ndirectory = "vendor"\n[http]\nproxy = "proxy.example:1"\n',
+    gems: 'BUNDLE_GEMS__EXAMPLE: "https://not-a-mirror.example"\n',
+  });
+  const at = (name: string) => join(root, name);
+  const passed = {
+    JAVA_HOME: at('jdk'),
+    RBENV_VERSION: '3.3',
+    CARGO_HTTP_PROXY: 'http://own.example',
+    GOPROXY: `.,file://${at('modules')}`,
+  };
+  const env = {
+    ...{ ...passed, GOROOT: at('missing'), PYENV_VERSION: '', XDG_CONFIG_HOME: at('xdg') },
+    ...{ CARGO_HOME: at('cargo'), BUNDLE_USER_CONFIG: at('gems'), BUNDLE_SSL_CA_CERT: at('ca.pem') },
+  };
+  const settingsOf = (given: NodeJS.ProcessEnv, isProxied: boolean) => {
+    const settings = new OperatorSettings(given, '/home', isProxied);
+    addToolchainSettings(settings);
+    return settings;
+  };
+  const { variables, readOnly, registries, files } = settingsOf(env, false);
+  assert.deepEqual(variables, { ...passed, GOFLAGS: '-x' });
+  assert.deepEqual([[...readOnly], [...registries]], [['jdk', 'modules', 'vendor'].map(at), []]);
+  assert.deepEqual(structuredClone(parse(files['.cargo/config.toml'] ?? '')), {
+    source: { v: { directory: at('vendor') } },
+    http: { proxy: 'proxy.example:1' },
+  });
+  assert.equal(
+    files['.bundle/config'],
+    '---\nBUNDLE_GEMS__EXAMPLE: "https://not-a-mirror.example"\nBUNDLE_SSL_CA_CERT: "/home/settings/0"\n',
+  );
+  const proxied = settingsOf({ ...env, GOENV: at('missing') }, true);
+  assert.deepEqual(
+    [proxied.upstream.https, proxied.variables.CARGO_HTTP_PROXY, proxied.variables.GOFLAGS],
+    ['http://own.example', undefined, undefined],
+  );
+  assert.deepEqual(Object.keys(settingsOf({}, false).files), ['.cargo/config.toml']);
+});

@@ -214,3 +214,13 @@ test("a failed build does not give the builder's exit status as that of the comm
   await deploy(GO, SERVER);
   assert.match(said(), /unchanged: see its output$/);
 });
+
+test('a build gets each of several named secrets', async (t) => {
+  const { deploy, secrets } = setUpStages(t);
+  await deploy(
+    GO,
+    { ...SERVER, build_secrets: ['A', 'C'] },
+    { secrets: ['A', 'B', 'C'].map((name) => secretVariable(name, 'x')) },
+  );
+  assert.deepEqual(secrets, [['env:A', 'env:C']]);
+});

@@ -1,0 +1,173 @@
+/** The decisions of builds and releases by themselves, including each step that can fail. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { findProduct, retainProduct } from '../../../../node/master/functions/build-products.ts';
+import { MAX_PROCFILE_BYTES, withProcfile } from '../../../../node/master/functions/procfile.ts';
+import { ReleaseService } from '../../../../node/master/functions/release-service.ts';
+import { unusedBuilds } from '../../../../node/master/functions/unused-builds.ts';
+import { unconfirmedUntilMs } from '../../../../node/state/releases.ts';
+import { MAX_GRACE_MS } from '../../../../protocols/schema/function.ts';
+import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+
+const SPEC = { id: 'r', purpose: 'release', timeLimitMs: 90_000 };
+const RUN = {
+  spec: SPEC,
+  state: 'lost',
+  assignment: { node: 'n', atMs: 1 },
+  result: null,
+  error: null,
+  startedAtMs: 2,
+  finishedAtMs: 3,
+};
+
+test('only an assigned release command that ended without a report may still be executing', () => {
+  const until = (changes: object) => unconfirmedUntilMs({ ...RUN, ...changes } as never);
+  assert.deepEqual(
+    [{}, { state: 'cancelled', startedAtMs: null }, { startedAtMs: null, finishedAtMs: null }].map(until),
+    [2, 3, 1].map((sinceMs) => sinceMs + 90_000 + MAX_GRACE_MS),
+  );
+  assert.deepEqual(
+    [{ state: 'failed' }, { assignment: null }, { result: {} }, { spec: {} }].map(until),
+    [0, 0, 0, 0],
+  );
+});
+
+/** A service whose commands end as `ending` says, unless a step has a result in `steps`. */
+function setUp(ending: object, steps: Record<string, unknown> = {}) {
+  const clock = new FakeClock();
+  const runs: { spec: { argv: string[] } }[] = [];
+  const reported: (string | null)[] = [];
+  const members = new Map([['n', { id: 'n', name: 'north' }]]);
+  const submit = async (_task: unknown, spec: { argv: string[] }) => {
+    const startedAtMs = clock.nowMs() - MAX_GRACE_MS;
+    runs.push({ ...RUN, spec: { ...SPEC, ...spec }, ...{ startedAtMs }, ...ending });
+    return steps.submit ?? succeed(runs.at(-1));
+  };
+  const service = new ReleaseService(
+    { buildTimeLimitMs: 90_000 } as never,
+    {
+      ...{
+        clock,
+        random: { id: () => 'id' },
+        isExecuting: async () => null,
+        finished: async () => steps.finished,
+      },
+      stateStore: { runs: () => runs, member: (id: string) => members.get(id) },
+      commands: { find: async () => steps.find ?? succeed(undefined), submit },
+    } as never,
+  );
+  const release = async (command = 'migrate', deployment = {}) => {
+    const onRun = (id: string | null) => void reported.push(id);
+    const answer = await service.release({ name: 'f', deployment } as never, {
+      command,
+      jobId: undefined,
+      onRun,
+    });
+    return answer.ok ? 'released' : answer.error.message;
+  };
+  return { service, release, runs, reported, members };
+}
+
+test('a failed release says how its command ended', async () => {
+  for (const [ending, expected] of [
+    [{ state: 'timed_out' }, /--build-time-limit-ms \(90 s\)/],
+    [{ state: 'lost' }, /may have run in part/],
+    [{ state: 'failed', error: 'exit 3' }, /unchanged: exit 3/],
+    [{ state: 'cancelled' }, /unchanged: cancelled/],
+  ] as const) {
+    const { release, reported } = setUp(ending);
+    assert.match(await release(), expected);
+    assert.deepEqual(reported, [null, 'r']);
+  }
+});
+
+test('a failure of any step is passed on, and a stopped master submits nothing', async () => {
+  for (const step of ['find', 'submit', 'finished'])
+    assert.equal(await setUp({ state: 'running' }, { [step]: fail({ message: step }) }).release(), step);
+  const { service, release, runs } = setUp({ state: 'running' }, { finished: fail({ message: 'gone' }) });
+  assert.deepEqual([await release(), await release(), runs.length], ['gone', 'gone', 1]);
+  service.stop();
+  assert.match(await release(), /the master changed/);
+  runs.length = 0;
+  assert.match(await release(), /the master changed/);
+  assert.deepEqual(runs, []);
+});
+
+test('a release behind a silent node says how long to wait, and starts once that node is removed', async () => {
+  const { release, runs, members } = setUp({});
+  await release();
+  assert.match(await release(), /on north.* wait 2 min$/);
+  members.clear();
+  await release();
+  assert.equal(runs.length, 2);
+});
+
+test('only plain words in an image run without a shell', async () => {
+  const { release, runs } = setUp({ state: 'succeeded' });
+  await release('app  migrate', { image: {} });
+  await release('app $X', { image: {} });
+  await release('app migrate');
+  assert.deepEqual(
+    runs.map(({ spec }) => spec.argv),
+    [
+      ['app', 'migrate'],
+      ['/bin/sh', '-c', 'app $X'],
+      ['/bin/sh', '-c', 'app migrate'],
+    ],
+  );
+});
+
+test('the largest Procfile is read, and its warnings stay short', () => {
+  const lines = Array.from({ length: 200 }, (_, at) => `type${at}: a\nbroken\n`).join('');
+  const read = withProcfile({}, Buffer.from(`web: a\n${lines}`.padEnd(MAX_PROCFILE_BYTES, '\n')), {
+    own: null,
+    revision: 3,
+  });
+  assert.ok(read.ok);
+  assert.match(read.value.warnings.join(), /^line 3 of.*not type0, /);
+  assert.doesNotMatch(read.value.warnings.join(), /line 99 |type99/);
+});
+
+test("a product replaces only its function's earlier one of that stage, and a tenant finds its own newest", async () => {
+  const file = (sha256: string, uploadedAtMs: number, product = {}, tenant = 'a') => ({
+    ...{ sha256, size: 1, tenant, uploadedAtMs },
+    product: { functionName: 'f', stage: 'code', key: 'k', ...product },
+  });
+  const files = [
+    file('old', 1),
+    file('new', 3),
+    file('g', 2, { functionName: 'g' }),
+    file('lock', 4, { stage: 'lock', key: 'l' }),
+    file('b', 5, {}, 'b'),
+  ];
+  for (const [featureLevel, expected] of [
+    [4, []],
+    [5, ['file-put', 'old']],
+  ] as const) {
+    const proposed: string[] = [];
+    const propose = ({ type, sha256 }: { type: string; sha256?: string }) => proposed.push(sha256 ?? type);
+    const store = {
+      stateStore: { featureLevel, files: { all: () => files } },
+      propose,
+      clock: new FakeClock(),
+    } as never;
+    const [owner, blob] = [
+      { name: 'f', tenant: 'a' },
+      { sha256: 'new', size: 1 },
+    ];
+    await retainProduct(store, owner, { stage: 'code', key: 'k' }, blob);
+    assert.deepEqual([proposed, findProduct(store, owner, 'k')], [expected, blob]);
+  }
+});
+
+test('a build is advised for each project that nothing builds', async () => {
+  for (const [text, expected] of [
+    ['{"scripts": {"build": "b"}}', 2],
+    ['{"scripts": {}}', 1],
+    ['{', 1],
+  ] as const) {
+    const files = { paths: ['go.mod', 'pom.xml'], read: async () => Buffer.from(text) };
+    assert.equal((await unusedBuilds(files, 'pom.xml')).length, expected);
+  }
+});
