@@ -174,7 +174,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   runs: {
     sources: ['node/scheduler/queue/{awaited-ways,tenant-queue}.ts', 'node/llc/allocation/yielding.ts'],
     tests: [
-      'scheduler/{run,tenant}-queue',
+      'scheduler/{run-queue,tenant-queue,awaited-ways}',
       'master/runs/{demands,scheduling-queue}',
       'llc/{yielding,shared-spans,many-cores}',
     ],

@@ -53,3 +53,32 @@ test('a shared span is kept unless a partition has its ways, even for one step',
   assert.ok(!mayShare(span(6, 6), domain, [...harmless, { domain: 0, to: span(5, 2) }] as never));
   assert.ok(!mayShare(span(1, 2), domain, []));
 });
+
+test('beside yielded runs with curves, the pool gets what it needs up to a third, and every mask stays in the span', () => {
+  const demandOf = (need: number, waiting: number) => ({
+    ...{ maxSlowdown: 1.05, waiting },
+    predictedCurve: {
+      slowdown: Array.from({ length: 12 }, (_, at) => Math.max(1, need - at)),
+      quantiles: [],
+    },
+  });
+  const demands = new Map([
+    ['cached', demandOf(9, 0)],
+    ['stream', demandOf(1, 0.9)],
+  ]);
+  const divide = (ids: string[], pooled: number, changes = {}) => {
+    const domain = domainOf({
+      yielded: ids.map((id) => ({ id })),
+      members: Array(pooled).fill('p'),
+      ...changes,
+    });
+    return sharedSpans(domain, { membersPerWay: 1, maxWays: 9 }, demands as never).map((each) => each.span);
+  };
+  assert.deepEqual(divide(['no curve'], 9), [span(0, 10)]);
+  assert.deepEqual(divide(['cached'], 9), [span(0, 3), span(3, 7)]);
+  assert.deepEqual(divide(['cached'], 2), [span(0, 2), span(2, 8)]);
+  assert.deepEqual(divide(['cached'], 9, { minBits: 2, foreignMask: 0x3f }), [span(6, 2), span(8, 2)]);
+  const [first, last] = divide(['cached', 'stream'], 0, { minBits: 2 });
+  assert.ok(first && last);
+  assert.deepEqual([first.start, first.count + last.count, last.start + last.count], [0, 11, 10]);
+});

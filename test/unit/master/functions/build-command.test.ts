@@ -224,3 +224,15 @@ test('a build gets each of several named secrets', async (t) => {
   );
   assert.deepEqual(secrets, [['env:A', 'env:C']]);
 });
+
+test('code that one platform has built is not built again when a node of another joins, and nothing stays staged', async (t) => {
+  const { deploy, platforms, systems, stateStore } = setUpStages(t);
+  assert.deepEqual(await deploy(GO, SERVER), [1, 'build']);
+  platforms.b = 'cpython-311-aarch64-glibc2.36';
+  systems.b = 'node-24-aarch64-glibc2.36';
+  assert.deepEqual(await deploy(GO, { ...SERVER, cpus: 2 }), [2]);
+  assert.deepEqual(
+    stateStore.tasks().filter(({ staged }) => staged),
+    [],
+  );
+});

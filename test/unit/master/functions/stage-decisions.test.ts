@@ -1,7 +1,9 @@
 /** The decisions of builds and releases by themselves, including each step that can fail. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { runsOn, systemOf } from '../../../../node/lib/system-platform.ts';
 import { findProduct, retainProduct } from '../../../../node/master/functions/build-products.ts';
+import { inspectSource } from '../../../../node/master/functions/inspect-source.ts';
 import { MAX_PROCFILE_BYTES, withProcfile } from '../../../../node/master/functions/procfile.ts';
 import { ReleaseService } from '../../../../node/master/functions/release-service.ts';
 import { unusedBuilds } from '../../../../node/master/functions/unused-builds.ts';
@@ -169,5 +171,54 @@ test('a build is advised for each project that nothing builds', async () => {
   ] as const) {
     const files = { paths: ['go.mod', 'pom.xml'], read: async () => Buffer.from(text) };
     assert.equal((await unusedBuilds(files, 'pom.xml')).length, expected);
+  }
+});
+
+test('built code runs on its own system, and on a glibc of the same architecture that is not older', () => {
+  assert.deepEqual(['node-24-x86_64-musl', 'pypy-3-11-x86_64-musl'].map(systemOf), [
+    'x86_64-musl',
+    'x86_64-musl',
+  ]);
+  for (const [built, own, expected] of [
+    ['x-glibc2.9', 'x-glibc2.36', true],
+    ['x-glibc2.36', 'x-glibc2.36.9000', true],
+    ['x-glibc2.36', 'x-glibc2.9', false],
+    ['x-glibc2.36', 'y-glibc2.36', false],
+    ['x-glibc2.36', 'x-musl', false],
+    ['x-musl', 'x-glibc2.36', false],
+    ['x-musl', 'x-musl', true],
+  ] as const)
+    assert.equal(runsOn(built, own), expected, `${built} on ${own}`);
+});
+
+test('a build gets the named runtime, or else Python if the source has its handler or its dependencies', async () => {
+  const [python, needs] = [{ 'app.py': 'def handler(event): pass' }, { 'requirements.txt': 'flask' }];
+  for (const [files, config, expected] of [
+    [{ Makefile: '' }, {}, /^node false f$/],
+    [{ Makefile: '' }, { runtime: 'python3.11', name: 'g' }, /^python false g$/],
+    [python, {}, /^python false/],
+    [{ ...python, ...needs }, {}, /^python true/],
+    [needs, { handler: 'later.handler' }, /^python true/],
+    [needs, { handler: 'later.handler', runtime: 'nodejs22.x' }, /^node false/],
+    [
+      { 'index.mjs': 'export const handler = () => 1', 'package.json': '{"dependencies": {"a": "1"}}' },
+      {},
+      /^node false/,
+    ],
+    [{ 'pyproject.toml': '[project' }, { handler: 'later.handler' }, /pyproject.toml/],
+  ] as const) {
+    const read = async (path: string) => (path in files ? Buffer.from(Object(files)[path]) : null);
+    const found = await inspectSource(
+      { paths: Object.keys(files), read },
+      'f.zip',
+      { build: 'make', ...config },
+      { revision: 3 } as never,
+    );
+    assert.match(
+      found.ok
+        ? `${found.value.runtime} ${found.value.declared !== null} ${found.value.fields.name}`
+        : found.error,
+      expected,
+    );
   }
 });
