@@ -229,3 +229,12 @@ test("a function's policy combines its own limits with those of its tenant and t
   assert.deepEqual(policyWith({ ways: 2 }, null, 3), [true, true, 5, 3, 99]);
   assert.deepEqual(policyWith({}, 4), [true, false, 5, 1, 99]);
 });
+
+test("a result teaches the function's CPU share, and that its node is warm until the idle timeout", () => {
+  const { balancer, recent, take } = setUp([block('a', 3)]);
+  balancer.release(take(), served(5, { load: { work: 0, cpus: 4, cpuShare: 0.25, idleSlots: 2 } }), 100);
+  assert.deepEqual(
+    [recent.cpuShare, recent.warmSlots('a', 9100), recent.warmSlots('a', 9101)],
+    [0.25, 2, undefined],
+  );
+});

@@ -149,3 +149,16 @@ test('lent processes count as work, and are recalled and refused while another n
   await pass(500);
   assert.notEqual(await lend(), null);
 });
+
+test("a call from another node's gateway borrows a process only of a known version, and within its limit", async () => {
+  const { task, node, within } = await warm({ maxInstances: 1 });
+  const lend = (id: string) =>
+    within(
+      5,
+      node.forPeers
+        .lend(id, { ...BORROWER, onRecall() {} })
+        .then((lent) => (lent === null ? null : lent.task.id)),
+    );
+  assert.deepEqual([await lend('unknown'), await lend(task.id), await lend(task.id)], [null, task.id, null]);
+  assert.deepEqual([node.describeHosted('unknown'), node.describeHosted(task.id)?.name], [null, task.name]);
+});
