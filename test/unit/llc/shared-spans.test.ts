@@ -72,7 +72,9 @@ test('beside yielded runs with curves, the pool gets what it needs up to a third
       members: Array(pooled).fill('p'),
       ...changes,
     });
-    return sharedSpans(domain, { membersPerWay: 1, maxWays: 9 }, demands as never).map((each) => each.span);
+    return sharedSpans(domain, { membersPerWay: 1, maxWays: 9 } as never, demands as never).map(
+      (each) => each.span,
+    );
   };
   assert.deepEqual(divide(['no curve'], 9), [span(0, 10)]);
   assert.deepEqual(divide(['cached'], 9), [span(0, 3), span(3, 7)]);
