@@ -1,4 +1,4 @@
-/** Header handling for forwarded messages (RFC 9110, section 7.6.1). */
+/** Reads request headers, and filters those of forwarded messages (RFC 9110, section 7.6.1). */
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import { endToEndPairs } from '../net/hop-by-hop.ts';
 
