@@ -1,8 +1,8 @@
 /** Error responses of the API. Each has the body `{"message", "code"}` and the HTTP status of its code. */
 import type { Duplex } from 'node:stream';
+import { ArchiveUnavailableError } from '../../protocols/schema/archive.ts';
 import { type Answer, type ApiFailure, FAILURE_STATUS } from '../../protocols/schema/outcome.ts';
 import { printable } from '../../protocols/schema/text.ts';
-import { ArchiveUnavailableError } from '../store/history/lookup.ts';
 
 /** The HTTP status of every error code. */
 export const STATUS_OF = {

@@ -57,3 +57,14 @@ export const ArchiveChange = Type.Object({
 });
 /** One atomic step: archiving runs, rewriting a segment or expiring runs. */
 export type ArchiveChange = Value<typeof ArchiveChange>;
+
+/** Thrown if an archive segment cannot be read, so that an unreadable run is never mistaken for a nonexistent run. */
+export class ArchiveUnavailableError extends Error {
+  override readonly name = 'ArchiveUnavailableError';
+
+  constructor(sha256: string) {
+    super(
+      `no reachable node has the archived runs in blob ${sha256}; start the voters that are down and try again`,
+    );
+  }
+}

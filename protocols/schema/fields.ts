@@ -205,6 +205,25 @@ export const MaxSlowdown = Type.Number({
     'Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run gets the fewest ways predicted to meet it, plus spare ways while they are free. When ways are scarce, only requests that set this field keep dedicated ways.',
   examples: [1.05],
 });
+
+export const TimeLimitField = Type.Number({
+  exclusiveMinimum: 0,
+  maximum: 86_400,
+  description: "Seconds after which the program is killed; default: the function's limit, else the node's.",
+  'x-expected': 'a number of seconds above 0 and at most 86400',
+  examples: [60],
+});
+
+/**
+ * The schema has no `default`, because a generated client would send the default and so turn a best-effort run into a
+ * run with a guaranteed slowdown limit.
+ */
+export const MaxSlowdownField = {
+  ...MaxSlowdown,
+  description:
+    "Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run waits for the fewest dedicated ways predicted to meet it. Default: the function's limit, or else best effort.",
+};
+
 export const Addresses = listOf(name(512), MAX_ADDRESSES, {
   description: 'Mesh multiaddrs without /p2p, most useful first.',
 });

@@ -1,7 +1,8 @@
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
+import { TimeLimitField } from '../../../protocols/schema/fields.ts';
 import { ArgumentVector } from '../../../protocols/schema/function.ts';
-import { InvokeParams, TimeLimitField } from '../../calls/invoke/schema.ts';
+import { InvokeParams } from '../../calls/invoke/schema.ts';
 import { unwrap } from '../../http/errors.ts';
 import { qualify } from '../../http/tenancy.ts';
 import { DEFAULT_EXEC_TIME_LIMIT_MS, describeCommand } from '../../master/functions/command-service.ts';

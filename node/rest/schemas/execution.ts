@@ -1,9 +1,14 @@
 /** Request and response schemas of run, benchmark and submit. */
 
 import Type, { type Static } from 'typebox';
-import { Command, FunctionName, TaskId } from '../../../protocols/schema/fields.ts';
+import {
+  Command,
+  FunctionName,
+  MaxSlowdownField,
+  TaskId,
+  TimeLimitField,
+} from '../../../protocols/schema/fields.ts';
 import { PROFILERS } from '../../../protocols/schema/task.ts';
-import { MaxSlowdownField, TimeLimitField } from '../../calls/invoke/schema.ts';
 import { InputSizeField, Refusal } from './fields.ts';
 import { FileFields } from './files.ts';
 import { runOptionFields } from './run-options.ts';

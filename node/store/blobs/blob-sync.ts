@@ -7,6 +7,7 @@
  */
 
 import type { Segment } from '../../../protocols/schema/archive.ts';
+import { ArchiveUnavailableError } from '../../../protocols/schema/archive.ts';
 import { QUORUM, usesVoters } from '../../../protocols/schema/blob-storage.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import type { Configuration, NodeId } from '../../consensus/types.ts';
@@ -14,7 +15,6 @@ import { pause } from '../../lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import { runBlobs } from '../../state/blobs.ts';
 import type { StateStore } from '../../state/state-store.ts';
-import { ArchiveUnavailableError } from '../history/lookup.ts';
 import { loadSegment } from '../history/segment-reader.ts';
 import type { BlobBackend, FetchResult } from './backend.ts';
 import type { BlobStore } from './blob-store.ts';

@@ -1,4 +1,5 @@
 /** Finds runs by id, whether they are in memory or archived. The caller checks the tenant. */
+import { ArchiveUnavailableError } from '../../../protocols/schema/archive.ts';
 import { type Answer, type ApiFailure, fail } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 
@@ -12,17 +13,6 @@ export interface RunLookup {
   find(id: string): Promise<RunLookupResult>;
   /** Returns results in the order of `ids`. To bound memory, pass about 1,000 ids at a time. */
   findMany(ids: readonly string[]): Promise<RunLookupResult[]>;
-}
-
-/** Thrown if an archive segment cannot be read, so that an unreadable run is never mistaken for a nonexistent run. */
-export class ArchiveUnavailableError extends Error {
-  override readonly name = 'ArchiveUnavailableError';
-
-  constructor(sha256: string) {
-    super(
-      `no reachable node has the archived runs in blob ${sha256}; start the voters that are down and try again`,
-    );
-  }
 }
 
 /** Converts an `ArchiveUnavailableError` into an UNAVAILABLE failure, and rethrows any other error. */

@@ -3,8 +3,8 @@ import { buffer } from 'node:stream/consumers';
 import { LRUCache } from 'lru-cache';
 import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import type { Segment } from '../../../protocols/schema/archive.ts';
+import { ArchiveUnavailableError } from '../../../protocols/schema/archive.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
-import { ArchiveUnavailableError } from './lookup.ts';
 import { decodeSegment } from './segment.ts';
 
 const CACHED_SEGMENTS = 8;

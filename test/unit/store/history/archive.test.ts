@@ -8,7 +8,7 @@ import { resultBlobs } from '../../../../node/state/blobs.ts';
 import { hashOf } from '../../../../node/state/hash-list.ts';
 import { UNREFERENCED_MS } from '../../../../node/store/blobs/backend.ts';
 import { PushIntake } from '../../../../node/store/blobs/push-intake.ts';
-import { ArchiveUnavailableError } from '../../../../node/store/history/lookup.ts';
+import { ArchiveUnavailableError } from '../../../../protocols/schema/archive.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { resultOf } from '../../../builders/entities.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
