@@ -46,6 +46,7 @@ export class KafkaSource implements Source {
   readonly #changed = new Signal();
   /** Empty during a rebalance. */
   #partitions: readonly Partition[] = [];
+  /** The partitions that had a call in progress at a rebalance. A call can outlast several. */
   #revoked: readonly Partition[] = [];
   /** The brokers with a fetch in progress. */
   readonly #fetching = new Set<number>();
@@ -122,7 +123,7 @@ export class KafkaSource implements Source {
   }
 
   async close(): Promise<void> {
-    this.#fail(new Error('the connection was closed'));
+    this.#fail(new Error('the consumer has stopped'));
     await Promise.allSettled([this.#fetchPool.close(), this.#producer?.close(), this.#closeConsumer()]);
   }
 
@@ -143,7 +144,8 @@ export class KafkaSource implements Source {
   async #revoke(): Promise<void> {
     const { clock } = this.#context;
     this.#rebalances += 1;
-    if (this.#partitions.length > 0) [this.#revoked, this.#partitions] = [this.#partitions, []];
+    this.#revoked = [...this.#revoked, ...this.#partitions].filter(({ isTaken }) => isTaken);
+    this.#partitions = [];
     const untilMs = clock.monotonicMs() + HANDOVER_MS;
     while (this.#revoked.some(({ isTaken }) => isTaken) && clock.monotonicMs() < untilMs)
       await untilRaised(this.#changed, clock, untilMs - clock.monotonicMs());

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
-import type { CallOutcome, Message } from '../../../node/sources/types.ts';
+import type { Batch, CallOutcome, Message, Source } from '../../../node/sources/types.ts';
 import type { ConsumerReport, EventSource, SourceSettings } from '../../../protocols/schema/event-source.ts';
 import { type SourceFields, toSourceSettings } from '../../../protocols/schema/event-source-fields.ts';
+import { settled } from '../../support/fake-clock.ts';
 
 export const SQS = { queue_url: 'https://sqs.eu-west-1.amazonaws.com/111122223333/jobs' };
 export const KAFKA = { brokers: ['broker:9092'], topic: 'jobs' };
@@ -38,3 +39,14 @@ export const aMessage = (id: string, changes: Partial<Message> = {}): Message =>
 export const returns = (value: unknown, isDelayed = false): CallOutcome => ({
   ...{ type: 'value', value: Buffer.from(JSON.stringify(value)), isDelayed },
 });
+
+/** Asks for a batch. The result is filled in when the source responds. */
+export async function asking(source: Source, signal = new AbortController().signal) {
+  const result: { batch?: Batch | null; ids?: string; error?: string } = {};
+  source.next(signal).then(
+    (batch) => Object.assign(result, { batch, ids: batch?.messages.map(({ id }) => id).join() }),
+    ({ message }) => Object.assign(result, { error: message }),
+  );
+  await settled();
+  return result;
+}
