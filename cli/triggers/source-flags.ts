@@ -177,7 +177,8 @@ function rabbitOf({ amqp = '', queue = '' }: SourceFlags): Broker {
 async function credentialsOf(flags: SourceFlags, names: readonly string[]): Promise<Record<string, string>> {
   if (flags.functionCredentials) return {};
   const file = flags.credentials;
-  const variables = file === undefined ? process.env : readVariables(await readFile('--credentials', file));
+  const variables =
+    file === undefined ? process.env : readVariables(await readFile('--credentials', file), names);
   const required = names.slice(0, 2).join(' and ');
   if (names.slice(0, 2).some((name) => !variables[name]))
     throw usage(
@@ -189,11 +190,15 @@ async function credentialsOf(flags: SourceFlags, names: readonly string[]): Prom
 }
 
 /** Also reads an AWS credentials file with one profile, whose names are in lower case. */
-function readVariables(text: string): Record<string, string> {
+function readVariables(text: string, names: readonly string[]): Record<string, string> {
   if ((text.match(/^\s*\[.*\]\s*$/gm)?.length ?? 0) > 1)
     throw usage(
       '--credentials: the file has several profiles; use "aws configure export-credentials --format env"',
     );
+  // dotenv would cut such a value short, although a shell keeps it whole.
+  for (const [, name = ''] of text.matchAll(/^[ \t]*(?:export +)?(\w+) *= *[^\s'"`#]+#/gm))
+    if (names.includes(name.toUpperCase()))
+      throw usage(`--credentials: the value of ${name} has a #, which starts a comment; put it in quotes`);
   return Object.fromEntries(Object.entries(parse(text)).map(([name, value]) => [name.toUpperCase(), value]));
 }
 

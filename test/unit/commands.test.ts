@@ -1,0 +1,3 @@
+import { testModule } from '../support/test-module.ts';
+
+testModule(import.meta.filename);

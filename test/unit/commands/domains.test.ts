@@ -1,0 +1,39 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { registerDomains } from '../../../cli/commands/domains.ts';
+import { runCommand } from './run-command.ts';
+
+const domain = { name: 'a.test', tenant: 'acme', target: 'shop', status: 'no_url', target_url: null };
+const grant = { pattern: 'a.test', tenant: 'acme' };
+
+test('the list of domains says how to add what is missing', async (t) => {
+  const list = async (line: string, body: object) =>
+    (await runCommand(t, registerDomains, line, { 'GET /domains': [200, body] })).stdout;
+  assert.match(
+    await list('domains', { domains: [domain], grants: [] }),
+    /a.test +acme +shop +target has no URL\n\nno names are allowed/,
+  );
+  assert.match(
+    await list('domains list', { domains: [], grants: [grant] }),
+    /^no domains.*\n\nALLOWED.*\na.test +acme/,
+  );
+});
+
+test('each change of a domain or a grant is one request, and forces nothing unless asked', async (t) => {
+  const [add, withdrawn] = ['PUT /domains/a.test {"target":"shop"}', { grant, removed_domains: ['a.test'] }];
+  for (const [line, request, answer, printed] of [
+    ['add a.test shop', add, domain, /^a.test serves shop\n/],
+    ['add a.test shop', add, { ...domain, target_url: 'u' }, /shop, with the access rules of u\n/],
+    ['remove a.test', 'DELETE /domains/a.test', domain, /^a.test was removed/],
+    ['allow a.test acme', 'PUT /domain-grants/a.test {"tenant":"acme"}', grant, /acme may use a.test/],
+    ['withdraw a.test', 'DELETE /domain-grants/a.test?force=false', withdrawn, /was withdrawn/],
+    ['withdraw a.test --force', 'DELETE /domain-grants/a.test?force=true', withdrawn, /\na.test was removed/],
+  ] as const) {
+    const route = request.replace(/(\?| \{).*/, '');
+    const { sent, stdout } = await runCommand(t, registerDomains, `domains ${line}`, {
+      [route]: [200, answer],
+    });
+    assert.deepEqual(sent, [request]);
+    assert.match(stdout, printed);
+  }
+});
