@@ -23,17 +23,18 @@ const [QUEUED, RECORDS, PARTITIONS] = [40_000, 1_000_000, 10];
 
 type Count = () => Promise<number>;
 
-/** Returns the messages per second between the first fifth and the last tenth, which leaves out the start. */
+/**
+ * Returns the messages per second after the first fifth, which leaves out the start. The final count is left out too,
+ * because it is reported up to a whole interval after the work has ended.
+ */
 async function rateOf(total: number, count: Count): Promise<number> {
-  const reach = async (share: number): Promise<[count: number, atMs: number]> => {
-    for (; ; await delay(100)) {
-      const now = await count();
-      if (now >= share * total) return [now, performance.now()];
-    }
-  };
-  const [[from, fromMs], [to, toMs]] = [await reach(0.2), await reach(0.9)];
-  await reach(1);
-  return (1000 * (to - from)) / (toMs - fromMs);
+  const seenAtMs = new Map<number, number>();
+  for (let now = 0; now < total; now = await delay(100).then(count))
+    if (now >= 0.2 * total && !seenAtMs.has(now)) seenAtMs.set(now, performance.now());
+  const [first, ...later] = seenAtMs;
+  const last = later.at(-1);
+  assert.ok(first && last, 'the backlog was drained too quickly to measure');
+  return (1000 * (last[0] - first[0])) / (last[1] - first[1]);
 }
 
 async function plainRate(total: number, consume: (progress: Progress) => Promise<void>): Promise<number> {
