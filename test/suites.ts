@@ -15,6 +15,7 @@ const SLOW: readonly string[] = [
   'unit/isolation/{closed-programs,cpu-priorities,isolation,latch,memory,no-home,own-users,priority}',
   'unit/isolation/{run-users,sandbox,shared-directories,stopped-killers,uid-claims,uid-sharing,view}',
   'unit/runtimes/{like-lambda,node,provided,python,revisions,server-bridge,transports,typescript}',
+  'unit/{commands/exec,environments/build-steps}',
   'unit/{bundle/real-tools,doctor/doctor,launcher/open-launcher,llc/resctrl-real,packages/supply-chain}',
   // Real libp2p nodes.
   'unit/mesh/{auth-failure-throttle,blob,calls,duplicate-peers,http,join,redial,unauthenticated-peers}',

@@ -50,6 +50,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     tests: ['gateway/*'],
   },
+  links: {
+    sources: ['node/gateway/peers/peer-links.ts', 'protocols/call-link/*.ts'],
+    tests: ['gateway/peers', 'protocols/{call-streams,socket-stream}'],
+  },
   streaming: {
     sources: [
       'node/calls/{urls/{client-stream,prelude},lambda/response-streams}.ts',
@@ -107,6 +111,22 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'protocols/schema/event-{filter,source-fields,source-mapping}.ts',
     ],
     tests: ['sources/*', 'projects/{service,event-sources}', 'rest/lambda-mappings'],
+  },
+  brokers: {
+    sources: ['node/sources/{kafka/{client,source},rabbitmq/*,until-raised}.ts'],
+    tests: ['sources/{kafka-source,rabbitmq}'],
+  },
+  commands: {
+    sources: [
+      'cli/{commands/{domains,exec},deploy/command-output,triggers/source-{flags,view}}.ts',
+      'node/rest/{source-metrics,routes/{event-sources,exec,failed-deploys},schemas/event-sources}.ts',
+      'node/ui/shared/{routes,trigger-rows}.ts',
+    ],
+    tests: ['commands/*', 'rest/{event-sources,exec,tenant-routes}', 'ui/routes'],
+  },
+  builds: {
+    sources: ['node/environments/command/!(toolchains).ts', 'node/lib/shell-quote.ts'],
+    tests: ['environments/build-{command,steps}'],
   },
   admission: {
     sources: [
@@ -170,6 +190,12 @@ export const AREAS: Readonly<Record<string, Area>> = {
   classes: {
     sources: ['node/llc/classes/*.ts', 'node/llc/partitions/unowned-ways.ts'],
     tests: ['llc/{class-*,classes,classes-property,guaranteed-class}'],
+  },
+  partitions: {
+    sources: ['node/llc/partitions/{foreign-changes,lease-changes,lease-threads,rebalance}.ts'],
+    tests: [
+      'llc/{partitions,partitions-{coexistence,recovery},classes,offline-domains,root-group,shared-spans,spare-ways,warm-processes}',
+    ],
   },
   runs: {
     sources: ['node/scheduler/queue/{awaited-ways,tenant-queue}.ts', 'node/llc/allocation/yielding.ts'],

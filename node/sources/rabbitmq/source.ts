@@ -34,7 +34,7 @@ export async function connectRabbit(queue: RabbitQueue, context: SourceContext):
   return new RabbitSource(queue, context, link);
 }
 
-class RabbitSource implements Source {
+export class RabbitSource implements Source {
   readonly #queue: RabbitQueue;
   readonly #context: SourceContext;
   readonly #link: Link;

@@ -131,3 +131,12 @@ test('a new quota drains oversized process budgets, and the master reactivates i
   await pass(250);
   assert.deepEqual([blocks(), [...world.held.keys()]], [['f a active 1'], ['i2']]);
 });
+
+test('a function without a limit holds nothing, and its new limit counts the processes that it has', async () => {
+  const { report, world, apply } = masterRig([handlerTask('f')]);
+  await report({ f: 1 });
+  apply({ type: 'task-limit', taskId: 'f', maxRunning: 9 });
+  assert.deepEqual([...world.counted], [['i1', 2]]);
+  apply({ type: 'task-limit', taskId: 'f', maxRunning: null });
+  assert.deepEqual([...world.counted], []);
+});
