@@ -20,11 +20,33 @@ const EVENT = { steps: 500_000 };
 const PHASE_MS = 4000;
 /** The batch starts this long before a loaded phase. */
 const LEAD_MS = 700;
+/** A host may pause a busy virtual machine. The load generator then misses its timer by more than this. */
+const PAUSE_MS = 80;
 
-async function phase(node: DaemonProcess, arrivals: readonly Arrival[]): Promise<Outcome[]> {
+type Timed = Outcome & { readonly isPaused: boolean };
+
+/** Marks the calls that overlap a pause, or the backlog that follows it. */
+async function phase(node: DaemonProcess, arrivals: readonly Arrival[]): Promise<Timed[]> {
+  const [startMs, ticksMs] = [performance.now(), [0]];
+  using _ticking = setInterval(() => ticksMs.push(performance.now() - startMs), 10);
   const [outcomes] = await Promise.all([replay([node], arrivals), sleep(PHASE_MS)]);
-  return outcomes;
+  const pauses = ticksMs
+    .map((toMs, index) => ({ fromMs: ticksMs[index - 1] ?? 0, toMs }))
+    .filter(({ fromMs, toMs }) => toMs - fromMs > PAUSE_MS);
+  return outcomes.map((outcome, index) => {
+    const atMs = arrivals[index]?.atMs ?? 0;
+    const isPaused = pauses.some(
+      ({ fromMs, toMs }) => atMs + outcome.latencyMs > fromMs && atMs < toMs + PAUSE_MS,
+    );
+    return { ...outcome, isPaused };
+  });
 }
+
+const unpausedP95 = (outcomes: readonly Timed[]): number =>
+  latencyAt(
+    outcomes.filter(({ isPaused }) => !isPaused),
+    0.95,
+  );
 
 /** Keeps two runs per CPU submitted during one phase. Each run returns the CPU time that it got within the phase. */
 function runBatch(node: DaemonProcess): Promise<Outcome[]> {
@@ -45,7 +67,7 @@ export const batch: Scenario = async (settings) => {
 
   const random = prng(settings.seed);
   const rounds = scaled(6, settings);
-  const [idle, loaded, runs]: [Outcome[], Outcome[], Outcome[]] = [[], [], []];
+  const [idle, loaded, runs]: [Timed[], Timed[], Outcome[]] = [[], [], []];
   let leftMs = 0;
   for (let round = 0; round < rounds; round++) {
     const moments = poisson(random, CALLS_PER_SECOND, PHASE_MS);
@@ -70,6 +92,8 @@ export const batch: Scenario = async (settings) => {
       figure('p95, idle', idleMs, 'ms'),
       figure('p95, loaded', loadedMs, 'ms'),
       figure('p95, loaded over idle', loadedMs / idleMs, 'x', { relation: '<=', value: 1.2 }),
+      figure('loaded calls in a pause', loaded.filter(({ isPaused }) => isPaused).length, 'calls'),
+      figure('the ratio without pauses', unpausedP95(loaded) / unpausedP95(idle), 'x'),
       figure('CPU that calls leave', leftMs / (rounds * PHASE_MS), 'CPUs'),
       figure("the batch's share of that", (100 * batchMs) / leftMs, '%', { relation: '>=', value: 90 }),
     ],
