@@ -25,7 +25,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/calls/authorizers/*.ts',
       'node/lib/wildcard.ts',
-      'protocols/schema/authorizer.ts',
+      'protocols/schema/{authorizer,linear-pattern}.ts',
       'cli/projects/**/authorizers.ts',
     ],
     tests: ['rest/{authorizer-*,signing-keys}', 'projects/authorizers', 'ports/wildcard'],
@@ -82,6 +82,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/functions/domain-*.ts',
       'node/rest/routes/{domains,tls-check}.ts',
       'node/calls/urls/cookies.ts',
+      'protocols/schema/domain.ts',
     ],
     tests: ['state/domains', 'rest/{domains,domain-hosts}'],
   },
@@ -131,9 +132,9 @@ export const AREAS: Readonly<Record<string, Area>> = {
   admission: {
     sources: [
       'node/worker/handlers/{admission,fair-share,families,load-gate,scarce-resource}.ts',
-      'node/worker/quota/scan-schedule.ts',
+      'node/{worker/quota/scan-schedule,os/process-slots}.ts',
     ],
-    tests: ['worker/{admission*,fair-share,resident-lifecycle,scan-schedule}'],
+    tests: ['worker/{admission*,fair-share,process-slots,resident-lifecycle,scan-schedule}'],
   },
   sandbox: {
     sources: ['node/master/functions/sandbox-warnings.ts', 'node/worker/isolation/layer-view.ts'],
@@ -163,7 +164,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['projects/*'],
   },
   layers: {
-    sources: ['node/runtimes/layers.ts', 'node/worker/isolation/opt-view.ts', 'node/manifests/in-layers.ts'],
+    sources: [
+      'node/runtimes/layers.ts',
+      'node/worker/{isolation/opt-view,workspace/lambda-layers}.ts',
+      'node/manifests/in-layers.ts',
+    ],
     tests: ['runtimes/layers', 'isolation/opt-view', 'environments/in-layers'],
   },
   tenancy: {
@@ -194,7 +199,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   partitions: {
     sources: ['node/llc/partitions/{foreign-changes,lease-changes,lease-threads,rebalance}.ts'],
     tests: [
-      'llc/{partitions,partitions-{coexistence,recovery},classes,offline-domains,root-group,shared-spans,spare-ways,warm-processes}',
+      'llc/{partitions,partitions-{coexistence,recovery,writes},classes,offline-domains,root-group,spare-ways,warm-processes,yielding}',
     ],
   },
   runs: {
@@ -210,6 +215,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/state/revisions.ts',
       'node/master/functions/deploy-revision.ts',
       'node/runtimes/python/shadowed.ts',
+      'protocols/schema/runtime-revision.ts',
     ],
     tests: ['{state,master/functions,runtimes}/revisions'],
   },
@@ -238,7 +244,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   stages: {
     sources: [
-      'node/master/functions/{build-products,command-service,deploy-code-build,inspect-source,procfile,release-service,unused-builds}.ts',
+      'node/master/functions/{build-products,command-service,deploy-code-build,inspect-source,procfile,release-service,sketch-code,stage-spec,unused-builds}.ts',
       'node/{state/releases,lib/system-platform,bundle/digest,environments/command/toolchains}.ts',
       'node/runtimes/javascript/web-application.ts',
     ],

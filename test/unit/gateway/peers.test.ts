@@ -154,6 +154,54 @@ test('a link is not opened without the key, and is asked for again only after a 
   await until(() => world.warnings === 1 && pair.sockets.size === 0);
   clock.advance(RETRY_MS.failed - 1);
   assert.deepEqual([links.want('n', 'buffered'), world.asked], [false, 2]);
+  world.hasKey = true;
+  clock.advance(1);
+  assert.deepEqual(
+    [links.want('n', 'buffered'), links.want('n', 'buffered'), world.asked],
+    [false, false, 3],
+  );
+  await pair.open();
+});
+
+test('a link stays open while it is wanted or has a call, and is replaced once it is lost', async () => {
+  using pair = await linked();
+  const { world, links, clock } = pair;
+  const callAfterSweep = () => {
+    links.sweep();
+    return links.call('n', 'f', CALL).then(({ type }) => type);
+  };
+  await pair.open();
+  clock.advance(UNUSED_LINK_MS);
+  links.want('n', 'buffered');
+  links.drop('another node');
+  assert.equal(await callAfterSweep(), 'value');
+  world.hang = true;
+  const long = callAfterSweep();
+  await until(() => world.hung.length === 1);
+  world.hang = false;
+  clock.advance(UNUSED_LINK_MS);
+  assert.equal(await callAfterSweep(), 'value');
+  world.hung[0]?.();
+  assert.deepEqual([await long, await callAfterSweep()], ['value', 'not-started']);
+  await pair.open();
+  links.drop('n');
+  await until(() => !links.want('n', 'buffered'));
+  await pair.open();
+  assert.deepEqual([await callAfterSweep(), world.asked], ['value', 3]);
+});
+
+test('the end of a drained link leaves its successor open', async () => {
+  using pair = await linked();
+  const { links, host, sockets } = pair;
+  await pair.open();
+  host.isDraining = true;
+  await links.call('n', 'f', CALL);
+  host.isDraining = false;
+  await pair.open();
+  await links.call('n', 'f', CALL);
+  links.sweep();
+  await until(() => sockets.size === 1);
+  assert.equal((await links.call('n', 'f', CALL)).type, 'value');
 });
 
 test('a link closes when it is unused or its host drains, and its calls fail only if the node is lost', async () => {
