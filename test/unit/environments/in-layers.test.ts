@@ -19,6 +19,10 @@ test("a layer's Python package satisfies a requirement that allows its version",
     ['My-Lib==1.2', wheel('my_lib-1.2.0'), false],
     ['a>=1\nb', { ...wheel('a-1.5', site), 'b-1.dist-info/METADATA': '' }, false],
     ['a==2rc1', wheel('a-2rc1'), false],
+    ['a==2rc1', wheel('a-2rc1+cpu'), false],
+    ['a==2rc1', wheel('a-2rc2'), true],
+    ['a>=2', wheel('a-2.1rc1'), false],
+    ['a', { 'another-folder/python/a-1.dist-info/METADATA': '' }, true],
     [
       'a @ https://example.com/a.whl',
       { ...wheel('a-1'), ...wheel('a-1', 'python', 'direct_url.json') },
@@ -52,6 +56,11 @@ test("a layer's Node package satisfies a dependency that allows its version", as
     [{ a: 'file:a' }, { ...module('a', '1.0.0'), 'a/package.json': '{}' }, true],
     [{ a: '2.0.0' }, module('a', '1.0.0'), true],
     [{ a: '2.0.0' }, module('a'), true],
+    [
+      { a: '2' },
+      { ...module('a', '1.0.0'), '.fsched-layers/nodejs/package.json': '{"dependencies": {"a": "2"}}' },
+      true,
+    ],
     [{ a: '2' }, { ...module('a', '2.0.0'), ...module('a', '1.0.0', 'nodejs/node22') }, true],
     [{ a: '1', b: '1' }, module('a', '1.0.0'), true],
   ];

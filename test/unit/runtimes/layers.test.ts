@@ -54,6 +54,43 @@ test('only a real directory is mounted, because the mount of a link would follow
   assert.equal(await mountsOf(linked), undefined);
 });
 
+test("a runtime gets the layers' directories that have packages, and Node also finds them above its code", async (t) => {
+  const code = directoryWith(t, {
+    '.fsched-layers/nodejs/node_modules/a': '',
+    '.fsched-layers/python/lib/python3.9/x': '',
+  });
+  async function prepared(runtime: string, executable = '/usr/bin/x') {
+    const request = { order: { deployment: { handler: { runtime } } } };
+    const warn = t.mock.fn();
+    const services = {
+      ...{ isolator: { nodePaths: (needed: string[]) => needed.slice(1) }, logger: { warn } },
+      functions: () => ({ runtimes: () => [{ runtime, version: '24.0.0', executable, readOnly: [] }] }),
+    };
+    const plan = { access: { bundles: { code } }, codeDirectory: '/task' } as Plan;
+    await lambdaLayersStep(request as never, services as never)?.prepare(plan);
+    return [plan.layers?.packages, plan.access.opt?.map(({ path }) => path), warn.mock.callCount()];
+  }
+  assert.deepEqual(await prepared('node'), [['/opt/nodejs/node_modules'], ['/opt', '/var/node_modules'], 0]);
+  assert.deepEqual(await prepared('python'), [['/opt/python'], ['/opt'], 0]);
+  assert.deepEqual(await prepared('python', '/opt/python'), [['/task/.fsched-layers/python'], [], 1]);
+});
+
+test('layers are not mounted for a build, without a sandbox, or if the code has none', async (t) => {
+  const layered = directoryWith(t, { '.fsched-layers/a': '' });
+  const services = { isolator: { nodePaths: () => null }, functions: () => ({ runtimes: () => [] }) };
+  async function prepared(code: string | undefined, changes = {}) {
+    const plan = { access: { bundles: { code } }, codeDirectory: '/task' } as Plan;
+    const order = { deployment: { handler: null }, ...changes };
+    const outcome = await lambdaLayersStep({ order } as never, services as never)?.prepare(plan);
+    return [outcome?.ok, plan.layers?.directory, plan.access.opt].filter((each) => each !== undefined);
+  }
+  assert.deepEqual(await prepared(layered), [true, '/task/.fsched-layers', []]);
+  assert.deepEqual(await prepared(layered, { deployment: { handler: { runtime: 'node' } } }), [false]);
+  for (const code of [undefined, directoryWith(t)]) assert.deepEqual(await prepared(code), [true]);
+  for (const changes of [{ build: {} }, { deployment: undefined }])
+    assert.deepEqual(await prepared(layered, changes), []);
+});
+
 test("a layer's bootstrap starts only if the code has none", async () => {
   const layered = {
     '.fsched-layers/bootstrap': '#!/bin/sh\n',

@@ -141,6 +141,8 @@ test('a sweep keeps a tenth of the memory free, and idle processes within half o
     ['idle idle busy loading', 250, {}, 'serving serving serving loading'],
     ['idle idle busy', 251, {}, 'killed serving serving'],
     ['idle idle', 0, { availableBytes: 0 }, 'killed serving'],
+    ['idle idle idle', 50, { availableBytes: 0 }, 'killed killed serving'],
+    ['idle idle', 10, { availableBytes: 100 }, 'serving serving'],
     ['idle busy', 10, { availableBytes: 0 }, 'killed serving'],
     ['killed idle idle', 10, { owed: 2 }, 'killed killed serving'],
   ] as const) {
@@ -149,6 +151,44 @@ test('a sweep keeps a tenth of the memory free, and idle processes within half o
     node.admission.sweep();
     assert.equal(statesOf(node.processes), expected);
   }
+});
+
+test('a node that cannot read its memory or its slots admits processes, and stops none', async () => {
+  const allocate = async () => succeed({} as never);
+  const admission = new Admission({
+    clock: new FakeClock(),
+    families: new Families(),
+    executor: { allocateUser: allocate },
+  });
+  const process = processOf('idle');
+  const { ok } = await admission.admit(applicant('f'), { allocate, process: () => process as never });
+  admission.sweep();
+  assert.deepEqual([ok, process.state, admission.healthWarning], [true, 'serving', null]);
+});
+
+test('requests that are still being allocated count against memory and slots', async () => {
+  for (const [room, problem] of [
+    [{ availableBytes: 199 }, NO_MEMORY],
+    [{ slots: 2 }, NO_SLOTS],
+  ] as const) {
+    const node = await nodeWith('loading');
+    Object.assign(node.machine, room);
+    assert.deepEqual(await Promise.all([node.ask()(), node.ask()()]), ['admitted', problem]);
+  }
+});
+
+test('a request gives up after 25 s, and the warning lasts a minute longer', async () => {
+  const { machine, ask, clock, admission } = await nodeWith('idle');
+  machine.slots = 1;
+  const state = ask();
+  await clock.block(24_900);
+  assert.equal(await state(), 'waits');
+  await clock.block(100);
+  assert.equal(await state(), NO_SLOTS);
+  clock.advance(59_999);
+  assert.match(admission.healthWarning ?? '', /lack of process slots \([^(]*$/);
+  clock.advance(1);
+  assert.equal(admission.healthWarning, null);
 });
 
 function resourceOf(kinds: string) {
@@ -240,4 +280,23 @@ test('a loading process keeps its turn while it computes or waits for a CPU half
     await settled();
     assert.equal(entered, 3, 'a process that is killed while it waits is released');
   }
+});
+
+test('turns to load go by the total wait of calls, last 2 s, and leave no timer', async () => {
+  const [clock, entered] = [new FakeClock(), [] as number[]];
+  const gate = new LoadGate(clock);
+  const enter = (queued: number) => {
+    const process = { order: {}, cpus: [0], resident: null } as never;
+    void gate.enter(process, () => queued).then(() => entered.push(queued));
+    return process;
+  };
+  const processes = [8, 9, 0, 1, 2, 7].map(enter);
+  gate.leave(processes[5] as never);
+  await clock.block(1950);
+  processes.push(enter(6));
+  assert.deepEqual(entered.splice(0), [8, 9, 7]);
+  await clock.block(50);
+  assert.deepEqual(entered, [2, 0]);
+  for (const each of processes) gate.leave(each);
+  assert.deepEqual(clock.pending(), []);
 });
