@@ -61,28 +61,29 @@ for (const [commit, formats] of Object.entries(FORMATS)) {
   });
 }
 
-test('the functions that 52570b05 has stored in an S3 store return what they returned in that release', async (t) => {
-  using fixture = unpack('52570b05');
-  const recorded = fixture.services ?? assert.fail();
-  useDummyKeys(t);
-  using bucket = await MockS3.start();
-  for (const [key, content] of Object.entries(recorded.objects))
-    bucket.objects.set(key, Buffer.from(content, 'base64'));
-  await using node = await startAny(BUNDLE, fixture.dataDir, [
-    '--listen',
-    fixture.listen,
-    ...serviceFlags(bucket),
-  ]);
-  await assertServes(node, fixture);
-  assert.equal((await submit(node, 3)).result.stdout, 'sealed');
-  assert.partialDeepStrictEqual(await readServices(node), recorded.state);
-  assert.deepEqual(await callServices(node), recorded.results);
-  const skip =
-    NO_SERVER_SANDBOX || (OWN_ARCHITECTURE !== recorded.architecture && 'the image is for another CPU');
-  await t.test('and so does its image', { skip }, async () =>
-    assert.equal(await callImage(node), recorded.imageOutput),
-  );
-});
+for (const commit of ['52570b05', '2e55957e'])
+  test(`the functions that ${commit} has stored in an S3 store return what they returned in that version`, async (t) => {
+    using fixture = unpack(commit);
+    const recorded = fixture.services ?? assert.fail();
+    useDummyKeys(t);
+    using bucket = await MockS3.start();
+    for (const [key, content] of Object.entries(recorded.objects))
+      bucket.objects.set(key, Buffer.from(content, 'base64'));
+    await using node = await startAny(BUNDLE, fixture.dataDir, [
+      '--listen',
+      fixture.listen,
+      ...serviceFlags(bucket),
+    ]);
+    await assertServes(node, fixture);
+    assert.equal((await submit(node, 3)).result.stdout, 'sealed');
+    assert.partialDeepStrictEqual(await readServices(node), recorded.state);
+    assert.deepEqual(await callServices(node), recorded.results);
+    const skip =
+      NO_SERVER_SANDBOX || (OWN_ARCHITECTURE !== recorded.architecture && 'the image is for another CPU');
+    await t.test('and so does its image', { skip }, async () =>
+      assert.equal(await callImage(node), recorded.imageOutput),
+    );
+  });
 
 test('this build restores and serves a format 1 backup of 108c8d9', async () => {
   using fixture = unpack('108c8d9');

@@ -6,11 +6,11 @@
  * With --services, the files are in an S3 store, and the fixture also has the functions of services.ts.
  */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { mkdtempDisposable, readdir, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
+import { parseArgs, promisify } from 'node:util';
 import { withDummyKeys } from '../support/dummy-aws-keys.ts';
 import { FunctionUser } from '../support/function-user.ts';
 import { MockS3 } from '../support/mock-s3.ts';
@@ -19,6 +19,8 @@ import { build, checkOut } from './checkout.ts';
 import { listInterface } from './interface.ts';
 import { deployServices, serviceFlags, untilInBucket } from './services.ts';
 
+/** A synchronous call would block the S3 mock in this process. */
+const run = promisify(execFile);
 const flag = { type: 'boolean' } as const;
 const { values, positionals } = parseArgs({
   options: { interface: flag, secret: flag, snapshot: flag, backup: flag, handler: flag, services: flag },
@@ -63,7 +65,7 @@ if (values.handler) {
   using user = new FunctionUser(node);
   user.write({ 'double.py': 'def handler(event):\n    return 2 * event["n"]\n' });
   const deploy = [node.bundle, 'deploy', 'double.py', '--min-instances', '1'];
-  execFileSync(process.execPath, deploy, { env: node.environment, cwd: user.directory });
+  await run(process.execPath, deploy, { env: node.environment, cwd: user.directory });
   assert.equal((await node.post('/functions/double/invoke', { n: 1 })).json, 2);
 }
 const services = bucket && (await deployServices(node, bucket));
@@ -75,7 +77,7 @@ await writeFile(join(node.dataDir, 'recorded.json'), JSON.stringify(recorded));
 
 if (values.interface) await writeFile(`${target}.txt`, `${(await listInterface(tree, node)).join('\n')}\n`);
 if (values.backup)
-  execFileSync(process.execPath, [node.bundle, 'backup', join(node.dataDir, 'backup')], {
+  await run(process.execPath, [node.bundle, 'backup', join(node.dataDir, 'backup')], {
     env: node.environment,
   });
 // A graceful stop would remove the record of the handler's instance.
@@ -86,4 +88,4 @@ const stored = /^(log|log\.mark|.*-key|join-token|backup|function-logs|recorded\
 const names = (await readdir(node.dataDir)).filter(
   (name) => stored.test(name) || (name === 'blobs' && !bucket),
 );
-execFileSync('tar', ['-czf', `${target}.tar.gz`, '--exclude=LOG*', '-C', node.dataDir, ...names]);
+await run('tar', ['-czf', `${target}.tar.gz`, '--exclude=LOG*', '-C', node.dataDir, ...names]);
