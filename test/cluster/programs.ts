@@ -1,6 +1,5 @@
 /** Small programs that tests upload. They run on Node, which is always installed. */
-import { readdirSync, readFileSync } from 'node:fs';
-import { constants } from 'node:os';
+import { readdirSync } from 'node:fs';
 import { readEnvironment } from '../../node/os/procfs.ts';
 import { eventually } from '../support/eventually.ts';
 
@@ -19,7 +18,7 @@ console.log(sum);
 export const SLEEPER = `
 console.log('started');
 let timer = setTimeout(done, Number(process.argv[2]));
-process.on('SIGUSR2', done);
+process.on('SIGURG', done);
 function done() {
   if (timer === null) return;
   clearTimeout(timer);
@@ -55,22 +54,17 @@ export async function wakeUntil<T>(work: Promise<T>, runIds: readonly string[]):
   });
   end.catch(() => {});
   await eventually(`the end of ${runIds.join(', ')}`, async () => {
-    for (const pid of over ? [] : runIds.flatMap(processesOf)) if (canWake(pid)) process.kill(pid, 'SIGUSR2');
+    for (const pid of over ? [] : runIds.flatMap(processesOf)) wake(pid);
     return over;
   });
   return end;
 }
 
-/**
- * Whether the process has installed its SIGUSR2 handler, without which the signal would kill it (proc_pid_status(5)).
- */
-function canWake(pid: number): boolean {
+/** SIGURG is ignored by default, so it cannot kill a process that is starting or exiting and has no handler. */
+function wake(pid: number): void {
   try {
-    const caught = /^SigCgt:\s*([0-9a-f]+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1];
-    return (BigInt(`0x${caught ?? '0'}`) & SIGUSR2) !== 0n;
-  } catch {
-    return false;
+    process.kill(pid, 'SIGURG');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
   }
 }
-
-const SIGUSR2 = 1n << BigInt(constants.signals.SIGUSR2 - 1);

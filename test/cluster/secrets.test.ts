@@ -22,7 +22,7 @@ const folder = process.env.FSCHED_SECRETS_DIR;
 for (const name of readdirSync(folder).sort())
   console.log(name, createHash('sha256').update(readFileSync(folder + '/' + name)).digest('hex'));
 const timer = setTimeout(() => process.exit(0), Number(process.argv[2]));
-process.on('SIGUSR2', () => process.exit(0));
+process.on('SIGURG', () => process.exit(0));
 `;
 
 /** The values are random, so that compression on disk cannot hide them from the search. */
