@@ -197,7 +197,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['llc/{class-*,classes,classes-property,guaranteed-class}'],
   },
   partitions: {
-    sources: ['node/llc/partitions/{foreign-changes,lease-changes,lease-threads,rebalance}.ts'],
+    sources: ['node/llc/partitions/{foreign-changes,lease-changes,lease-threads,overlaps,rebalance,survey}.ts'],
     tests: [
       'llc/{partitions,partitions-{coexistence,recovery,writes},classes,offline-domains,root-group,spare-ways,warm-processes,yielding}',
     ],

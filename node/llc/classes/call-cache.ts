@@ -28,7 +28,10 @@ export function cacheOf(
     if (place.state === 'tampered') return null;
     const mask = place.masks.get(request.domain) ?? 0;
     if (place.class !== 'guaranteed') return held(place.class, mask);
-    const isKept = popCount(mask) >= need && intersect(mask, unowned.filledIn(request.domain, place)) === 0;
+    const isKept =
+      popCount(mask) >= need &&
+      intersect(mask, unowned.filledIn(request.domain, place)) === 0 &&
+      unowned.overlaps.groupIn(request.domain, mask) === null;
     return held(isKept ? 'guaranteed' : 'shared', mask);
   };
   const cache = hasStrays ? null : cacheIn(home);

@@ -11,6 +11,7 @@ export async function refresh(mount: Mount): Promise<void> {
   const seen = await survey(fs, topology, names);
   mount.unowned.root.seen(seen.root);
   mount.unowned.hasSiblingNode = names.hasSiblingNode(seen.foreign);
+  mount.unowned.overlaps.update(seen, mount.state.domains);
   const { classes, hasSiblingNode } = mount.unowned;
   // Remove the groups of the cache classes if another fsched node uses this machine. That node could not narrow
   // those groups before it allocates cache ways.

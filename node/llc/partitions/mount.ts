@@ -58,6 +58,7 @@ export class Mount {
       guaranteedClasses: () => this.unowned.classes.guaranteed.length,
     });
     this.state = openState(seen, parts, root);
+    this.unowned.overlaps.update(seen, this.state.domains);
   }
 
   /** Removes the groups that an earlier process of this node left behind, and restores the root group's mask. */

@@ -2,6 +2,7 @@
 import { openWays } from '../allocation/allocator.ts';
 import { openDomain } from '../allocation/domain.ts';
 import type { PoolLimits, WayState } from '../allocation/types.ts';
+import { parseCpuList } from '../cpu-list.ts';
 import { fullMask, intersect, unite, without } from '../masks.ts';
 import { inGroup, nullIf, ResctrlError, type ResctrlFs, readIfThere } from '../resctrl/port.ts';
 import type { ResctrlTopology } from '../resctrl/resctrl-topology.ts';
@@ -14,13 +15,12 @@ export type Masks = ReadonlyMap<number, number>;
 export interface Survey {
   readonly root: Masks;
   readonly ours: ReadonlySet<string>;
-  /**
-   * The names of other programs' groups. Such a group may never have narrowed its mask, and can then also fill the
-   * cache ways that this node allocates.
-   */
+  /** The names of other programs' groups. */
   readonly foreign: readonly string[];
   /** Ways that other programs hold. */
   readonly foreignMasks: Masks;
+  /** By the name of another program's group: the ways that it can fill, although this node may allocate them. */
+  readonly overlapping: ReadonlyMap<string, Masks>;
 }
 
 /** Entries of the root directory that are not groups. */
@@ -79,7 +79,32 @@ export async function survey(fs: ResctrlFs, topology: ResctrlTopology, names: Gr
       hold([...masks].filter(([id, mask]) => !isOpen(mask, unchosen.get(id), root.get(id))));
   }
   const ours = new Set(entries.filter((name) => names.isOurs(name)));
-  return { root, ours, foreign: groups.map(({ name }) => name), foreignMasks: held };
+  const overlapping = new Map<string, Masks>();
+  for (const { name, masks } of groups) {
+    const beyond = [...masks].filter(([id, mask]) => without(mask, held.get(id) ?? 0) !== 0);
+    // The kernel scans all threads for each read of `tasks`.
+    if (beyond.length === 0) continue;
+    const isUsedOn = await usageOf(fs, name, topology);
+    const used = beyond.filter(([id]) => isUsedOn(id));
+    if (used.length > 0) overlapping.set(name, new Map(used));
+  }
+  return { root, ours, foreign: groups.map(({ name }) => name), foreignMasks: held, overlapping };
+}
+
+/**
+ * Returns whether anything can run in a group on a domain. Its threads may run anywhere, and its CPUs apply its masks
+ * to the root group's threads (kernel documentation, resctrl.rst, "Resource allocation rules").
+ */
+async function usageOf(
+  fs: ResctrlFs,
+  group: string,
+  { domains }: ResctrlTopology,
+): Promise<(domain: number) => boolean> {
+  if (await readIfThere(fs, inGroup(group, 'tasks'))) return () => true;
+  const cpus = parseCpuList((await readIfThere(fs, inGroup(group, 'cpus_list'))) ?? '');
+  const owners = cpus.map((cpu) => domains.find((domain) => domain.cpus.includes(cpu))?.id);
+  // A CPU that this node does not know may belong to any domain.
+  return (domain) => owners.some((id) => id === undefined || id === domain);
 }
 
 /** Whether a group claims no ways for itself, because its mask covers the root group's mask or the default mask. */

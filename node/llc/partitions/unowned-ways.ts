@@ -7,6 +7,7 @@ import { type Claims, divideGuaranteed, type GuaranteedWays, regionOf } from '..
 import { type BestEffortClass, type Curve, divideClasses, ownedMask, unownedSpan } from '../classes/plan.ts';
 import { fullMask, intersect, popCount, unite, without } from '../masks.ts';
 import type { HeldLease } from './held-lease.ts';
+import { Overlaps } from './overlaps.ts';
 import type { RootGroup } from './root-group.ts';
 import type { Masks } from './survey.ts';
 
@@ -39,6 +40,7 @@ const NO_DEMAND: CallDemand = { hasCalls: false, claims: new Map(), curves: [] }
 export class UnownedWays {
   readonly root: RootGroup;
   readonly classes: ClassGroups;
+  readonly overlaps: Overlaps;
   /**
    * Whether another fsched node has groups on this machine. If so, no allocated ways are shared with the root group,
    * because the other node would take those ways away from the root group again.
@@ -52,6 +54,7 @@ export class UnownedWays {
   constructor(root: RootGroup, parts: ClassGroupsParts & { readonly functions: Functions }) {
     this.root = root;
     this.classes = new ClassGroups(parts);
+    this.overlaps = new Overlaps(parts);
     this.#functions = parts.functions;
   }
 
@@ -80,11 +83,10 @@ export class UnownedWays {
     return spans.reduce((mask, span) => (span ? unite(mask, spanMask(span)) : mask), 0);
   }
 
-  /**
-   * If direct calls can fill the cache ways of this best-effort lease, returns a message that says so. Otherwise
-   * returns null.
-   */
+  /** Says that another program or direct calls can fill the cache ways of a lease. Returns null if neither can. */
   whyShared({ isBestEffort, mask, domain }: HeldLease): string | null {
+    const group = this.overlaps.groupIn(domain, mask ?? 0);
+    if (group !== null) return `another program's resctrl group ${group} can fill its ways`;
     const isShared = isBestEffort && intersect(mask ?? 0, this.filledIn(domain)) !== 0;
     return isShared ? 'direct calls share its ways' : null;
   }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { call, guaranteed, host } from './classes-rig.ts';
 import { freeWaysOf, Rig, redetect, take } from './partitions-rig.ts';
 
 describe('other programs', () => {
@@ -131,12 +132,114 @@ describe('other programs', () => {
   });
 });
 
+describe("another program's group with the default mask", () => {
+  const SHARED = {
+    enforcement: 'shared',
+    reason: "another program's resctrl group theirs can fill its ways",
+  };
+  const warned = (rig: Rig) => rig.log.filter(({ level }) => level === 'warn').map(({ fields }) => fields);
+  async function occupy(rig: Rig, name = 'theirs') {
+    const pid = rig.processes.fork();
+    await rig.fs.mkdir(name);
+    await rig.fs.write(`${name}/tasks`, `${pid}\n`);
+    return pid;
+  }
+
+  test('makes a partition shared from its start, until the group has ways of its own', async () => {
+    await using rig = new Rig();
+    await occupy(rig);
+    const node = await rig.node();
+    assert.deepEqual(warned(rig), [{ group: 'theirs' }]);
+    const lease = await take(rig, node, { exclusive: true });
+    assert.deepEqual(await node.enter(lease, rig.processes.fork()), SHARED);
+    assert.deepEqual(await redetect(node, lease), SHARED);
+    await rig.fs.write('theirs/schemata', 'L3:0=3\n');
+    assert.equal((await redetect(node, lease)).enforcement, 'enforced');
+    assert.deepEqual(lease.recorded, SHARED);
+    assert.equal((await take(rig, node, { domain: 8 })).enforcement, 'shared');
+  });
+
+  test('counts only while it has threads, and is logged once for as long as it exists', async () => {
+    await using rig = new Rig();
+    const node = await rig.node();
+    const lease = await take(rig, node);
+    const pid = await occupy(rig);
+    for (const [group, enforcement] of [
+      ['', 'enforced'],
+      ['theirs/', 'shared'],
+      ['', 'enforced'],
+      ['theirs/', 'shared'],
+    ]) {
+      await rig.fs.write(`${group}tasks`, `${pid}\n`);
+      assert.equal((await redetect(node, lease)).enforcement, enforcement);
+    }
+    assert.equal(warned(rig).length, 1);
+    await rig.fs.rmdir('theirs');
+    assert.equal((await redetect(node, lease)).enforcement, 'enforced');
+    await occupy(rig);
+    await node.maintain();
+    assert.equal(warned(rig).length, 2);
+  });
+
+  test('counts only in the domains of its CPUs', async () => {
+    await using rig = new Rig();
+    await rig.fs.mkdir('theirs');
+    await rig.fs.write('theirs/cpus_list', '3\n');
+    const node = await rig.node();
+    const leases = [await take(rig, node), await take(rig, node, { domain: 8 })];
+    assert.deepEqual(
+      leases.map(({ enforcement }) => enforcement),
+      ['enforced', 'shared'],
+    );
+  });
+
+  test('does not count in ways outside its mask', async () => {
+    await using rig = new Rig();
+    const node = await rig.node();
+    const leases = [await take(rig, node), await take(rig, node)];
+    await occupy(rig);
+    await rig.fs.write('theirs/schemata', 'L3:0=ffc\n');
+    await node.maintain();
+    assert.deepEqual(
+      leases.map(({ mask, enforcement }) => [mask, enforcement]),
+      [
+        [0x3, 'enforced'],
+        [0xc, 'shared'],
+      ],
+    );
+  });
+
+  test('takes the guarantee from calls, including one in progress', async () => {
+    await using rig = new Rig();
+    const node = await rig.node();
+    const hosted = await host(rig, node, guaranteed(3));
+    assert.equal((await call(hosted)).enforcement, 'enforced');
+    const open = await hosted.member.beginCall();
+    await occupy(rig);
+    await node.maintain();
+    assert.equal((await call(hosted)).enforcement, 'shared');
+    await rig.fs.rmdir('theirs');
+    await node.maintain();
+    assert.deepEqual([open.end().enforcement, (await call(hosted)).enforcement], ['shared', 'enforced']);
+  });
+
+  test('counts, but is not logged, if it is a cache class of another node', async () => {
+    await using rig = new Rig();
+    await occupy(rig, 'fsched-00000000-class-sensitive');
+    assert.equal((await take(rig, await rig.node())).enforcement, 'shared');
+    assert.deepEqual(warned(rig), []);
+  });
+});
+
 describe('two nodes on one machine', () => {
   test('two nodes on one machine get partitions that do not overlap', async () => {
     await using rig = new Rig();
     const [a, b] = [await rig.node('node-a'), await rig.node('node-b')];
     const one = await take(rig, a, { ways: 4 });
     const two = await take(rig, b, { ways: 4 });
+    await a.enter(one, rig.processes.fork());
+    await b.enter(two, rig.processes.fork());
+    await b.maintain();
     assert.deepEqual([one.enforcement, two.enforcement], ['enforced', 'enforced']);
     assert.equal((one.mask ?? 0) & (two.mask ?? 0), 0);
     assert.equal((await redetect(a, one)).enforcement, 'enforced');

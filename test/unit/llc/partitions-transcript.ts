@@ -23,16 +23,16 @@ const shorten = (text: string): string =>
     .replace(/\s+/g, ' ')
     .trim();
 
-/** Records changes. A change that starts with a key of `faults` fails once, with that error code. */
-function recording(rig: Rig, lines: string[], faults: Map<string, string>): ResctrlFs {
+/** Records changes. A change that starts with a key of `faults` fails with the next of that key's error codes. */
+function recording(rig: Rig, lines: string[], faults: Map<string, string[]>): ResctrlFs {
   const fs = observed(rig, () => {});
   const wrap =
     (name: 'write' | 'mkdir' | 'rmdir') =>
     async (path: string, text = '') => {
       const line = shorten(`${name} ${path === 'schemata' ? 'root' : path} ${text}`);
-      const [start = '', code] = [...faults].find(([each]) => line.startsWith(each)) ?? [];
+      const [, codes] = [...faults].find(([start, left]) => left.length > 0 && line.startsWith(start)) ?? [];
       try {
-        if (faults.delete(start)) throw new ResctrlError(code as never, name, null);
+        if (codes) throw new ResctrlError(codes.pop() as never, name, null);
         await fs[name](path, text);
         lines.push(line);
       } catch (error) {
@@ -52,7 +52,7 @@ export async function play([machine = '', ...commands]: readonly string[]): Prom
     manager: { runBandwidth: true, maintenanceMs: 1e9 },
     counters: () => traffic,
   });
-  const [sent, faults] = [[] as string[], new Map<string, string>()];
+  const [sent, faults] = [[] as string[], new Map<string, string[]>()];
   const [leases, shown] = [new Map<string, Lease>(), new Map<string, string>()];
   const node = await rig.node('node-a', recording(rig, sent, faults));
   const leaseOf = (name: string) => leases.get(name) ?? assert.fail(`no lease ${name}`);
@@ -71,7 +71,8 @@ export async function play([machine = '', ...commands]: readonly string[]): Prom
     maintain: () => node.maintain(),
     call: async () => call(await host(rig, node)),
     fork: (pid) => rig.processes.fork(Number(pid)),
-    fail: (code, ...start) => faults.set(start.join(' '), code),
+    fail: (code, ...start) => faults.set(start.join(' '), [code]),
+    'fail-times': (count, code, ...start) => faults.set(start.join(' '), Array(Number(count)).fill(code)),
     offline: () => rig.fs.switchCpus([2, 3], 'off'),
     async traffic(name, bytes) {
       traffic += Number(bytes);
@@ -100,6 +101,6 @@ export async function play([machine = '', ...commands]: readonly string[]): Prom
     }
     lines.push(command, ...output.map((line) => `  ${line}`));
   }
-  assert.deepEqual([...faults], [], 'every fault has occurred');
+  assert.deepEqual([...faults.values()].flat(), [], 'every fault has occurred');
   return lines;
 }
