@@ -34,7 +34,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/calls/{*,invoke/*,urls/*}.ts',
       'node/rest/{request-target,control/*}.ts',
-      'node/http/{json-body,rate-limits}.ts',
+      'node/http/{exchange,json-body,rate-limits}.ts',
     ],
     tests: [
       'gateway/{same-path,cached-state}',
@@ -72,6 +72,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: ['node/http/unknown-keys.ts', 'node/rest/{key-hooks,tolerant-routes,body-limits}.ts'],
     tests: ['rest/{unknown-keys,submit,body-limits,upload}'],
   },
+  listeners: {
+    sources: ['node/rest/{certificate,http-servers}.ts'],
+    tests: ['rest/{certificate,http-servers,connections,tls}'],
+  },
   proxies: {
     sources: ['node/http/{trusted-proxies,client}.ts'],
     tests: ['rest/trusted-proxies'],
@@ -79,12 +83,12 @@ export const AREAS: Readonly<Record<string, Area>> = {
   hosts: {
     sources: [
       'node/state/{,apply/}domains.ts',
-      'node/master/functions/domain-*.ts',
+      'node/master/functions/{domain-*,url-alias}.ts',
       'node/rest/routes/{domains,tls-check}.ts',
       'node/calls/urls/cookies.ts',
       'protocols/schema/domain.ts',
     ],
-    tests: ['state/domains', 'rest/{domains,domain-hosts}'],
+    tests: ['state/domains', 'rest/{domains,domain-hosts}', 'master/functions/url-alias'],
   },
   bucket: {
     sources: [
@@ -141,6 +145,17 @@ export const AREAS: Readonly<Record<string, Area>> = {
     partly: { sources: ['node/worker/handlers/handler-process.ts'], mentioning: /grace|stop\(/i },
     tests: ['master/functions/sandbox-warnings', 'invoke/graceful-stop', 'isolation/layer-view'],
   },
+  workspaces: {
+    sources: ['node/worker/workspace/{command,layers,virtual-environment}.ts'],
+    tests: ['worker/workspace-steps'],
+  },
+  isolation: {
+    sources: [
+      'node/worker/isolation/{probe,uid-sharing}.ts',
+      'node/os/{make-directory,mountinfo,own-cgroup}.ts',
+    ],
+    tests: ['isolation/{probe,uid-sharing}', 'ports/{make-directory,own-cgroup}'],
+  },
   templates: {
     sources: [
       'cli/projects/{cloudformation,sam}/*.ts',
@@ -165,11 +180,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   layers: {
     sources: [
-      'node/runtimes/layers.ts',
+      'node/runtimes/{layers,javascript/layer-packages}.ts',
       'node/worker/{isolation/opt-view,workspace/lambda-layers}.ts',
       'node/manifests/in-layers.ts',
     ],
-    tests: ['runtimes/layers', 'isolation/opt-view', 'environments/in-layers'],
+    tests: ['runtimes/{layers,layer-packages}', 'isolation/opt-view', 'environments/in-layers'],
   },
   tenancy: {
     sources: ['node/http/tenancy.ts', 'node/master/access/tenant-service.ts', 'node/state/tenants.ts'],
@@ -197,7 +212,9 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['llc/{class-*,classes,classes-property,guaranteed-class}'],
   },
   partitions: {
-    sources: ['node/llc/partitions/{foreign-changes,lease-changes,lease-threads,overlaps,rebalance,survey}.ts'],
+    sources: [
+      'node/llc/partitions/{foreign-changes,lease-changes,lease-threads,overlaps,rebalance,survey}.ts',
+    ],
     tests: [
       'llc/{partitions,partitions-{coexistence,recovery,writes},classes,offline-domains,root-group,spare-ways,warm-processes,yielding}',
     ],
@@ -214,10 +231,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/state/revisions.ts',
       'node/master/functions/deploy-revision.ts',
-      'node/runtimes/python/shadowed.ts',
+      'node/runtimes/{python/shadowed,javascript/legacy}.ts',
       'protocols/schema/runtime-revision.ts',
     ],
-    tests: ['{state,master/functions,runtimes}/revisions'],
+    tests: ['{state,master/functions,runtimes}/revisions', 'runtimes/legacy'],
   },
   python: {
     sources: [

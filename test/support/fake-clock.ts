@@ -25,6 +25,11 @@ export class FakeClock implements Clock {
     this.#nowMs = startMs;
   }
 
+  /** Returns a clock whose wall time starts at `nowMs`. */
+  static at(nowMs: number): FakeClock {
+    return new FakeClock(nowMs - EPOCH_MS);
+  }
+
   nowMs(): number {
     return EPOCH_MS + this.#nowMs;
   }
