@@ -132,3 +132,42 @@ test('a large ZipFile is decoded separately, even with escaped slashes or a vari
   for (const text of ['[]', '{"a', 'null'])
     assert.throws(() => parseBody(Buffer.from(text)), refusal('InvalidRequestContentException'));
 });
+
+test('a ZipFile may have any JSON escape and line breaks, also where it is split into pieces', async () => {
+  const zip = Buffer.concat([Buffer.from('PK'), Buffer.alloc(200_000, Buffer.of(0xff, 0xfb, 0xef, 7))]);
+  const base64 = zip.toString('base64');
+  const escaped = base64.replace(/[+=]/g, (each) => (each === '+' ? '\\u002B' : '\\u003d'));
+  const decoded = (text: string) => buffer(decodeZip(Buffer.from(text)));
+  for (const text of [escaped, base64.replace(/.{76}/g, '$&\\r\\n'), base64.replace(/.{76}/g, '$&\n')])
+    assert.ok(zip.equals(await decoded(text)));
+  for (let at = 256 * 1024 - 7; at <= 256 * 1024; at++) {
+    const text = `${base64.slice(0, at)}\\u00${base64.charCodeAt(at).toString(16)}${base64.slice(at + 1)}`;
+    assert.ok(zip.equals(await decoded(text)), `an escape at ${at}`);
+  }
+  assert.equal(String(await decoded('UEtheg')), 'PKaz');
+});
+
+test('decoding a ZipFile lets the event loop turn between its pieces', async (t) => {
+  const turn = t.mock.fn();
+  setImmediate(turn);
+  await buffer(decodeZip(Buffer.from('UEth'.padEnd(600_000))));
+  assert.equal(turn.mock.callCount(), 1);
+});
+
+test('only a ZipFile above 64 KiB is cut out, and it does not count against the limit of the JSON', () => {
+  const json = (zipBytes: number, restBytes = 0) =>
+    Buffer.from(`{"ZipFile":"${'A'.repeat(zipBytes)}"}`.padEnd(zipBytes + restBytes));
+  assert.equal(parseBody(json(65_536)).zipText, null);
+  assert.equal(parseBody(json(65_537, 262_144)).zipText?.length, 65_537);
+  assert.throws(() => parseBody(json(65_537, 262_145)), refusal('RequestEntityTooLargeException'));
+  assert.deepEqual(parseBody(Buffer.from(' \n')).body, {});
+});
+
+test('a field of the wrong type is reported as such, and an unknown one by its path, cut short', () => {
+  for (const Code of ['text', ['a'], null])
+    assert.throws(() => create({ Code }), refusal('ValidationException', 'Code'));
+  assert.throws(() => create({ Code: { ['x'.repeat(200)]: 1 } }), {
+    message: /^Code\.x{123} is not supported/,
+  });
+  assert.throws(() => create({ VpcConfig: { SubnetIds: [], SecurityGroupIds: ['g'] } }), /VpcConfig/);
+});

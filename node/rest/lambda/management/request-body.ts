@@ -1,7 +1,8 @@
 /**
  * Parses the JSON body of a management request. A ZipFile of tens of megabytes would block the event loop in
- * JSON.parse, so its text is cut out first and decoded in pieces. Pure.
+ * JSON.parse, so its text is cut out first and decoded in pieces.
  */
+import { setImmediate } from 'node:timers/promises';
 import { ApiError } from '../../../http/errors.ts';
 import { LambdaError } from '../../../http/lambda/errors.ts';
 
@@ -14,6 +15,7 @@ export const MAX_JSON_BYTES = 256 * 1024;
  */
 const MIN_CUT_BYTES = 64 * 1024;
 const PIECE_BYTES = 256 * 1024;
+const MAX_ESCAPE_BYTES = '\\u0000'.length;
 const FIELD = '"ZipFile"';
 const MAX_CANDIDATES = 8;
 
@@ -72,14 +74,26 @@ export function decodeZip(text: Buffer): AsyncIterable<Uint8Array> {
   return decodePieces(text);
 }
 
+/** JSON encoders may escape "/", "+" and "=", and base64 encoders may break lines. */
+const digitsOf = (json: string): string =>
+  json
+    .replace(/\\u([\da-fA-F]{4})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 16)))
+    .replace(/\\[nrt]?|\s/g, '');
+
 async function* decodePieces(text: Buffer): AsyncGenerator<Uint8Array> {
   let pending = '';
-  for (let at = 0; at < text.length; at += PIECE_BYTES) {
-    // Some JSON encoders escape "/".
-    pending += text.toString('latin1', at, at + PIECE_BYTES).replaceAll('\\', '');
+  for (let at = 0; at < text.length; ) {
+    // A piece must not end inside an escape.
+    const tail = at + PIECE_BYTES - MAX_ESCAPE_BYTES;
+    const escapeAt = text.subarray(tail, at + PIECE_BYTES).indexOf('\\');
+    const end = escapeAt < 0 ? at + PIECE_BYTES : tail + escapeAt;
+    pending += digitsOf(text.toString('latin1', at, end));
+    at = end;
     const whole = pending.length - (pending.length % 4);
     yield Buffer.from(pending.slice(0, whole), 'base64');
     pending = pending.slice(whole);
+    // A piece may decode to almost nothing, and its reader would then not wait for the disk.
+    await setImmediate();
   }
   yield Buffer.from(pending, 'base64');
 }
