@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { withCors } from '../../../node/calls/urls/cors.ts';
+import { destinationOf } from '../../../node/calls/urls/destination.ts';
 import { eventOf } from '../../../node/calls/urls/event.ts';
 import { describeRequest } from '../../../node/calls/urls/request.ts';
 import {
@@ -269,4 +270,20 @@ test("a URL from Lambda's API is public only with a permission, and never agains
     const host = configuredHost(resource as never, { settings: { url: setting } } as never);
     assert.equal(host?.type === 'function' ? host.access : host?.type, expected);
   }
+});
+
+test('a function without CORS settings answers its own preflight requests', () => {
+  const head = {
+    method: 'OPTIONS',
+    url: '/',
+    httpVersion: '1.1',
+    rawHeaders: [],
+    headers: { origin: 'o', 'access-control-request-method': 'PUT' },
+  };
+  assert.deepEqual(
+    [undefined, { allowOrigins: ['*'] }].map(
+      (cors) => destinationOf({ type: 'function', cors } as never, head).type,
+    ),
+    ['function', 'preflight'],
+  );
 });

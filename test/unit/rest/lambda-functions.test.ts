@@ -184,3 +184,23 @@ test('only the current master serves management requests, and audit entries omit
   master.backend.leads = async () => false;
   assert.equal(await master.outcome('PUT', `${F}/configuration`, { Timeout: 7 }), '503 Service');
 });
+
+test('a function can be created from more code than other requests may hold', async () => {
+  await using rest = await startManaged();
+  const large = `PK${'x'.repeat(300_000)}`;
+  assert.equal(
+    (await rest.create({ ...ZIP, Code: { ZipFile: btoa(large) } })).json.CodeSha256,
+    digestOf(large),
+  );
+});
+
+test('versions are listed in the order of their numbers', async () => {
+  await using rest = await startManaged();
+  await rest.create({ ...ZIP, Publish: true });
+  for (let version = 2; version <= 10; version++)
+    await rest.send('PUT', `${F}/code`, { ZipFile: btoa(`PK ${version}`), Publish: true });
+  assert.equal(
+    column((await rest.json('GET', `${F}/versions`)).Versions, 'Version').join(),
+    '$LATEST,1,2,3,4,5,6,7,8,9,10',
+  );
+});

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ARN, startManaged } from './lambda-master.ts';
+import { settingsOf } from '../../../node/rest/schemas/event-sources.ts';
+import { ARN, column, FUNCTIONS, startManaged, ZIP } from './lambda-master.ts';
 
 const MAPPINGS = '/2015-03-31/event-source-mappings';
 const QUEUE = 'arn:aws:sqs:eu-west-1:111122223333:jobs';
@@ -80,4 +81,68 @@ test('a mapping that cannot work is refused, and nothing is stored', async () =>
     assert.match(String(json.message), cause);
   }
   assert.deepEqual(rest.stateStore.eventSources.all(), []);
+});
+
+test('another tenant can neither see nor change a mapping', async () => {
+  await using rest = await startManaged();
+  await rest.create();
+  const { UUID } = await rest.json('POST', MAPPINGS, REQUEST);
+  const acme = { 'fsched-tenant': 'acme' };
+  assert.deepEqual(await rest.json('GET', MAPPINGS, '', acme), { EventSourceMappings: [] });
+  for (const method of ['GET', 'PUT', 'DELETE'])
+    assert.equal((await rest.send(method, `${MAPPINGS}/${UUID}`, '', acme)).status, 404);
+});
+
+test("mappings differ by their version, alias, queue or topic, and can move to another of the function's names", async () => {
+  await using rest = await startManaged();
+  await rest.create({ ...ZIP, Publish: true });
+  await rest.send('POST', `${FUNCTIONS}/f/aliases`, { Name: 'live', FunctionVersion: '1' });
+  const SelfManagedEventSource = { Endpoints: { KAFKA_BOOTSTRAP_SERVERS: ['kafka.test:9092'] } };
+  const topic = (name: string) => ({ EventSourceArn: null, SelfManagedEventSource, Topics: [name] });
+  for (const [change, status] of [
+    [{}, 202],
+    [{ FunctionName: 'f:$LATEST' }, 409],
+    [{ FunctionName: 'f:1' }, 202],
+    [{ EventSourceArn: `${QUEUE}2` }, 202],
+    [topic('a'), 202],
+    [topic('b'), 202],
+    [topic('a'), 409],
+    [topic(''), 400],
+  ] as const)
+    assert.equal(
+      (await rest.send('POST', MAPPINGS, { ...REQUEST, ...change })).status,
+      status,
+      JSON.stringify(change),
+    );
+  const list = async (query: string, field: string) =>
+    column((await rest.json('GET', `${MAPPINGS}?${query}`)).EventSourceMappings, field).sort();
+  const [uuid] = await list('FunctionName=f%3A1', 'UUID');
+  await rest.send('PUT', `${MAPPINGS}/${uuid}`, { FunctionName: 'f:live' });
+  assert.deepEqual(await list(`EventSourceArn=${encodeURIComponent(QUEUE)}`, 'FunctionArn'), [
+    `${ARN}:f`,
+    `${ARN}:f:live`,
+  ]);
+});
+
+test("an update keeps the settings that Lambda's API cannot express, and a RabbitMQ source is no mapping", async () => {
+  await using rest = await startManaged();
+  await rest.create();
+  const sources = Object.entries({
+    kafka: { kafka: { brokers: ['kafka.test:9092'], topic: 'a', sasl: 'PLAIN' }, batch_window_seconds: 0.2 },
+    queue: { sqs: { queue_url: 'http://sqs.test/1/jobs', unwrap: 'sns' } },
+    rabbit: { rabbitmq: { url: 'amqp://rabbit.test', queue: 'a' } },
+  } as const).map(([name, fields]) => settingsOf({ tenant: 'default', name, functionName: 'f' }, fields));
+  for (const settings of sources) assert.ok((await rest.service.sources.put({ settings, by: 'ci' })).ok);
+  const uuids = column((await rest.json('GET', MAPPINGS)).EventSourceMappings, 'UUID');
+  const stored = () => rest.service.sources.list().map(({ source }) => source.settings);
+  assert.equal(uuids.length, 2);
+  for (const uuid of uuids) await rest.send('PUT', `${MAPPINGS}/${uuid}`, { BatchSize: 3 });
+  assert.deepEqual(
+    stored(),
+    sources.map((each) => (each.rabbitmq ? each : { ...each, batchSize: 3 })),
+  );
+  await rest.send('PUT', `${MAPPINGS}/${uuids[0]}`, {
+    SourceAccessConfigurations: [{ Type: 'SASL_SCRAM_256_AUTH' }],
+  });
+  assert.partialDeepStrictEqual(stored()[0]?.kafka, { sasl: 'SCRAM-SHA-256', tls: true });
 });

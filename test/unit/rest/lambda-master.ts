@@ -96,7 +96,7 @@ export async function startManaged(servesUrls = false, level = SUPPORTED_LEVEL) 
   const rest = await startLambda(backend, servesUrls);
   return {
     ...rest,
-    ...{ stateStore, apply, rivals, duringUpload },
+    ...{ service, stateStore, apply, rivals, duringUpload },
     json: async (...request: Parameters<typeof rest.send>) => (await rest.send(...request)).json,
     outcome: async (...request: Parameters<typeof rest.send>) => outcomeOf(await rest.send(...request)),
     create: (fields: object = ZIP) =>

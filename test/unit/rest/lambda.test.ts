@@ -10,6 +10,7 @@ import { requestUrl } from '../../support/lambda/url-request.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { aTask } from './fixtures.ts';
 import { startRest, until } from './harness.ts';
+import { sign } from './lambda-client.ts';
 
 const PATH = '/2015-03-31/functions/f%3A1/invocations?Qualifier=1';
 /** Signed by botocore for PATH, the body `[1]` and the secret `secret`. */
@@ -287,4 +288,29 @@ test("calls beyond a function's share of the connections get 429 on every endpoi
   gate.resolve();
   assert.ok((await Promise.all(held)).every(({ status }) => status === 200));
   assert.equal((await direct('f@1')).status, 200);
+});
+
+test('a function URL that needs a token also accepts an AWS signature, and names its signer', async () => {
+  await using rest = await start();
+  const url = rest.urlOf('locked');
+  const signed = sign('GET', '/a', '', { host: new URL(url).host });
+  assert.partialDeepStrictEqual((await requestUrl(`${url}/a`, signed)).json().requestContext, {
+    accountId: '000000000000',
+    authorizer: { iam: { accessKey: CALLER.tokenId } },
+  });
+  assert.equal((await requestUrl(`${url}/b`, signed)).status, 403);
+});
+
+test("a URL from Lambda's API calls the function or the alias that it belongs to", async () => {
+  await using rest = await start(async ({ name }) => returns(Buffer.from(JSON.stringify({ name }))));
+  rest.backend.configuredUrl = ({ name: label }) => ({
+    ...{ tenant: 'default', functionName: 'f', alias: label === 'f' ? null : 'live', tags: [] },
+    url: { label, authType: 'NONE', createdAtMs: 1, updatedAtMs: 1 },
+    statements: [{ id: 's', action: 'lambda:InvokeFunctionUrl' }],
+  });
+  for (const [label, name] of [
+    ['f', 'f'],
+    ['f--live', 'f@live'],
+  ] as const)
+    assert.deepEqual((await requestUrl(rest.urlOf(label))).json(), { name });
 });

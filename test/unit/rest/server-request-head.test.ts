@@ -19,3 +19,30 @@ test("a client cannot forge the Lambda Web Adapter's context, except for an old 
   const grant = { type: 'jwt', claims: {}, scopes: null };
   assert.deepEqual([forgedHeaders(3, null), forgedHeaders(2, grant), forgedHeaders(2, null)], [0, 0, 2]);
 });
+
+test("a server gets a request's claims about its origin only from a proxy, and never its Expect", () => {
+  const rawHeaders = [
+    'Expect',
+    '100-continue',
+    'X-Real-IP',
+    'r',
+    'X-Forwarded-Host',
+    'h',
+    'X-Request-Id',
+    'i',
+  ];
+  const head = { method: 'GET', url: '/', httpVersion: '1.1', headers: { host: 'a' }, rawHeaders };
+  for (const [isProxied, expected] of [
+    [true, [undefined, 'r', 'h', 'i', 'a']],
+    [false, [undefined, undefined, 'a', 'id', 'a']],
+  ] as const) {
+    const request = { head, client: { address: '192.0.2.1', isProxied } };
+    const headers = new Map(
+      requestHeadOf(request as never, {}, { principal: null, requestId: 'id', grant: null }).headers,
+    );
+    assert.deepEqual(
+      ['Expect', 'X-Real-IP', 'X-Forwarded-Host', 'X-Request-Id', 'Host'].map((name) => headers.get(name)),
+      expected,
+    );
+  }
+});

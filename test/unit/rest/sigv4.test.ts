@@ -67,3 +67,20 @@ test('a cached signing key is used only for its own secret and scope', () => {
     [false, false, true, false],
   );
 });
+
+test('a signature that is malformed, leaves out a header or has the scope of another day is refused with the cause', () => {
+  const headers = headersWith(SIGNATURES['b=2&a=1']);
+  const replacing = (text: string, by: string) => ({
+    authorization: headers.authorization.map((each) => each.replace(text, by)),
+  });
+  for (const [change, cause] of [
+    [{ authorization: undefined }, /Authorization header must be/],
+    [replacing('Signature=', 'Signature=0'), /Authorization header must be/],
+    [replacing('host;', ''), /host is not signed/],
+    [{ 'fsched-tenant': ['acme'] }, /fsched-tenant is not signed/],
+    [{ 'x-amz-date': undefined }, /X-Amz-Date must be/],
+    [{ 'x-amz-date': ['2025-01-31T12:00:00Z'] }, /X-Amz-Date must be/],
+    [replacing('20250131', '20250130'), /scope must be 20250131\/REGION\/lambda\//],
+  ] as const)
+    assert.throws(() => parseSignature({ ...headers, ...change } as typeof headers, SIGNED_AT_MS), cause);
+});
