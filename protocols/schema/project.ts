@@ -1,9 +1,9 @@
 /** A project is a set of functions, routes and schedules that are deployed together. Needs the feature `projects`. */
 
 import Type from 'typebox';
-import { Alias } from './alias.ts';
+import { Alias, AliasRevision } from './alias.ts';
 import { EventSource, MAX_EVENT_SOURCES } from './event-source.ts';
-import { FunctionName, listOf, moment, name, nullable, TaskId, type Value } from './fields.ts';
+import { FunctionName, listOf, moment, name, nullable, TaskId, type Value, whole } from './fields.ts';
 import { HostLabel } from './function-url.ts';
 import { RouteSet } from './route-set.ts';
 import { Schedule, ScheduleId } from './schedule.ts';
@@ -50,6 +50,16 @@ export const PROJECT_COMMANDS = [
     routeSet: nullable(RouteSet),
     /** All of the project's event sources. Absent if it has none. */
     eventSources: Type.Optional(listOf(EventSource, MAX_EVENT_SOURCES)),
+    /**
+     * The revisions that `aliases` and `eventSources` replace, in their order, or null for a new one. The command fails
+     * with `STALE` if one differs. Needs the feature `conditionalChanges`.
+     */
+    ifRevisions: Type.Optional(
+      Type.Object({
+        aliases: listOf(nullable(AliasRevision), MAX_PROJECT_FUNCTIONS),
+        eventSources: listOf(nullable(whole()), MAX_EVENT_SOURCES),
+      }),
+    ),
   }),
   /** Deletes a project with its routes, schedules and event sources. The project's functions remain. */
   Type.Object({ type: Type.Literal('project-delete'), tenant: TenantName, name: HostLabel }),

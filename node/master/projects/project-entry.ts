@@ -9,12 +9,19 @@ import type { Project } from '../../../protocols/schema/project.ts';
 import type { Schedule } from '../../../protocols/schema/schedule.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
+import { storedRevisions } from '../../state/apply/projects.ts';
 import type { StateStore } from '../../state/state-store.ts';
+import { conditions } from '../lambda/conditions.ts';
 import { projectSources } from './project-sources.ts';
 import type { ProjectRequest, ProjectSchedule } from './types.ts';
 
+type Entry = Extract<Command, { type: 'project-put' }>;
+
 export interface EntryContext {
-  readonly stateStore: Pick<StateStore, 'projects' | 'schedules' | 'aliases' | 'eventSources'>;
+  readonly stateStore: Pick<
+    StateStore,
+    'projects' | 'schedules' | 'aliases' | 'eventSources' | 'featureLevel'
+  >;
   readonly nowMs: number;
   readonly newId: () => string;
 }
@@ -29,7 +36,7 @@ export function projectEntry(
   functions: Project['functions'],
   tasks: readonly Task[],
   context: EntryContext,
-): Extract<Command, { type: 'project-put' }> {
+): Entry {
   const { tenant, name, http } = request;
   const { stateStore, nowMs, newId } = context;
   const previous = stateStore.projects.named(request);
@@ -52,7 +59,7 @@ export function projectEntry(
     });
     return { id, paused };
   });
-  return {
+  const entry: Entry = {
     type: 'project-put',
     project: {
       tenant,
@@ -70,6 +77,7 @@ export function projectEntry(
     routeSet: http && { ...http, tenant, name, updatedAtMs: nowMs },
     ...(request.eventSources?.length && { eventSources: projectSources(request, stateStore, context) }),
   };
+  return { ...entry, ...conditions(stateStore, { ifRevisions: storedRevisions(stateStore, entry) }) };
 }
 
 const isSame = (stored: Schedule, wanted: Omit<ProjectSchedule, 'paused'>): boolean =>

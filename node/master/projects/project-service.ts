@@ -145,7 +145,7 @@ export class ProjectService {
     const cause =
       outcome.value.code === 'FULL'
         ? 'a function has too many aliases, or the tenant too many route sets; delete one'
-        : 'its functions, schedules or routes changed meanwhile; try again';
+        : 'its functions, aliases, triggers, schedules or routes changed meanwhile; try again';
     return fail({ code: 'CONFLICT', message: `nothing of ${request.name} was deployed: ${cause}` });
   }
 }

@@ -1,4 +1,5 @@
 /** Commands for projects. Every check precedes the first change, so an entry applies completely or not at all. */
+import { isDeepStrictEqual } from 'node:util';
 import type { EventSource } from '../../../protocols/schema/event-source.ts';
 import { MAX_PROJECTS_PER_TENANT, type Project } from '../../../protocols/schema/project.ts';
 import type { State } from '../registry.ts';
@@ -54,6 +55,17 @@ export const hasRoomForProject = (
   projects.all().filter((each) => each.tenant === tenant && each.name !== name).length <
   MAX_PROJECTS_PER_TENANT;
 
+type Put = CommandOf<'project-put'>;
+
+/** The stored revisions of what a deployment writes. It keeps fields of these that users change by other commands. */
+export const storedRevisions = (
+  state: { readonly [Table in 'aliases' | 'eventSources']: Pick<State[Table], 'get'> },
+  { aliases, eventSources = [] }: Put,
+): NonNullable<Put['ifRevisions']> => ({
+  aliases: aliases.map((alias) => state.aliases.get(alias)?.revision ?? null),
+  eventSources: eventSources.map(({ id }) => state.eventSources.get(id)?.revision ?? null),
+});
+
 function replaceSources(state: State, project: Project, sources: readonly EventSource[]): void {
   for (const { id } of state.eventSources.ofProject(project))
     if (!sources.some((source) => source.id === id)) state.eventSources.delete(id);
@@ -65,14 +77,12 @@ const droppedSchedules = (previous: Project | undefined, next: Project): string[
     .map(({ id }) => id)
     .filter((id) => !next.schedules.some((each) => each.id === id));
 
-function refusalOf(
-  state: State,
-  command: CommandOf<'project-put'>,
-  previous: Project | undefined,
-): ApplyResult | null {
+function refusalOf(state: State, command: Put, previous: Project | undefined): ApplyResult | null {
   const { project, tasks, schedules, aliases, routeSet } = command;
   const { tenant } = project;
   if (!state.versions.supports('projects') || (previous?.revision ?? null) !== command.replaces) return STALE;
+  if (command.ifRevisions && !isDeepStrictEqual(command.ifRevisions, storedRevisions(state, command)))
+    return STALE;
   for (const task of tasks) {
     const refusal = versionRefusal(state, task);
     if (refusal !== null) return refusal;

@@ -413,3 +413,46 @@ test("another project may take a function's name once all its versions are delet
   assert.ok(apply({ type: 'task-delete', taskId: 'b-1' }).ok);
   assert.equal(await deploy('1', { ...bare, name: 'copy' }), 'ok');
 });
+
+for (const [kind, batchSize] of [
+  ['keeps', 10],
+  ['changes', 5],
+] as const)
+  test(`a deploy that ${kind} a trigger does not undo a pause that commits just before it`, async () => {
+    const { deploy, race, stateStore } = setUp(5);
+    const sized = (batch_size: number) => ({
+      eventSources: [
+        { settings: settingsOf({ sqs: SQS, batch_size }, { functionName: 'b' }), paused: false },
+      ],
+    });
+    await deploy('1', sized(10));
+    const [source = assert.fail()] = stateStore.eventSources.all();
+    race.push({ type: 'event-source-put', source: { ...source, paused: true, revision: 2 }, replaces: 1 });
+    assert.deepEqual(
+      [await deploy('2', sized(batchSize)), await deploy('2', sized(batchSize))],
+      ['CONFLICT', 'ok'],
+    );
+    assert.partialDeepStrictEqual(stateStore.eventSources.all(), [{ paused: true, settings: { batchSize } }]);
+  });
+
+test("a deploy does not undo a change of an alias's access that commits just before it", async () => {
+  const { deploy, race, stateStore } = setUp(5);
+  await deploy('1');
+  const alias = stateStore.aliases.get(aliasOf('a', null)) ?? assert.fail();
+  race.push({
+    type: 'alias-put',
+    alias: { ...alias, url: 'token', revision: 'own' },
+    replaces: alias.revision,
+  });
+  assert.deepEqual([await deploy('2'), await deploy('2')], ['CONFLICT', 'ok']);
+  assert.partialDeepStrictEqual(stateStore.aliases.get(alias), { url: 'token', taskId: 'a-2' });
+});
+
+test('below feature level 5, a deploy has no condition that older members would ignore', async () => {
+  const { deploy, proposed } = setUp(4);
+  await deploy('1');
+  assert.deepEqual(
+    proposed.map((each) => 'ifRevisions' in each),
+    [false],
+  );
+});
