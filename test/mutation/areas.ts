@@ -176,7 +176,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/projects/*.ts',
       'node/state/{,apply/}projects.ts',
     ],
-    tests: ['projects/*'],
+    tests: ['projects/*', 'state/projects'],
   },
   layers: {
     sources: [
@@ -216,7 +216,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/llc/partitions/{foreign-changes,lease-changes,lease-threads,overlaps,rebalance,survey}.ts',
     ],
     tests: [
-      'llc/{partitions,partitions-{coexistence,recovery,writes},classes,offline-domains,root-group,spare-ways,warm-processes,yielding}',
+      'llc/{partitions,partitions-{coexistence,recovery,writes},survey,classes,offline-domains,root-group,spare-ways,warm-processes,yielding}',
     ],
   },
   runs: {

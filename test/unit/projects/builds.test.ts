@@ -218,3 +218,7 @@ test("a layer's BuildMethod selects its recipe only if the layer has that tool's
     assert.deepEqual([titleOf(method, file), titleOf(method, 'other')], [title, undefined]);
   assert.equal(titleOf('dotnet8', 'other', 'l.zip'), undefined);
 });
+
+test('only go1.x takes the file that its handler names for the program', () => {
+  assert.equal(built(template('provided.al2'), { 'src/hello': '' }), undefined);
+});

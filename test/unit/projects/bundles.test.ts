@@ -1,20 +1,11 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempDisposableSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { readFileSync, realpathSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { bundleCode } from '../../../cli/projects/bundles.ts';
 import { projectFileOf } from '../../../cli/projects/detect.ts';
-
-function directoryWith(files: Record<string, string>) {
-  const directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-project-'));
-  for (const [path, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(directory.path, path)), { recursive: true });
-    writeFileSync(join(directory.path, path), text);
-  }
-  return directory;
-}
+import { directoryWith } from './on-disk.ts';
 
 /** Bundles a project and returns the bundle's files. Also checks that packing twice gives the same bytes. */
 async function bundled(files: Record<string, string>, path: string) {

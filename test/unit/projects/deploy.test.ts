@@ -6,7 +6,7 @@ import { EXIT } from '../../../cli/exit-codes.ts';
 import { answersOf, flagFor } from '../../../cli/projects/questions.ts';
 import { deployed } from './fake-cluster.ts';
 import { directoryWith } from './on-disk.ts';
-import { sam, samWith } from './read.ts';
+import { planOf, sam, samWith } from './read.ts';
 
 const SHOP = {
   'template.yaml': `Parameters: {Password: {NoEcho: true, Default: hunter2}}
@@ -247,4 +247,60 @@ test('a project file that is too large, invalid or without functions is refused'
     assert.deepEqual([error?.exitCode, steps], [EXIT.USAGE, []]);
     assert.match(error?.message ?? '', message);
   }
+});
+
+test('triggers are sent from feature level 5, and below it are left out with a warning', async () => {
+  const triggers = {
+    jobs: { sqs: { queue_url: 'http://sqs.test/jobs' } },
+    mail: { sqs: { queue_url: 'http://sqs.test/mail' } },
+  };
+  const files = { 'fsched.json': JSON.stringify({ functions: { work: { triggers } } }), 'app.py': '' };
+  const running = ['jobs', 'old'].map((name) => ({ name, tenant: 'acme', project: 'shop' }));
+  const current = await deployed(files, {
+    triggers: [...running, { name: 'own', tenant: 'acme', project: null }],
+  });
+  assert.deepEqual(
+    current.project?.event_sources?.map(({ name }) => name),
+    ['jobs', 'mail'],
+  );
+  assert.match(current.stderr, /triggers: jobs, mail\n.*removed triggers: old\n/);
+  const { project, stderr, error } = await deployed(files, { level: 4 });
+  assert.deepEqual([error, project?.event_sources], [undefined, undefined]);
+  assert.match(stderr, /left out: jobs, mail/);
+  assert.doesNotMatch(stderr, /triggers:/);
+});
+
+test('a deploy that forgets the queue of a running trigger uploads nothing', async () => {
+  const files = { 'template.yaml': sam(['Events: {In: {Type: SNS, Properties: {}}}']), 'app.py': '' };
+  const { error, uploads } = await deployed(files, {
+    triggers: [{ name: 'shop-fn-in', tenant: 'acme', project: 'shop' }],
+  });
+  assert.match(error?.message ?? '', /trigger shop-fn-in would be removed/);
+  assert.deepEqual(uploads, []);
+});
+
+test('an archive is uploaded as it is', async () => {
+  const { uploads, project } = await deployed({ 'template.yaml': sam(['CodeUri: a.zip']), 'a.zip': 'PK' });
+  assert.deepEqual([uploads.map(String), project?.functions[0]?.file_name], [['PK'], 'a.zip']);
+});
+
+test('code that needs another member of its workspace is refused, with or without a layer', async () => {
+  const layer = '  L: {Type: AWS::Serverless::LayerVersion, Properties: {ContentUri: lib}}';
+  for (const layers of ['[]', '[!Ref L]']) {
+    const { error } = await deployed({
+      'template.yaml': sam(['CodeUri: app', `Layers: ${layers}`], layer),
+      'package.json': '{"workspaces": ["app", "lib"]}',
+      'app/package.json': '{"name": "app", "dependencies": {"lib": "*"}}',
+      'lib/package.json': '{"name": "lib"}',
+    });
+    assert.match(error?.message ?? '', /workspace/);
+  }
+});
+
+test('a name that is too long for a host label is cut, and stays unique', () => {
+  const nameOf = (id: string) => planOf(sam([]).replace('Fn', id)).functions[0]?.name ?? '';
+  const longest = 'a'.repeat(58);
+  assert.equal(nameOf(longest), `shop-${longest}`);
+  assert.match(nameOf(`${longest}1`), /^shop-a{49}-[\da-f]{8}$/);
+  assert.notEqual(nameOf(`${longest}1`), nameOf(`${longest}2`));
 });

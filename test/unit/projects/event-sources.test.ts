@@ -237,3 +237,20 @@ test('a misspelt key inside the settings of a mapping is listed, and so is a sec
     );
   }
 });
+
+test('a connected notification runs, and is listed because its own filters do not apply', () => {
+  const { plan, findings } = read(service({ s3: 'bucket' }), { answers: { 'queue:shop-dev-fn-s3-1': URL } });
+  assert.equal(plan?.sources?.[0]?.paused, false);
+  assert.match(findings.map(({ effect }) => effect).join(), /own filters and input are not applied/);
+});
+
+test('an event is not connected with a default in place of a setting that is unknown or wrong', () => {
+  const topic = { KafkaBootstrapServers: ['b:1'], Topics: ['a', 'b'] };
+  assert.match(effectOf(sam('SQS', { Queue: ARN, BatchSize: ref('Jobs') })), /needs --param for Jobs,/);
+  assert.match(
+    effectOf(sam('SQS', { Queue: ARN, FunctionResponseTypes: ['ReportBatchItemFailures', 'Other'] })),
+    /the only type/,
+  );
+  assert.match(effectOf(sam('SelfManagedKafka', topic)), /expected one topic/);
+  assert.match(effectOf(sam('SQS', { Queue: ARN }, { AWS_ACCESS_KEY_ID: 'id' })), /--secret-env/);
+});

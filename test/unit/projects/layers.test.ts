@@ -215,6 +215,12 @@ test('a Python handler that only a layer has is imported by a generated module',
   );
   assert.equal(handlerWith('one/python/app.py', 'src/app.py'), 'app.handler');
   assert.equal(handlerWith('one/python/other.py'), 'app.handler');
+  const files = { 'one/python/app.py': '', 'src/Makefile': '' };
+  for (const other of [
+    text.replace('python3.13', 'nodejs22.x'),
+    text.replace('    Properties:', '    Metadata: {BuildMethod: makefile}\n$&'),
+  ])
+    assert.equal(planOf(other, { files }).functions[0]?.config.handler, 'app.handler');
 });
 
 test('extensions are listed, and a layer that is missing, damaged or cannot be built is refused', async (t) => {

@@ -1,22 +1,15 @@
 /** Reads and bundles project files in a temporary directory. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join, relative } from 'node:path';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
 import { bundleCode } from '../../../cli/projects/bundles.ts';
 import { type LoadOptions, loadProject } from '../../../cli/projects/load.ts';
+import { scratch } from '../../support/scratch.ts';
 
 export type Files = Readonly<Record<string, string>>;
 
-export function directoryWith(files: Files) {
-  const directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-project-'));
-  for (const [path, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(directory.path, path)), { recursive: true });
-    writeFileSync(join(directory.path, path), text);
-  }
-  return directory;
-}
+export const directoryWith = scratch;
 
 export const loadService = (directory: string, options: Partial<LoadOptions> = {}) =>
   loadProject(join(directory, 'serverless.yml'), {
@@ -43,6 +36,6 @@ export async function bundledFiles(files: Files): Promise<string[]> {
   const project = await loadService(directory.path);
   const [planned] = project.plan?.functions ?? [];
   assert.ok(planned?.code.type === 'path');
-  using scratch = directoryWith({});
-  return Object.keys(contentsOf(await bundleCode(planned.code, project, scratch.path))).sort();
+  using output = directoryWith({});
+  return Object.keys(contentsOf(await bundleCode(planned.code, project, output.path))).sort();
 }

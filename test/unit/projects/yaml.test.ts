@@ -39,6 +39,7 @@ test('YAML numbers keep their digits, and an ambiguous scalar such as NO is refu
     ['010', 8],
     ['12:30', 750],
     ['0x1F', 31],
+    ['1_000', 1000],
   ])
     assert.throws(
       () => planOf(samWith([`A: ${written}`])),
@@ -61,6 +62,9 @@ test('invalid YAML is refused with the line number of the mistake', () => {
     ['a: {{ b }}', /line 1: a key must be text/],
     ['```yaml\na: 1\n```', /Markdown fence/],
     ['a:\u00a01\nb: 2', /non-breaking/],
+    ['a:\n\u00a0\u00a0b: 1', /line 2: replace non-breaking/],
+    ['a: "b', /quote$/],
+    ['a: {<<: 1}', /merges only mappings/],
     ['# nothing', /is empty/],
   ] as const)
     assert.throws(() => parse(text), refusal(message));
@@ -82,4 +86,28 @@ test('lines between brackets may have any indentation, but a missing bracket is 
     a: { b: ['x', 'y'], c: [{ d: 'e' }], f: 'g' },
   });
   assert.throws(() => parse('a:\n  b: [x\n  c: d\n  e: f\n'), refusal(/line 3 is not valid YAML/));
+});
+
+test("YAML's standard tags decide a scalar's type, a key needs no value, and a quoted << merges nothing", () => {
+  assert.deepEqual(parse('{a, b: !!str 1, c: !!int "1", d: ~, e: FALSE, "<<": {f: 1}, g: !Condition h}'), {
+    a: null,
+    b: '1',
+    c: 1,
+    d: null,
+    e: false,
+    '<<': { f: 1 },
+    g: { Condition: 'h' },
+  });
+});
+
+test('a comment in a JSON file is refused, but slashes in its text are not', () => {
+  const json = (text: string) => parseYaml(Buffer.from(text), 'a.json', '1.1');
+  assert.throws(() => json('{\n// note\n"a": 1}'), refusal(/^a\.json /));
+  assert.deepEqual(json('{"a": "http://b",}'), { a: 'http://b' });
+  assert.deepEqual(parse('a: http://b'), { a: 'http://b' });
+});
+
+test('a number is no switch', () => {
+  const text = sam(['Events: {T: {Type: Schedule, Properties: {Schedule: rate(1 day), Enabled: 1.0}}}']);
+  assert.throws(() => planOf(text), refusal(/expected true or false/));
 });
