@@ -286,6 +286,7 @@ function drawProject(random: Prng, atMs: number): Command {
     tasks: [task],
     schedules: [schedule],
     aliases: [aliasOf(task.name, task.id)],
+    ...(project.deployedAtMs % 3 === 0 && { ifRevisions: { aliases: ['r1'], eventSources: [] } }),
     routeSet: project.hasRoutes
       ? aRouteSet({ ...key, routes: [aRoute('GET /', { functionName: task.name })] })
       : null,

@@ -2,6 +2,7 @@
 
 import functools
 import os
+import subprocess
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -186,6 +187,25 @@ class Resctrl(unittest.TestCase):
         self.assertNotEqual(group, ROOT)
         self.assertNotEqual(root_masks, UNPARTITIONED)
         self.assertEqual([groups(), masks_of(ROOT)], [[ROOT], UNPARTITIONED])
+
+    def test_foreign_group_with_a_thread_or_a_cpu_ends_the_guarantee(self) -> None:
+        def await_enforcement(wanted: str) -> None:
+            wait_until(f"a call that is {wanted}", lambda: invoke(single(), {})["enforcement"] == wanted, seconds=120)
+
+        group, sleeper = ROOT / "theirs", subprocess.Popen(["sleep", "infinity"])
+        self.addCleanup(sleeper.wait)
+        self.addCleanup(sleeper.kill)
+        group.mkdir()
+        self.addCleanup(group.rmdir)
+        await_enforcement("enforced")
+        for file, members in (("tasks", str(sleeper.pid)), ("cpus_list", (ROOT / "cpus_list").read_text())):
+            (group / file).write_text(members)
+            await_enforcement("shared")
+            with HeldCall(single()) as call:
+                self.assertNotEqual(mask_of(call.pid) & masks_of(group)[domain_of(call.pid)], 0)
+            self.assertEqual(call.cache["enforcement"], "shared")
+            (ROOT / file).write_text(members)
+            await_enforcement("enforced")
 
     def test_guaranteed_call_has_exclusive_ways_on_its_domain_only(self) -> None:
         invoke(single(), {})

@@ -8,6 +8,7 @@ import { emptyStatus } from '../../../../node/consensus/status-view.ts';
 import { SecretService } from '../../../../node/master/access/secret-service.ts';
 import type { Mesh } from '../../../../node/mesh/types.ts';
 import { KeyRing } from '../../../../node/secrets/key-ring.ts';
+import { ownerOfLogin } from '../../../../node/secrets/sealing.ts';
 import { KeySync } from '../../../../node/service/sync/key-sync.ts';
 import type { ControlRequest } from '../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
@@ -16,6 +17,7 @@ import { joinTokenOf, memberOf, peerId, webhookOf } from '../../../builders/enti
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
+import { aSource, settingsOf } from '../../sources/fixtures.ts';
 import { spec, stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const NAMES = ['a', 'b', 'c', 'd', 'w'] as const;
@@ -239,6 +241,44 @@ describe('when a member is removed', () => {
     secretService.start();
     await until('all have forgotten the old key', () => holders(before) === 'd');
     assert.deepEqual(secretService.open(owner, stateStore.webhooks.secrets()), succeed([SECRET]));
+    secretService.stop();
+  });
+
+  test("a registry's password and an event source's credentials are resealed after a rotation", async () => {
+    await using cluster = await setUp();
+    const { apply, secretService, ids, stateStore, until, current } = cluster;
+    apply({ type: 'feature-level', level: 5, members: Object.values(ids) });
+    const login = {
+      tenant: 'default',
+      registry: 'registry.test',
+      username: 'ci',
+      revision: 'r',
+      updatedAtMs: 1,
+    };
+    const owners = [ownerOfLogin(login), 'trigger jobs'] as const;
+    const [password, credentials] = [
+      await secretService.seal(owners[0], [SECRET]),
+      await secretService.seal(owners[1], [SECRET]),
+    ];
+    assert.ok(password.ok && credentials.ok);
+    const source = aSource({
+      settings: settingsOf(undefined, { functionName: TASK.name }),
+      secrets: credentials.value,
+    });
+    assert.ok(apply({ type: 'registry-login-put', login: { ...login, secrets: password.value } }).ok);
+    assert.ok(apply({ type: 'event-source-put', source, replaces: null }).ok);
+    const stored = () =>
+      [...stateStore.registryLogins.all(), ...stateStore.eventSources.all()].map(({ secrets }) => secrets);
+    const before = current();
+    apply({ type: 'member-remove', id: ids.d, atMs: 1 });
+    secretService.start();
+    await until('both have the new key', () =>
+      stored()
+        .flat()
+        .every(({ sealed }) => sealed?.keyId !== before),
+    );
+    for (const [at, owner] of owners.entries())
+      assert.deepEqual(secretService.open(owner, stored()[at] ?? []), succeed([SECRET]));
     secretService.stop();
   });
 
