@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FakeNode } from '../long/cli/run-cli.ts';
 import { TestCluster } from '../support/daemon-process.ts';
+import { FakeNode } from '../support/fake-node.ts';
 import { FunctionUser } from '../support/function-user.ts';
 import { startNginx, WITHOUT_NGINX } from '../support/nginx.ts';
 

@@ -6,8 +6,7 @@
  * collection removes failed uploads, and the outputs and model weights that are no longer retained.
  */
 
-import type { Segment } from '../../../protocols/schema/archive.ts';
-import { ArchiveUnavailableError } from '../../../protocols/schema/archive.ts';
+import { ArchiveUnavailableError, type Segment } from '../../../protocols/schema/archive.ts';
 import { QUORUM, usesVoters } from '../../../protocols/schema/blob-storage.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import type { Configuration, NodeId } from '../../consensus/types.ts';

@@ -2,8 +2,7 @@
 import { buffer } from 'node:stream/consumers';
 import { LRUCache } from 'lru-cache';
 import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
-import type { Segment } from '../../../protocols/schema/archive.ts';
-import { ArchiveUnavailableError } from '../../../protocols/schema/archive.ts';
+import { ArchiveUnavailableError, type Segment } from '../../../protocols/schema/archive.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { decodeSegment } from './segment.ts';
 

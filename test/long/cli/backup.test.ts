@@ -9,8 +9,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { eventually } from '../../support/eventually.ts';
+import { FakeNode } from '../../support/fake-node.ts';
 import { backupOf, bytesOf, stateWithFile } from '../../unit/recovery/fixtures.ts';
-import { Bundle, FakeNode } from './run-cli.ts';
+import { Bundle } from './run-cli.ts';
 
 let bundle: Bundle;
 let folder: string;

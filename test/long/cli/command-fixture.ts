@@ -4,8 +4,9 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before } from 'node:test';
+import { type FakeAnswer, FakeNode } from '../../support/fake-node.ts';
 import { otherTask, task } from './fixtures.ts';
-import { Bundle, type FakeAnswer, FakeNode } from './run-cli.ts';
+import { Bundle } from './run-cli.ts';
 
 export let bundle: Bundle;
 export let folder: string;

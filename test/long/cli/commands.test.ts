@@ -8,9 +8,9 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
 import { HANG_MS } from '../../support/eventually.ts';
+import type { FakeAnswer } from '../../support/fake-node.ts';
 import { bundle, folder, fsched, serving, tasks } from './command-fixture.ts';
 import { cluster, joinToken, result, run, runEnded, task, taskDetail } from './fixtures.ts';
-import type { FakeAnswer } from './run-cli.ts';
 
 test("if the node lacks GET /functions, the CLI still resolves a name only in the caller's tenant", async () => {
   const all = ['red.web', 'red', 'default'].map((tenant) => ({ ...task, task_id: `id-${tenant}`, tenant }));

@@ -8,8 +8,8 @@ import { expectedAt } from '../../../cli/completion/expected.ts';
 import { joinPieces, type Shell } from '../../../cli/completion/scripts.ts';
 import { makeProgram } from '../../../cli/program.ts';
 import { BUNDLE } from '../../support/daemon-process.ts';
+import { FakeNode } from '../../support/fake-node.ts';
 import { task } from './fixtures.ts';
-import { FakeNode } from './run-cli.ts';
 
 describe('completion candidates', async () => {
   const program = await makeProgram({});

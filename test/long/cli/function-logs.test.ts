@@ -4,7 +4,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, test } from 'node:test';
 import { EXIT } from '../../../cli/exit-codes.ts';
-import { Bundle, FakeNode } from './run-cli.ts';
+import { FakeNode } from '../../support/fake-node.ts';
+import { Bundle } from './run-cli.ts';
 
 const bundle = new Bundle();
 after(() => bundle[Symbol.dispose]());

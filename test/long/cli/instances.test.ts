@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { Bundle, FakeNode } from './run-cli.ts';
+import { FakeNode } from '../../support/fake-node.ts';
+import { Bundle } from './run-cli.ts';
 
 const bundle = new Bundle();
 after(() => bundle[Symbol.dispose]());

@@ -4,8 +4,9 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { FakeNode } from '../../support/fake-node.ts';
 import { cluster, madeToken } from './fixtures.ts';
-import { Bundle, FakeNode } from './run-cli.ts';
+import { Bundle } from './run-cli.ts';
 
 const TOKEN = "fsj_it's $(a) token";
 const [member] = cluster.members;

@@ -3,9 +3,9 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import displayWidth from 'string-width';
+import type { FakeAnswer } from '../../support/fake-node.ts';
 import { folder, fsched, NO_MASTER, tasks } from './command-fixture.ts';
 import { audit, cluster, health, run, task, taskDetail } from './fixtures.ts';
-import type { FakeAnswer } from './run-cli.ts';
 
 describe('status', () => {
   test('status summarizes the cluster', async () => {

@@ -3,9 +3,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import displayWidth from 'string-width';
+import type { FakeAnswer } from '../../support/fake-node.ts';
 import { folder, fsched, tasks } from './command-fixture.ts';
 import { explanation, model, task } from './fixtures.ts';
-import type { FakeAnswer } from './run-cli.ts';
 
 describe('model', () => {
   const answers: Readonly<Record<string, FakeAnswer>> = {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Bundle, FakeNode } from './run-cli.ts';
+import { FakeNode } from '../../support/fake-node.ts';
+import { Bundle } from './run-cli.ts';
 
 test('the CLI does not send settings or events to an older master that would ignore them', async () => {
   using bundle = new Bundle();

@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
 import { eventually } from '../../support/eventually.ts';
+import { type FakeAnswer, FakeNode } from '../../support/fake-node.ts';
 import { bundle, folder, fsched, tasks } from './command-fixture.ts';
 import { cluster, result, run, task } from './fixtures.ts';
-import { type FakeAnswer, FakeNode } from './run-cli.ts';
 
 describe('Ctrl-C while waiting for a run', () => {
   /** Interrupts the command once the node has received `request`. */

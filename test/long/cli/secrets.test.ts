@@ -5,8 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
+import { FakeNode } from '../../support/fake-node.ts';
 import { run, task } from './fixtures.ts';
-import { Bundle, FakeNode } from './run-cli.ts';
+import { Bundle } from './run-cli.ts';
 
 const BINARY = Buffer.from([0, 255, 10, 13]);
 const TASKS = [200, { tasks: [task] }] as const;

@@ -4,8 +4,9 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { after, before, describe, test } from 'node:test';
 import { Authority, type CertificateOptions, noCertificates } from '../../support/certificates.ts';
+import { FakeNode } from '../../support/fake-node.ts';
 import { health, model } from './fixtures.ts';
-import { Bundle, FakeNode } from './run-cli.ts';
+import { Bundle } from './run-cli.ts';
 
 describe('the CLI over HTTPS', { skip: noCertificates }, () => {
   let bundle: Bundle;

@@ -10,9 +10,10 @@ import { after, before, describe, test } from 'node:test';
 import { Level } from 'level';
 import displayWidth from 'string-width';
 import { findToken } from '../../../cli/api-token.ts';
+import { type FakeAnswer, FakeNode } from '../../support/fake-node.ts';
 import { ownPort } from '../../support/own-port.ts';
 import { apiToken, audit, cluster, health, joinToken, madeToken } from './fixtures.ts';
-import { Bundle, type FakeAnswer, FakeNode } from './run-cli.ts';
+import { Bundle } from './run-cli.ts';
 
 let bundle: Bundle;
 let folder: string;

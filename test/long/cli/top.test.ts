@@ -8,8 +8,9 @@ import { type Action, FIRST_VIEW, press, type View } from '../../../cli/top/keys
 import type { Picture } from '../../../cli/top/picture.ts';
 import type { CallOverview, Run, Tenant } from '../../../client/index.ts';
 import { eventually } from '../../support/eventually.ts';
+import { type FakeAnswer, FakeNode } from '../../support/fake-node.ts';
 import { cluster, run } from './fixtures.ts';
-import { Bundle, type FakeAnswer, FakeNode } from './run-cli.ts';
+import { Bundle } from './run-cli.ts';
 
 const runOf = (id: string, changes: Partial<Run> = {}): Run => ({
   ...run,

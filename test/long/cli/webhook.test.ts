@@ -4,8 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import displayWidth from 'string-width';
+import { type FakeAnswer, FakeNode } from '../../support/fake-node.ts';
 import { webhook } from './fixtures.ts';
-import { Bundle, type FakeAnswer, FakeNode } from './run-cli.ts';
+import { Bundle } from './run-cli.ts';
 
 let bundle: Bundle;
 let folder: string;

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { makeClient } from '../../../cli/api-command.ts';
 import { CommandOutput } from '../../../cli/deploy/command-output.ts';
 import { CliError, EXIT, messageOf } from '../../../cli/exit-codes.ts';
-import { FakeNode } from '../../long/cli/run-cli.ts';
+import { FakeNode } from '../../support/fake-node.ts';
 import { isolate } from './run-command.ts';
 
 const BUILD = { stage: 'build', run_id: 'r1' } as const;

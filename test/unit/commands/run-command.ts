@@ -2,7 +2,7 @@
 import type { TestContext } from 'node:test';
 import { Command } from 'commander';
 import { directoryWith } from '../../builders/directories.ts';
-import { type FakeAnswer, FakeNode } from '../../long/cli/run-cli.ts';
+import { type FakeAnswer, FakeNode } from '../../support/fake-node.ts';
 
 /** Replaces the process's variables and output streams until the result is disposed. */
 export function isolate(t: TestContext, variables = {}) {
