@@ -69,8 +69,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
   },
   requests: {
-    sources: ['node/http/unknown-keys.ts', 'node/rest/{key-hooks,tolerant-routes,body-limits}.ts'],
-    tests: ['rest/{unknown-keys,submit,body-limits,upload}'],
+    sources: [
+      'node/http/{request-trace,unknown-keys}.ts',
+      'node/rest/{key-hooks,tolerant-routes,body-limits}.ts',
+    ],
+    tests: ['rest/{unknown-keys,submit,body-limits,upload}', 'tracing/request-trace'],
   },
   listeners: {
     sources: ['node/rest/{certificate,http-servers}.ts'],
@@ -152,9 +155,9 @@ export const AREAS: Readonly<Record<string, Area>> = {
   isolation: {
     sources: [
       'node/worker/isolation/{probe,uid-sharing}.ts',
-      'node/os/{make-directory,mountinfo,own-cgroup}.ts',
+      'node/os/{make-directory,mountinfo,own-cgroup,uid-range}.ts',
     ],
-    tests: ['isolation/{probe,uid-sharing}', 'ports/{make-directory,own-cgroup}'],
+    tests: ['isolation/{probe,uid-range,uid-sharing}', 'ports/{make-directory,own-cgroup}'],
   },
   templates: {
     sources: [

@@ -209,6 +209,15 @@ describe("another program's group with the default mask", () => {
     );
   });
 
+  test('neither counts nor is logged once it has only the ways that are never allocated', async () => {
+    await using rig = new Rig();
+    const node = await rig.node();
+    const lease = await take(rig, node, { ways: 10 });
+    await occupy(rig);
+    await rig.fs.write('theirs/schemata', 'L3:0=c00;8=3\n');
+    assert.deepEqual([(await redetect(node, lease)).enforcement, warned(rig)], ['enforced', []]);
+  });
+
   test('takes the guarantee from calls, including one in progress', async () => {
     await using rig = new Rig();
     const node = await rig.node();
