@@ -212,7 +212,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   classes: {
     sources: ['node/llc/classes/*.ts', 'node/llc/partitions/unowned-ways.ts'],
-    tests: ['llc/{class-*,classes,classes-property,guaranteed-class}'],
+    tests: ['llc/{class-*,classes,classes-property,guaranteed-class,partitions-coexistence}'],
   },
   partitions: {
     sources: [

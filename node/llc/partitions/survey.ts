@@ -82,7 +82,7 @@ export async function survey(fs: ResctrlFs, topology: ResctrlTopology, names: Gr
   const overlapping = new Map<string, Masks>();
   for (const { name, masks } of groups) {
     const beyond = [...masks].filter(([id, mask]) => without(mask, held.get(id) ?? 0) !== 0);
-    // The kernel scans all threads for each read of `tasks`.
+    // Skip a group that cannot overlap, because the kernel scans all threads for each read of `tasks`.
     if (beyond.length === 0) continue;
     const isUsedOn = await usageOf(fs, name, topology);
     const used = beyond.filter(([id]) => isUsedOn(id));

@@ -57,7 +57,7 @@ export const hasRoomForProject = (
 
 type Put = CommandOf<'project-put'>;
 
-/** The stored revisions of what a deployment writes. It keeps fields of these that users change by other commands. */
+/** Returns the stored revisions of the aliases and event sources that a deployment would overwrite. */
 export const storedRevisions = (
   state: { readonly [Table in 'aliases' | 'eventSources']: Pick<State[Table], 'get'> },
   { aliases, eventSources = [] }: Put,
