@@ -102,6 +102,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     partly: { sources: ['node/store/blobs/s3-client.ts'], mentioning: /^(?!.*(endpoint|region))/is },
     tests: ['store/{semaphore,s3-*,blob-migration}'],
   },
+  blobs: {
+    sources: ['node/store/blobs/{blob-store,intact-blobs}.ts'],
+    tests: ['store/blob-store'],
+  },
   locks: {
     sources: ['node/lib/mutex.ts'],
     tests: ['ports/mutex'],

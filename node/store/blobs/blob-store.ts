@@ -4,13 +4,15 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import type { BlobTransferStore, IngestFailure, WritableBlobStore } from '../../../protocols/blob/index.ts';
 import { MAX_OUTPUT_BYTES } from '../../../protocols/schema/fields.ts';
+import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { KeyedMutex } from '../../lib/mutex.ts';
 import type { Clock, Logger, Random } from '../../lib/ports.ts';
 import { isFull } from '../../os/disk-space.ts';
-import { renameDurably } from '../../os/durable-file.ts';
+import { renameDurably, syncDirectory } from '../../os/durable-file.ts';
 import { BlobWriteError, isErrno, writeTemporary } from './blob-file.ts';
 import { HashPool } from './hash-pool.ts';
-import { IntactBlobs, marksOf } from './intact-blobs.ts';
+import { IntactBlobs, type Marks, marksOf } from './intact-blobs.ts';
 
 export interface BlobStoreOptions {
   /** The blob directory. It must contain nothing else. */
@@ -37,6 +39,10 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
   readonly #intact: IntactBlobs;
   /** The time at which each stored blob was last requested. */
   readonly #askedAtMs = new Map<string, number>();
+  /** Orders the lookups, writes and removals of each blob, so that none is reported as stored while it is removed. */
+  readonly #locks = new KeyedMutex<string>();
+  /** Concurrent callers share one lookup, instead of queueing for the lock. */
+  readonly #lookups = new Map<string, Promise<boolean>>();
   #bytes: number | null = null;
 
   constructor(options: BlobStoreOptions, dependencies: BlobStoreDependencies) {
@@ -83,9 +89,10 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
   /** Whether the blob is present and intact (see `intact-blobs.ts`). Marks it as used, which defers its collection. */
   async has(sha256: string): Promise<boolean> {
     const path = this.path(sha256);
-    if (path === null || !(await this.#intact.check(sha256, path))) return false;
-    this.#askedAtMs.set(sha256, this.#clock.nowMs());
-    return true;
+    if (path === null) return false;
+    const lookup = this.#lookups.get(sha256) ?? this.#locks.take(sha256, () => this.#lookUp(sha256, path));
+    this.#lookups.set(sha256, lookup);
+    return lookup;
   }
 
   /** Like `has`, but returns the file's path and size, or null. */
@@ -113,7 +120,7 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
     return { size, content: file.createReadStream({ highWaterMark: 256 * 1024 }) };
   }
 
-  /** Stores `content` even if the blob already exists, which repairs a corrupt copy. */
+  /** Stores `content`. An existing copy is hashed, and replaced only if it is corrupt. */
   async put(
     sha256: string,
     size: number,
@@ -168,7 +175,16 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
   /** Returns true if the blob was removed. A blob stored or requested after `unlessUsedSinceMs` is retained. */
   async remove(sha256: string, unlessUsedSinceMs = Number.POSITIVE_INFINITY): Promise<boolean> {
     const path = this.path(sha256);
-    if (path === null) return false;
+    return path !== null && this.#locks.take(sha256, () => this.#remove(sha256, path, unlessUsedSinceMs));
+  }
+
+  async #lookUp(sha256: string, path: string): Promise<boolean> {
+    const isIntact = await this.#intact.check(sha256, path).finally(() => this.#lookups.delete(sha256));
+    if (isIntact) this.#askedAtMs.set(sha256, this.#clock.nowMs());
+    return isIntact;
+  }
+
+  async #remove(sha256: string, path: string, unlessUsedSinceMs: number): Promise<boolean> {
     const { size = 0, mtimeMs = 0 } = (await marksOf(path)) ?? {};
     if (Math.max(mtimeMs, this.#askedAtMs.get(sha256) ?? 0) > unlessUsedSinceMs) return false;
     this.#askedAtMs.delete(sha256);
@@ -181,6 +197,21 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
       if (isErrno(error, 'ENOENT')) return false;
       throw error;
     }
+  }
+
+  /** Gives a complete temporary file its name. Renaming over an existing copy would hide damage to that copy. */
+  async #install(temporary: string, { sha256, size }: BlobRef, marks: Marks | null): Promise<void> {
+    const path = join(this.#directory, sha256);
+    if (await this.#intact.verify(sha256, path)) {
+      this.#askedAtMs.set(sha256, this.#clock.nowMs());
+      await unlink(temporary);
+      // The writer of the existing copy may have failed before it synced the directory.
+      await syncDirectory(this.#directory);
+      return;
+    }
+    await renameDurably(temporary, path);
+    if (marks !== null) this.#intact.remember(sha256, marks);
+    if (this.#bytes !== null) this.#bytes += size;
   }
 
   async #store(
@@ -196,9 +227,7 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
       const found = written.sha256 === null ? await this.#pool.hashFile(temporary) : written;
       const refusal = refuse(found);
       if (refusal !== null) throw new BlobWriteError('INTERRUPTED', refusal);
-      await renameDurably(temporary, join(this.#directory, found.sha256));
-      if (marks !== null) this.#intact.remember(found.sha256, marks);
-      if (this.#bytes !== null) this.#bytes += found.size;
+      await this.#locks.take(found.sha256, () => this.#install(temporary, found, marks));
       return succeed(found);
     } catch (error) {
       await rm(temporary, { force: true }).catch(() => undefined);

@@ -22,7 +22,7 @@ export interface IntactBlobsDependencies {
   readonly logger: Logger;
 }
 
-type Marks = Pick<Stats, 'size' | 'mtimeMs' | 'ino'>;
+export type Marks = Pick<Stats, 'size' | 'mtimeMs' | 'ino'>;
 
 export class IntactBlobs {
   readonly #deps: IntactBlobsDependencies;

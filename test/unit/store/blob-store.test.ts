@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
+import { promises } from 'node:fs';
 import { chmod, mkdtemp, readdir, readFile, rm, stat, truncate, utimes, writeFile } from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -176,7 +178,7 @@ describe('BlobStore', () => {
     for (const name of [
       '',
       '..',
-      '../../etc/passwd',
+      '../fsched-no-such-blob',
       'A'.repeat(64),
       'a'.repeat(63),
       `${'a'.repeat(64)}\n`,
@@ -279,6 +281,60 @@ describe('BlobStore', () => {
     assert.match(blobStore.store.healthWarning ?? '', /^2 stored files were .* writes to .*fsched-blobs-/);
     clock.advance(24 * 3_600_000 + 1);
     assert.equal(blobStore.store.healthWarning, null);
+  });
+
+  test('the blob store reports damage that a transfer in progress repairs', async () => {
+    await using shelf = await Shelf.create();
+    const name = sha256('hello');
+    // A voter can get a blob twice at once: the master pushes it, and the voter fetches it after the commit.
+    async function* overtaken() {
+      assert.ok((await shelf.store.put(name, 5, chunks('hello'))).ok);
+      await shelf.overwrite(name, Buffer.from('wrong'));
+      yield Buffer.from('hello');
+    }
+    assert.ok((await shelf.store.put(name, 5, overtaken())).ok);
+    assert.equal(await readFile(join(shelf.directory, name), 'utf8'), 'hello');
+    assert.match(shelf.store.healthWarning ?? '', /^a stored file was damaged/);
+  });
+
+  test('a blob that is stored again keeps its file, counts once and is protected from removal', async () => {
+    const clock = new FakeClock(Date.now() + 3_600_000);
+    await using shelf = await Shelf.create(clock);
+    const name = sha256('hello');
+    const inode = async () => (await stat(join(shelf.directory, name))).ino;
+    await shelf.store.list();
+    await Promise.all([1, 2, 3].map(() => shelf.store.put(name, 5, chunks('hello'))));
+    const first = await inode();
+    clock.advance(1000);
+    assert.ok((await shelf.store.ingest(chunks('hello'), 5)).ok);
+    assert.deepEqual(
+      [await inode(), await shelf.files(), shelf.store.bytes, shelf.store.healthWarning],
+      [first, [name], 5, null],
+    );
+    assert.equal(await shelf.store.remove(name, clock.nowMs() - 1), false);
+    assert.equal(await shelf.store.remove(name, clock.nowMs()), true);
+    assert.equal(shelf.store.bytes, 0);
+  });
+
+  test('a blob that is being collected is not reported as present', async (t) => {
+    await using shelf = await Shelf.create();
+    const name = sha256('hello');
+    assert.ok((await shelf.store.put(name, 5, chunks('hello'))).ok);
+    const { unlink } = promises;
+    let isPresent: Promise<boolean> | undefined;
+    const slowDisk = t.mock.method(promises, 'unlink', async (path: string) => {
+      isPresent = shelf.store.has(name);
+      for (let turn = 0; turn < 20; turn++) await stat(path);
+      await unlink(path);
+    });
+    syncBuiltinESMExports();
+    try {
+      assert.equal(await shelf.store.remove(name), true);
+    } finally {
+      slowDisk.mock.restore();
+      syncBuiltinESMExports();
+    }
+    assert.equal(await isPresent, false);
   });
 
   test('a recently requested blob is protected from removal, however long ago it was stored', async () => {
