@@ -117,7 +117,9 @@ test("mappings differ by their version, alias, queue or topic, and can move to a
   const list = async (query: string, field: string) =>
     column((await rest.json('GET', `${MAPPINGS}?${query}`)).EventSourceMappings, field).sort();
   const [uuid] = await list('FunctionName=f%3A1', 'UUID');
-  await rest.send('PUT', `${MAPPINGS}/${uuid}`, { FunctionName: 'f:live' });
+  const move = async (FunctionName: string) =>
+    (await rest.send('PUT', `${MAPPINGS}/${uuid}`, { FunctionName })).status;
+  assert.deepEqual([await move('f:1'), await move('f:live'), await move('f')], [202, 202, 409]);
   assert.deepEqual(await list(`EventSourceArn=${encodeURIComponent(QUEUE)}`, 'FunctionArn'), [
     `${ARN}:f`,
     `${ARN}:f:live`,

@@ -94,10 +94,8 @@ function fieldsOf(call: Call, functionName: string, mapping: Mapping): SourceFie
 const brokerOf = ({ EventSourceArn, SelfManagedEventSource, Topics }: Mapping): string =>
   EventSourceArn ?? JSON.stringify([SelfManagedEventSource?.Endpoints.KAFKA_BOOTSTRAP_SERVERS, Topics]);
 
-async function create(call: Call): Promise<object> {
-  const { FunctionName, Tags: added = {}, ...mapping } = parse(CreateMapping, call.body);
-  const [functionName, { tenant }] = [referenceOf(call, FunctionName), call];
-  const fields = fieldsOf(call, functionName, mapping);
+/** @throws ApiError if the function already has a mapping of this queue or topic */
+function refuseDuplicate(call: Call, functionName: string, mapping: Mapping): void {
   const twin = mappingsOf(call).find(
     ({ source: { settings } }) =>
       settings.functionName === functionName && brokerOf(toMapping(settings)) === brokerOf(mapping),
@@ -107,6 +105,13 @@ async function create(call: Call): Promise<object> {
       'CONFLICT',
       `a mapping of this source and function exists, with the UUID ${uuidOf(twin)}`,
     );
+}
+
+async function create(call: Call): Promise<object> {
+  const { FunctionName, Tags: added = {}, ...mapping } = parse(CreateMapping, call.body);
+  const [functionName, { tenant }] = [referenceOf(call, FunctionName), call];
+  const fields = fieldsOf(call, functionName, mapping);
+  refuseDuplicate(call, functionName, mapping);
   const tags = unwrap(changedTags([], added, []));
   const name = `mapping-${randomBytes(6).toString('hex')}`;
   const settings = settingsOf({ tenant, name, functionName }, fields);
@@ -121,6 +126,7 @@ async function update(call: Call): Promise<object> {
   const { settings: stored } = find(call).source;
   const functionName = FunctionName === undefined ? stored.functionName : referenceOf(call, FunctionName);
   const given = fieldsOf(call, functionName, { ...toMapping(stored), ...changes });
+  if (functionName !== stored.functionName) refuseDuplicate(call, functionName, toMapping(stored));
   // Keep what a mapping cannot express: the queue's endpoint, unwrapping, a short window and a login without TLS.
   const kept = toSourceFields(stored);
   const tls = changes.SourceAccessConfigurations ? undefined : stored.kafka?.tls;
