@@ -25,6 +25,12 @@ export interface ClusterState {
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
 }
 
+/** Returns the conditions of a command, or none while some members would ignore them. */
+export const conditions = <T extends object>(
+  { featureLevel }: Pick<StateStore, 'featureLevel'>,
+  fields: T,
+): Partial<T> => (supports(featureLevel, 'conditionalChanges') ? fields : {});
+
 export const requireFeature = (feature: Feature, cluster: ClusterState): Answer<void> =>
   requireLevel(FEATURES[feature], cluster);
 

@@ -3,10 +3,10 @@
  * operation's checks and its commit. So each command carries the state that was checked, and an operation whose
  * command is refused starts again. Its checks then give the right error.
  */
-import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
+import { conditions } from '../cluster/feature-level.ts';
 import type { WriteVersions } from '../functions/deploy-types.ts';
 import type { QualifiedName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
@@ -26,12 +26,6 @@ export async function repeatIfChanged<T>(step: () => Promise<Answer<T>>): Promis
   }
   return fail(CHANGED);
 }
-
-/** Returns the conditions of a command, or none while some members would ignore them. */
-export const conditions = <T extends object>(
-  { featureLevel }: Pick<StateStore, 'featureLevel'>,
-  fields: T,
-): Partial<T> => (supports(featureLevel, 'conditionalChanges') ? fields : {});
 
 /** Commits a deployment only if the function's newest version is still `ifNewest`. Null requires a new function. */
 export const writeIfNewest =

@@ -8,7 +8,7 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { KeyedMutex } from '../../lib/mutex.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
-import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
+import { type ClusterState, conditions, requireFeature } from '../cluster/feature-level.ts';
 import {
   type AliasChange,
   type AliasService,
@@ -19,7 +19,7 @@ import { ownerOfUrl, requireFreeHost } from '../functions/host-names.ts';
 import type { TaskService } from '../functions/task-service.ts';
 import { unavailable } from '../propose.ts';
 import type { SourceService } from '../sources/service.ts';
-import { CHANGED, conditions, repeatIfChanged } from './conditions.ts';
+import { CHANGED, repeatIfChanged } from './conditions.ts';
 import { type Found, find, findAt, notFound, staleRevision, type Target, versionsOf } from './lookup.ts';
 import type { ResourceChange } from './resources.ts';
 import { VersionWriter, type VersionWriterDependencies } from './version-writer.ts';

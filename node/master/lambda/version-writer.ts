@@ -5,11 +5,12 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
+import { conditions } from '../cluster/feature-level.ts';
 import type { FileService } from '../files/file-service.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
 import type { DeployRequest } from '../functions/deploy-types.ts';
 import { type Propose, unavailable } from '../propose.ts';
-import { CHANGED, conditions, repeatIfChanged, writeIfNewest } from './conditions.ts';
+import { CHANGED, repeatIfChanged, writeIfNewest } from './conditions.ts';
 import { conflict, type Found, find, findAt, invalid, type Target, type Version } from './lookup.ts';
 import {
   type Configuration,

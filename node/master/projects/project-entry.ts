@@ -11,7 +11,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { storedRevisions } from '../../state/apply/projects.ts';
 import type { StateStore } from '../../state/state-store.ts';
-import { conditions } from '../lambda/conditions.ts';
+import { conditions } from '../cluster/feature-level.ts';
 import { projectSources } from './project-sources.ts';
 import type { ProjectRequest, ProjectSchedule } from './types.ts';
 
