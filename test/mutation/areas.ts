@@ -104,7 +104,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   blobs: {
     sources: ['node/store/blobs/{blob-store,intact-blobs}.ts'],
-    tests: ['store/blob-store'],
+    tests: ['store/{blob-store,blob-store-disk,intact-blobs}'],
   },
   locks: {
     sources: ['node/lib/mutex.ts'],

@@ -1,8 +1,6 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
-import { promises } from 'node:fs';
 import { chmod, mkdtemp, readdir, readFile, rm, stat, truncate, utimes, writeFile } from 'node:fs/promises';
-import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -186,9 +184,10 @@ describe('BlobStore', () => {
       assert.equal(blobStore.store.path(name), null);
       assert.equal(await blobStore.store.has(name), false);
       assert.equal(await blobStore.store.open(name), null);
+      assert.equal(await blobStore.store.locate(name), null);
       assert.equal(await blobStore.store.verify(name), false);
       assert.equal(await blobStore.store.remove(name), false);
-      assert.equal((await blobStore.store.put(name, 1, chunks('x'))).ok, false);
+      assert.match(JSON.stringify(await blobStore.store.put(name, 1, chunks('x'))), /64 hexadecimal/);
     }
     assert.deepEqual(await blobStore.files(), []);
   });
@@ -314,27 +313,6 @@ describe('BlobStore', () => {
     assert.equal(await shelf.store.remove(name, clock.nowMs() - 1), false);
     assert.equal(await shelf.store.remove(name, clock.nowMs()), true);
     assert.equal(shelf.store.bytes, 0);
-  });
-
-  test('a blob that is being collected is not reported as present', async (t) => {
-    await using shelf = await Shelf.create();
-    const name = sha256('hello');
-    assert.ok((await shelf.store.put(name, 5, chunks('hello'))).ok);
-    const { unlink } = promises;
-    let isPresent: Promise<boolean> | undefined;
-    const slowDisk = t.mock.method(promises, 'unlink', async (path: string) => {
-      isPresent = shelf.store.has(name);
-      for (let turn = 0; turn < 20; turn++) await stat(path);
-      await unlink(path);
-    });
-    syncBuiltinESMExports();
-    try {
-      assert.equal(await shelf.store.remove(name), true);
-    } finally {
-      slowDisk.mock.restore();
-      syncBuiltinESMExports();
-    }
-    assert.equal(await isPresent, false);
   });
 
   test('a recently requested blob is protected from removal, however long ago it was stored', async () => {
