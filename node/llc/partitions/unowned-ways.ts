@@ -83,12 +83,12 @@ export class UnownedWays {
     return spans.reduce((mask, span) => (span ? unite(mask, spanMask(span)) : mask), 0);
   }
 
-  /** Says that another program or direct calls can fill the cache ways of a lease. Returns null if neither can. */
+  /** Says what, apart from other runs, can fill the cache ways of a lease. Returns null if nothing can. */
   whyShared({ isBestEffort, mask, domain }: HeldLease): string | null {
     const group = this.overlaps.groupIn(domain, mask ?? 0);
     if (group !== null) return `another program's resctrl group ${group} can fill its ways`;
-    const isShared = isBestEffort && intersect(mask ?? 0, this.filledIn(domain)) !== 0;
-    return isShared ? 'direct calls share its ways' : null;
+    if (!isBestEffort || intersect(mask ?? 0, this.filledIn(domain)) === 0) return null;
+    return this.demandOf(domain).hasCalls ? 'direct calls share its ways' : 'the system shares its ways';
   }
 
   /** All ways of the domain that the root group or a class other than `except` can fill. */

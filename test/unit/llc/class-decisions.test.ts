@@ -62,6 +62,22 @@ test('a guaranteed call rewrites masks only if its class could get more, or has 
   }
 });
 
+test('a claim that equals the need waits for no write if it is met, and asks other classes for ways if not', async () => {
+  for (const [exclusive, expected] of [
+    [4, false],
+    [0, true],
+  ] as const) {
+    const { classes } = setUp({ exclusive });
+    const occupant = { mostWays: 4 };
+    const claim = (tenant: string) => classes.claim(new Member(guaranteed(4, tenant), classes), occupant);
+    claim('a');
+    await settled();
+    const { written: ofOther } = claim('b');
+    const { written } = claim('a');
+    assert.deepEqual([written !== null, written === ofOther], [expected, false]);
+  }
+});
+
 test('the first call after a pause takes the lock only beside a run, or for a guarantee without a group', () => {
   for (const [request, home, runOn, expected] of [
     [asking(), null, 9, [0, 0]],

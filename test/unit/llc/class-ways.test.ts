@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { divideGuaranteed } from '../../../node/llc/classes/guaranteed-ways.ts';
 import { classOf, divideClasses, ownedMask, unownedSpan } from '../../../node/llc/classes/plan.ts';
 import { UnownedWays } from '../../../node/llc/partitions/unowned-ways.ts';
-import { SENSITIVE, STREAMING } from './classes-rig.ts';
+import { FLAT, SENSITIVE, STREAMING } from './classes-rig.ts';
 
 const span = (start: number, count: number) => ({ start, count });
 const domainOf = (changes = {}) =>
@@ -98,4 +98,61 @@ test('calls share what best-effort work has borrowed, unless another node uses t
   const isShared = (isBestEffort: boolean, mask: number) =>
     unowned.whyShared({ isBestEffort, mask, domain: 0 } as never) !== null;
   assert.deepEqual([isShared(true, 0x100), isShared(true, 1), isShared(false, 0x100)], [true, false, false]);
+});
+
+test('a streaming class grows only into ways that a sensitive function does not need', () => {
+  const curve = (waiting: number, need: number, step: number) => ({
+    ...{ wanted: need, waiting },
+    slowdowns: Array.from({ length: 12 }, (_, at) => 1 + step * Math.max(0, need - 1 - at)),
+  });
+  const gaining = curve(0.8, 12, 0.004);
+  const waysBeside = (...others: (typeof STREAMING)[]) =>
+    divideClasses(span(0, 12), domainOf(), [gaining, ...others]).streaming.count;
+  assert.deepEqual(
+    [waysBeside(), waysBeside(FLAT), waysBeside(curve(0, 12, 0.3)), waysBeside(curve(0, 7, 0.3))],
+    [2, 2, 2, 5],
+  );
+});
+
+test("a need that fits exactly is met, and no class gets fewer ways than the hardware's minimum", () => {
+  const divide = (minBits: number, ...claims: [number, number][]) => {
+    const keyed = new Map(claims.map(([need, ways], at) => [`${at}`, { need, ways }]));
+    const { spans, taken } = divideGuaranteed(domainOf({ minBits }), 0, keyed);
+    return [taken, ...spans.values()];
+  };
+  assert.deepEqual(divide(1, [3, 3]), [0b111, span(0, 3)]);
+  assert.deepEqual(divide(1, [4, 5], [6, 7]), [0x3ff, span(0, 4), span(4, 6)]);
+  assert.deepEqual(divide(2, [1, 1], [0, 1]), [0b11, span(0, 2)]);
+  assert.deepEqual(divide(2, [0, 2]), [0b11, span(0, 2)]);
+  assert.deepEqual(divide(2, [9, 9], [10, 11]), [0x1ff, span(0, 9), span(9, 3)]);
+  assert.deepEqual(divide(2, [8, 8], [10, 11]), [0x3ff, span(0, 8), span(8, 2)]);
+});
+
+test('other work leaves a way before a guaranteed class gets it, and returns after the class has left', async () => {
+  const writes: string[] = [];
+  const claims = new Map<string, object>();
+  const root = {
+    fit: async (closed: Map<object, number>) =>
+      writes.push(`closed ${[...closed.values()][0]?.toString(16)}`),
+  };
+  const parts = {
+    fs: { mkdir: async () => {}, write: async (_path: string, text: string) => writes.push(text.trim()) },
+    names: { ofGuarantee: String },
+    topology: { caches: ['L3'] },
+    functions: { demandOf: () => ({ claims, curves: [] }), onMasks: () => {} },
+  };
+  const unowned = new UnownedWays(root as never, parts as never);
+  await unowned.classes.create('guaranteed', 'a');
+  const fit = async (ways: number, owned = 0) => {
+    claims.set('a', { need: ways, ways });
+    await unowned.fit(
+      [domainOf()],
+      () => owned,
+      async () => {},
+    );
+    return writes.splice(0).join(', ');
+  };
+  assert.equal(await fit(4), 'closed f, L3:0=f, closed f');
+  assert.equal(await fit(2), 'L3:0=3, closed 3');
+  assert.equal(await fit(2, 0x8), 'closed 3b, L3:0=30, closed 38');
 });

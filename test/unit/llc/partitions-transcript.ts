@@ -82,6 +82,7 @@ export async function play([machine = '', ...commands]: readonly string[]): Prom
     'they-create': (name) => rig.fs.mkdir(name),
     'they-remove': (name) => rig.fs.rmdir(groupOf(name).slice(0, -1)),
     'they-mask': (name, masks) => rig.fs.write(`${groupOf(name)}schemata`, `L3:${masks}\n`),
+    'they-run': (name) => rig.fs.write(`${groupOf(name)}tasks`, `${rig.processes.fork()}\n`),
     'they-evict': (pid) => rig.fs.write('tasks', `${pid}\n`),
   };
   const lines = [machine];

@@ -32,6 +32,9 @@ const group = (mask: string, more: Record<string, string> = { tasks: '7\n' }, na
 
 for (const [title, files, held, overlapping] of [
   ['with a narrow mask holds its ways', group('3'), 0x3, []],
+  ['holds its data and its code ways', group('', { schemata: 'L3CODE:0=3\nL3DATA:0=4\n' }), 0x7, []],
+  ['holds its ways beside those of another', { ...group('3'), ...group('8', {}, 'x') }, 0xb, []],
+  ['holds its ways in a domain that has just come online', { ...group('3'), schemata: 'L3:1=f0\n' }, 0x3, []],
   ["that covers the root group's mask overlaps", group('f8'), 0, ['g']],
   ['without threads or CPUs does neither', group('ff', { tasks: '', cpus_list: '\n' }), 0, []],
   ['with CPUs of another domain does not overlap', group('ff', { cpus_list: '1\n' }), 0, []],
